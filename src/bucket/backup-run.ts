@@ -15,13 +15,15 @@ import {
 import { type Change, isStale } from "../model/state/change.ts";
 import { currentNumber } from "../model/state/releases.ts";
 import { backupOf, bucketOf, isCopyInUse } from "../model/volumes/backups.ts";
+import { recordOn } from "../model/volumes/homes.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 import { resticRepository } from "../recovery/repositories.ts";
+import { checkDisk } from "../volumes/disk-stamps.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
 import type { MoverDeps } from "../volumes/open-move.ts";
 import type { Catalog } from "./catalog.ts";
 import type { ClusterBackup } from "./cluster-backup.ts";
-import { hasMovedDuringRun, START_AGAIN, type WorkItem } from "./core/agenda.ts";
+import { backupSource, hasMovedDuringRun, START_AGAIN, type WorkItem } from "./core/agenda.ts";
 import { neededCopy } from "./core/needed-copies.ts";
 import { backupPolicyOf, commandsBefore, sampleBytes } from "./core/policy.ts";
 import { projectRecord } from "./core/project-record.ts";
@@ -143,6 +145,7 @@ export class BackupRun {
     const [first] = this.#rows;
     if (bucket.isPaused) throw failure("backups are paused");
     if (obstacle !== "") throw failure(obstacle);
+    await this.#checkDisk(signal);
     const expected = this.#rows.map(row => ({ name: row.id, isRecorded: row.last !== null }));
     await catalog.prepare(bucket, expected, signal);
     const record = (order: number): Promise<void> => this.#write(() => ({ order }), signal);
@@ -180,6 +183,21 @@ export class BackupRun {
     const { atMs } = result;
     if (atMs === undefined) return result;
     return { ...result, order: await catalog.complete(bucket, { names, atMs }, record, signal) };
+  }
+
+  /** A backup is due at once when a host returns, so it may come before the regular check. */
+  async #checkDisk(signal: AbortSignal): Promise<void> {
+    const { view } = this.#deps.store;
+    const { nodeId, names } = this.#item;
+    if (nodeOf(view, nodeId)?.diskStampMs === undefined) return;
+    await checkDisk(
+      this.#deps,
+      nodeId,
+      question => this.#jobs.ask(nodeId, question, signal),
+      signal,
+    );
+    const older = names.find(name => recordOn(view, nodeId, name)?.wentBack?.hasNewerBackup);
+    if (older !== undefined) throw failure(backupSource(view, older).obstacle);
   }
 
   /** A new copy replaces the held one. So that is uploaded first, if a release needs it. */

@@ -20,6 +20,7 @@ import type { StartMode } from "../raft/driver/options.ts";
 import { formatHostPort, parseHostPort } from "../rpc/address.ts";
 import { readInterfaces } from "../sockets/interfaces.ts";
 import { PoolExit } from "../standby/host/pool-exit.ts";
+import { haveOthersDisarmed } from "../standby/manager-stop.ts";
 import { IdentityStore } from "../tls/identity-store.ts";
 import { parseUnlockKey } from "../tls/unlock-key.ts";
 import { EngineInfo } from "../worker/docker/engine-info.ts";
@@ -183,12 +184,22 @@ export class Lifecycle implements NodeLifecycle {
     return this.#fatal.promise;
   }
 
-  /** `restarts`: this daemon will start again soon. The node keeps its tasks until then. */
-  async close({ restarts } = { restarts: false }): Promise<void> {
+  /** At a `restart`, the node keeps its tasks until the daemon is back. `shutdown` is that of the host. */
+  async close(occasion?: "restart" | "shutdown"): Promise<void> {
     await this.#addresses.stop();
     this.#isClosed = true;
-    await this.#running?.node.worker?.openGates();
-    if (restarts) await this.#running?.node.worker?.sayRestarting();
+    const { worker, manager } = this.#running?.node ?? {};
+    await worker?.settleStandbys({ shutsDown: occasion === "shutdown" });
+    if (worker && manager) {
+      const { nodeId } = this.#identity.current();
+      await haveOthersDisarmed({
+        store: manager.store,
+        clock: this.#deps.clock,
+        nodeId,
+        sayStopping: () => worker.sayStopping(),
+      });
+    }
+    if (occasion === "restart") await worker?.sayRestarting();
     await this.#running?.end("the daemon stops");
   }
 

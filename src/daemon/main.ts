@@ -225,7 +225,7 @@ async function serve(
       logger.info("stopping", { signal });
     } finally {
       // The API still answers while leadership is handed over.
-      await lifecycle.close({ restarts: !(await isHostStopping(commands)) });
+      await lifecycle.close((await isHostStopping(commands)) ? "shutdown" : "restart");
       await api.close();
       await requests.flushed();
       await metrics?.close();

@@ -34,6 +34,8 @@ export interface DataPath extends TaskNetworks {
   hasTasksAt(port: number): boolean;
   /** Null without overlay networks. */
   counts(): DataPathCounts | null;
+  /** Whether the tasks of other hosts get the connections, because this one is sick. */
+  isDiverted(): boolean;
   /**
    * Repairs existing networks and then answers the Engine, which may ask at once for a running
    * container. If the host lacks something, this is logged once and kept as `problem`.
@@ -72,6 +74,10 @@ export class NoDataPath extends NoNetworks implements DataPath {
   }
 
   hasTasksAt(): boolean {
+    return false;
+  }
+
+  isDiverted(): boolean {
     return false;
   }
 

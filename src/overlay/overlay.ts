@@ -224,6 +224,10 @@ export class Overlay implements DataPath {
     return { ...sizes, ...this.#counters.read() };
   }
 
+  isDiverted(): boolean {
+    return this.#table.hosts.get(this.#options.nodeId)?.isSick === true;
+  }
+
   networks(): readonly OverlayNetwork[] {
     return this.#table.networkIds().flatMap(id => this.#table.network(id)?.network ?? []);
   }

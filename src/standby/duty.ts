@@ -19,7 +19,7 @@ import { Upkeep } from "./upkeep.ts";
 
 /** A container's start waits about this long for the gate. */
 const CHECK_MS = 1_000;
-/** Five times in a round, so that the samples do not all meet the same step of it. */
+/** Several times in a round, so that the samples do not all meet the same step of it. */
 const LAPSE_SAMPLE_MS = ROUND_MS / 5;
 const REASON_CHARS = 500;
 
@@ -29,6 +29,14 @@ interface Run {
   readonly comparisons: Comparisons;
   readonly ended: AbortController;
   isStarted: boolean;
+}
+
+interface Loop {
+  readonly what: string;
+  readonly everyMs: number;
+  /** In place of `everyMs`, after work that has succeeded. */
+  readonly intervalAfter?: (tookMs: number) => number;
+  readonly work: () => Promise<void>;
 }
 
 /** Runs on the leader. It gives volumes their standbys, and keeps each going (docs/design/standby.md). */
@@ -106,7 +114,12 @@ export class Standbys {
         everyMs: CHECK_MS,
         work: () => run.lease.check(signal),
       },
-      { what: "update a standby", everyMs: ROUND_MS, work: step },
+      {
+        what: "update a standby",
+        everyMs: ROUND_MS,
+        work: step,
+        intervalAfter: (tookMs: number) => run.rounds.intervalAfter(tookMs),
+      },
       { what: "clean up after a standby", everyMs: ROUND_MS, work: () => upkeep.tidy(signal) },
       { what: "verify a standby", everyMs: ROUND_MS, work: () => run.comparisons.next(signal) },
       {
@@ -120,7 +133,7 @@ export class Standbys {
 
   async #repeat(
     id: string,
-    { what, everyMs, work }: { what: string; everyMs: number; work: () => Promise<void> },
+    { what, everyMs, work, intervalAfter = () => everyMs }: Loop,
     signal: AbortSignal,
   ): Promise<void> {
     const { store, clock, logger } = this.#deps;
@@ -133,8 +146,9 @@ export class Standbys {
         logger.info(`cannot ${what}`, { volumes, error: error.message });
       }
       trouble = error?.message ?? "";
+      const tookMs = clock.monoMs() - startMs;
       // A failed round is repeated soon, so that the lease need not end for it.
-      const waitMs = error === null ? everyMs - (clock.monoMs() - startMs) : everyMs / 4;
+      const waitMs = error === null ? intervalAfter(tookMs) - tookMs : everyMs / 4;
       const timing = error === null && everyMs < ROUND_MS ? "routine" : "exact";
       // It rejects only if the signal aborts, which ends the loop.
       await sleep(clock, Math.max(0, waitMs), signal, timing).catch(() => undefined);

@@ -8,7 +8,7 @@ import { askAll, askNode, type QuestionCarrier } from "../model/node/ask.ts";
 import type { GateOrder, GateReport, Ticket } from "../model/node/standby-work.ts";
 import { patchOf } from "../model/state/change.ts";
 import type { Standby, StandbyCopy } from "../model/state/standby-rows.ts";
-import { isCurrent } from "../model/volumes/standbys.ts";
+import { indexOfRound, isCurrent, LATE, sentTo } from "../model/volumes/standbys.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 import type { RaftNode } from "../raft/ports.ts";
 import type { StateStore } from "../state/ports.ts";
@@ -87,7 +87,11 @@ export class Lease {
   }
 
   /** Commits the round, and renews the home's lease with it if the standby may be armed. */
-  record({ homeId, names, copy, ticket, lack }: ArrivedRound, signal: AbortSignal): Promise<void> {
+  record(arrived: ArrivedRound, signal: AbortSignal): Promise<void> {
+    const { homeId, names, ticket, lack } = arrived;
+    // A snapshot that is recorded again may have been the last one before a reboot.
+    const { isLast: _, ...snapshot } = arrived.copy;
+    const copy = { ...snapshot, ...(ticket.isLast && { isLast: ticket.isLast }) };
     return this.#alone.use(signal, async () => {
       const { store, raft } = this.#deps;
       if (!deepEqual(names, this.#row.names)) await this.#disarm(signal);
@@ -104,9 +108,13 @@ export class Lease {
       const gate = await this.#ask(next, order, signal);
       const reason = obstacle || gate.refusal;
       const isArmed = reason === "";
-      await store.submit([patchOf("standbys", row, { names, copy, isArmed, reason })], signal);
+      const sent = sentTo(row, [homeId, copy.nodeId], indexOfRound(copy.round));
+      await store.submit(
+        [patchOf("standbys", row, { names, copy, isArmed, reason, ...sent })],
+        signal,
+      );
       this.#sinceRound();
-      if (isArmed) await this.#ask(next, { action: "renew", ticket }, signal);
+      if (isArmed || ticket.isLast) await this.#ask(next, { action: "renew", ticket }, signal);
       else if (gate.isLimited)
         await this.#ask(next, { action: "open", ticket: gate.ticket }, signal);
     });
@@ -138,7 +146,8 @@ export class Lease {
       // "not armed", never learn of the commit, and leave its own gate closed without a failover.
       const reason = row.isArmed ? this.#whyNotArmed(row, () => true) : "";
       const isFine = gate.isLimited ? row.isArmed && !gate.mustOpen && reason === "" : !row.isArmed;
-      if (!isFine) await this.#open(row, gate, reason, signal);
+      if (!isFine)
+        await this.#open(row, gate, reason || (gate.isLate ? row.reason || LATE : ""), signal);
     });
   }
 

@@ -1,4 +1,4 @@
-import { withDeadline } from "../base/deadline.ts";
+import { startDeadline } from "../base/deadline.ts";
 import { deepEqual } from "../base/deep-equal.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
 import { Semaphore } from "../base/semaphore.ts";
@@ -9,10 +9,18 @@ import type { JobOnNode } from "../model/node/volume-work.ts";
 import { patchOf } from "../model/state/change.ts";
 import { hostnameOf, type Node } from "../model/state/rows.ts";
 import type { Standby } from "../model/state/standby-rows.ts";
+import { duration } from "../model/text/durations.ts";
 import { whyIrreplaceable } from "../model/volumes/lost-writes.ts";
-import { hostOf } from "../model/volumes/standbys.ts";
+import {
+  hostOf,
+  indexOfRound,
+  ROUND_MS,
+  roundId,
+  SHORT_ROUND_MS,
+  sentTo,
+} from "../model/volumes/standbys.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
-import { isReplaceable } from "../volumes/core/guard.ts";
+import { isReplaceable, mayDropRounds } from "../volumes/core/guard.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
 import {
   chainOf,
@@ -27,8 +35,10 @@ import { type Lease, type StandbyDeps, standbyRow } from "./lease.ts";
 
 /** After so many failed rounds in a row, other nodes are tried first. */
 const FAILURES_MAX = 3;
-/** A round fails if no byte arrives for so long. */
-const STALL_MS = 5 * MS_PER_MINUTE;
+/** A round fails if no byte arrives for so long. Each stall in a row doubles it. */
+const STALL_MS = MS_PER_MINUTE;
+/** The same at most, and for first copies and moves, which cost more to begin again. */
+const LONG_STALL_MS = 5 * MS_PER_MINUTE;
 /** An error of btrfs, other than a stream that broke or a full disk. */
 const REFUSED = /\bERROR: (?!.*(stream|pipe|No space))/;
 const MEASURE_WAIT_MS = 10_000;
@@ -45,6 +55,8 @@ interface Round {
   readonly names: readonly string[];
   readonly isLast: boolean;
 }
+
+class Stall extends SwarmError {}
 
 /** Sends the snapshots of one standby from its home to another node. It runs on the leader. */
 export class Rounds {
@@ -63,6 +75,9 @@ export class Rounds {
   #sent = { round: "", repeats: 0 };
   /** So many rounds send a snapshot without looking for changes. */
   #busyRounds = 0;
+  /** Since the last good round. */
+  #stalls = 0;
+  #isChanging = false;
 
   constructor(id: string, deps: StandbyDeps & { readonly lease: Lease }) {
     this.#id = id;
@@ -71,27 +86,54 @@ export class Rounds {
     this.#jobs = new NodeJobs({ ...deps, view: deps.store.view }, { awaitsLostNodes: false });
   }
 
+  /** The time from the start of a step to the next one. Rounds take at most half of a busy host's time. */
+  intervalAfter(tookMs: number): number {
+    const shortest = this.#isChanging ? SHORT_ROUND_MS : ROUND_MS;
+    this.#isChanging = false;
+    return Math.min(ROUND_MS, Math.max(shortest, 2 * tookMs));
+  }
+
   /** The regular round, to the best node. */
   async next(names: readonly string[], signal: AbortSignal): Promise<void> {
     const toId = await this.#choose(names, signal);
+    const isFirst = toId !== this.#row.copy?.nodeId;
+    const stallMs = isFirst ? LONG_STALL_MS : Math.min(LONG_STALL_MS, STALL_MS * 2 ** this.#stalls);
     try {
       const isRepeated = await this.between(() => this.#repeat(toId, names, signal), signal);
-      if (!isRepeated) await this.send({ toId, names, isLast: false }, signal);
+      if (!isRepeated) await this.send({ toId, names, isLast: false }, signal, stallMs);
+      this.#isChanging = !isRepeated;
+      this.#stalls = 0;
       this.#failures.delete(toId);
     } catch (error) {
+      const isStall = error instanceof Stall;
+      if (isStall) this.#stalls += 1;
+      const weight = isStall ? Math.min(FAILURES_MAX, stallMs / STALL_MS) : 1;
       if (!this.#isLost(this.#row.homeId))
-        this.#failures.set(toId, (this.#failures.get(toId) ?? 0) + 1);
+        this.#failures.set(toId, (this.#failures.get(toId) ?? 0) + weight);
       throw error;
     }
   }
 
   /** Resolves when the round is recorded. */
-  send(round: Round, signal: AbortSignal): Promise<void> {
-    return this.#alone.use(signal, () =>
-      withDeadline(this.#deps.clock, "the copy", STALL_MS, signal, (inner, extend) =>
-        this.#send(round, extend, inner),
-      ),
-    );
+  send(round: Round, signal: AbortSignal, stallMs = LONG_STALL_MS): Promise<void> {
+    const { store, clock } = this.#deps;
+    return this.#alone.use(signal, async () => {
+      const deadline = startDeadline(clock, "the copy", stallMs, signal);
+      try {
+        await this.#send(round, deadline.extend, deadline.signal);
+      } catch (error) {
+        signal.throwIfAborted();
+        if (!deadline.signal.aborted) throw error;
+        const [from, to] = [this.#row.homeId, round.toId].map(id => hostOf(store.view, id));
+        throw new Stall(
+          "deadline_exceeded",
+          `no data from ${from} has arrived on ${to} for ${duration(stallMs)}: ` +
+            "check the disks of both hosts, and run swarmd network doctor",
+        );
+      } finally {
+        deadline.done();
+      }
+    });
   }
 
   /** Works while no round is under way. */
@@ -195,6 +237,15 @@ export class Rounds {
     const question = { kind: "pool", standbyId, names: [] } as const;
     const here = await this.#jobs.ask(homeId, { ...question, names, isSource: true }, signal);
     const there = await this.#jobs.ask(toId, question, signal);
+    const round = roundId(store.view.index, ids.newId());
+    if (toId !== before.copy?.nodeId) {
+      if (!mayDropRounds(before, { nodeId: toId, rounds: there.rounds }, here.rounds))
+        throw new SwarmError(
+          "failed_precondition",
+          `node ${hostOf(store.view, toId)} has a copy that may be newer, which is kept first`,
+        );
+      await lease.write(row => sentTo(row, [toId], indexOfRound(round)), signal);
+    }
     const shared = here.rounds.filter(one => there.rounds.includes(one));
     const isRepair = this.#needsRepair(before);
     const best = parentAmong(shared, before.copy);
@@ -202,7 +253,7 @@ export class Rounds {
     const recorded = before.copy?.round ?? "";
     const bytes = parent === "" ? await this.#bytesOf(homeId, names, signal) : 0;
     const [ticket, atMs] = [await lease.ticket(signal), clock.nowMs()];
-    const job = { id: ids.newId(), standbyId, round: ids.newId() };
+    const job = { id: ids.newId(), standbyId, round };
     const from = {
       nodeId: homeId,
       job: { ...job, action: "send-round", names, parent, recorded, isLast },
@@ -244,7 +295,8 @@ export class Rounds {
     onProgress: () => void,
     signal: AbortSignal,
   ): Promise<void> {
-    const nodeIds = [ends.from.nodeId, ends.to.nodeId];
+    // The receiver comes first in the message, because it fails more often.
+    const nodeIds = [ends.to.nodeId, ends.from.nodeId];
     let arrived = 0;
     const watch = async (total: number): Promise<void> => {
       if (nodeIds.some(id => this.#isLost(id)))

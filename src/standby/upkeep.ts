@@ -3,23 +3,18 @@ import { MS_PER_MINUTE } from "../base/units.ts";
 import { askAll } from "../model/node/ask.ts";
 import type { PoolReport } from "../model/node/standby-work.ts";
 import { patchOf } from "../model/state/change.ts";
-import type { Standby, StandbyCopy } from "../model/state/standby-rows.ts";
-import { isHome, recordOn, tasksMounting } from "../model/volumes/homes.ts";
-import { adoptLostWrites, lostWritesOf } from "../model/volumes/lost-writes.ts";
+import type { Standby } from "../model/state/standby-rows.ts";
 import { isHolding, MOVED_AT_ONCE_MAX, moveOf } from "../model/volumes/moves.ts";
-import { detached, hostOf } from "../model/volumes/standbys.ts";
+import { detached, hasAllWrites, hostOf } from "../model/volumes/standbys.ts";
 import { usersOf } from "../model/volumes/users.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
-import { occupiesNode } from "../scheduler/core/node-info.ts";
-import { asideName } from "../volumes/aside-name.ts";
-import { fenced, mayDestroy } from "../volumes/core/guard.ts";
-import { recordAside } from "../volumes/core/move-end.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
 import { isInQuestion } from "./core/arming.ts";
 import { homeHasCopy } from "./core/evidence.ts";
 import { lackOf } from "./core/places.ts";
 import { type Purpose, purposeOf } from "./core/purpose.ts";
 import { type Lease, type StandbyDeps, standbyRow } from "./lease.ts";
+import { OldCopies } from "./old-copies.ts";
 import { PoolMoves } from "./pool-moves.ts";
 import type { Rounds } from "./rounds.ts";
 
@@ -39,6 +34,7 @@ export class Upkeep {
   readonly #deps: UpkeepDeps;
   readonly #jobs: NodeJobs;
   readonly #moves: PoolMoves;
+  readonly #old: OldCopies;
   #wasUnwanted = false;
   /** Whether the standby's node has confirmed the row to this leader. */
   #isConfirmed = false;
@@ -49,6 +45,7 @@ export class Upkeep {
     this.#deps = deps;
     this.#jobs = new NodeJobs({ ...deps, view: deps.store.view }, { awaitsLostNodes: false });
     this.#moves = new PoolMoves(deps);
+    this.#old = new OldCopies(id, deps, this.#jobs);
   }
 
   /** Does what is due now. Its errors are for users. */
@@ -61,7 +58,9 @@ export class Upkeep {
     const mayPass = state === "unwanted" && !this.#wasUnwanted;
     this.#wasUnwanted = state === "unwanted";
     if (mayPass) return;
-    if (state === "stale") return this.#remove(signal);
+    if (state === "stale") return this.#old.removeAll(signal);
+    // A later round could only find a reason to disarm.
+    if (hasAllWrites(row)) return;
     const home = nodeOf(store.view, row.homeId);
     const moves = names.flatMap(name => moveOf(store.view, name) ?? []);
     if (home?.status.state !== "ready" || isInQuestion(store.view, row) || moves.some(isHolding))
@@ -76,7 +75,7 @@ export class Upkeep {
     if (state === "merged" || state === "unwanted") {
       await lease.disarm(signal);
       const mustLeave = state === "unwanted" && pooled !== "none";
-      return mustLeave ? this.#leavePool(names, pooled, signal) : this.#remove(signal);
+      return mustLeave ? this.#leavePool(names, pooled, signal) : this.#old.removeAll(signal);
     }
     await this.#recordExitObstacle("", signal);
     if (names.length > MOVED_AT_ONCE_MAX)
@@ -90,11 +89,17 @@ export class Upkeep {
   async tidy(signal: AbortSignal): Promise<void> {
     const { store, rounds } = this.#deps;
     if (purposeOf(store.view, this.#row).state === "stale") return;
-    await this.#setAside(signal);
+    await this.#old.setAside(signal);
     const { copy, homeId, nodeIds } = this.#row;
-    if (copy === null || isGone(nodeOf(store.view, homeId))) return;
+    if (isGone(nodeOf(store.view, homeId))) return;
+    if (copy === null) {
+      // The first round may be waiting for this.
+      for (const id of nodeIds.filter(one => !isGone(nodeOf(store.view, one))))
+        await rounds.between(() => this.#old.secure(id, signal), signal);
+      return;
+    }
     const former = nodeIds.filter(id => id !== copy.nodeId);
-    if (former.length > 0) await rounds.between(() => this.#dropRounds(former, signal), signal);
+    if (former.length > 0) await rounds.between(() => this.#old.dropRounds(former, signal), signal);
     if (this.#isPinningHome()) await rounds.between(() => this.#unpinHome(signal), signal);
   }
 
@@ -165,7 +170,7 @@ export class Upkeep {
       ? `its disk has gone back in time, and the services have older data (to keep that: ${keep})`
       : missing;
     if (isHomeEmpty && lack === "" && copy !== null) {
-      if (nodeOf(this.#deps.store.view, copy.nodeId)) await this.#keepCopy(this.#row, copy, signal);
+      if (nodeOf(this.#deps.store.view, copy.nodeId)) await this.#old.keep(this.#row, copy, signal);
     }
     if (isHomeEmpty !== (lack !== "")) {
       const change = patchOf("standbys", this.#row, {
@@ -253,152 +258,6 @@ export class Upkeep {
     if (row === null || isUnwanted !== (kind === "unpool")) return;
     const fence = patchOf("standbys", this.#row, { reason: "", triedFor });
     await store.submit([fence, { op: "create", table: "moves", row }], signal);
-  }
-
-  /** The old homes of failovers have the later writes. These get a name of their own, and stay. */
-  async #setAside(signal: AbortSignal): Promise<void> {
-    const { store } = this.#deps;
-    const { view } = store;
-    const { failover, names } = this.#row;
-    const adopted = failover === undefined ? [] : adoptLostWrites(view, failover);
-    if (adopted.length > 0) await store.submit(adopted, signal);
-    for (const record of names.flatMap(name => view.volumesNamed(name))) {
-      const { nodeId, name } = record;
-      const lost = lostWritesOf(recordOn(view, nodeId, name));
-      const isFree =
-        nodeOf(view, nodeId)?.status.state === "ready" &&
-        !tasksMounting(view, nodeId, names).some(occupiesNode);
-      if (lost === undefined || !isFree) continue;
-      const permit = mayDestroy(view, { action: "replace", nodeId, name, force: true });
-      if (typeof permit === "string") continue;
-      const volume = { name: permit.name, keptAs: asideName(name, lost.atMs) };
-      await store.submit(fenced([permit], [recordAside(view, nodeId, volume)]), signal);
-      await this.#jobs.run(nodeId, { action: "set-aside", ...volume }, signal);
-      const left = recordOn(view, nodeId, name);
-      if (left === undefined || isHome(left)) continue;
-      const removal = {
-        op: "delete",
-        table: "volumes",
-        id: left.id,
-        ifVersion: left.version,
-      } as const;
-      await store.submit([removal], signal);
-    }
-    if (failover === undefined || failover.keptAs !== undefined) return;
-    // COMPAT(0.4): its leader would set aside whatever has these names later.
-    const isDone = failover.names.every(
-      name => !lostWritesOf(recordOn(view, failover.fromId, name)),
-    );
-    if (!isDone || this.#row.failover?.atMs !== failover.atMs) return;
-    const keptAs = failover.names.map(name => asideName(name, failover.atMs));
-    await store.submit(
-      [patchOf("standbys", this.#row, { failover: { ...failover, keptAs } })],
-      signal,
-    );
-  }
-
-  /** Whether the home still has the data. */
-  async #isOnHome({ names, homeId, isHomeEmpty }: Standby, signal: AbortSignal): Promise<boolean> {
-    const { view } = this.#deps.store;
-    if (isHomeEmpty || nodeOf(view, homeId)?.status.state !== "ready") return false;
-    const question = { kind: "measure-volumes", names, waitMs: 0 } as const;
-    const { volumes } = await this.#jobs.ask(homeId, question, signal);
-    const has = (name: string): boolean =>
-      volumes.some(one => one.name === name && one.obstacle === "");
-    return names.every(has);
-  }
-
-  /** The copy may be all that is left of the data, so it becomes volumes. */
-  async #keepCopy(
-    row: Standby,
-    { nodeId, round, atMs }: StandbyCopy,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { store, ids, logger } = this.#deps;
-    const volumes = row.names.map(name => ({ name, as: asideName(name, atMs) }));
-    const records = volumes.map(({ name, as }) =>
-      recordAside(store.view, nodeId, { name, keptAs: as }),
-    );
-    await store.submit(records, signal);
-    const question = {
-      kind: "measure-volumes",
-      names: volumes.map(({ as }) => as),
-      waitMs: 0,
-    } as const;
-    const { volumes: made } = await this.#jobs.ask(nodeId, question, signal);
-    const asked = volumes.flatMap(({ name, as }) => {
-      const found = made.find(one => one.name === as);
-      // An earlier attempt has made it, and users may have changed it since.
-      if (found?.isEmpty === false) return [];
-      const permit = mayDestroy(store.view, {
-        action: "replace",
-        nodeId,
-        name: as,
-        found,
-        force: false,
-      });
-      return typeof permit === "string" ? refuse(permit) : { name, permit };
-    });
-    if (asked.length === 0) return;
-    await store.submit(
-      fenced(
-        asked.map(({ permit }) => permit),
-        [],
-      ),
-      signal,
-    );
-    const missing = asked.map(({ name, permit }) => ({ name, as: permit.name }));
-    const job = { stageId: ids.newId(), standbyId: row.id, round, volumes: missing };
-    await this.#jobs.run(nodeId, { action: "promote", ...job }, signal);
-    await this.#jobs.run(nodeId, { action: "discard", stageId: job.stageId }, signal);
-    logger.info("the last copy of a standby is kept", { volumes: volumes.map(({ as }) => as) });
-  }
-
-  /** The row stays until every node has removed its snapshots. */
-  async #remove(signal: AbortSignal): Promise<void> {
-    const { store } = this.#deps;
-    const before = this.#row;
-    const keeper = nodeOf(store.view, before.copy?.nodeId ?? "");
-    if (before.copy !== null && keeper !== undefined && !(await this.#isOnHome(before, signal))) {
-      if (keeper.status.state !== "ready") return;
-      await this.#keepCopy(before, before.copy, signal);
-    }
-    if (before.copy !== null || before.isArmed)
-      await store.submit([patchOf("standbys", before, { copy: null, isArmed: false })], signal);
-    const { homeId, nodeIds } = this.#row;
-    const left = await this.#dropRounds([...nodeIds, homeId], signal);
-    const { id, version } = this.#row;
-    if (left.length > 0) return;
-    await store.submit([{ op: "delete", table: "standbys", id, ifVersion: version }], signal);
-  }
-
-  /** Returns the nodes that must be asked again. */
-  async #dropRounds(nodeIds: readonly string[], signal: AbortSignal): Promise<readonly string[]> {
-    const { store } = this.#deps;
-    const standbyId = this.#id;
-    const away: string[] = [];
-    for (const nodeId of nodeIds) {
-      const state = nodeOf(store.view, nodeId)?.status.state;
-      if (state !== undefined && state !== "ready") {
-        away.push(nodeId);
-        continue;
-      }
-      const question = { kind: "pool", standbyId, names: [] } as const;
-      const listed = state && (await this.#jobs.ask(nodeId, question, signal));
-      const { copy, homeId } = this.#row;
-      if (copy !== null && (copy.nodeId === nodeId || homeId === nodeId)) continue;
-      // The commit proves that no later leader has recorded one of the listed rounds.
-      await store.submit([patchOf("standbys", this.#row, {})], signal);
-      if (listed)
-        await this.#jobs.run(
-          nodeId,
-          { action: "drop-rounds", standbyId, rounds: listed.rounds },
-          signal,
-        );
-      const others = this.#row.nodeIds.filter(id => id !== nodeId);
-      await store.submit([patchOf("standbys", this.#row, { nodeIds: others })], signal);
-    }
-    return away;
   }
 }
 

@@ -4,27 +4,30 @@ import { parseArgs } from "node:util";
 import { GIB, MS_PER_S } from "../../src/base/units.ts";
 import { poolPathsOf } from "../../src/engine/pool-links.ts";
 import type { VolumeView } from "../../src/model/answers/slot-views.ts";
-import { ROUND_MS } from "../../src/model/volumes/standbys.ts";
+import { ROUND_MS, SHORT_ROUND_MS } from "../../src/model/volumes/standbys.ts";
 import { writeClockWrapper } from "../chaos/project/clock.ts";
 import { Lab, type LabHost } from "../lab/lab.ts";
 import { importProgram } from "../lab/programs.ts";
 import { buildSwarmd } from "../support/build.ts";
 import { api, untilRunning } from "../support/e2e.ts";
 import { eventually } from "../support/eventually.ts";
-import { missingIn, NumberedWriter, untilStandby } from "../support/standbys.ts";
+import { missingIn, untilStandby } from "../support/standbys.ts";
 import { loadNow, readMachine } from "./cluster/machine.ts";
 import { quantile } from "./cluster/samples.ts";
 import { benchComparison } from "./standby-compare.ts";
+import { createDatabase, inDatabase, LONG, writerOn } from "./standby-databases.ts";
+import { benchEvents } from "./standby-events.ts";
 import { benchBackups, benchSpace } from "./standby-pool.ts";
 import { benchRest } from "./standby-rest.ts";
 
 const LAB_DIR = join(tmpdir(), "swarmd-standby-bench");
-const HELP = `usage: npm run bench -- standby [--only commits,rounds,cuts,compare,space,backups,rest] [--cuts N] [--minutes N] [--gb N]
+const HELP = `usage: npm run bench -- standby [--only commits,rounds,events,cuts,compare,space,backups,rest] [--cuts N] [--minutes N] [--gb N]
 
 Three managers on this machine, as root, and PostgreSQL with swarmd.data=standby.
 
   commits       pgbench in turn with the same database with swarmd.data=keep, and the pause of a move
   rounds        how long rounds take at 100 transactions a second, and the size of the pools
+  events        outage and lost writes in ordinary events, beside swarmd.failover=never and keep
   cuts          the host loses power while a client on another one writes twice a second
   compare       what the comparison of a copy with its source costs, while a client writes
   space         the size of the pools beside their data, after it has grown and after it was deleted
@@ -37,12 +40,10 @@ Three managers on this machine, as root, and PostgreSQL with swarmd.data=standby
   --gb N        size of the data of the parts rounds, compare and space (1)
   --lab DIR     directory of the lab it makes and removes (${LAB_DIR})
 `;
-const LONG = { timeoutMs: 7_200_000 };
 const TURNS = 5;
-/** Each turn meets one round. */
+/** Each turn meets at least one round. */
 const TURN_S = ROUND_MS / MS_PER_S;
 const SCALE_PER_GB = 68;
-const CLIENT = "env PGPASSWORD=x PGCONNECT_TIMEOUT=2 psql -U postgres -At";
 
 /** Runs the benchmark; returns the exit code. */
 export async function benchStandby(argv: readonly string[]): Promise<number> {
@@ -63,6 +64,7 @@ export async function benchStandby(argv: readonly string[]): Promise<number> {
     compare: lab => benchComparison(lab, Number(values.gb)),
     space: lab => benchSpace(lab, Number(values.gb)),
     backups: benchBackups,
+    events: benchEvents,
     rest: benchRest,
     cuts: lab => cuts(lab, Number(values.cuts)),
   };
@@ -89,41 +91,6 @@ export async function benchStandby(argv: readonly string[]): Promise<number> {
 function summary(values: readonly number[], digits: number): string {
   const [least, median, most] = [0, 0.5, 1].map(share => quantile(values, share).toFixed(digits));
   return `median ${median} (${least} to ${most})`;
-}
-
-/** On m2 or m3, so that m1 can run the clients. */
-async function createDatabase(
-  lab: Lab,
-  name: string,
-  data: string,
-  ...flags: string[]
-): Promise<void> {
-  await lab
-    .host("m1")
-    .swarmd(
-      [
-        ...["service", "create", "--name", name, "--no-resolve-image", ...flags],
-        ...["--label", `swarmd.data=${data}`, "--constraint", "node.hostname!=m1"],
-        ...["--mount", `source=${name},target=/var/lib/postgresql/data`, "--restart-delay", "0s"],
-        ...["--env", "POSTGRES_PASSWORD=x", "--env", "PGUSER=postgres", "postgres"],
-      ],
-      LONG,
-    );
-  const isReady = () => inDatabase(lab, name, "pg_isready", "-h", "127.0.0.1");
-  await eventually(isReady, { what: `${name} is ready`, ...LONG, everyMs: 500 });
-}
-
-async function inDatabase(lab: Lab, name: string, ...command: string[]): Promise<string> {
-  await untilRunning(lab.host("m1"), name, 1);
-  return lab.host("m1").swarmd(["exec", `${name}.1`, ...command], LONG);
-}
-
-function writerOn(host: LabHost): Promise<NumberedWriter> {
-  const sql = "CREATE TABLE IF NOT EXISTS r (n int); INSERT INTO r VALUES ($n)";
-  return NumberedWriter.start(host, {
-    image: "postgres",
-    write: `timeout 3 ${CLIENT} -h ${host.addr} -c "${sql}"`,
-  });
 }
 
 async function commits(lab: Lab): Promise<void> {
@@ -228,7 +195,7 @@ async function cuts(lab: Lab, count: number): Promise<void> {
     await writer.next();
     const { home } = await untilStandby(lab, m1, name);
     // The cuts are spread evenly over the time between two rounds.
-    await writer.next(Date.now() + ((cut + 0.5) / count) * ROUND_MS - MS_PER_S);
+    await writer.next(Date.now() + ((cut + 0.5) / count) * SHORT_ROUND_MS);
     const cutMs = Date.now();
     await home.poweroff();
     const { atMs } = await writer.next(Date.now() + MS_PER_S);

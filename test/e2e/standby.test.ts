@@ -90,7 +90,7 @@ t.test("a project with a standby", { skip: labUnavailable() ?? false }, async t 
     "users of the host cannot read it",
   );
   const outside = await writerOn(first.other, 1);
-  const inside = await writerOn(first.home, 1_000_000);
+  let inside = await writerOn(first.home, 1_000_000);
   await Promise.all([outside.next(), inside.next()]);
 
   await t.test("a daemon that stops in order leaves no gate", async t => {
@@ -117,6 +117,27 @@ t.test("a project with a standby", { skip: labUnavailable() ?? false }, async t 
     );
     await inside.next();
     await Promise.all(lab.hosts().map(host => host.start()));
+  });
+
+  await t.test("a home that shuts down loses nothing, and no hour of rest follows", async t => {
+    const { answer: server } = await outside.next();
+    const { home, standby, other } = await untilStandby(lab, first.other, "shop_data");
+    await home.shutdown();
+    await outside.next(Date.now(), ({ answer }) => answer !== server);
+    const writes = await outside.acknowledged();
+    t.same(missingIn(await logOn(standby), writes), []);
+    await home.poweron();
+    const isAdvised = async () =>
+      /without a loss.*?Next: swarmd (volume rm [^\n]*)/s.exec(await status(other));
+    const [, advice = ""] = await until("the old data is set aside", isAdvised, PATIENCE_MS);
+    await must(other, ...advice.split(" "));
+    await untilStandby(
+      lab,
+      other,
+      "shop_data",
+      ({ hostname, isArmed }) => isArmed && hostname === home.name,
+    );
+    inside = await writerOn(standby, 2_000_000);
   });
 
   const { home, standby, other } = await untilStandby(lab, first.other, "shop_data");

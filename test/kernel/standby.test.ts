@@ -43,11 +43,29 @@ t.test("a standby on a stock kernel", async t => {
       await write();
       const list =
         "curl -sSf --unix-socket /run/swarmd/swarmd.sock http://localhost/swarmd/v1/volumes";
-      const volumes: VolumeView[] = JSON.parse(await first.sh(list));
+      const volumes: VolumeView[] = JSON.parse(await third.sh(list));
       return volumes.find(({ standby }) => standby?.isArmed && standby.atMs > sinceMs);
     });
   const isOnFirst = (await until("a write succeeds", write)) === first.name;
-  const [home, standby] = isOnFirst ? [first, second] : [second, first];
+  const [standby, home] = isOnFirst ? [first, second] : [second, first];
+
+  const scores = `daemon=$(systemctl show -P MainPID swarmd)
+    for pid in $daemon $(cat /proc/$daemon/task/*/children) $(pidof nc); do cat /proc/$pid/oom_score_adj || :; done`;
+  t.match(await standby.sh(scores), /^-500\n(0\n)+$/, "the OOM killer spares only the daemon");
+
+  // The first home shuts down, and is the standby from then on.
+  await untilArmed();
+  const off = standby.shutDown();
+  await until("the service has stopped", async () => (await write()) === null);
+  await off;
+  t.equal(await until("the service fails over", write), home.name);
+  t.same(
+    missingIn(await third.sh("swarmd exec db.1 cat /data/log"), writes),
+    [],
+    "a shutdown loses no write",
+  );
+  t.match(await third.sh("swarmd status || :"), "without a loss");
+  await standby.powerOn();
   const onOthers = async (script: string): Promise<void> => {
     for (const host of [standby, third]) await host.sh(script);
   };
@@ -69,7 +87,9 @@ t.test("a standby on a stock kernel", async t => {
 
   await home.powerOn();
   const [, kept] = await until("the old data is set aside", async () =>
-    /is kept in \w+\/(data\.before-[\d-]+)/.exec((await lab.onLaptop([program, "status"])).stdout),
+    /newer data is kept in \w+\/(data\.before-[\d-]+)/.exec(
+      (await lab.onLaptop([program, "status"])).stdout,
+    ),
   );
   const log = await home.sh(`cat /var/lib/docker/volumes/${kept}/_data/log`);
   const earlier = writes.filter(({ answer }) => answer === home.name);

@@ -195,6 +195,16 @@ export class LabHost {
   }
 
   /** Boots the host: Engine and swarmd together, since an Engine with networks of swarmd's asks it. */
+  /** In the order of the systemd units. The daemon asks `systemctl` whether its host is stopping. */
+  async shutdown(): Promise<void> {
+    const script = `mount -t tmpfs lab /usr/local/sbin; cd /usr/local/sbin
+      printf '#!/bin/sh\\necho stopping\\n' >systemctl; chmod +x systemctl`;
+    await this.exec(["sh", "-ec", script]);
+    await this.stopEngine();
+    await this.stop();
+    await this.poweroff();
+  }
+
   async poweron(): Promise<void> {
     if (this.isPoweredOn()) throw new LabError(`${this.name} is powered on already`);
     await boot(this.#lab, this.#plan);

@@ -47,6 +47,11 @@ export function backupSource(view: StateView, name: string): Pick<WorkItem, "nod
   // A stale copy must not become the newest backup.
   const doubt = doubtAbout(view, name);
   if (doubt !== "") return { nodeId: "", obstacle: doubt };
+  if (home.wentBack?.hasNewerBackup)
+    return {
+      nodeId: "",
+      obstacle: `the disk of node ${hostnameOf(node)} is older than the last backup: see swarmd status`,
+    };
   const obstacle = runsOlder(`node ${hostnameOf(node)}`);
   return node.description?.backsUp ? { nodeId: node.id, obstacle: "" } : { nodeId: "", obstacle };
 }

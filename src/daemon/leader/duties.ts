@@ -25,6 +25,7 @@ import type { StandbyDeps } from "../../standby/lease.ts";
 import { untilState } from "../../state/on-changes.ts";
 import type { StateStore } from "../../state/ports.ts";
 import { newMeshKey } from "../../tls/mesh-key.ts";
+import { watchDisks } from "../../volumes/disk-stamps.ts";
 import { VolumeFinder } from "../../volumes/finder.ts";
 import { VolumeMarker } from "../../volumes/marker.ts";
 import { runMoves } from "../../volumes/mover.ts";
@@ -120,6 +121,7 @@ export class LeaderDuties {
     group.start("volume search", inner => new VolumeFinder(volumes).run(inner));
     group.start("volumes of returning hosts", inner => followRejoins(volumes, inner));
     group.start("marks of volumes", inner => new VolumeMarker(volumes).run(inner));
+    group.start("stamps of disks", inner => watchDisks(volumes, inner));
     const standbys = new Standbys({ ...volumes, raft, leaderlessMs: this.#leaderlessMs });
     group.start("standbys", inner => standbys.run(inner));
     group.start("moves", inner => runMoves({ ...volumes, sendRound: standbys.sendRound }, inner));

@@ -358,6 +358,10 @@ export class WorkerSide {
     return this.#dataPath.counts();
   }
 
+  get isDiverted(): boolean {
+    return this.#dataPath.isDiverted();
+  }
+
   siteTraffic(): Promise<readonly SiteTraffic[]> {
     return this.#edge.totalTraffic();
   }
@@ -412,8 +416,13 @@ export class WorkerSide {
   }
 
   /** Before the daemon ends: the gates of standbys would close without it. */
-  openGates(): Promise<void> {
-    return this.#standbys.stop();
+  async settleStandbys({ shutsDown }: { readonly shutsDown: boolean }): Promise<void> {
+    if (shutsDown) await this.#standbys.sendLastRounds();
+    await this.#standbys.stop();
+  }
+
+  sayStopping(): void {
+    this.#session.sayStopping();
   }
 
   /** Tells the leader that this daemon ends and starts again soon. */

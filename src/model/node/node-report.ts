@@ -115,6 +115,7 @@ export function readNodeDescription(value: unknown): NodeDescription {
       certificatePem: boundedText(fields["certificatePem"], CERTIFICATE_MAX_BYTES),
     }),
     ...(fields["isEngineLost"] === true && { isEngineLost: true }),
+    ...(fields["isStopping"] === true && { isStopping: true }),
     ...(fields["needsReboot"] === true && { needsReboot: true }),
     ...(fields["usesNftables"] === true && { usesNftables: true }),
     ...(typeof fields["standbyLack"] === "string" && {

@@ -140,6 +140,14 @@ const KINDS = {
     { readonly marks: readonly { readonly name: string; readonly mark: VolumeMark }[] },
     Nothing
   >({ timeoutMs: 10_000, decode: nothing }),
+  /** The node writes `nextMs`, unless its stamp is before `expectedMs`. It answers with its stamp, or 0. */
+  "stamp-disk": kind<
+    { readonly expectedMs: number; readonly nextMs: number },
+    { readonly stampMs: number }
+  >({
+    timeoutMs: 10_000,
+    decode: value => ({ stampMs: countOf(fieldsOf(value)["stampMs"]) }),
+  }),
   /** Sizes that take longer than `waitMs` are left out. With 0, nothing is measured. */
   "measure-volumes": kind<
     { readonly names: readonly string[]; readonly waitMs: number },

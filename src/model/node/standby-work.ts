@@ -11,11 +11,14 @@ export interface Ticket {
   readonly limits: number;
   /** On the node's monotonic clock. */
   readonly atMs: number;
+  /** The host shuts down, and its services acknowledge no write after this moment. */
+  readonly isLast?: true;
 }
 
 /**
  * - `limit` precedes the commit of an armed round: all containers get a gate that closes by itself.
- * - `renew` follows that commit: the gate stays open for a lease after the ticket.
+ * - `renew` follows that commit: the gate stays open for a lease after the ticket. It also follows
+ *   a last round that is not armed, because the home waits for it.
  * - `open` follows a commit that is not armed: the gate goes.
  */
 export interface GateOrder {
@@ -28,18 +31,26 @@ export interface GateReport {
   readonly isLimited: boolean;
   /** The lease ends soon, a container waits for its start, or the daemon for its end. */
   readonly mustOpen: boolean;
+  /** It is the first of these. */
+  readonly isLate?: true;
   /** Why the order was not carried out; empty if it was. */
   readonly refusal: string;
 }
 
 export function decodeGateReport(value: unknown): GateReport | null {
-  const { ticket, isLimited, mustOpen, refusal } = fieldsOf(value);
-  const { process, limits, atMs } = fieldsOf(ticket);
+  const { ticket, isLimited, mustOpen, isLate, refusal } = fieldsOf(value);
+  const { process, limits, atMs, isLast } = fieldsOf(ticket);
   if (typeof isLimited !== "boolean") return null;
   return {
-    ticket: { process: boundedText(process), limits: countOf(limits), atMs: countOf(atMs) },
+    ticket: {
+      process: boundedText(process),
+      limits: countOf(limits),
+      atMs: countOf(atMs),
+      ...(isLast === true && { isLast }),
+    },
     isLimited,
     mustOpen: mustOpen === true,
+    ...(isLate === true && { isLate }),
     refusal: boundedText(refusal),
   };
 }

@@ -35,6 +35,8 @@ const ABILITY_FLAGS = [
   "probesLinks",
   // Makes requests to the tasks of sites.
   "checksSites",
+  // Keeps a stamp that shows whether its disk has gone back in time.
+  "stampsDisk",
 ] as const;
 
 export type AbilityFlag = (typeof ABILITY_FLAGS)[number];

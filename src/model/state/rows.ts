@@ -87,6 +87,8 @@ export interface NodeDescription extends Abilities {
   readonly siteFaults?: Readonly<Record<string, SiteFault>>;
   /** The Engine has not answered for some time, so the node takes no tasks. */
   readonly isEngineLost?: true;
+  /** The daemon of this manager is about to end. */
+  readonly isStopping?: true;
   /** Read it with `conditionsOf`. Absent: all probes succeed, or the node's release has none. */
   readonly failedProbes?: FailedProbes;
   /** A digest of the hardware, in which a clone of the server differs. Absent: unknown. */
@@ -173,6 +175,8 @@ export interface Node extends RowMeta {
   readonly losesPackets?: boolean;
   /** When it was last down, or had a probe that failed. */
   readonly troubledUntilMs?: number;
+  /** The last stamp that the node has written beside its volumes. */
+  readonly diskStampMs?: number;
   readonly clone?: Clone;
   /** The number of the host in the data path. The allocator assigns it. */
   readonly overlayIndex?: number;

@@ -27,6 +27,8 @@ export interface StandbyCopy {
   readonly omitted?: string;
   /** The home lacks this snapshot for a known reason, and not because its disk has gone back in time. */
   readonly isDetached?: true;
+  /** The home has sent it at its shutdown. Read it with `hasAllWrites`. */
+  readonly isLast?: true;
 }
 
 export interface Failover {
@@ -39,6 +41,8 @@ export interface Failover {
   readonly names: readonly string[];
   /** The names of the volumes on the old home, once that node has returned. */
   readonly keptAs?: readonly string[];
+  /** The old home had shut down, and had sent all its writes. */
+  readonly isLossless?: true;
 }
 
 /** Volumes that belong together, and their copy on another node (docs/design/standby.md). */
@@ -49,6 +53,8 @@ export interface Standby extends RowMeta {
   readonly copy: StandbyCopy | null;
   /** The other nodes that may have snapshots. */
   readonly nodeIds: readonly string[];
+  /** By node id: the index of the last round that this state has let the node have. */
+  readonly sentIndexes?: Readonly<Record<string, number>>;
   /** The home's gate closes within a lease after this row was written. So the leader may promote the copy. */
   readonly isArmed: boolean;
   /** Why the last round has failed, or was not armed. Empty if there is no lasting reason. */

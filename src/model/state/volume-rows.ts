@@ -35,6 +35,8 @@ export interface SlotVolume extends RowMeta {
   readonly newerOn?: string;
   /** Of a copy that a failover has left. Read it with `lostWritesOf`. */
   readonly lostWrites?: LostWrites;
+  /** Of a home whose disk has gone back in time. It is dropped when the user chooses the data. */
+  readonly wentBack?: { readonly byMs: number; readonly hasNewerBackup: boolean };
 }
 
 /** The failover whose new home lacks the last writes of a copy. */
@@ -45,6 +47,11 @@ export interface LostWrites {
   readonly atMs: number;
   /** The time of the data with which the new home has continued. */
   readonly dataAtMs: number;
+  /**
+   * - `shutdown`: the new home has all writes that the copy's services have acknowledged.
+   * - `older disk`: there was no failover. The copy was a standby, and the home has gone back in time.
+   */
+  readonly cause?: "shutdown" | "older disk";
 }
 
 /** What a copy says about itself on its disk. Unlike the record, it survives the loss of the state. */

@@ -1,4 +1,5 @@
 import { isIn } from "../../base/lookups.ts";
+import { MS_PER_S } from "../../base/units.ts";
 import { authOf } from "../service/edit-spec.ts";
 import { imagesOf } from "../service/images.ts";
 import { readService } from "../service/read-service.ts";
@@ -13,13 +14,16 @@ import { groupOf, isKept, mountedNames } from "./users.ts";
 
 /** Which volumes have a standby, and what a move means for it (docs/design/standby.md). */
 
-/** The time between two rounds. */
+/** The time between two rounds: while nothing is written, and at most. */
 export const ROUND_MS = 10_000;
+/** The same while data changes, if the hosts are fast enough. */
+export const SHORT_ROUND_MS = 3_000;
 /** The gate of an armed home closes this long after the start of the last recorded round. */
 export const LEASE_MS = 30_000;
 
 /** Why a standby is not armed. It lasts only if a task fails again and again. */
 export const STARTING = "a container is starting (see swarmd ps)";
+export const LATE = `a round took more than ${ROUND_MS / MS_PER_S} s: lower the load of its two hosts`;
 
 export function hostOf(view: StateView, nodeId: string): string {
   const node = view.table("nodes").get(nodeId);
@@ -102,6 +106,33 @@ export function withoutStandby(view: StateView, name: string): readonly Change[]
   });
 }
 
+/** A home that returns from its shutdown starts no container before the row is disarmed. */
+export function hasAllWrites({ isArmed, copy }: Standby): boolean {
+  return isArmed && copy?.isLast === true;
+}
+
+export function roundId(index: number, unique: string): string {
+  return `${index}_${unique}`;
+}
+
+/** The index of the state when the round began. COMPAT(0.5): 0 for the rounds of its leaders. */
+export function indexOfRound(round: string): number {
+  return Number(/^(\d+)_/.exec(round)?.[1] ?? 0);
+}
+
+/** Records that these nodes may have the rounds up to this index. */
+export function sentTo(
+  row: Standby,
+  nodeIds: readonly string[],
+  index: number,
+): Pick<Standby, "sentIndexes"> {
+  const earlier = Object.entries(row.sentIndexes ?? {}).filter(
+    ([id]) => id === row.homeId || row.nodeIds.includes(id),
+  );
+  const raised = nodeIds.map(id => [id, Math.max(index, row.sentIndexes?.[id] ?? 0)]);
+  return { sentIndexes: Object.fromEntries([...earlier, ...raised]) };
+}
+
 export function detached({ copy }: Standby): Pick<Standby, "copy"> {
   return { copy: copy && { ...copy, isDetached: true } };
 }
@@ -126,6 +157,7 @@ export function standbysAfter(view: StateView, move: VolumeMove): readonly Chang
       fromId,
       toId: move.toId,
       names,
+      ...(hasAllWrites(row) && { isLossless: true as const }),
     };
     return patchOf("standbys", row, { ...turned, copy: null, failover });
   });

@@ -3,13 +3,12 @@ import { MS_PER_HOUR } from "../../base/units.ts";
 import { FAILOVER_LABEL } from "../../model/service/options/failover.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { type Change, patchOf } from "../../model/state/change.ts";
-import type { Node } from "../../model/state/rows.ts";
 import type { Standby, StandbyCopy } from "../../model/state/standby-rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { MoveFields } from "../../model/state/volume-rows.ts";
 import { tasksMounting } from "../../model/volumes/homes.ts";
 import { isHolding, moveOf } from "../../model/volumes/moves.ts";
-import { LEASE_MS, STARTING, standbysOf } from "../../model/volumes/standbys.ts";
+import { hasAllWrites, LEASE_MS, STARTING, standbysOf } from "../../model/volumes/standbys.ts";
 import { doubtAbout } from "../../model/volumes/trust.ts";
 import { usersOf } from "../../model/volumes/users.ts";
 import { elapsedMs } from "../../orchestrator/core/elapsed.ts";
@@ -24,7 +23,7 @@ import { purposeOf } from "./purpose.ts";
 
 /** The lease, and a margin for clocks that run at different speeds. */
 export const PROMOTE_AFTER_MS = LEASE_MS + 5_000;
-/** While other nodes reach the host. systemd has restarted a daemon that hangs by then. */
+/** For a host that is on, or has shut down. systemd has restarted a daemon by then, and most hosts reboot. */
 export const PROMOTE_LIVING_AFTER_MS = 90_000;
 /** A service that brings its host down must not take the next one too. */
 export const REST_AFTER_FAILOVER_MS = MS_PER_HOUR;
@@ -36,9 +35,21 @@ function hasFewManagers(view: StateView): boolean {
   return view.table("members").size < MANAGERS_MIN;
 }
 
-function isPresent(node: Node | undefined): boolean {
-  // `unknown`: a new leader has not heard it yet.
-  return !isGone(node) && node?.status.restarts !== true;
+/** Whether a quorum would be left without the home. Otherwise nobody could promote the copy. */
+export function canLoseManager(
+  view: StateView,
+  { homeId }: Standby,
+  votes: ArmingFacts["votes"],
+): boolean {
+  const members = view.table("members").unordered();
+  const present = members.filter(({ nodeId, raftId }) => {
+    const node = nodeOf(view, nodeId);
+    // The shutdown of the home is the loss that is provided for.
+    const isLeaving = node?.status.restarts || (node?.description?.isStopping && nodeId !== homeId);
+    // `unknown`: a new leader has not heard it yet.
+    return !isGone(node) && !isLeaving && votes(raftId);
+  });
+  return present.length - 1 > members.length / 2;
 }
 
 export interface ArmingFacts {
@@ -48,10 +59,10 @@ export interface ArmingFacts {
 }
 
 /** The time from the last round to a promotion. Of several services, the most patient decides. */
-export function promoteAfterMs(view: StateView, { names }: Standby): number {
-  const users = names.flatMap(name => usersOf(view, name));
+export function promoteAfterMs(view: StateView, row: Standby): number {
+  const users = row.names.flatMap(name => usersOf(view, name));
   return Math.max(
-    PROMOTE_AFTER_MS,
+    hasAllWrites(row) ? PROMOTE_LIVING_AFTER_MS : PROMOTE_AFTER_MS,
     ...users.map(({ service }) => readService(service.spec).failoverAfterMs),
   );
 }
@@ -61,7 +72,10 @@ export function whyNotIntended(view: StateView, row: Standby | undefined, nowMs:
   if (hasFewManagers(view)) return FEW_MANAGERS;
   if (row && promoteAfterMs(view, row) === Number.POSITIVE_INFINITY)
     return `${FAILOVER_LABEL} is never`;
-  const isResting = row?.failover && elapsedMs(nowMs, row.failover.atMs) < REST_AFTER_FAILOVER_MS;
+  const isResting =
+    row?.failover &&
+    !row.failover.isLossless &&
+    elapsedMs(nowMs, row.failover.atMs) < REST_AFTER_FAILOVER_MS;
   return isResting ? "it has failed over within the last hour" : "";
 }
 
@@ -69,10 +83,7 @@ export function whyNotIntended(view: StateView, row: Standby | undefined, nowMs:
 export function whyNotArmed(view: StateView, row: Standby, { nowMs, votes }: ArmingFacts): string {
   const intention = whyNotIntended(view, row, nowMs);
   if (intention !== "") return intention;
-  // The next loss would silence the services, and nobody could promote the copy.
-  const members = view.table("members").unordered();
-  const present = members.filter(one => isPresent(nodeOf(view, one.nodeId)) && votes(one.raftId));
-  if (present.length - 1 <= members.length / 2)
+  if (!canLoseManager(view, row, votes))
     return "the cluster cannot lose another manager (see swarmd node ls)";
   const keeper = nodeOf(view, row.copy?.nodeId ?? "");
   if (isGone(keeper))

@@ -60,7 +60,11 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
     this.#pooling = new Pooling(options.runDir, { ...deps, pool });
     this.#snapshots = new Snapshots({ ...deps, pool });
     const rules = new KernelGateRules(options.gatesDir, deps);
-    this.#gates = new Gates(ids.newId(), { rules, clock });
+    this.#gates = new Gates(ids.newId(), {
+      rules,
+      clock,
+      isMounted: (names, signal) => this.#snapshots.volumes.isMounted(names, signal),
+    });
     this.#epoch = new Epoch(options.epochFile, { ...deps, bootId });
     this.answers = {
       gate: (question, signal) => this.#gates.answer(question, signal),
@@ -77,6 +81,19 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
       await group.ended();
     } finally {
       await group.close().finally(() => this.#snapshots.digests.close());
+    }
+  }
+
+  /** The host shuts down, and its Engine has stopped. A failure must not keep it from that. */
+  async sendLastRounds(): Promise<void> {
+    const { logger } = this.#deps;
+    this.#snapshots.volumes.shutDown();
+    try {
+      const volumes = await this.#gates.shutDown();
+      if (volumes.length > 0)
+        logger.warn("standbys lack the last writes before the shutdown", { volumes });
+    } catch (error) {
+      logger.warn("cannot send the last writes to standbys", { error: errorMessage(error) });
     }
   }
 
@@ -169,7 +186,7 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
     signal: AbortSignal,
   ): Promise<PoolReport> {
     const rounds = await this.#snapshots.list(standbyId, signal);
-    const volumes = names.length === 0 ? [] : await placesOf(this.#deps, names, signal);
+    const volumes = names.length === 0 ? [] : await this.#snapshots.volumes.placesOf(names, signal);
     const missing = names.find(name => volumes.every(({ volume }) => volume.Name !== name));
     const folders = Promise.all(volumes.map(({ volume }) => dataFolderOf(volume)));
     const lack = await folders.then(

@@ -22,9 +22,10 @@ import { Stages } from "../../volumes/host/stages.ts";
 import type { Arrivals } from "./arrivals.ts";
 import { isUnchangedSince } from "./changes.ts";
 import { digestOf } from "./digest.ts";
+import { KnownVolumes } from "./known-volumes.ts";
 import { omittedFrom } from "./omissions.ts";
 import { btrfs, removeSubvolume } from "./pool.ts";
-import { type PlacedVolume, type PoolingDeps, placesOf, straysOf, subvolumeOf } from "./pooling.ts";
+import { type PlacedVolume, type PoolingDeps, straysOf, subvolumeOf } from "./pooling.ts";
 import { RoundDigests } from "./round-digests.ts";
 
 const LABELS_MAX = 100;
@@ -37,11 +38,13 @@ const RECEIVE = 'mount --bind "$0" "$0" && exec btrfs receive -e --chroot "$0"';
 /** Sends, receives and promotes the snapshots of standbys. Those of one are in `rounds-ID`. */
 export class Snapshots {
   readonly digests: RoundDigests;
+  readonly volumes: KnownVolumes;
   readonly #deps: PoolingDeps;
   readonly #stages: Stages;
 
   constructor(deps: PoolingDeps) {
     this.#deps = deps;
+    this.volumes = new KnownVolumes(deps);
     this.#stages = new Stages(deps.engine);
     this.digests = new RoundDigests({
       clock: deps.clock,
@@ -139,7 +142,7 @@ export class Snapshots {
     dir: string,
     signal: AbortSignal,
   ): Promise<readonly string[]> {
-    const volumes = await placesOf(this.#deps, names, signal);
+    const volumes = await this.volumes.placesOf(names, signal);
     const subvolume = subvolumeOf(volumes);
     if (subvolume === undefined || volumes.length < names.length || straysOf(volumes).length > 0)
       throw new SwarmError("failed_precondition", "not all volumes are in the pool");

@@ -2,6 +2,7 @@ import { replicaName } from "../../model/answers/slot-views.ts";
 import type { Permitted } from "../../model/node/permitted.ts";
 import type { MeasuredVolume } from "../../model/node/volume-work.ts";
 import { type Change, patchOf } from "../../model/state/change.ts";
+import type { Standby } from "../../model/state/standby-rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import {
@@ -14,7 +15,7 @@ import {
 } from "../../model/volumes/homes.ts";
 import { whyIrreplaceable } from "../../model/volumes/lost-writes.ts";
 import { whyMoving } from "../../model/volumes/moves.ts";
-import { fenceStandbys, hostOf } from "../../model/volumes/standbys.ts";
+import { fenceStandbys, hostOf, indexOfRound } from "../../model/volumes/standbys.ts";
 import { doubtAbout, isInDoubt } from "../../model/volumes/trust.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 import { isInUse } from "./listing.ts";
@@ -74,6 +75,20 @@ export function mayDestroy(view: StateView, request: Request): Permit | string {
       ...(moveId === undefined ? fenceStandbys(view, [name]) : []),
     ],
   };
+}
+
+/**
+ * Whether the snapshots of a standby may go from a node other than that of its copy. The home has their
+ * writes if it has one of them too, or if this state has sent one. Later ones are from a state that is lost.
+ */
+export function mayDropRounds(
+  { sentIndexes }: Standby,
+  { nodeId, rounds }: { readonly nodeId: string; readonly rounds: readonly string[] },
+  ofHome: readonly string[],
+): boolean {
+  const isKnown = (round: string): boolean =>
+    ofHome.includes(round) || indexOfRound(round) <= (sentIndexes?.[nodeId] ?? 0);
+  return rounds.length === 0 || rounds.some(isKnown);
 }
 
 /** One transaction of fences and changes. A row that is written anyway needs no fence. */

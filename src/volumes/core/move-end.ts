@@ -1,6 +1,6 @@
 import { type Change, patchOf } from "../../model/state/change.ts";
 import type { StateView } from "../../model/state/view.ts";
-import type { VolumeFields, VolumeMove } from "../../model/state/volume-rows.ts";
+import type { LostWrites, VolumeFields, VolumeMove } from "../../model/state/volume-rows.ts";
 import { newGeneration } from "../../model/volumes/backups.ts";
 import {
   forgetRuns,
@@ -14,7 +14,7 @@ import { lostWritesOf } from "../../model/volumes/lost-writes.ts";
 import { isHeldBy, MOVE_KINDS } from "../../model/volumes/moves.ts";
 import { AS_HOME, AS_LEFT, ownedBy } from "../../model/volumes/read-volume.ts";
 import { slotVolumeId } from "../../model/volumes/slot-volumes.ts";
-import { standbysAfter } from "../../model/volumes/standbys.ts";
+import { hasAllWrites, standbysAfter } from "../../model/volumes/standbys.ts";
 import { usersOf } from "../../model/volumes/users.ts";
 import { patchMove } from "../../orchestrator/core/move-planner.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
@@ -64,10 +64,10 @@ export function recordAside(
   view: StateView,
   nodeId: string,
   { name, keptAs }: { readonly name: string; readonly keptAs: string },
+  lostWrites = lostWritesOf(recordOn(view, nodeId, name)),
 ): Change {
   const { serviceName, slot } = targetRecord(view, { fromId: "", toId: nodeId }, name);
   const place = { id: slotVolumeId(nodeId, keptAs), name: keptAs, nodeId };
-  const lostWrites = lostWritesOf(recordOn(view, nodeId, name));
   const left = { ...AS_LEFT, ...(lostWrites && { lostWrites }) };
   return putVolume(view, { ...place, serviceName, slot, kind: "kept", ...left });
 }
@@ -111,9 +111,15 @@ export function commitChanges(view: StateView, move: VolumeMove): readonly Chang
     const isRemoved = view.table("nodes").get(home.nodeId) === undefined;
     if (isRemoved) return [{ op: "delete", table: "volumes", id: home.id }];
     if (isCopy) return leaveChanges(view, home, { lineage: lineageOf(view, move, home.name) });
-    const { atMs: dataAtMs } = view.table("standbys").get(move.standbyId ?? "")?.copy ?? {};
-    if (dataAtMs === undefined) return leaveChanges(view, home);
-    const lostWrites = { name: home.name, toId: move.toId, atMs: move.updatedAtMs, dataAtMs };
+    const standby = view.table("standbys").get(move.standbyId ?? "");
+    if (!standby?.copy) return leaveChanges(view, home);
+    const lostWrites: LostWrites = {
+      name: home.name,
+      toId: move.toId,
+      atMs: move.updatedAtMs,
+      dataAtMs: standby.copy.atMs,
+      ...(hasAllWrites(standby) && { cause: "shutdown" }),
+    };
     return leaveChanges(view, home, { lostWrites });
   });
   const homes = move.names.map(name => {

@@ -28,6 +28,7 @@ import { VolumeMeter } from "./measure.ts";
 import { removeVolume } from "./removal.ts";
 import { receiveFolder, sendFolder, type Transfer } from "./rsync.ts";
 import { Stages } from "./stages.ts";
+import { DiskStamp } from "./stamp.ts";
 import { exportFolder, importFolder } from "./tar.ts";
 import { type UserWatch, watchUsers } from "./volume-users.ts";
 
@@ -71,6 +72,7 @@ type VolumeQuestion =
   | "mark-volumes"
   | "measure-volumes"
   | "remove-volume"
+  | "stamp-disk"
   | "volume-job"
   | "relay-volume";
 
@@ -92,6 +94,7 @@ export class HostVolumes {
     this.#jobs = new Jobs(deps.clock);
     this.#stages = new Stages(deps.engine);
     const meter = new VolumeMeter({ ...deps, signal: this.#stopped.signal });
+    const stamp = new DiskStamp(deps);
     this.answers = {
       "copy-directory": (job, signal) => {
         const run: JobOrder["run"] = inner => copyDirectory(job, { ...deps, ...options }, inner);
@@ -107,6 +110,7 @@ export class HostVolumes {
       "measure-volumes": (question, signal) => meter.report(question, signal),
       "remove-volume": (question, signal) => removeVolume(question, deps, signal),
       "relay-volume": (question, signal) => this.#relay(question, signal),
+      "stamp-disk": (question, signal) => stamp.answer(question, signal),
       "volume-job": ({ id, start }, signal) => {
         if (start !== undefined) this.#start(id, start);
         return this.#jobs.report(id, signal);

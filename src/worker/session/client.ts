@@ -123,6 +123,10 @@ export class SessionClient {
     if (this.#connectedTo !== "") await this.#session?.sayRestarting();
   }
 
+  sayStopping(): void {
+    if (this.#connectedTo !== "") this.#session?.sayStopping();
+  }
+
   /** Leaving has failed: connect to the leader again. */
   stay(): void {
     this.#left?.resolve();

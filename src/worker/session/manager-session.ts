@@ -79,6 +79,7 @@ export class ManagerSession {
   #heartbeats: Timer | null = null;
   /** The description that the manager has. */
   #description = "";
+  #isStopping = false;
   redirectedTo = "";
   /** A message has arrived. */
   wasHeard = false;
@@ -137,6 +138,13 @@ export class ManagerSession {
   async sayLeaving(): Promise<void> {
     this.#stream?.write({ body: { $case: "leaving", value: {} } });
     await this.#beatAndWait(false);
+  }
+
+  /** The last description. It does not wait for the Engine, which may have stopped. */
+  sayStopping(): void {
+    this.#isStopping = true;
+    const descriptionJson = JSON.stringify({ ...JSON.parse(this.#description), isStopping: true });
+    this.#stream?.write({ body: { $case: "description", value: { descriptionJson } } });
   }
 
   /** The daemon ends now and starts again soon. */
@@ -254,7 +262,7 @@ export class ManagerSession {
   async #describe(): Promise<void> {
     try {
       const descriptionJson = JSON.stringify(await this.#deps.agent.describe());
-      if (descriptionJson === this.#description) return;
+      if (descriptionJson === this.#description || this.#isStopping) return;
       this.#description = descriptionJson;
       this.#stream?.write({ body: { $case: "description", value: { descriptionJson } } });
     } catch (error) {

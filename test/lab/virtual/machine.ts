@@ -74,6 +74,15 @@ export class VirtualMachine {
     if (this.#qemu?.kill("SIGKILL")) await once(this.#qemu, "exit");
   }
 
+  /** Resolves when systemd has switched it off. */
+  async shutDown(): Promise<void> {
+    const ended = this.#qemu && once(this.#qemu, "exit");
+    await this.sh(
+      "systemd-run --quiet --on-active=1 --timer-property=AccuracySec=100ms systemctl poweroff",
+    );
+    await ended;
+  }
+
   /** Runs a script of the shell, by ssh. */
   sh(script: string): Promise<string> {
     const ssh = ["ssh", "-o", "StrictHostKeyChecking=accept-new", `root@${this.addr}`];

@@ -28,6 +28,7 @@ export class Disk {
   epoch = 0;
   /** The longest time that it needs for a job. */
   slowestMs = 1_000;
+  #stampMs = 0;
   readonly #ledger: Ledger;
   readonly #chance: Chance;
   readonly #digests = new WeakMap<SimProcess, RoundDigests>();
@@ -47,6 +48,10 @@ export class Disk {
     return {
       "round-digest": (question, signal) => digests.answer(question, signal),
       "mark-volumes": async () => ({}),
+      "stamp-disk": async ({ expectedMs, nextMs }) => {
+        if (this.#stampMs >= expectedMs) this.#stampMs = Math.max(this.#stampMs, nextMs);
+        return { stampMs: this.#stampMs };
+      },
       "find-volumes": async ({ names }) => ({
         volumes: present(names).map(name => ({ name, changedAtMs: 1 })),
       }),
@@ -93,6 +98,22 @@ export class Disk {
         job.action === "receive-round" && this.rounds.get(wire.parent)?.isTorn === true;
       this.rounds.set(job.round, isTorn ? { ...wire.data, isTorn } : wire.data);
     });
+  }
+
+  /** A provider's snapshot. The result puts it back. */
+  snapshot(name: string): () => void {
+    this.#ledger.write();
+    const [{ data }, rounds, stampMs] = [
+      this.#volume(name, false),
+      [...this.rounds],
+      this.#stampMs,
+    ];
+    return () => {
+      this.volumes.set(name, { data });
+      this.rounds.clear();
+      for (const [round, content] of rounds) this.rounds.set(round, content);
+      this.#stampMs = stampMs;
+    };
   }
 
   /** A power cut of a disk that has lied about its last flush. */

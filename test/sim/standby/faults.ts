@@ -26,25 +26,38 @@ function slow(field: "orderDelayMs" | "nftDelayMs"): Fault {
   };
 }
 
+function switchOff(server: Server): Undo {
+  server.isOn = false;
+  server.host.crash("power");
+  server.engine.crash();
+  return () => {
+    server.isOn = true;
+    server.engine.setReachable(true);
+    server.host.start();
+  };
+}
+
 /** Each happens to one server, and lasts until it is undone. */
 export const FAULTS = {
   "power-cut": server => {
-    server.isOn = false;
-    server.host.crash("power");
-    server.engine.crash();
     server.disk.epoch += 1;
-    return () => {
-      server.isOn = true;
-      server.engine.setReachable(true);
-      server.host.start();
-    };
+    return switchOff(server);
+  },
+  shutdown: async (server, { cluster, chance }) => {
+    // With live-restore, the containers outlive their Engine.
+    if (chance.is(0.75)) server.engine.crash();
+    else server.engine.setReachable(false);
+    await cluster.world.sleep(chance.float(0, 3_000));
+    await Promise.race([server.prepareStop("shutdown"), cluster.world.sleep(90_000)]);
+    await cluster.world.sleep(chance.float(0, 2_000));
+    return switchOff(server);
   },
   kill: server => {
     server.host.crash("kill");
     return () => server.isOn && server.host.start();
   },
   restart: async (server, { cluster }) => {
-    await Promise.race([server.prepareStop(), cluster.world.sleep(20_000)]);
+    await Promise.race([server.prepareStop("restart"), cluster.world.sleep(20_000)]);
     server.host.crash("kill");
     return () => server.isOn && server.host.start();
   },

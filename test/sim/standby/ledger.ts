@@ -64,6 +64,12 @@ export class Ledger {
     this.#countedMs = nowMs;
   }
 
+  /** The data that a provider has put back, or that a user has chosen, is no fault of swarmd. */
+  continueWith(volume: { data: Data }): void {
+    this.write();
+    this.#newest = volume.data;
+  }
+
   /** For how long the service has had users until then. */
   #busyUntil(ms: number): number {
     if (!this.#rests) return ms;

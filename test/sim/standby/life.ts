@@ -1,4 +1,5 @@
 import { errorMessage } from "../../../src/base/errors.ts";
+import { RngIdSource } from "../../../src/base/ids.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
 import { MS_PER_HOUR, NS_PER_S } from "../../../src/base/units.ts";
 import type { Standby } from "../../../src/model/state/standby-rows.ts";
@@ -9,7 +10,7 @@ import { Cluster } from "../cluster.ts";
 import { GOOD_NETWORK } from "../network.ts";
 import { nodeOf, Operator } from "../operator.ts";
 import { drawPlan } from "../plan.ts";
-import { createService } from "../service-calls.ts";
+import { createService, never } from "../service-calls.ts";
 import { MISSING_ROUND } from "./disk.ts";
 import { FAULTS, type FaultName } from "./faults.ts";
 import { Ledger } from "./ledger.ts";
@@ -94,7 +95,16 @@ export class Life implements Surroundings {
       await this.#untilArmed();
       await this.cluster.world.sleep(this.chance.float(0, 10_000));
       await this.chance
-        .pick([this.#fatal, this.#harmless, this.#storm, this.#ambush, this.#spoil])
+        .pick([
+          this.#fatal,
+          this.#harmless,
+          this.#storm,
+          this.#ambush,
+          this.#spoil,
+          this.#lossless,
+          this.#twoStop,
+          this.#olderDisk,
+        ])
         .call(this);
     }
     await this.#untilArmed();
@@ -191,6 +201,89 @@ export class Life implements Surroundings {
       );
   }
 
+  /** A daemon that hangs until systemd ends it, a reboot, and a shutdown for good. */
+  async #lossless(): Promise<void> {
+    const { ledger, cluster, chance } = this;
+    const [losses, { name }] = [ledger.lost.length, this.#serverOf("home").host];
+    const event = chance.pick(["hang", "reboot", "shutdown"]);
+    await this.#inject(event === "hang" ? "freeze" : "shutdown", "home", async () => {
+      if (event !== "shutdown")
+        return cluster.world.sleep(chance.float(0, event === "hang" ? 60_000 : 120_000));
+      if (
+        !(await this.#within(2 * FAILOVER_MS, () => ledger.open.some(({ host }) => host !== name)))
+      )
+        cluster.witness.fail("fails-over", `nothing has taken over after the shutdown of ${name}`);
+    });
+    await cluster.world.sleep(40_000);
+    if (ledger.lost.length > losses)
+      cluster.witness.fail("bounded-loss", `a ${event} of the home has lost writes`);
+  }
+
+  /** Two other managers stop in order at about the same time, as for automatic reboots. */
+  async #twoStop(): Promise<void> {
+    const { ledger, cluster, chance } = this;
+    const home = this.#serverOf("home");
+    ledger.write();
+    const { silentMs } = ledger;
+    const stop = async (server: Server): Promise<void> => {
+      await cluster.world.sleep(chance.logUniform(1, 10_000));
+      cluster.trace.note(`FAULT ${server.host.name} stops in order`);
+      const undo = await FAULTS[chance.pick(["shutdown", "restart"] as const)](server, this);
+      await cluster.world.sleep(60_000);
+      undo();
+    };
+    await Promise.all(
+      this.servers
+        .filter(one => one !== home)
+        .slice(0, 2)
+        .map(stop),
+    );
+    ledger.write();
+    if (ledger.silentMs > silentMs)
+      cluster.witness.fail(
+        "no-needless-silence",
+        "managers that stopped in order have silenced the service",
+      );
+  }
+
+  /** The home boots from a snapshot before its failover, and the user keeps that data. */
+  async #olderDisk(): Promise<void> {
+    const { ledger, cluster, chance } = this;
+    const [home, standby] = [this.#serverOf("home"), this.#serverOf("standby")];
+    const putBack = home.disk.snapshot(VOLUME);
+    await cluster.world.sleep(chance.float(90_000, 120_000));
+    const newer = standby.disk.rounds.get(this.#row?.copy?.round ?? "");
+    await this.#inject("power-cut", "home", async () => {
+      putBack();
+      const volume = home.disk.volumes.get(VOLUME);
+      // Later writes are others than those that the standby has.
+      if (volume)
+        ledger.continueWith(
+          Object.assign(volume, { data: { ...volume.data, branch: volume.data.branch + 1 } }),
+        );
+    });
+    const isAway = chance.is(0.3);
+    await this.#inject(isAway ? "power-cut" : "task-exit", "standby", () =>
+      cluster.world.sleep(isAway ? 240_000 : 0),
+    );
+    await cluster.world.sleep(60_000);
+    const { leader } = cluster;
+    if (leader === null || !this.#row?.isHomeEmpty)
+      return cluster.witness.fail("rounds-stay", "the older disk is not reported");
+    const args = {
+      id: new RngIdSource(chance.rng).newId(),
+      node: home.host.nodeId,
+      name: VOLUME,
+      force: false,
+    };
+    await cluster.ask(leader, manager => manager.control.call("volume.use", args, never()));
+    await this.#untilArmed();
+    const isKept = [...standby.disk.volumes.values()].some(
+      ({ data }) => data.branch === newer?.branch && data.writtenMs >= newer.writtenMs,
+    );
+    if (!isKept) cluster.witness.fail("rounds-stay", "an older disk has erased the newer copy");
+  }
+
   /** Something happens to the standby. Its host dies as soon as a failover is promised again. */
   async #spoil(): Promise<void> {
     const { chance, cluster } = this;
@@ -257,7 +350,9 @@ export class Life implements Surroundings {
         cluster.witness.fail("rounds-stay", MISSING_ROUND);
       const nowMs = cluster.leader?.process?.clock.nowMs() ?? 0;
       const isResting =
-        row?.failover !== undefined && Math.abs(nowMs - row.failover.atMs) < 4 * MS_PER_HOUR;
+        row?.failover !== undefined &&
+        !row.failover.isLossless &&
+        Math.abs(nowMs - row.failover.atMs) < 4 * MS_PER_HOUR;
       for (const { process } of isResting ? cluster.managers : [])
         if (process) process.skewMs += 9 * MS_PER_HOUR;
       const isTidy = row?.failover === undefined || row.failover.keptAs !== undefined;

@@ -2,6 +2,7 @@ import { errorMessage, SwarmError, toSwarmError } from "../../../src/base/errors
 import type { Answerers, Question } from "../../../src/model/node/questions.ts";
 import type { JobOnNode } from "../../../src/model/node/volume-work.ts";
 import { type GateRules, Gates } from "../../../src/standby/host/gates.ts";
+import { haveOthersDisarmed } from "../../../src/standby/manager-stop.ts";
 import { untilState } from "../../../src/state/on-changes.ts";
 import { Agent } from "../../../src/worker/agent.ts";
 import type { TaskWork } from "../../../src/worker/core/task-work.ts";
@@ -56,7 +57,7 @@ export class Server implements DaemonParts {
   /** And nft so long before it runs. */
   nftDelayMs = 50;
   /** What the daemon does before an orderly end. */
-  prepareStop = (): Promise<void> => Promise.resolve();
+  prepareStop = (_: "restart" | "shutdown"): Promise<void> => Promise.resolve();
   readonly #all: Surroundings;
   readonly #store = new MemoryLocalStore();
   readonly #limited = new Set<string>();
@@ -104,7 +105,11 @@ export class Server implements DaemonParts {
     const { cluster, chance } = this.#all;
     const { nodeId, addr, name: hostname, joined } = this.host;
     const basics = { clock: daemon.clock, rng: chance.rng, logger: cluster.trace.logger(hostname) };
-    const gates = new Gates(`${cluster.world.nowMs}`, { ...basics, rules: this.#rules(daemon) });
+    const gates = new Gates(`${cluster.world.nowMs}`, {
+      ...basics,
+      rules: this.#rules(daemon),
+      isMounted: async () => this.containers.length > 0,
+    });
     const executor = new Executor(this.engine, daemon);
     executor.gates = gates;
     const [outbox, networks] = [new StatusOutbox(), new NoNetworks("a simulated host has none")];
@@ -161,7 +166,20 @@ export class Server implements DaemonParts {
         onRemoved: () => undefined,
       },
     );
-    this.prepareStop = () => gates.openForGood().then(() => session.sayRestarting());
+    this.prepareStop = async occasion => {
+      if (occasion === "shutdown")
+        await gates
+          .shutDown()
+          .catch((error: unknown) => cluster.trace.note(`  no last round: ${error}`));
+      await gates.openForGood();
+      await haveOthersDisarmed({
+        ...basics,
+        store,
+        nodeId,
+        sayStopping: () => session.sayStopping(),
+      });
+      if (occasion === "restart") await session.sayRestarting();
+    };
     const isKnown = (): boolean => joined || store.view.table("nodes").get(nodeId) !== undefined;
     const connect = untilState(store, ["nodes"], isKnown, never()).then(() => session.run(never()));
     Promise.all([agent.run(never()), connect]).catch((error: unknown) =>

@@ -23,9 +23,10 @@ function aHost() {
     },
   };
   const startDaemon = (process: string) => {
-    const gates = new Gates(process, { rules, clock });
-    return (order?: GateOrder) =>
+    const gates = new Gates(process, { rules, clock, isMounted: async () => true });
+    const ask = (order?: GateOrder) =>
       gates.answer({ kind: "gate", names: ["db"], ...(order && { order }) }, never);
+    return Object.assign(ask, { gates });
   };
   return { kernel, startDaemon };
 }
@@ -51,4 +52,25 @@ t.test("the next daemon knows the limited gates, and opens them for its own tick
   t.not(kernel.untilMs, null);
   await ask({ action: "open", ticket });
   t.equal(kernel.untilMs, null);
+});
+
+t.test("a shutdown closes the gate for good, and waits for a round from after that", async t => {
+  const { kernel, startDaemon } = aHost();
+  const ask = startDaemon("first");
+  const { ticket: old } = await ask({ action: "limit", ticket: (await ask()).ticket });
+  const unsaved = ask.gates.shutDown();
+  const { ticket, refusal } = await ask({ action: "limit", ticket: old });
+  t.match([refusal, ticket.isLast], [/shuts down/, true]);
+  for (const action of ["open", "limit", "renew"] as const)
+    t.equal((await ask({ action, ticket })).refusal, "");
+  t.same([await unsaved, kernel.untilMs], [[], old.atMs]);
+  t.ok(await ask.gates.openForGood());
+  t.match(await ask(), { isLimited: true, mustOpen: false }, "the standby stays armed");
+});
+
+t.test("no round is a last one while a container without a gate has the volume", async t => {
+  const ask = aHost().startDaemon("first");
+  await ask();
+  t.same(await ask.gates.shutDown(), ["db"]);
+  t.notOk((await ask()).ticket.isLast);
 });

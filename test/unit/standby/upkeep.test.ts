@@ -1,4 +1,5 @@
 import t from "tap";
+import { sleep } from "../../../src/base/clock.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { RngIdSource } from "../../../src/base/ids.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
@@ -37,12 +38,18 @@ function rig({ leaderlessMs = 0, copyAgeMs = 0 } = {}) {
     onMeasure: (): unknown => null,
   };
   const errors = new Map<string, string>();
+  const stalled = new Set<string>();
   const dying = new Set<string>();
   /** As `node action`. */
   const jobs: string[] = [];
   const parents: string[] = [];
   const promoted: string[] = [];
-  const ask = async (nodeId: string, question: NodeQuestion): Promise<object> => {
+  const ask = async (
+    nodeId: string,
+    question: NodeQuestion,
+    _timeoutMs: number,
+    signal: AbortSignal,
+  ): Promise<object> => {
     if (dying.has(nodeId)) {
       scene.down(nodeId);
       throw new SwarmError("unavailable", "the node has no session");
@@ -72,6 +79,10 @@ function rig({ leaderlessMs = 0, copyAgeMs = 0 } = {}) {
       jobs.push(`${nodeId} ${question.start.action}`);
     if (question.kind === "volume-job" && question.start?.action === "promote")
       promoted.push(...question.start.volumes.map(({ name }) => name));
+    if (stalled.has(nodeId) && question.kind === "volume-job" && !question.start) {
+      await sleep(scene.clock, 1_000, signal);
+      return { state: "running" };
+    }
     const error = errors.get(nodeId);
     return error === undefined ? { state: "done" } : { state: "failed", error };
   };
@@ -90,7 +101,21 @@ function rig({ leaderlessMs = 0, copyAgeMs = 0 } = {}) {
   const upkeep = new Upkeep("s", { ...deps, lease, rounds: new Rounds("s", { ...deps, lease }) });
   const step = () => drive(clock, upkeep.step(new AbortController().signal));
   const kept = () => scene.listing().filter(line => line.includes(".before-")).length;
-  return { scene, home, image, errors, dying, jobs, parents, promoted, lease, upkeep, step, kept };
+  return {
+    scene,
+    home,
+    image,
+    errors,
+    stalled,
+    dying,
+    jobs,
+    parents,
+    promoted,
+    lease,
+    upkeep,
+    step,
+    kept,
+  };
 }
 
 t.test("a home whose lease ends soon is disarmed, so that its services go on", async t => {
@@ -401,4 +426,43 @@ t.test("an older home is also recognized while the standby's host is down", asyn
   home.rounds = ["old"];
   await t.rejects(step(), /gone back in time/);
   t.same(jobs, []);
+});
+
+t.test("a former standby keeps its copy if it has rounds of a state that is lost", async t => {
+  const jobsAfterReturn = async (round: string) => {
+    const { scene, home, jobs, upkeep, step } = rig({ copyAgeMs: 600_000 });
+    scene.patch({ sentIndexes: { n2: 7 } }).down("n2");
+    await step();
+    scene.setNode("n2", "ready", "active");
+    home.standby = { rounds: [round] };
+    jobs.length = 0;
+    await drive(scene.clock, upkeep.tidy(new AbortController().signal));
+    return { jobs, problems: scene.problems };
+  };
+  t.same((await jobsAfterReturn("7_known")).jobs, ["n2 drop-rounds"]);
+  t.match(await jobsAfterReturn("8_later"), {
+    jobs: ["n2 promote", "n2 discard", "n2 drop-rounds"],
+    problems:
+      /warning: .* may lack writes that its former standby on n2 has.*volume export n2\/data.before/,
+  });
+});
+
+t.test("a first copy does not replace the rounds of a state that is lost", async t => {
+  const { scene, home, jobs, upkeep, step, kept } = rig();
+  scene.patch({ copy: null, nodeIds: [], isArmed: false });
+  home.standby = { rounds: ["900_later"] };
+  await t.rejects(step(), /has a copy that may be newer/);
+  t.same(jobs, []);
+  await drive(scene.clock, upkeep.tidy(new AbortController().signal));
+  await step();
+  t.same([kept(), scene.row.copy?.nodeId], [2, "n2"]);
+});
+
+t.test("a copy without progress says why, and another node is tried", async t => {
+  const { scene, stalled, step } = rig();
+  stalled.add("n2");
+  await t.rejects(step(), /no data from n1 has arrived on n2 for 1 min.*network doctor/);
+  await t.rejects(step(), /for 2 min/);
+  await step();
+  t.equal(scene.row.copy?.nodeId, "n3");
 });

@@ -22,24 +22,36 @@ export function failoverProblems(view: StateView, nowMs: number): readonly Probl
     if (first === undefined) return [];
     const { record, lost } = first;
     const from = hostOfVolume(view, record);
-    const refs = volumes.map(one => `${from}/${one.record.name}`).join(", ");
+    const refs = volumes.map(one => `${from}/${one.record.name}`);
     const isSetAside = volumes.every(one => one.record.name !== one.lost.name);
     const isRecent =
       elapsedMs(nowMs, lost.atMs) < REST_AFTER_FAILOVER_MS &&
       nodeOf(view, record.nodeId) !== undefined;
     const title = titleOf({ names: [...new Set(volumes.map(one => one.lost.name))] });
-    const data = `the data of ${timeOfDay(lost.dataAtMs)}`;
+    const to = hostOf(view, lost.toId);
+    const isLossless = lost.cause === "shutdown";
+    const texts = {
+      failure: `${title} failed over to ${to} with the data of ${timeOfDay(lost.dataAtMs)}`,
+      shutdown: `${title} failed over to ${to} without a loss, because ${from} was shut down`,
+      "older disk":
+        `${title} may lack writes that its former standby on ${from} has, ` +
+        "because the cluster has gone back in time",
+    };
+    const [data, advice] = isLossless
+      ? ["the old data", ""]
+      : ["newer data", ": export it to look for lost writes"];
+    const next = isLossless
+      ? `swarmd volume rm ${refs.join(" ")}`
+      : volumes.map(one => exportCommand(view, one.record)).join(" && ");
     return {
       key,
       kind: "standby",
-      level: isRecent ? "warning" : "note",
-      text: `${title} failed over to ${hostOf(view, lost.toId)} with ${data}`,
+      level: isRecent || lost.cause === "older disk" ? "warning" : "note",
+      text: texts[lost.cause ?? "failure"],
       detail: isSetAside
-        ? `newer data is kept in ${refs}: export it to look for lost writes. It stays until you remove it`
-        : `newer data stays on node ${from}`,
-      command: isSetAside
-        ? volumes.map(one => exportCommand(view, one.record)).join(" && ")
-        : "swarmd volume ls --all",
+        ? `${data} is kept in ${refs.join(", ")}${advice}. It stays until you remove it`
+        : `${data} stays on node ${from}`,
+      command: isSetAside ? next : "swarmd volume ls --all",
       link: "#/storage",
       owner: lost.name,
     };

@@ -17,7 +17,7 @@ import { releaseProblems, restoreProblems } from "./releases.ts";
 import { serviceProblems } from "./services.ts";
 import { siteProblems } from "./sites.ts";
 import { standbyProblems, withLiveStandby } from "./standbys.ts";
-import { oldCopyProblems, sharedDataProblems } from "./volumes.ts";
+import { oldCopyProblems, olderDiskProblems, sharedDataProblems } from "./volumes.ts";
 
 /** What the replicated state does not contain. */
 export interface ProblemFacts {
@@ -52,6 +52,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
     ...setupProblems(view, nowMs),
     ...cloneProblems(view, nowMs),
     ...oldCopyProblems(view),
+    ...olderDiskProblems(view),
     ...sharedDataProblems(view),
     ...standbyProblems(view, nowMs, hasLeader),
     ...failoverProblems(view, nowMs),

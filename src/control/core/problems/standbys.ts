@@ -8,7 +8,7 @@ import { timeOfDay } from "../../../model/text/durations.ts";
 import { formatDuration } from "../../../model/text/quantities.ts";
 import { moveOf } from "../../../model/volumes/moves.ts";
 import { currentStandbys, titleOf } from "../../../model/volumes/standby-view.ts";
-import { hostOf, LEASE_MS } from "../../../model/volumes/standbys.ts";
+import { hasAllWrites, hostOf, LEASE_MS } from "../../../model/volumes/standbys.ts";
 import { elapsedMs } from "../../../orchestrator/core/elapsed.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { doubtAboutCopy, RETRY_AFTER_MS } from "../../../standby/core/evidence.ts";
@@ -129,7 +129,8 @@ function ofLostHome(view: StateView, row: Standby): Finding | null {
   const [name, host, home] = [titleOf(row), hostOf(view, copy.nodeId), hostOf(view, row.homeId)];
   const objection = new Places(view, names).objection(copy.nodeId);
   const doubt = doubtAboutCopy(copy);
-  const data = `the standby on ${host} has the data of ${timeOfDay(copy.atMs)}${doubt && `, but ${doubt}`}`;
+  const content = hasAllWrites(row) ? "all writes" : `the data of ${timeOfDay(copy.atMs)}`;
+  const data = `the standby on ${host} has ${content}${doubt && `, but ${doubt}`}`;
   // A host that has joined again shares its name with its former node.
   const ref = view.nodesByHostname(host).length > 1 ? copy.nodeId : host;
   const isAway = isGone(nodeOf(view, copy.nodeId));

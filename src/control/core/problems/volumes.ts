@@ -1,11 +1,15 @@
+import { groupBy } from "../../../base/group-by.ts";
+import { listed } from "../../../base/text.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import { hasMounts } from "../../../model/service/local-volumes.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { tasksMounting } from "../../../model/volumes/homes.ts";
+import { duration } from "../../../model/text/durations.ts";
+import { hostOfVolume, isHome, tasksMounting } from "../../../model/volumes/homes.ts";
 import { claimedVolumes, otherClaimant } from "../../../model/volumes/owners.ts";
 import { readVolume } from "../../../model/volumes/read-volume.ts";
+import { standbysOf } from "../../../model/volumes/standbys.ts";
 import { doubtText, hostOfNewer, isOldEntry } from "../../../model/volumes/trust.ts";
 import { usersOf } from "../../../model/volumes/users.ts";
 import { isUp } from "../../../orchestrator/core/nodes.ts";
@@ -41,6 +45,38 @@ export function oldCopyProblems(view: StateView): readonly Problem[] {
     }
   }
   return [...problems.values()];
+}
+
+/** One for each host. It offers the choice for one volume after the other. A standby makes its own offer. */
+export function olderDiskProblems(view: StateView): readonly Problem[] {
+  const homes = [...view.table("volumes").all()].filter(
+    row =>
+      row.wentBack && isHome(row) && !standbysOf(view, [row.name]).some(one => one.isHomeEmpty),
+  );
+  return [...groupBy(homes, ({ nodeId }) => nodeId)].flatMap(([nodeId, all]): Problem | [] => {
+    const first = all.find(({ wentBack }) => wentBack?.hasNewerBackup) ?? all[0];
+    if (first?.wentBack === undefined) return [];
+    const {
+      name,
+      wentBack: { byMs, hasNewerBackup },
+    } = first;
+    const host = hostOfVolume(view, first);
+    const keep = `swarmd volume use ${host}/${name}`;
+    const choice = hasNewerBackup
+      ? `${name} has a newer backup, and gets no further ones until you choose. ` +
+        `To continue with the older data instead: ${keep}`
+      : `swarmd has no newer backup of ${name}. Confirm the older data, which restarts its services`;
+    return {
+      key: `older-disk/${nodeId}`,
+      kind: "data",
+      level: hasNewerBackup ? "urgent" : "warning",
+      text: `The disk of ${host} has gone back in time by up to ${duration(byMs)}`,
+      detail: `later writes are missing in ${listed(all.map(one => one.name))}. ${choice}`,
+      command: hasNewerBackup ? `swarmd volume restore ${name}` : keep,
+      link: "#/storage",
+      owner: "",
+    };
+  });
 }
 
 /** What a new deployment would be refused for: two servers on one directory, or two owners of a volume. */
