@@ -100,6 +100,7 @@ export class DaemonMetrics {
       isServed: (node?.worker?.manager ?? "") !== "",
       hasEngine,
       failedProbes: node?.worker?.failedProbes ?? {},
+      isDiverted: node?.worker?.isDiverted === true,
     });
   }
 

@@ -110,6 +110,9 @@ t.test(
     t.comment("the path to m3 drops large packets");
     await SICKNESSES["small-mtu"].cause(m3);
     t.match(await says("Large packets are lost between m3 and m1; m2"), "set the MTU to 1400");
+    await until("/readyz names it", async () =>
+      (await m3.exec(["curl", "-s", "127.0.0.1:9323/readyz"])).includes("packets are lost"),
+    );
     for (const host of [m1, m2, m3]) await host.exec(["ip", "link", "set", "eth0", "mtu", "1400"]);
     await says("No problems.");
   },

@@ -14,6 +14,8 @@ export interface HealthFacts {
   /** Whether the local Docker Engine answers. */
   readonly hasEngine: boolean;
   readonly failedProbes?: FailedProbes;
+  /** The leader sends connections elsewhere. Unless the disk is the reason, the host loses packets. */
+  readonly isDiverted?: boolean;
 }
 
 export interface Health {
@@ -54,11 +56,13 @@ export function healthOf(facts: HealthFacts): Health {
   const conditions = failed
     .filter(name => causesAmong(failed).includes(name))
     .map(name => `${CONDITIONS[name].label}: ${failedProbes[name]}`);
+  if (facts.isDiverted && !failed.includes("disk"))
+    conditions.push(`${CONDITIONS.network.label}: see swarmd status`);
   return {
     healthy: reasons.length === 0,
     engine: facts.hasEngine,
     reasons,
-    ...(failed.length > 0 && { conditions }),
+    ...(conditions.length > 0 && { conditions }),
   };
 }
 

@@ -320,6 +320,19 @@ t.test("one of the remaining managers reports the loss of the quorum, and its en
   t.same(await world.pass(600), ["ops -There is no leader"]);
 });
 
+t.test("the clone of a manager does not report that it has no leader", async t => {
+  const world = new World(t);
+  world.addReceiver("ops");
+  const stop = new AbortController();
+  t.teardown(() => stop.abort());
+  let isClone = true;
+  void watchQuorum({ ...world.deps("m2"), isClone: () => isClone }, stop.signal);
+  world.awayManagers = ["m1"];
+  t.same(await world.pass(600), []);
+  isClone = false;
+  t.same(await world.pass(600), ["ops +There is no leader"]);
+});
+
 /** m2 has reported that it is cut off, while m1 leads. */
 async function withLonelyManager(t: Test) {
   const clock = new VirtualClock();
