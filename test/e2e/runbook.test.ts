@@ -115,6 +115,21 @@ async function backUpToDirectory(lab: Lab): Promise<string> {
   return dateText(Date.now());
 }
 
+async function readme(t: Test): Promise<void> {
+  const lab = await startLab(t, "runbook", { managers: 1, workers: 1, mode: "bare" });
+  const m1 = lab.host("m1");
+  const scene = await sceneOf(lab);
+  await reader.follow(t, scene, "README.md: The core", "swarmd init");
+  scene.values
+    .set("TOKEN", (await must(m1, "join-token", "-q", "worker")).trim())
+    .set("nginx:1.29", "swarmd/web:1")
+    .set("nginx:1.30", "swarmd/web:2");
+  await reader.follow(t, scene, "README.md: The core");
+  const running = ["--filter", "desired-state=running", "--format", "{{.Node}} {{.Image}}"];
+  const tasks = await must(m1, "service", "ps", ...running, "web");
+  t.match(tasks, /^(?:w1 swarmd\/web:2\S*\s*){4}$/, "the worker runs all replicas, updated");
+}
+
 async function threeManagers(t: Test): Promise<void> {
   const lab = await startLab(t, "runbook", { managers: 3, workers: 0 });
   const [m1, m2, m3] = [lab.host("m1"), lab.host("m2"), lab.host("m3")];
@@ -322,6 +337,7 @@ async function newServers(t: Test): Promise<void> {
 t.setTimeout(NO_TIMEOUT);
 
 t.test("the runbook", { skip: serversUnavailable() ?? s3Unavailable() ?? false }, async t => {
+  await t.test("the README forms a cluster, and updates a service", readme);
   await t.test("a cluster loses data, a host and its quorum", threeManagers);
   await t.test("a cluster is restored without ssh, and loses its manager", oneManager);
   await t.test("a table is dropped", droppedTable);

@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
+import { basename } from "node:path";
 import type { Test } from "tap";
 import { type ConsoleCommand, consoleCommands, isAsShown } from "./console-blocks.ts";
 import { eventually } from "./eventually.ts";
@@ -34,14 +35,14 @@ interface Step extends ConsoleCommand {
   readonly page: string;
 }
 
-const placeOf = ({ page, line, command }: Step): string => `docs/${page}:${line}: ${command}`;
+const placeOf = ({ page, line, command }: Step): string => `${page}:${line}: ${command}`;
 
 /** Follows sections of the manual as an operator would, and compares the output. */
 export class ManualReader {
-  #steps: readonly Step[] = readdirSync("docs")
+  #steps: readonly Step[] = ["README.md", ...readdirSync("docs").map(name => `docs/${name}`)]
     .filter(page => page.endsWith(".md"))
     .flatMap(page => {
-      const commands = consoleCommands(readFileSync(`docs/${page}`, "utf8"), KIND);
+      const commands = consoleCommands(readFileSync(page, "utf8"), KIND);
       return commands.map(command => ({ ...command, page }));
     });
 
@@ -52,7 +53,7 @@ export class ManualReader {
 
   /** Runs what is left of a section, such as `data.md: Move a volume`, up to the command with `last`. */
   async follow(t: Test, scene: Scene, section: string, last?: string): Promise<void> {
-    const left = this.#steps.filter(({ page, heading }) => `${page}: ${heading}` === section);
+    const left = this.#steps.filter(one => `${basename(one.page)}: ${one.heading}` === section);
     const count =
       last === undefined ? left.length : left.findIndex(one => one.command.includes(last)) + 1;
     if (count === 0) throw new Error(`${section} has no further command ${last ?? ""}`);
