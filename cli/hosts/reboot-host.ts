@@ -15,7 +15,7 @@ import { updateNode } from "../node/update.ts";
 import { patiently } from "../patience.ts";
 import { verdictsOf } from "../service/verdicts.ts";
 import type { ApiInfo, ApiNode, ApiService } from "../types.ts";
-import { followMoves } from "../volume/moves.ts";
+import { FailedMove, followMoves } from "../volume/moves.ts";
 import { type Turn, turnOf, turnText } from "./core/reboot.ts";
 import { nameOf } from "./membership.ts";
 import type { RemoteHost } from "./remote-host.ts";
@@ -106,18 +106,16 @@ export async function switchToStandbys(
     if (standby === undefined) return;
     tried.add(name);
     context.out(`${nameOf(node)}: switching ${name} to its standby on ${standby.hostname}\n`);
-    const moves = await context
-      .client()
-      .own("POST /swarmd/v1/volumes/{node}/{name}/move", {
+    try {
+      const moves = await context.client().own("POST /swarmd/v1/volumes/{node}/{name}/move", {
         params: { node: node.ID, name },
         query: { to: standby.hostname, plan: false },
-      })
-      .catch((error: unknown) => {
-        if (!(error instanceof ApiError)) throw error;
-        context.warn(`The services of ${name} are down during the reboot: ${error.message}`);
-        return [];
       });
-    if (moves.length > 0) await followMoves(context, moves, { timeout });
+      await followMoves(context, moves, { timeout });
+    } catch (error) {
+      if (!(error instanceof ApiError || error instanceof FailedMove)) throw error;
+      context.warn(`The services of ${name} are down during the reboot: ${error.message}`);
+    }
   }
 }
 

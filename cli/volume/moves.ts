@@ -66,6 +66,8 @@ export function failureText(move: MoveView): string {
   return `${names} ${verb} ${kind === "move" ? `on ${from}` : "unchanged"}: ${message}`;
 }
 
+export class FailedMove extends CliError {}
+
 /** Waits for the end of the moves, and tells it. Throws if one fails. */
 export async function followMoves(
   context: CliContext,
@@ -87,7 +89,7 @@ export async function followMoves(
   for (const move of moves.filter(({ phase }) => phase === "done"))
     context.out(`${doneText(move)}\n`);
   const failures = moves.filter(({ phase }) => phase === "failed").map(failureText);
-  if (failures.length > 0) throw new CliError(failures.join("\n"));
+  if (failures.length > 0) throw new FailedMove(failures.join("\n"));
 }
 
 export interface MoveFlags extends WaitFlags {

@@ -71,23 +71,28 @@ t.test("a host that serves sites beside others reboots 30 s after its drain", as
   }
 });
 
-t.test("volumes switch to their standbys before the reboot, and a refusal only warns", async t => {
+t.test("volumes switch to their standbys before the reboot, and a failure only warns", async t => {
   const node = { ID: "n1", Spec: {}, Description: { Hostname: "w1" } } as ApiNode;
   const volume = { nodeId: "n1", state: "in use", standby: { hostname: "w2" } };
   const move = { id: "m", kind: "move", volumes: ["db"], from: "w1", to: "w2", phase: "done" };
   const { socket, seen } = await fakeDaemon(t, {
     "GET /swarmd/v1/volumes": [
       { ...volume, name: "refused" },
+      { ...volume, name: "failing" },
       { ...volume, name: "db" },
       { ...volume, name: "plain", standby: undefined },
       { ...volume, name: "elsewhere", nodeId: "n2" },
     ],
     "POST /swarmd/v1/volumes/n1/db/move": [move],
-    "GET /swarmd/v1/moves": [move],
+    "POST /swarmd/v1/volumes/n1/failing/move": [{ id: "f" }],
+    "GET /swarmd/v1/moves": [move, { ...move, id: "f", phase: "failed" }],
   });
   const result = await runProgram(socket, [], (program, context) => {
     program.action(() => switchToStandbys(context, node, "1m"));
   });
-  t.match(result, { out: /db is on w2 now/, err: /refused are down during the reboot/ });
-  t.equal(seen.filter(({ method }) => method === "POST").length, 2);
+  t.match(result, {
+    out: /db is on w2 now/,
+    err: /refused are down during the reboot.*failing are down/s,
+  });
+  t.equal(seen.filter(({ method }) => method === "POST").length, 3);
 });
