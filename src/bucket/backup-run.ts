@@ -15,15 +15,15 @@ import {
 import { type Change, isStale } from "../model/state/change.ts";
 import { currentNumber } from "../model/state/releases.ts";
 import { backupOf, bucketOf, isCopyInUse } from "../model/volumes/backups.ts";
-import { recordOn } from "../model/volumes/homes.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 import { resticRepository } from "../recovery/repositories.ts";
+import { whyBehindBackup } from "../volumes/core/older-disk.ts";
 import { checkDisk } from "../volumes/disk-stamps.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
 import type { MoverDeps } from "../volumes/open-move.ts";
 import type { Catalog } from "./catalog.ts";
 import type { ClusterBackup } from "./cluster-backup.ts";
-import { backupSource, hasMovedDuringRun, START_AGAIN, type WorkItem } from "./core/agenda.ts";
+import { hasMovedDuringRun, START_AGAIN, type WorkItem } from "./core/agenda.ts";
 import { neededCopy } from "./core/needed-copies.ts";
 import { backupPolicyOf, commandsBefore, sampleBytes } from "./core/policy.ts";
 import { projectRecord } from "./core/project-record.ts";
@@ -196,8 +196,8 @@ export class BackupRun {
       question => this.#jobs.ask(nodeId, question, signal),
       signal,
     );
-    const older = names.find(name => recordOn(view, nodeId, name)?.wentBack?.hasNewerBackup);
-    if (older !== undefined) throw failure(backupSource(view, older).obstacle);
+    const obstacle = names.map(name => whyBehindBackup(view, name)).find(why => why !== "");
+    if (obstacle !== undefined) throw failure(obstacle);
   }
 
   /** A new copy replaces the held one. So that is uploaded first, if a release needs it. */

@@ -1,5 +1,6 @@
 import { TaskGroup } from "../base/async.ts";
 import { sleep } from "../base/clock.ts";
+import { waitAtMost } from "../base/deadline.ts";
 import { errorMessage, isSwarmError, toSwarmError } from "../base/errors.ts";
 import { LinkedController } from "../base/linked-controller.ts";
 import { remembered } from "../base/lookups.ts";
@@ -36,6 +37,8 @@ interface Loop {
   readonly everyMs: number;
   /** In place of `everyMs`, after work that has succeeded. */
   readonly intervalAfter?: (tookMs: number) => number;
+  /** Ends the wait for the next turn early. */
+  readonly wake?: () => Promise<void>;
   readonly work: () => Promise<void>;
 }
 
@@ -119,6 +122,7 @@ export class Standbys {
         everyMs: ROUND_MS,
         work: step,
         intervalAfter: (tookMs: number) => run.rounds.intervalAfter(tookMs),
+        wake: () => run.lease.whenSealed(),
       },
       { what: "clean up after a standby", everyMs: ROUND_MS, work: () => upkeep.tidy(signal) },
       { what: "verify a standby", everyMs: ROUND_MS, work: () => run.comparisons.next(signal) },
@@ -133,7 +137,7 @@ export class Standbys {
 
   async #repeat(
     id: string,
-    { what, everyMs, work, intervalAfter = () => everyMs }: Loop,
+    { what, everyMs, work, wake, intervalAfter = () => everyMs }: Loop,
     signal: AbortSignal,
   ): Promise<void> {
     const { store, clock, logger } = this.#deps;
@@ -150,8 +154,11 @@ export class Standbys {
       // A failed round is repeated soon, so that the lease need not end for it.
       const waitMs = error === null ? intervalAfter(tookMs) - tookMs : everyMs / 4;
       const timing = error === null && everyMs < ROUND_MS ? "routine" : "exact";
+      const wait = wake
+        ? waitAtMost(clock, Math.max(0, waitMs), wake(), signal)
+        : sleep(clock, Math.max(0, waitMs), signal, timing);
       // It rejects only if the signal aborts, which ends the loop.
-      await sleep(clock, Math.max(0, waitMs), signal, timing).catch(() => undefined);
+      await wait.catch(() => undefined);
     }
   }
 

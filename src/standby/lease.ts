@@ -8,7 +8,7 @@ import { askAll, askNode, type QuestionCarrier } from "../model/node/ask.ts";
 import type { GateOrder, GateReport, Ticket } from "../model/node/standby-work.ts";
 import { patchOf } from "../model/state/change.ts";
 import type { Standby, StandbyCopy } from "../model/state/standby-rows.ts";
-import { indexOfRound, isCurrent, LATE, sentTo } from "../model/volumes/standbys.ts";
+import { isCurrent, LATE, sentTo } from "../model/volumes/standbys.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 import type { RaftNode } from "../raft/ports.ts";
 import type { StateStore } from "../state/ports.ts";
@@ -74,12 +74,21 @@ export class Lease {
   /** The round from before an outage of the managers, if there was one. */
   readonly #outdated: string | undefined;
 
+  #onSealed = (): void => undefined;
+
   constructor(id: string, deps: StandbyDeps) {
     this.#id = id;
     this.#deps = deps;
     const copy = deps.store.view.table("standbys").get(id)?.copy;
     if (copy && mayBeLifted(copy, deps.leaderlessMs, deps.clock.nowMs()))
       this.#outdated = copy.round;
+  }
+
+  /** Resolves when the home is found waiting for its last round. Only the latest call does. */
+  whenSealed(): Promise<void> {
+    return new Promise(resolve => {
+      this.#onSealed = resolve;
+    });
   }
 
   async ticket(signal: AbortSignal): Promise<Ticket> {
@@ -108,7 +117,7 @@ export class Lease {
       const gate = await this.#ask(next, order, signal);
       const reason = obstacle || gate.refusal;
       const isArmed = reason === "";
-      const sent = sentTo(row, [homeId, copy.nodeId], indexOfRound(copy.round));
+      const sent = sentTo(store.view, row, [homeId, copy.nodeId], copy.round);
       await store.submit(
         [patchOf("standbys", row, { names, copy, isArmed, reason, ...sent })],
         signal,
@@ -142,6 +151,7 @@ export class Lease {
         throw error;
       });
       this.#failingSinceMs = null;
+      if (gate.ticket.isLast) this.#onSealed();
       // Only a round shows that this leader still hears others. One that does not could send them
       // "not armed", never learn of the commit, and leave its own gate closed without a failover.
       const reason = row.isArmed ? this.#whyNotArmed(row, () => true) : "";
@@ -242,11 +252,12 @@ export class Lease {
   }
 
   #ask(
-    { homeId, names }: Standby,
+    { homeId, names, copy, isHomeEmpty }: Standby,
     order: GateOrder | undefined,
     signal: AbortSignal,
   ): Promise<GateReport> {
-    const question = { kind: "gate", names, ...(order && { order }) } as const;
+    const wantsLast = !isHomeEmpty && !isGone(nodeOf(this.#deps.store.view, copy?.nodeId ?? ""));
+    const question = { kind: "gate", names, wantsLast, ...(order && { order }) } as const;
     return askNode(this.#deps.carrier, homeId, question, signal);
   }
 }

@@ -139,11 +139,14 @@ export class OldCopies {
     const { rounds } = await this.#jobs.ask(nodeId, question, signal);
     const row = this.#row;
     const isInUse = nodeId === row.homeId || nodeId === row.copy?.nodeId;
-    if (isInUse || mayDropRounds(row, { nodeId, rounds }, [])) return rounds;
+    if (isInUse || mayDropRounds(store.view, row, { nodeId, rounds }, [])) return rounds;
     const home = isGone(nodeOf(store.view, row.homeId))
       ? null
       : await this.#jobs.ask(row.homeId, question, signal);
-    if (row.names.length === 0 || mayDropRounds(row, { nodeId, rounds }, home?.rounds ?? []))
+    if (
+      row.names.length === 0 ||
+      mayDropRounds(store.view, row, { nodeId, rounds }, home?.rounds ?? [])
+    )
       return rounds;
     const [round = ""] = rounds.toSorted((a, b) => indexOfRound(b) - indexOfRound(a));
     this.#foundAtMs ??= clock.nowMs();
@@ -155,7 +158,7 @@ export class OldCopies {
       cause: "older disk",
     });
     await store.submit(
-      [patchOf("standbys", this.#row, sentTo(this.#row, [nodeId], indexOfRound(round)))],
+      [patchOf("standbys", this.#row, sentTo(store.view, this.#row, [nodeId], round))],
       signal,
     );
     this.#foundAtMs = null;

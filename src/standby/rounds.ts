@@ -11,14 +11,7 @@ import { hostnameOf, type Node } from "../model/state/rows.ts";
 import type { Standby } from "../model/state/standby-rows.ts";
 import { duration } from "../model/text/durations.ts";
 import { whyIrreplaceable } from "../model/volumes/lost-writes.ts";
-import {
-  hostOf,
-  indexOfRound,
-  ROUND_MS,
-  roundId,
-  SHORT_ROUND_MS,
-  sentTo,
-} from "../model/volumes/standbys.ts";
+import { hostOf, ROUND_MS, roundId, SHORT_ROUND_MS, sentTo } from "../model/volumes/standbys.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 import { isReplaceable, mayDropRounds } from "../volumes/core/guard.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
@@ -239,12 +232,12 @@ export class Rounds {
     const there = await this.#jobs.ask(toId, question, signal);
     const round = roundId(store.view.index, ids.newId());
     if (toId !== before.copy?.nodeId) {
-      if (!mayDropRounds(before, { nodeId: toId, rounds: there.rounds }, here.rounds))
+      if (!mayDropRounds(store.view, before, { nodeId: toId, rounds: there.rounds }, here.rounds))
         throw new SwarmError(
           "failed_precondition",
           `node ${hostOf(store.view, toId)} has a copy that may be newer, which is kept first`,
         );
-      await lease.write(row => sentTo(row, [toId], indexOfRound(round)), signal);
+      await lease.write(row => sentTo(store.view, row, [toId], round), signal);
     }
     const shared = here.rounds.filter(one => there.rounds.includes(one));
     const isRepair = this.#needsRepair(before);

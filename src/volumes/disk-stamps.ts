@@ -26,8 +26,9 @@ export async function checkDisk(
   if (description?.stampsDisk !== true) return;
   const nextMs = Math.max(Math.ceil(clock.nowMs()), expectedMs + 1);
   const { stampMs } = await ask({ kind: "stamp-disk", expectedMs, nextMs });
-  if (stampMs === 0 || stampMs === expectedMs) return;
-  if (stampMs < expectedMs) {
+  if (stampMs === expectedMs) return;
+  // Without a stamp, as on a node without volumes, the record begins anew.
+  if (stampMs > 0 && stampMs < expectedMs) {
     logger.warn("the disk of a node has gone back in time", { node: nodeId });
     for (const part of inParts(wentBackChanges(store.view, nodeId, stampMs, clock.nowMs())))
       await store.submit(part, signal);
@@ -59,10 +60,11 @@ export function watchDisks(deps: VolumeFinderDeps, signal: AbortSignal): Promise
   };
   const step = async (): Promise<number | null> => {
     const ids = new Set(keptHomes(store.view).map(({ nodeId }) => nodeId));
-    const nodes = [...ids]
-      .sort()
-      .flatMap(id => nodeOf(store.view, id) ?? [])
-      .filter(({ status }) => status.state === "ready");
+    // A disk that went back while it had no home must not be blamed for one that it gets later.
+    const nodes = [...store.view.table("nodes").all()].filter(
+      ({ id, status, diskStampMs }) =>
+        status.state === "ready" && (ids.has(id) || (diskStampMs ?? 0) > 0),
+    );
     checked = new Map(
       [...checked].filter(
         ([id, { status, dueMs }]) =>

@@ -11,6 +11,7 @@ import { isUnderWay, isWaiting, moveOf } from "../../model/volumes/moves.ts";
 import { doubtAbout } from "../../model/volumes/trust.ts";
 import { groupOf } from "../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
+import { whyBehindBackup } from "../../volumes/core/older-disk.ts";
 
 /** What the leader does next with the bucket. */
 
@@ -45,13 +46,8 @@ export function backupSource(view: StateView, name: string): Pick<WorkItem, "nod
     return { nodeId: "", obstacle: `node ${hostOfVolume(view, home)} is down or was removed` };
   }
   // A stale copy must not become the newest backup.
-  const doubt = doubtAbout(view, name);
+  const doubt = doubtAbout(view, name) || whyBehindBackup(view, name);
   if (doubt !== "") return { nodeId: "", obstacle: doubt };
-  if (home.wentBack?.hasNewerBackup)
-    return {
-      nodeId: "",
-      obstacle: `the disk of node ${hostnameOf(node)} is older than the last backup: see swarmd status`,
-    };
   const obstacle = runsOlder(`node ${hostnameOf(node)}`);
   return node.description?.backsUp ? { nodeId: node.id, obstacle: "" } : { nodeId: "", obstacle };
 }

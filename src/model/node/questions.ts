@@ -172,7 +172,15 @@ const KINDS = {
     decode: nothing,
   }),
   /** The state of the gate of these volumes, after the order if there is one. */
-  gate: kind<{ readonly names: readonly string[]; readonly order?: GateOrder }, GateReport>({
+  gate: kind<
+    {
+      readonly names: readonly string[];
+      readonly order?: GateOrder;
+      /** The leader could take a last round, so a shutdown waits for one. */
+      readonly wantsLast?: boolean;
+    },
+    GateReport
+  >({
     timeoutMs: 5_000,
     decode: decodeGateReport,
   }),

@@ -31,6 +31,13 @@ export interface StandbyCopy {
   readonly isLast?: true;
 }
 
+/** The index of the last round that this state has let a node have. */
+export interface SentRounds {
+  readonly nodeId: string;
+  readonly hostname: string;
+  readonly index: number;
+}
+
 export interface Failover {
   readonly atMs: number;
   /** `atMs` of the copy that became the home. */
@@ -53,8 +60,8 @@ export interface Standby extends RowMeta {
   readonly copy: StandbyCopy | null;
   /** The other nodes that may have snapshots. */
   readonly nodeIds: readonly string[];
-  /** By node id: the index of the last round that this state has let the node have. */
-  readonly sentIndexes?: Readonly<Record<string, number>>;
+  /** The latest first. */
+  readonly sent?: readonly SentRounds[];
   /** The home's gate closes within a lease after this row was written. So the leader may promote the copy. */
   readonly isArmed: boolean;
   /** Why the last round has failed, or was not armed. Empty if there is no lasting reason. */

@@ -5,7 +5,7 @@ import { imagesOf } from "../service/images.ts";
 import { readService } from "../service/read-service.ts";
 import { type Change, patchOf } from "../state/change.ts";
 import { hostnameOf } from "../state/rows.ts";
-import type { Standby } from "../state/standby-rows.ts";
+import type { SentRounds, Standby } from "../state/standby-rows.ts";
 import { isWanted } from "../state/task-state.ts";
 import { type StateView, specOfTask } from "../state/view.ts";
 import type { VolumeMove } from "../state/volume-rows.ts";
@@ -20,6 +20,9 @@ export const ROUND_MS = 10_000;
 export const SHORT_ROUND_MS = 3_000;
 /** The gate of an armed home closes this long after the start of the last recorded round. */
 export const LEASE_MS = 30_000;
+
+/** The rounds of a node that the row has forgotten are kept as volumes. */
+const SENT_NODES_MAX = 16;
 
 /** Why a standby is not armed. It lasts only if a task fails again and again. */
 export const STARTING = "a container is starting (see swarmd ps)";
@@ -120,17 +123,29 @@ export function indexOfRound(round: string): number {
   return Number(/^(\d+)_/.exec(round)?.[1] ?? 0);
 }
 
-/** Records that these nodes may have the rounds up to this index. */
+/** The index up to which the node may have rounds. A host that has joined again is known by its name. */
+export function sentIndexOf(view: StateView, { sent = [] }: Standby, nodeId: string): number {
+  const own = sent.find(one => one.nodeId === nodeId);
+  const isFormerSelf = (one: SentRounds): boolean => {
+    const state = view.table("nodes").get(one.nodeId)?.status.state ?? "down";
+    return state === "down" && one.hostname === hostOf(view, nodeId);
+  };
+  return (own ?? sent.find(isFormerSelf))?.index ?? 0;
+}
+
+/** Records that these nodes may have this round, and earlier ones. */
 export function sentTo(
+  view: StateView,
   row: Standby,
   nodeIds: readonly string[],
-  index: number,
-): Pick<Standby, "sentIndexes"> {
-  const earlier = Object.entries(row.sentIndexes ?? {}).filter(
-    ([id]) => id === row.homeId || row.nodeIds.includes(id),
-  );
-  const raised = nodeIds.map(id => [id, Math.max(index, row.sentIndexes?.[id] ?? 0)]);
-  return { sentIndexes: Object.fromEntries([...earlier, ...raised]) };
+  round: string,
+): Pick<Standby, "sent"> {
+  const raised = nodeIds.map(nodeId => {
+    const index = Math.max(indexOfRound(round), sentIndexOf(view, row, nodeId));
+    return { nodeId, hostname: hostOf(view, nodeId), index };
+  });
+  const others = (row.sent ?? []).filter(({ nodeId }) => !nodeIds.includes(nodeId));
+  return { sent: [...raised, ...others].slice(0, SENT_NODES_MAX) };
 }
 
 export function detached({ copy }: Standby): Pick<Standby, "copy"> {

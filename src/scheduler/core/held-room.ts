@@ -2,7 +2,6 @@ import type { Standby } from "../../model/state/standby-rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { groupOf } from "../../model/volumes/users.ts";
-import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
 import type { ClusterTracker } from "./cluster-info.ts";
 import { type Demand, demandOf } from "./demand.ts";
 import { filtersFor, isInterrupted, refusedBy } from "./filters.ts";
@@ -38,8 +37,8 @@ export function failoverTasks(view: StateView): readonly ComingTask[] {
     .table("standbys")
     .unordered()
     .flatMap(row => {
-      const home = nodeOf(view, row.homeId);
-      if (home !== undefined && !isGone(home) && !isInterrupted(home))
+      const home = view.table("nodes").get(row.homeId);
+      if (home !== undefined && home.status.state !== "down" && !isInterrupted(home))
         return row.failover?.toId === row.homeId ? comingTo(view, row.homeId, row) : [];
       return row.isArmed && row.copy !== null ? comingTo(view, row.copy.nodeId, row) : [];
     });

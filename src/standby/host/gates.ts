@@ -16,6 +16,8 @@ const OPEN_WAIT_MS = 10_000;
 const FORGOTTEN_MS = 2 * LEASE_MS;
 /** How long a shutdown waits for the last rounds. */
 const LAST_ROUND_WAIT_MS = 30_000;
+/** A leader asks every second, and an election takes less than this. */
+const ASKED_MS = 8_000;
 const SHUTS_DOWN = "its host shuts down";
 
 /** A running container that mounts one of the volumes. */
@@ -66,7 +68,7 @@ export class Gates {
   readonly #gates = new Map<string, Gate>();
   /** The volumes of each container that is starting, or waits for that. */
   readonly #starts = new Set<{ readonly names: readonly string[] }>();
-  /** The standbys that leaders have lately asked about, by their first volume. */
+  /** The standbys for which the leader wants a last round, by their first volume. */
   readonly #asked = new Map<string, { readonly names: readonly string[]; readonly atMs: number }>();
   /** At a shutdown: the volumes that get no more acknowledged writes, and those with a last round. */
   readonly #sealed = new Set<string>();
@@ -84,16 +86,20 @@ export class Gates {
     this.#deps = deps;
   }
 
-  async answer({ names, order }: Question<"gate">, signal: AbortSignal): Promise<GateReport> {
+  async answer(
+    { names, order, wantsLast }: Question<"gate">,
+    signal: AbortSignal,
+  ): Promise<GateReport> {
     await this.#load();
     const refusal = order
       ? await this.#alone.use(signal, () => this.#obey(names, order, signal))
       : "";
     const atMs = Math.floor(this.#deps.clock.monoMs());
     for (const gate of this.#of(names)) gate.askedAtMs = atMs;
-    this.#asked.set(names[0] ?? "", { names, atMs });
+    if (wantsLast) this.#asked.set(names[0] ?? "", { names, atMs });
+    else this.#asked.delete(names[0] ?? "");
     for (const [name, asked] of this.#asked)
-      if (asked.atMs < atMs - LEASE_MS) this.#asked.delete(name);
+      if (asked.atMs < atMs - ASKED_MS) this.#asked.delete(name);
     const ticket: Ticket = {
       process: this.#process,
       limits: this.#limits,
@@ -131,7 +137,7 @@ export class Gates {
   async shutDown(): Promise<readonly string[]> {
     this.#shutdown.abort(new SwarmError("unavailable", SHUTS_DOWN));
     const { clock } = this.#deps;
-    const groups = [...this.#asked.values()].filter(({ atMs }) => atMs > clock.monoMs() - LEASE_MS);
+    const groups = [...this.#asked.values()].filter(({ atMs }) => atMs > clock.monoMs() - ASKED_MS);
     const { signal } = new AbortController();
     await withDeadline(clock, "sealing the gates", OPEN_WAIT_MS, signal, async inner => {
       for (const { names } of groups)

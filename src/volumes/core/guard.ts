@@ -15,7 +15,7 @@ import {
 } from "../../model/volumes/homes.ts";
 import { whyIrreplaceable } from "../../model/volumes/lost-writes.ts";
 import { whyMoving } from "../../model/volumes/moves.ts";
-import { fenceStandbys, hostOf, indexOfRound } from "../../model/volumes/standbys.ts";
+import { fenceStandbys, hostOf, indexOfRound, sentIndexOf } from "../../model/volumes/standbys.ts";
 import { doubtAbout, isInDoubt } from "../../model/volumes/trust.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 import { isInUse } from "./listing.ts";
@@ -82,12 +82,13 @@ export function mayDestroy(view: StateView, request: Request): Permit | string {
  * writes if it has one of them too, or if this state has sent one. Later ones are from a state that is lost.
  */
 export function mayDropRounds(
-  { sentIndexes }: Standby,
+  view: StateView,
+  row: Standby,
   { nodeId, rounds }: { readonly nodeId: string; readonly rounds: readonly string[] },
   ofHome: readonly string[],
 ): boolean {
   const isKnown = (round: string): boolean =>
-    ofHome.includes(round) || indexOfRound(round) <= (sentIndexes?.[nodeId] ?? 0);
+    ofHome.includes(round) || indexOfRound(round) <= sentIndexOf(view, row, nodeId);
   return rounds.length === 0 || rounds.some(isKnown);
 }
 

@@ -25,6 +25,7 @@ import { nodeUnsuitable } from "../../scheduler/core/explain.ts";
 import { demandOfGroup } from "../../scheduler/core/pair-demand.ts";
 import { Survey } from "../../scheduler/core/survey.ts";
 import { mayDestroy } from "./guard.ts";
+import { whyBehindBackup } from "./older-disk.ts";
 
 /** Whether volumes can move, and where to. All of this is decided before anything stops. */
 
@@ -59,7 +60,7 @@ export function obstacleAtSource(
     );
   }
   for (const name of group.names) {
-    const doubt = doubtAbout(view, name);
+    const doubt = doubtAbout(view, name) || whyBehindBackup(view, name);
     if (doubt !== "") return doubt;
     const volume = report.volumes.find(one => one.name === name);
     if (volume === undefined) return `the node does not have volume ${name} any more`;

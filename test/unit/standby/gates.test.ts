@@ -25,7 +25,10 @@ function aHost() {
   const startDaemon = (process: string) => {
     const gates = new Gates(process, { rules, clock, isMounted: async () => true });
     const ask = (order?: GateOrder) =>
-      gates.answer({ kind: "gate", names: ["db"], ...(order && { order }) }, never);
+      gates.answer(
+        { kind: "gate", names: ["db"], wantsLast: true, ...(order && { order }) },
+        never,
+      );
     return Object.assign(ask, { gates });
   };
   return { kernel, startDaemon };

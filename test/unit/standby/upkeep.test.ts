@@ -429,9 +429,9 @@ t.test("an older home is also recognized while the standby's host is down", asyn
 });
 
 t.test("a former standby keeps its copy if it has rounds of a state that is lost", async t => {
-  const jobsAfterReturn = async (round: string) => {
+  const jobsAfterReturn = async (round: string, nodeId = "n2") => {
     const { scene, home, jobs, upkeep, step } = rig({ copyAgeMs: 600_000 });
-    scene.patch({ sentIndexes: { n2: 7 } }).down("n2");
+    scene.patch({ sent: [{ nodeId, hostname: "n2", index: 7 }] }).down("n2");
     await step();
     scene.setNode("n2", "ready", "active");
     home.standby = { rounds: [round] };
@@ -440,6 +440,11 @@ t.test("a former standby keeps its copy if it has rounds of a state that is lost
     return { jobs, problems: scene.problems };
   };
   t.same((await jobsAfterReturn("7_known")).jobs, ["n2 drop-rounds"]);
+  t.same(
+    (await jobsAfterReturn("7_known", "removed")).jobs,
+    ["n2 drop-rounds"],
+    "it has joined again",
+  );
   t.match(await jobsAfterReturn("8_later"), {
     jobs: ["n2 promote", "n2 discard", "n2 drop-rounds"],
     problems:

@@ -65,7 +65,7 @@ export function olderDiskProblems(view: StateView): readonly Problem[] {
     const choice = hasNewerBackup
       ? `${name} has a newer backup, and gets no further ones until you choose. ` +
         `To continue with the older data instead: ${keep}`
-      : `swarmd has no newer backup of ${name}. Confirm the older data, which restarts its services`;
+      : `swarmd has no newer backup of ${name}. Confirm the older data to end this warning`;
     return {
       key: `older-disk/${nodeId}`,
       kind: "data",

@@ -15,7 +15,7 @@ import { homesOf, recordOn, tasksMounting } from "../../../model/volumes/homes.t
 import { exportCommand, lostWritesOf } from "../../../model/volumes/lost-writes.ts";
 import { whyMoving } from "../../../model/volumes/moves.ts";
 import { readVolume } from "../../../model/volumes/read-volume.ts";
-import { fenceStandbys, standbyOn } from "../../../model/volumes/standbys.ts";
+import { fenceStandbys, hasAllWrites, standbyOn } from "../../../model/volumes/standbys.ts";
 import { doubtAbout } from "../../../model/volumes/trust.ts";
 import { groupOf, usersOf } from "../../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
@@ -146,10 +146,11 @@ function existing(
 function promote(
   ctx: OperationContext,
   node: Node,
-  { id: standbyId, names, homeId, copy, isHomeEmpty }: Standby,
+  standby: Standby,
   { id, name, force }: SwitchArgs,
 ): Promise<MoveOffer & { readonly id: string }> {
   const { view } = ctx;
+  const { id: standbyId, names, homeId, copy, isHomeEmpty } = standby;
   const [host, home] = [nodeHostname(view, node.id), nodeHostname(view, homeId)];
   const isLost = isGone(nodeOf(view, homeId));
   // A lost home is never verified. If the standby's node has newer data, the move keeps that too.
@@ -163,7 +164,10 @@ function promote(
   }
   checkSwitch(view, node, names, force);
   const time = timeOfDay(copy?.atMs ?? 0);
-  ctx.warn(`${names.join(", ")} will have the data of ${time}: later writes stay on node ${home}`);
+  if (!hasAllWrites(standby))
+    ctx.warn(
+      `${names.join(", ")} will have the data of ${time}: later writes stay on node ${home}`,
+    );
   const doubt = copy === null ? "" : doubtAboutCopy(copy);
   if (doubt !== "") ctx.warn(`check the data afterwards: ${doubt}`);
   return startSwitch(ctx, node, { id, kind: "failover", standbyId, names });
