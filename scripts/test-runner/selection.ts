@@ -24,19 +24,13 @@ export const SHORT_E2E = e2e("cluster", "data", "edge", "order", "overlay-names"
 /** The levels that CI has whole. */
 const CI_LEVELS = [...SHORT_LEVELS, "integration", "chaos"];
 
-/** The files of those levels for which CI has no time. */
-export const NOT_IN_CI = [
-  "test/integration/package.test.ts",
-  "test/unit/model/linear-work.test.ts",
-];
-
 /**
- * CI adds the tests about users' data and traffic. It must end within 40 minutes on a clean machine,
+ * CI adds the tests about users' data and traffic. It must end within 55 minutes on a clean machine,
  * so it has none that must first fetch the newest Engine or the disk of the lab's servers.
  */
 export const CI_E2E = [
   ...SHORT_E2E,
-  ...e2e("access", "clients", "companions", "containers", "databases", "disks"),
+  ...e2e("access", "attention", "clients", "companions", "containers", "databases", "disks"),
   ...e2e("moves", "overlay-encrypted", "overlay-faults", "recovery", "standby", "stateful"),
   ...e2e("history", "judged-releases", "lost-host", "sick-hosts", "upgrade"),
 ].sort();
@@ -75,7 +69,7 @@ export function select(
 }
 
 function isInCi(level: string, step: string): boolean {
-  return CI_LEVELS.includes(level) ? !NOT_IN_CI.includes(step) : CI_E2E.includes(step);
+  return CI_LEVELS.includes(level) || CI_E2E.includes(step);
 }
 
 function isInShortRun(level: string, step: string): boolean {

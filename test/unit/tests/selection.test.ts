@@ -1,11 +1,5 @@
 import t from "tap";
-import {
-  CI_E2E,
-  LONG_FILES,
-  NOT_IN_CI,
-  SHORT_E2E,
-  select,
-} from "../../../scripts/test-runner/selection.ts";
+import { CI_E2E, LONG_FILES, SHORT_E2E, select } from "../../../scripts/test-runner/selection.ts";
 import { allStages, type Stage } from "../../../scripts/test-runner/stages.ts";
 
 const STAGES = allStages();
@@ -32,10 +26,7 @@ t.test(
 
 t.test("CI has a fixed set, and each end-to-end file that it names", async t => {
   const whole = levels("check", "unit", "process", "chaos", "integration");
-  t.same(
-    [...stepsOf(select(STAGES, [], true)?.stages), ...NOT_IN_CI].sort(),
-    [...whole, ...CI_E2E].sort(),
-  );
+  t.same([...stepsOf(select(STAGES, [], true)?.stages)].sort(), [...whole, ...CI_E2E].sort());
   t.same(levels("chaos"), ["chaos, 3 minutes", "chaos, a project's life"]);
 });
 
