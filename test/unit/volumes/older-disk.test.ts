@@ -9,8 +9,6 @@ import { watchDisks } from "../../../src/volumes/disk-stamps.ts";
 import { Scene } from "../../support/standby-scene.ts";
 import { drive } from "../../support/virtual-run.ts";
 
-const HOUR_MS = 3_600_000;
-
 /** The volumes are on n1, whose stamp the leader watches. */
 async function watched(t: Test) {
   const scene = new Scene();
@@ -25,7 +23,9 @@ async function watched(t: Test) {
   t.teardown(() => stop.abort());
   scene.describe("n1", { stampsDisk: true });
   void watchDisks({ store, clock, carrier: { ask }, logger: silentLogger }, stop.signal);
-  const pass = () => drive(clock, sleep(clock, HOUR_MS));
+  const pass = async () => {
+    for (let minute = 0; minute < 20; minute += 1) await drive(clock, sleep(clock, 60_000));
+  };
   const backUp = () => {
     const last = { atMs: clock.nowMs() - 1, bytes: 1, pauseMs: 0, generation: 0 };
     store.put({ op: "create", table: "backups", row: { ...newBackup("data", 0), last } });
