@@ -240,6 +240,13 @@ t.test("a cut link remains cut after a restart of the host", { skip }, async t =
   await untilPings(lab.host("m1"), host);
 });
 
+t.test("a pull from a public registry ends on the host's loopback", { skip }, async t => {
+  await t.rejects(
+    lab.host("w1").docker(["pull", "registry.invalid/app"]),
+    /proxyconnect .*127\.0\.0\.1:9/,
+  );
+});
+
 t.test("the Engine can be stopped and started", { skip }, async t => {
   const host = lab.host("w1");
   await host.stopEngine();

@@ -5,7 +5,7 @@ import { DAEMON_ENV } from "../../src/base/node-flags.ts";
 import { binPath, engineOf, type LabContext } from "./context.ts";
 import { engineStart } from "./engines.ts";
 import { withHeldSocket } from "./held-socket.ts";
-import { hostPaths, hostScope } from "./plan.ts";
+import { hostPaths, hostScope, planHosts } from "./plan.ts";
 import type { Service } from "./service.ts";
 
 /** The programs of a host and how they are started: the one place that knows their flags. */
@@ -14,6 +14,16 @@ const ENGINE_START_TIMEOUT_MS = 60_000;
 const ENGINE_STOP_TIMEOUT_MS = 60_000;
 const DAEMON_START_TIMEOUT_MS = 60_000;
 const DAEMON_STOP_TIMEOUT_MS = 60_000;
+
+/**
+ * Each task pulls its tag. With this proxy, at which nothing listens, a pull from a public registry fails
+ * on the host's own loopback, before any name is looked up. Registries on loopback never use a proxy.
+ */
+function withoutInternet({ config }: LabContext): Record<string, string> {
+  const proxy = "http://127.0.0.1:9";
+  const names = planHosts(config.managers, config.workers).map(({ name }) => name);
+  return { HTTP_PROXY: proxy, HTTPS_PROXY: proxy, NO_PROXY: [config.network, ...names].join() };
+}
 
 export function engineService(lab: LabContext, host: string): Service {
   const paths = hostPaths(lab.dir, host);
@@ -32,7 +42,7 @@ export function engineService(lab: LabContext, host: string): Service {
       ...start.args,
       ...lab.config.engineArgs,
     ],
-    env: start.env,
+    env: { ...start.env, ...withoutInternet(lab) },
     socket: paths.dockerSocket,
     log: paths.dockerLog,
     pidFile: paths.dockerPid,
