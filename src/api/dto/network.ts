@@ -91,7 +91,7 @@ export function networkDto(
     Internal: spec.Internal === true,
     Attachable: spec.Attachable === true,
     Ingress: spec.Ingress === true,
-    ConfigFrom: { Network: "" },
+    ConfigFrom: { Network: spec.ConfigFrom?.Network ?? "" },
     ConfigOnly: false,
     Containers: detail.local?.["Containers"] ?? null,
     Options: options(network),

@@ -251,7 +251,7 @@ async function create(exchange: Exchange): Promise<void> {
     // The docker command line sorts a service's networks by id, so the ids are in order of
     // creation.
     const args = { id: newOrderedId(ids, clock.nowMs()), spec: body };
-    const { id } = await control.call("network.create", args, exchange.signal);
+    const { id } = await exchange.run("network.create", args);
     exchange.reply(201, { Id: id, Warning: "" });
     return;
   }

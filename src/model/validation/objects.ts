@@ -90,9 +90,6 @@ const SUBNETS_MAX = 100;
 export function validateNetworkSpec(spec: NetworkSpec): void {
   const { Driver: driver = "" } = spec;
   if (!SHARED_DRIVERS.has(driver)) throw pluginNotFound(driver);
-  if (spec.ConfigFrom?.Network) {
-    throw refusal("an overlay network cannot use --config-from: give it --subnet and --opt itself");
-  }
   const { Driver: ipam = "" } = spec.IPAM ?? {};
   if (!IPAM_DRIVERS.has(ipam)) throw refusal(`error during lookup of plugin ${ipam}`);
   const subnets = spec.IPAM?.Config ?? [];

@@ -192,7 +192,7 @@ t.test("networks", async t => {
       ConfigOnly: [false],
     },
     needs: { "": { Name: "own", Driver: "overlay" }, "IPAM.Config[]": { Subnet: "10.9.0.0/24" } },
-    refused: { "ConfigFrom.Network": /cannot use --config-from/ },
+    refused: {},
     hidden: { CheckDuplicate: true },
     send: spec => inspected(rig, "networks", spec),
   });

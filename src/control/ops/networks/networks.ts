@@ -79,6 +79,10 @@ async function createNetwork(
   const spec = normalizeNetworkSpec(args.spec);
   refuseTakenName(ctx.view, args.id, spec.Name);
   validateNetworkSpec(spec);
+  if (spec.ConfigFrom?.Network)
+    ctx.warn(
+      "--config-from has no effect on an overlay network: give it --subnet and --opt itself",
+    );
   const { id } = args;
   const submit = (changes: readonly Change[]): Promise<void> =>
     ctx.submit(changes).catch(inPlainWords);
