@@ -19,6 +19,15 @@ export function lacksEngineRules(listing: string, wereSeen: boolean): boolean {
   return wereSeen || (lines.includes("-N DOCKER") && lines.includes("-P FORWARD DROP"));
 }
 
+/**
+ * Whether iptables drops what the Engine's bridges send. After a change to the Engine's nftables back end,
+ * the policy and the jump to the users' chain stay, and the rules that accept are gone.
+ */
+export function dropsBridges(listing: string): boolean {
+  const accepts = /^-A \S+ .*-i (docker|br-)\S* .*-j ACCEPT/m;
+  return /^-P FORWARD DROP/m.test(listing) && !accepts.test(listing);
+}
+
 /** Rules of iptables that accept packets of published ports, without their chain. */
 export const ACCEPT_RULES: readonly (readonly string[])[] = ["-i", "-o"].map(direction => [
   ...[direction, UPLINK.hostDevice],

@@ -8,6 +8,7 @@ import { FIREWALLD_TABLE, firewalldChanges } from "../core/firewalls.ts";
 import { type IsStranded, strandedOnHost } from "../core/flows.ts";
 import {
   ACCEPT_RULES,
+  dropsBridges,
   FORWARD_CHAIN,
   forwardChanges,
   hasEngineRules,
@@ -27,6 +28,12 @@ const NO_ENGINE_RULES =
   "containers on this node may not reach other networks: the Engine's firewall rules were removed " +
   "(iptables -F or nft flush ruleset). Restart the Engine to recreate them";
 
+const BRIDGES_DROPPED =
+  "containers on this node may not reach other networks: the Engine uses nftables, and the FORWARD " +
+  "policy of iptables drops their packets. To end that: iptables -P FORWARD ACCEPT";
+
+/** Only an Engine with the nftables back end has this table. */
+const LIST_ENGINE_TABLE = ["nft", "list", "table", "ip", "docker-bridges"];
 const DELETE_TABLE6 = ["nft", "delete", "table", "ip6", HOST_TABLE];
 
 const NOTHING_PUBLISHED: HostRules = {
@@ -63,6 +70,7 @@ export class HostProgram {
   #isForwardingOpen = false;
   #auditsWithoutEngineRules = 0;
   #hasSeenEngineRules = false;
+  #dropsBridges = false;
   /** Null while the rules of an earlier daemon are unknown. */
   #hadIpv6: boolean | null = null;
 
@@ -84,6 +92,7 @@ export class HostProgram {
 
   /** Faults of the host that swarmd does not repair. */
   get warnings(): readonly string[] {
+    if (this.#dropsBridges) return [BRIDGES_DROPPED];
     return this.#auditsWithoutEngineRules < 2 ? [] : [NO_ENGINE_RULES];
   }
 
@@ -174,7 +183,10 @@ export class HostProgram {
     for (const program of this.#programs()) {
       const listing = await this.#said([program, "-w", "-S"]);
       if (listing === null) continue;
-      if (program === "iptables") this.#watchEngineRules(listing);
+      if (program === "iptables") {
+        this.#watchEngineRules(listing);
+        this.#dropsBridges = dropsBridges(listing) && Boolean(await this.#said(LIST_ENGINE_TABLE));
+      }
       for (const change of forwardChanges(listing)) {
         await this.#quietly([program, "-w", ...change]);
       }

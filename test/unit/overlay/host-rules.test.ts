@@ -15,6 +15,8 @@ const NO_TABLE = "Error: No such file or directory";
 class Nft implements Commands {
   table = "";
   fault = "";
+  /** That of an Engine with the nftables back end. */
+  engineTable = "";
   /** Resolves when the rules are loaded, before nft ends. */
   loaded = newDeferred<void>();
   mayEnd: Promise<void> = Promise.resolve();
@@ -36,6 +38,7 @@ class Nft implements Commands {
     if (command[0] === "iptables") return changed(this.filter, command.slice(2));
     if (command[0] === "ip6tables") return changed(this.filter6, command.slice(2));
     if (command[0] !== "nft") return "";
+    if (command.includes("docker-bridges")) return this.engineTable;
     if (command.includes("firewalld")) {
       // Version 0.9 has other chains than 1.0.
       const isThere = !command.includes("chain") || command.includes("filter_FORWARD_IN_ZONES");
@@ -224,4 +227,19 @@ t.test("the Engine's firewall rules are missed also if their chains have gone", 
   // The state after `nft flush ruleset`.
   t.match(await warningsWith("-P FORWARD ACCEPT"), [/Restart the Engine/]);
   t.same(await warningsWith(...engine), []);
+});
+
+t.test("a policy that cuts off the containers of an Engine with nftables is named", async t => {
+  const { nft, program, publish } = await programmed(t);
+  const warningsWith = async (...filter: string[]): Promise<readonly string[]> => {
+    nft.filter = [...filter, "-A FORWARD -j DOCKER-USER"];
+    await program.audit();
+    return program.warnings;
+  };
+  nft.engineTable = "table ip docker-bridges {}";
+  publish(80);
+  await program.sync();
+  t.match(await warningsWith("-P FORWARD DROP"), [/iptables -P FORWARD ACCEPT/]);
+  t.same(await warningsWith("-P FORWARD ACCEPT"), []);
+  t.same(await warningsWith("-P FORWARD DROP", "-A FORWARD -i docker+ -j ACCEPT"), []);
 });
