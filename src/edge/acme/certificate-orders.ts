@@ -9,7 +9,14 @@ import type { Edge, SiteCertificate } from "../../model/state/rows.ts";
 import { type Validity, validityOf } from "../../pki/certificate.ts";
 import { loadPrivateKey, newKeyPair } from "../../pki/keys.ts";
 import { type Duty, onChanges } from "../../state/on-changes.ts";
-import { planOrders, renewalIn, renewalMs, retryMs, wantedNames } from "../core/orders.ts";
+import {
+  limitedRetryMs,
+  planOrders,
+  renewalIn,
+  renewalMs,
+  retryMs,
+  wantedNames,
+} from "../core/orders.ts";
 import { AcmeClient, type RenewalAdvice } from "./client.ts";
 import { passSelfCheck, type SelfCheckDeps } from "./self-check.ts";
 import { isProblem } from "./session.ts";
@@ -161,10 +168,14 @@ export class CertificateOrders {
     const askedMs = isSwarmError(error) ? Number(error.details["retryAfterMs"] ?? 0) : 0;
     const failures = row.failures + 1;
     const nowMs = this.#deps.clock.nowMs();
+    const pauseMs =
+      askedMs > 0 && isProblem(error, "rateLimited")
+        ? limitedRetryMs(failures, askedMs)
+        : retryMs(failures, askedMs, row.expiresAtMs - nowMs);
     return {
       failures,
       problem: errorMessage(error),
-      orderAtMs: nowMs + retryMs(failures, askedMs, row.expiresAtMs - nowMs),
+      orderAtMs: nowMs + pauseMs,
       // A slow authority may still issue the certificate, so its order is continued once.
       ...((isSwarmError(error, "failed_precondition") || row.order !== null) && { order: null }),
     };

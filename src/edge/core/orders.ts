@@ -94,3 +94,11 @@ export function retryMs(failures: number, askedMs = 0, leftMs = Number.POSITIVE_
   const pauseMs = Math.min(usualMs, Math.max(URGENT_RETRY_MS, Math.round(Math.abs(leftMs) / 4)));
   return Math.min(PAUSE_MAX_MS, Math.max(pauseMs, askedMs));
 }
+
+/**
+ * The pause if a rate limit has named its end. The limit of a shared domain refills within seconds, so a
+ * pause of a day would miss it. Others take those places too, so the tries still become rarer.
+ */
+export function limitedRetryMs(failures: number, askedMs: number): number {
+  return retryMs(failures, askedMs, 0);
+}

@@ -1,5 +1,5 @@
 import t from "tap";
-import { planOrders, renewalMs, retryMs } from "../../../src/edge/core/orders.ts";
+import { limitedRetryMs, planOrders, renewalMs, retryMs } from "../../../src/edge/core/orders.ts";
 import { certificateFor } from "../../../src/model/state/edge.ts";
 import type { SiteCertificate } from "../../../src/model/state/rows.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
@@ -99,6 +99,10 @@ t.test("renewals and repetitions", async t => {
     [60_000, 600_000, 6_000_000, DAY_MS, DAY_MS],
   );
   t.equal(retryMs(1, 3_600_000), 3_600_000, "the authority asks for an hour");
+  t.same(
+    [5_000, DAY_MS].map(askedMs => limitedRetryMs(9, askedMs)),
+    [1_200_000, DAY_MS],
+  );
   t.equal(retryMs(1, 1e12), 2 * DAY_MS);
 });
 
