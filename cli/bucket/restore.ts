@@ -1,6 +1,8 @@
 import type { RecoveryView, RestoreView } from "../../src/model/answers/bucket-views.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
+import { runsOlder } from "../../src/model/state/abilities.ts";
 import type { BucketAccess } from "../../src/model/state/bucket-rows.ts";
+import { exactTime } from "../../src/model/text/compose-commands.ts";
 import type { ApiClient } from "../client.ts";
 import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
@@ -27,6 +29,29 @@ function offerText({ volumes, to, services, silentHosts }: RestoreView, nowMs: n
   return `${lines.join("\n")}\n`;
 }
 
+/** Throws if the plan leaves a decision that `--yes` does not make. */
+function checkObvious(
+  { volumes, rivals, silentHosts: [silent] }: RestoreView,
+  command: string,
+  nowMs: number,
+): void {
+  // COMPAT(0.5): its leader cannot check a host, and ignores `ifOff`.
+  if (rivals === undefined && silent !== undefined)
+    throw new CliError(
+      `${runsOlder("the leader")}. Or make sure that ${silent} is off, and leave out --yes`,
+    );
+  if (!rivals?.length) return;
+  const offer = (what: string, atMs: number): string =>
+    `  ${what}: discards the writes since ${whenText(atMs, nowMs)}\n` +
+    `    ${command} --at ${exactTime(Math.ceil(atMs))}`;
+  const lines = [
+    "the newest backup may be from after a loss of data, so nothing was changed. Choose one:",
+    offer("the newest backup", Math.max(...volumes.map(({ atMs }) => atMs))),
+    ...rivals.map(atMs => offer("the last one before that loss", atMs)),
+  ];
+  throw new CliError(lines.join("\n"));
+}
+
 /** `swarmd volume restore`. */
 export async function restoreVolume(
   context: CliContext,
@@ -35,11 +60,16 @@ export async function restoreVolume(
   flags: MoveFlags & { readonly at?: string },
 ): Promise<void> {
   const request = (to: string, at: number, plan: boolean): Promise<RestoreView> =>
-    context
-      .client()
-      .own(RESTORE, { params: { name }, query: { to, at, plan, force: true, ifOff: flags.yes } });
+    context.client().own(RESTORE, {
+      params: { name },
+      query: { to, at, plan, force: !flags.yes, ifOff: flags.yes },
+    });
   const at = flags.at === undefined ? 0 : parseAt(flags.at, context.nowMs());
-  let restore = await request(node, at, flags.yes !== true);
+  let restore = await request(node, at, true);
+  if (flags.yes === true) {
+    checkObvious(restore, `swarmd volume restore ${name} ${node}`.trim(), context.nowMs());
+    restore = await request(node, at, false);
+  }
   context.out(offerText(restore, context.nowMs()));
   if (flags.yes !== true) {
     await confirm(context, "Continue?");

@@ -181,7 +181,8 @@ async function start(
   const failedUp = wish.to === 0 && wish.at === 0 ? (flags.failedUp ?? null) : null;
   const hasTime = wish.rollback === true && wish.at > 0;
   const plan = dryRun || !yes || hasTime || failedUp !== null;
-  const view = await send({ plan, force: yes });
+  // COMPAT(0.5): it ignores `ifOff`. Without `force`, it refuses if a host is silent.
+  const view = await send({ plan });
   // COMPAT(0.5): it ignores the time of a rollback.
   if (hasTime && view.isDone === undefined) throw new CliError(runsOlder("the leader"));
   if (failedUp !== null && failedUp !== view.lastRelease) {
@@ -197,7 +198,7 @@ async function start(
   if (dryRun || !plan || view.isDone) return view;
   if (!yes) await confirm(context, "Continue?");
   // Only what was shown: a further backup or release may have come meanwhile.
-  const force = yes || view.silentHosts.length > 0;
+  const force = !yes && view.silentHosts.length > 0;
   return send({ lastRelease: view.lastRelease, at: Math.floor(view.atMs), force });
 }
 

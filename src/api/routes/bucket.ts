@@ -101,8 +101,8 @@ export const BUCKET_ROUTES = [
     }),
     help:
       "Starts a move that restores the newest backup, or the last one until `?at=` in epoch milliseconds, " +
-      "on node `?to=`. `?force=true`: also if a node that is down may still use the volume, " +
-      "with `?ifOff=true` unless other nodes reach its host. " +
+      "on node `?to=`. `?force=true`: also if a node that is down may still use the volume. " +
+      "`?ifOff=true`: the same, unless other nodes reach its host. " +
       "`?plan=true`: starts nothing. The name may list several volumes of a service, with commas.",
   }),
   ownRoute({

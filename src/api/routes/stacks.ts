@@ -159,7 +159,7 @@ export const STACK_ROUTES = [
       "`?at=` in epoch milliseconds. `?rollback=true`: returns to the services and the data before the " +
       "last release instead, or to those of release `?to=N`. If several choices are reasonable, it needs " +
       "`?at=`. `?lastRelease=N`: only if that is still the " +
-      "newest. `?force=true`: also if a node that is down may still run services, with `?ifOff=true` " +
+      "newest. `?force=true`: also if a node that is down may still run services. `?ifOff=true`: the same, " +
       "unless other nodes reach its host. `?plan=true`, " +
       "`?interruptJobs=true` and `?user=`: as for a rollback.",
   }),

@@ -53,7 +53,7 @@ export interface ProjectRestoreArgs extends Pick<Provenance, "user"> {
   readonly lastRelease: number;
   /** Also if a node that is down may still run tasks of the project. */
   readonly force: boolean;
-  /** But not if other nodes reach its host. */
+  /** The same, unless other nodes reach its host. It wins over `force`. */
   readonly ifOff?: boolean;
   readonly interruptsJobs: boolean;
   readonly isPlan: boolean;
@@ -91,7 +91,7 @@ export async function restoreProject(
   return ctx.exclusive([`stack/${stack}`, "volumes", ...locks], async () => {
     const parts = await partsFor(ctx, stack, choice.sources);
     const silentHosts = silentHostsOf(view, stack);
-    if (silentHosts.length > 0 && !args.force && !isPlan)
+    if (silentHosts.length > 0 && !args.force && !args.ifOff && !isPlan)
       refusePlainly(`node ${silentHosts[0]} is down and may still run services of ${stack}`);
     if (!isPlan) {
       if (args.ifOff) await checkHostsAreOff(ctx, silentHosts);

@@ -60,6 +60,11 @@ export interface RestoreView {
     /** The volume that gets the data which the node has now. Empty if it has none. */
     readonly keptAs: string;
   })[];
+  /**
+   * The times of the last backups before a recent loss of data, which are as reasonable a choice.
+   * COMPAT(0.5): its leader sends no list.
+   */
+  readonly rivals?: readonly number[];
   /** The services that restart. */
   readonly services: readonly string[];
   /** Hosts that are down, and may still run the services. */

@@ -8,6 +8,12 @@ export function composeCommand(stack: string, words: string): string {
 
 /** Names exactly this data, so it means the same whenever it is run. Without a release, the code stays. */
 export function undoCommand(stack: string, release: number | undefined, atMs: number): string {
+  const verb = release ? `rollback --data ${release}` : "restore";
+  return composeCommand(stack, `${verb} --at ${exactTime(atMs)}`);
+}
+
+/** For `--at`. */
+export function exactTime(atMs: number): string {
   // Swedish dates are those of ISO 8601.
   const format = new Intl.DateTimeFormat("sv", {
     timeZone: "UTC",
@@ -15,6 +21,5 @@ export function undoCommand(stack: string, release: number | undefined, atMs: nu
     timeStyle: "medium",
   });
   const fraction = String(Math.floor(atMs) % MS_PER_S).padStart(3, "0");
-  const at = `${format.format(atMs).replace(" ", "T")}.${fraction}Z`;
-  return composeCommand(stack, `${release ? `rollback --data ${release}` : "restore"} --at ${at}`);
+  return `${format.format(atMs).replace(" ", "T")}.${fraction}Z`;
 }

@@ -32,6 +32,7 @@ async function world(form: DataForm = { data: "keep" }) {
     partialId: "",
     isOfOther: false,
     hasRestic: true,
+    isHostOn: false,
   };
   const catalog: BucketCatalog = {
     open: async ({ password }) => {
@@ -54,6 +55,7 @@ async function world(form: DataForm = { data: "keep" }) {
   const ask: NodeAsker["ask"] = async (nodeId, question) => {
     if (question.kind === "can-back-up" && nodeId === "w2" && !bucket.hasRestic)
       throw new Error("restic is not installed");
+    if (question.kind === "reach") return { reached: bucket.isHostOn };
     if (question.kind !== "measure-volumes") return {};
     const names = question.names.filter(name => filled[nodeId]?.includes(name));
     return {
@@ -159,6 +161,25 @@ t.test("after the loss of a host, all volumes of the service go to one node", as
   t.equal(rig.store.view.table("moves").size, 0);
   rig.bucket.snapshots = [aSnapshot(2, GIB)];
   t.match(await refusal(rig, "volume.restore", { ...RESTORE, force: true }), /w2 has no room/);
+  t.same(plan.rivals, [], "so little data is no reason to ask");
+  rig.bucket.snapshots = [aSnapshot(2, 1), aSnapshot(1, GIB)];
+  t.same(
+    (await rig.client.call("volume.restore", { ...RESTORE, isPlan: true }, never)).rivals,
+    [1],
+  );
+});
+
+t.test("ifOff needs no force, but is refused while the silent host is on", async t => {
+  const rig = await world();
+  rig.loseHost();
+  const status = { ...aNode({ id: "w1" }).status, state: "down", addr: "10.9.9.9" } as const;
+  rig.store.put({ op: "patch", table: "nodes", id: "w1", fields: { status } });
+  const request = { ...RESTORE, ifOff: true };
+  rig.bucket.isHostOn = true;
+  for (const isPlan of [true, false])
+    t.match(await refusal(rig, "volume.restore", { ...request, isPlan }), /host is on/);
+  rig.bucket.isHostOn = false;
+  t.match(await rig.client.call("volume.restore", request, never), { id: "restore", to: "w2" });
 });
 
 t.test("node rm lets a stateful replica start empty, and names its backup", async t => {

@@ -106,6 +106,12 @@ async function chooseMoment(
   );
 }
 
+export interface BackupChoice {
+  readonly chosen: readonly Chosen[];
+  /** As in `RestoreView`. */
+  readonly rivals: readonly number[];
+}
+
 /**
  * Volumes that were copied together come from one moment. An `optional` one without a backup is left
  * out. `atMs`: the last backups until then; null: the newest.
@@ -115,7 +121,7 @@ export async function chooseBackups(
   names: readonly string[],
   optional: readonly string[],
   atMs: number | null,
-): Promise<readonly Chosen[]> {
+): Promise<BackupChoice> {
   const all = await Promise.all([...names, ...optional].map(name => historyOf(ctx, name, atMs)));
   for (const history of all.filter(({ candidates }) => candidates.length === 0)) {
     if (names.includes(history.name)) throw rpcError("not_found", lackOf(ctx, history));
@@ -123,11 +129,14 @@ export async function chooseBackups(
   }
   const groups = copiedTogether(all.filter(({ candidates }) => candidates.length > 0));
   const chosen = (await Promise.all(groups.map(group => chooseMoment(ctx, group)))).flat();
+  const rivals = new Set<number>();
   for (const history of all) {
     const one = chosen.find(({ name }) => name === history.name);
     if (one?.isForeign) ctx.warn(`another cluster has made this backup of ${one.name}`);
-    for (const { text } of one && atMs === null ? doubtsAbout(one, history.all) : [])
+    for (const { text, rival } of one && atMs === null ? doubtsAbout(one, history.all) : []) {
       ctx.warn(`${text}: see swarmd volume backup --list ${history.name}`);
+      if (rival !== undefined) rivals.add(rival.atMs);
+    }
   }
-  return chosen;
+  return { chosen, rivals: [...rivals] };
 }

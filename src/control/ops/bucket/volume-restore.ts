@@ -1,4 +1,3 @@
-import type { Chosen } from "../../../bucket/core/choice.ts";
 import { backupPolicyOf, keptNames, OFF } from "../../../bucket/core/policy.ts";
 import { recordOf } from "../../../bucket/core/project-backups.ts";
 import { projectOf } from "../../../bucket/core/projects.ts";
@@ -33,7 +32,7 @@ import { checkHostsAreOff } from "../volumes/silent-hosts.ts";
 import { checkCopyable, checkSwitch, silentTasks, startSwitch } from "../volumes/volume-data.ts";
 import { offerOf } from "../volumes/volume-moves.ts";
 import { answered, readyNodes, reportOf, reportsOf } from "../volumes/volume-reports.ts";
-import { chooseBackups, listBackups, withoutRecord } from "./backup-choice.ts";
+import { type BackupChoice, chooseBackups, listBackups, withoutRecord } from "./backup-choice.ts";
 import { patchBackups, theBucket } from "./bucket.ts";
 
 /** Brings volumes back from the bucket. A restore is a move whose source is a snapshot. */
@@ -52,7 +51,7 @@ interface RestoreArgs {
   readonly atMs: number | null;
   /** Also if a node that is down may still run tasks of the volume. */
   readonly force: boolean;
-  /** But not if other nodes reach its host. */
+  /** The same, unless other nodes reach its host. It wins over `force`. */
   readonly ifOff?: boolean;
   /** Changes nothing. */
   readonly isPlan: boolean;
@@ -65,7 +64,7 @@ function liveHomes(view: StateView, names: readonly string[]): readonly Node[] {
 }
 
 /** The named volumes, and the lost ones that their services need too. */
-async function chooseAll(ctx: OperationContext, args: RestoreArgs): Promise<readonly Chosen[]> {
+async function chooseAll(ctx: OperationContext, args: RestoreArgs): Promise<BackupChoice> {
   const { view } = ctx;
   const names = [...new Set([args.name, ...(args.others ?? [])])];
   if (names.length > BACKED_UP_AT_ONCE)
@@ -80,7 +79,7 @@ async function chooseAll(ctx: OperationContext, args: RestoreArgs): Promise<read
   );
   const isLost = (name: string): boolean => liveHomes(view, [name]).length === 0;
   const lost = rest.filter(isLost).slice(0, BACKED_UP_AT_ONCE - names.length);
-  const chosen = await chooseBackups(ctx, names, lost, args.atMs);
+  const choice = await chooseBackups(ctx, names, lost, args.atMs);
   const staying = rest.filter(name => !isLost(name)).slice(0, BACKED_UP_AT_ONCE - names.length);
   if (staying.length > 0) {
     ctx.warn(
@@ -95,7 +94,7 @@ async function chooseAll(ctx: OperationContext, args: RestoreArgs): Promise<read
         "To continue with that instead, follow swarmd status",
     );
   }
-  return chosen;
+  return choice;
 }
 
 /** The volume's home, or a node that the scheduler chooses if that is lost. */
@@ -132,7 +131,7 @@ export function checkTarget(
 
 async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<RestoreView> {
   const { view, nowMs } = ctx;
-  const chosen = await chooseAll(ctx, args);
+  const { chosen, rivals } = await chooseAll(ctx, args);
   const names = chosen.map(({ name }) => name);
   const size = { bytes: chosen.reduce((sum, { bytes }) => sum + bytes, 0), files: 0 };
   const node =
@@ -150,8 +149,8 @@ async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<
     const silentHosts = silentTasks(view, names, node).map(({ nodeId }) =>
       nodeHostname(view, nodeId),
     );
-    if (args.ifOff && !args.isPlan) await checkHostsAreOff(ctx, silentHosts);
-    checkSwitch(view, node, names, args.force || args.isPlan);
+    if (args.ifOff) await checkHostsAreOff(ctx, silentHosts);
+    checkSwitch(view, node, names, args.force || args.ifOff || args.isPlan);
     const asideOf = (name: string): string => freeAsideName(view, node.id, name, nowMs);
     const backups = chosen.map(({ id, name, length }) => {
       return { snapshot: id, ...(length && { length }), keptAs: asideOf(name) };
@@ -192,6 +191,7 @@ async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<
       to,
       volumes,
       services,
+      rivals,
       silentHosts: [...new Set(silentHosts)],
     };
   });
@@ -212,7 +212,7 @@ async function prepareExport(
   const { view } = ctx;
   const outside = paths.find(path => path.split("/").includes("..") || path.includes("\0"));
   if (outside !== undefined) refuse(`${outside} is not a path below the root of the volume`);
-  const [backup] = await chooseBackups(ctx, [name], [], atMs);
+  const [backup] = (await chooseBackups(ctx, [name], [], atMs)).chosen;
   const { id: snapshot = "", bytes = 0, length } = backup ?? {};
   // The volume's node and the leader have the keys anyway.
   const home = liveHomes(view, [name]).find(({ description }) => description?.exportsBackups);
