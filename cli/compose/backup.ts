@@ -2,6 +2,7 @@ import type { ListedProjectBackup, ProjectVolume } from "../../src/model/answers
 import { isRefusal } from "../../src/model/api/answer-notes.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import { composeCommand } from "../../src/model/text/compose-commands.ts";
+import { orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
@@ -41,6 +42,30 @@ export async function backup(
   if (failures.length > 0) throw new CliError(failures.join("\n"));
   if (!isOneMoment(volumes)) return context.warn(NOT_ONE_MOMENT);
   context.out(`${name} is backed up, as it was at ${timeOf(volumes)}.\n`);
+}
+
+/**
+ * Without its services, a project has no labels, dumps or releases, and gets no backups. So this is the
+ * one that precedes the code of the next `up`.
+ */
+export async function backUpBeforeDown(context: CliContext, name: string): Promise<void> {
+  try {
+    // COMPAT(0.4): its managers have neither this route nor its operation.
+    const data = await orNull(
+      context.client().own("GET /swarmd/v1/stacks/{name}/data", { params: { name } }),
+      [404, 501],
+    );
+    const hasBackups = ({ last, state }: ProjectVolume): boolean =>
+      last !== null || state !== "ended";
+    if (!data?.volumes.some(hasBackups)) return;
+    const wait = { afterwards: "", timeout: PATIENCE };
+    const volumes = await backUp(context, name, ({ state }) => state === "ended", wait);
+    if (failureLines(volumes).length > 0) throw new CliError(failureLines(volumes).join("\n"));
+    context.out(`${name} is backed up, as it was at ${timeOf(volumes)}.\n`);
+  } catch (error) {
+    if (context.interrupt.aborted) throw error;
+    context.warn(`warning: ${name} goes down without a backup of this moment: ${faultText(error)}`);
+  }
 }
 
 /** Requests a backup, and waits until each of its volumes passes the test. */

@@ -10,6 +10,7 @@ import { CliError, EXIT_USAGE } from "../errors.ts";
 import { type JobWaitFlags, waitForJobs } from "../releases/job-wait.ts";
 import { removeAll, untilGone } from "../stack/removal.ts";
 import type { ApiService } from "../types.ts";
+import { backUpBeforeDown } from "./backup.ts";
 import { isAnonymousVolume } from "./core/names.ts";
 import type { Project } from "./core/project.ts";
 import { openDeployed, openProject, type ProjectFlags, projectName, statusOf } from "./open.ts";
@@ -59,6 +60,11 @@ export async function down(
   const project = options.volumes === true ? await openProject(quietly, flags) : null;
   const stack = project?.name ?? (await projectName(context, flags));
   await waitForJobs(context, stack, options);
+  if (options.volumes !== true) {
+    await backUpBeforeDown(context, stack);
+    // Another user may have started a migration meanwhile.
+    await waitForJobs(context, stack, options);
+  }
   const { specs } = await statusOf(context, stack);
   const removed = await removeAll(context, stack);
   if (removed.length === 0) context.warn(`Nothing found in stack: ${stack}`);

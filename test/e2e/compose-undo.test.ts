@@ -206,6 +206,14 @@ t.test("a project goes back as a whole", { skip }, async t => {
     t.match(await compose("backup --list"), new RegExp(`before release ${release}\n`));
   });
 
+  await t.test("the data from before a down outlasts the migration of the next up", async t => {
+    t.match(await compose("down"), /shop is backed up/);
+    await edit("after-down", DROP);
+    const [advice = "none"] = /restore --at \S+/.exec(await compose("up")) ?? [];
+    await compose(`${advice} --yes`);
+    t.match(await ask("rows"), /^after-down .*888888/s);
+  });
+
   await t.test("--yes does not restore beside a host whose daemon is silent", async t => {
     await m3.kill();
     const isDown = async () => (await m1.tryExec(["swarmd", "node", "ls"])).stdout.includes("Down");

@@ -8,6 +8,8 @@ import { hasShrunk } from "./snapshots.ts";
 
 /** A volume that shrinks regularly must not fill the bucket. */
 const PROTECTED_MAX = 10;
+/** As long as a release can be undone. */
+const DOWN_KEPT_MS = 7 * MS_PER_DAY;
 /** 1 January 1970 was a Thursday, and weeks begin on Monday. */
 const DAYS_SINCE_MONDAY = 3;
 
@@ -88,6 +90,21 @@ function beforeBreaks<T extends Snapshot>(backups: readonly T[]): readonly T[] {
   return found.slice(0, PROTECTED_MAX);
 }
 
+/** The last ones before `compose down`. New code follows them, and no release pins them. */
+function beforeDowns<T extends Snapshot>(backups: readonly T[]): readonly T[] {
+  const sinceMs = (backups[0]?.atMs ?? 0) - DOWN_KEPT_MS;
+  const found = backups.filter((one, i) => {
+    const [own, next] = [one, backups[i - 1]].map(each => each?.record?.history?.beganAtMs);
+    return (
+      own !== undefined &&
+      next !== undefined &&
+      own !== next &&
+      (backups[i - 1]?.atMs ?? 0) > sinceMs
+    );
+  });
+  return found.slice(0, PROTECTED_MAX);
+}
+
 export interface Retained<T extends Snapshot> {
   readonly keep: Retention;
   /** The times of the backups that releases need. */
@@ -106,7 +123,11 @@ export function expired<T extends Snapshot>(
   project: readonly Listed[] = [],
 ): readonly (readonly T[])[] {
   const kept = volumes.flatMap(({ complete, keep }) => {
-    return [...keptWithProject(complete, keep, project), ...beforeBreaks(complete)];
+    return [
+      ...keptWithProject(complete, keep, project),
+      ...beforeBreaks(complete),
+      ...beforeDowns(complete),
+    ];
   });
   const moments = new Set(kept.map(({ atMs }) => atMs));
   return volumes.map(({ complete, unconfirmed, keep, pinned = [] }) => {

@@ -16,7 +16,7 @@ import type { DataBefore, RunOfNewCode } from "../../model/state/release-rows.ts
 import { currentNumber, releasesOf } from "../../model/state/releases.ts";
 import { unscoped } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { composeCommand } from "../../model/text/compose-commands.ts";
+import { composeCommand, undoCommand } from "../../model/text/compose-commands.ts";
 import { backupOf, bucketOf } from "../../model/volumes/backups.ts";
 import { homesOf } from "../../model/volumes/homes.ts";
 import { whyTorn } from "../../model/volumes/project-restores.ts";
@@ -145,12 +145,27 @@ export function backupPlan(view: StateView, stack: string, steps: readonly Step[
   });
   // There is no release to return to, even if a `compose run` has left a user of a volume.
   if (servicesOfStack(view, stack).length === 0) {
-    const isUsed = steps.some(({ after }) => after !== undefined && hasData(view, after));
-    return isUsed ? without("the project is down") : none;
+    const specs = steps.flatMap(({ after }) => (after && hasData(view, after) ? after : []));
+    if (specs.length === 0) return none;
+    const atMs = lastCommonBackup(view, specs.flatMap(keptVolumesOf));
+    if (atMs === null) return without("the project is down");
+    const command = undoCommand(stack, undefined, atMs);
+    const note = `the project is down. To return to its last backup afterwards: ${command}`;
+    return { needsBackup: false, notes: [note] };
   }
   if (volumesOfProject(view, stack).length === 0) return none;
   if (bucket.isPaused) return without("backups are paused: see swarmd bucket status");
   return { needsBackup, wantsBackup, notes: [] };
+}
+
+/** The time of the volumes' last backup, if that has succeeded for all that have backups. */
+function lastCommonBackup(view: StateView, names: readonly string[]): number | null {
+  const rows = names
+    .flatMap(name => backupOf(view, name) ?? [])
+    .filter(({ last }) => last !== null);
+  const copies = rows.flatMap(({ copy, run, failure }) => (copy && !run && !failure ? copy : []));
+  const isOne = copies.length === rows.length && new Set(copies.map(one => one.moment)).size === 1;
+  return isOne ? Math.min(...copies.map(({ atMs }) => atMs)) : null;
 }
 
 /** Any program may migrate when it starts. */

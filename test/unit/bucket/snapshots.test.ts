@@ -60,6 +60,17 @@ t.test("a day of all backups, 14 days and 8 weeks are kept", async t => {
   t.equal(kept.at(-1), `h${24 * 7 * 13 - 1}`);
 });
 
+t.test("the last backup before a down stays for a week", async t => {
+  const history = { release: 1, code: "", jobs: [], others: [], gaps: [] };
+  const fieldsAt = (hour: number): Partial<Snapshot> => ({
+    record: { volumes: [], oldDumps: [], history: { ...history, beganAtMs: hour > 5 ? 2 : 1 } },
+  });
+  t.same(
+    [7, 9].map(days => after(24 * days, fieldsAt).includes("h5")),
+    [true, false],
+  );
+});
+
 t.test("an empty volume never pushes the last good backup out", async t => {
   const year = 24 * 365;
   t.ok(after(year, hour => (hour > 5 ? { bytes: 4 } : {})).includes("h5"), "it has shrunk");

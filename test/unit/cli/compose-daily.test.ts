@@ -210,3 +210,56 @@ t.test("down --volumes keeps the last writes before a failover", async t => {
   t.same(seen.filter(({ url }) => url.includes("/volumes/n")).length, 1);
   t.match(JSON.stringify(ran), "m3/shop_db stays, because it has the last writes");
 });
+
+t.test("down backs the project up first, and continues if that fails", async t => {
+  const down = (volume: object) =>
+    compose(t, "compose down", [], {
+      "GET /swarmd/v1/stacks/shop/data": {
+        volumes: [{ name: "shop_db", state: "ended", last: {}, failure: "", ...volume }],
+      },
+      "POST /swarmd/v1/stacks/shop/backups": [],
+      ...Object.fromEntries(
+        ["networks", "secrets", "configs", "swarmd/v1/volumes"].map(path => [`GET /${path}`, []]),
+      ),
+    });
+  t.match(await down({ copy: { atMs: 1 } }), { out: /shop is backed up/, error: null });
+  const failed = await down({ failure: "no room" });
+  t.match([String(failed.err), failed.error], [/without a backup .* no room/, null]);
+  const { seen } = await down({ last: null });
+  t.notOk(
+    seen.some(({ url }) => url.endsWith("/backups")),
+    "the cluster has no bucket",
+  );
+});
+
+t.test(
+  "volume restore --yes makes no choice, and trusts no old leader with a silent host",
+  async t => {
+    const restore = async (view: object) => {
+      const volumes = [{ name: "db", bytes: 1, atMs: 9_000 }];
+      const { socket, seen } = await fakeDaemon(t, {
+        "GET /swarmd/v1/volumes": [],
+        "POST /swarmd/v1/bucket/volumes/db/restore": {
+          volumes,
+          services: [],
+          silentHosts: ["m3"],
+          ...view,
+        },
+      });
+      const { error } = await runProgram(
+        socket,
+        ["volume", "restore", "--yes", "--detach", "db"],
+        addCommands,
+      );
+      const starts = seen
+        .map(({ url }) => url)
+        .filter(url => /restore(?!.*plan=(1|true))/.test(url));
+      return { text: String(error), starts };
+    };
+    const [unclear, old] = [await restore({ rivals: [2_500] }), await restore({})];
+    t.match(unclear.text, /restore db --at \S+:09.000Z\n.*\n.* restore db --at \S+:02.500Z$/);
+    t.match(old.text, /older swarmd.* m3 is off/);
+    t.same([unclear.starts, old.starts], [[], []]);
+    t.match((await restore({ rivals: [] })).starts, [/^(?!.*force=(1|true)).*ifOff/]);
+  },
+);
