@@ -106,7 +106,7 @@ export async function up(
   if (flags.start === false && flags.dryRun !== true) {
     await fetchImages(context, (await send()).request.Services ?? [], flags);
     await copyDirectories(context, directories, { ...flags, isLast: false });
-    const done = "The cluster has the images and files. To start the services: swarmd compose up";
+    const done = "The managers have the images and files. To start the services: swarmd compose up";
     return context.out(`${[...imports, done].join("\n")}\n`);
   }
   if (imports.length > 0) throw new CliError(imports.join("\n"));
