@@ -16,9 +16,10 @@ import { FILES_MAX, FILES_MAX_BYTES } from "../../src/model/service/options/proj
 import { accessText } from "../../src/model/volumes/file-traits.ts";
 import { isClutter } from "../../src/model/volumes/fill-plan.ts";
 import { CliError } from "../errors.ts";
+import { ignoredFolders } from "./core/ignored-folders.ts";
 import type { PathFacts, Purpose } from "./core/sources.ts";
 import { hasDatabaseName, isDatabaseFile, isStore, journalsOf, serverOf } from "./databases.ts";
-import { isTrackedFile, trackedIn, unignoredIn } from "./tracked-files.ts";
+import { ignoredIn, isTrackedFile, trackedIn, unignoredIn } from "./tracked-files.ts";
 
 /** What is sent of a mounted path. */
 
@@ -73,8 +74,10 @@ export function inspectPath(
       throw new LocalDataError(`it has the database ${databases[0]}`);
     const is = below.every(one => PLACEHOLDERS.has(one.path)) ? "empty directory" : "directory";
     const isIgnored = purpose === "new" && !isCode && isIgnoredIn(projectDirectory, root);
+    const folders = ignoredFoldersOf(root, content);
     return {
       is,
+      ...(folders.length > 0 && { ignoredFolders: folders }),
       ...(own.access && { access: own.access }),
       ...(isIgnored && is === "directory" && { isIgnored }),
     };
@@ -90,6 +93,14 @@ function isIgnoredIn(project: string, directory: string): boolean {
     unignoredIn(dir)?.every(path => PLACEHOLDERS.has(posix.basename(path)) || isClutter(path)) ??
     false;
   return hasOnlyIgnored(directory) && !hasOnlyIgnored(project);
+}
+
+/** Only beside tracked files: git may also ignore the whole project. */
+function ignoredFoldersOf(root: string, content: readonly PathEntry[]): readonly string[] {
+  const files = content.filter(({ kind }) => kind !== "directory");
+  const isMixed = files.some(one => one.isTracked) && files.some(one => !one.isTracked);
+  const paths = files.map(({ path }) => path);
+  return isMixed ? ignoredFolders(paths, ignoredIn(root)) : [];
 }
 
 function fileFacts(path: string, bytes: number, purpose: Purpose): PathFacts {

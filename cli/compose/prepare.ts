@@ -66,13 +66,17 @@ export async function prepare(
     quiet: flags.quiet === true,
     noBuild: flags.build === false,
     keepsImages: flags.keepsImages === true,
-    changesOf: async ({ volume, data, deployed: images }, { image, tree }) => {
+    changesOf: async ({ volume, data, ignored, deployed: images }, { image, tree }) => {
       if (images.includes(image)) return [];
       const view = memory.volumes.has(volume) ? await volumes.withContent(volume) : undefined;
       if (typeof view?.facts === "string")
         return [`cannot be compared on ${view.host}: ${view.facts}`];
       const paths = data.map(path => path || SINGLE_FILE);
-      return fillChanges(view?.content ?? [], { image, tree: tree(), data: paths }, volume);
+      return fillChanges(
+        view?.content ?? [],
+        { image, tree: tree(), data: paths, ignored },
+        volume,
+      );
     },
   });
   const send = async (): Promise<Translation> => translated(await prepared.send());

@@ -24,6 +24,12 @@ export function unignoredIn(directory: string): readonly string[] | null {
   );
 }
 
+/** What git ignores below a directory: files, and folders with a slash. */
+export function ignoredIn(directory: string): ReadonlySet<string> {
+  const words = ["--others", "--ignored", "--exclude-standard", "--directory"];
+  return new Set(listFiles(directory, words)?.split("\0"));
+}
+
 export function isTrackedFile(path: string): boolean {
   return listFiles(dirname(path), ["--", basename(path)]) === `${basename(path)}\0`;
 }

@@ -1,6 +1,7 @@
 import {
   dataPathsLabel,
   dataPathsOf,
+  IGNORED_LABEL,
   isSeed,
   KIND_LABEL,
   PATH_LABEL,
@@ -215,6 +216,23 @@ class Contents {
     return this.#listed.some(one => isWithin(one, path));
   }
 
+  /** Whether a service can write there, also through the mount of a folder above it. */
+  #isWritable(path: string): boolean {
+    if (!this.#uses.has(path)) return true;
+    return [...this.#uses].some(
+      ([above, uses]) =>
+        isWithin(above, path) &&
+        uses.some(
+          use => !use.mount.read_only && !hidden([use]).includes(relativePath(above, path)),
+        ),
+    );
+  }
+
+  #ignoredIn(path: string, facts: PathFacts): readonly string[] | undefined {
+    if (facts.is !== "directory") return undefined;
+    return facts.ignoredFolders?.filter(one => this.#isWritable(`${path}/${one}`));
+  }
+
   #isDataFile(path: string): boolean {
     if (this.#inspect(path, [""], "follow").is !== "file") return false;
     const facts = this.#inspect(path, [], "follow");
@@ -227,7 +245,7 @@ class Contents {
     const plain = { path, shown, services, subpath: "", source: null, localData: null };
     if (home === null) return this.#sent(place, { ...plain, labels: {}, deployed: [] });
     const parent = this.paths.get(home);
-    if (parent !== undefined) return this.#part(parent, plain);
+    if (parent !== undefined) return this.#part(parent, { path, shown, services });
     const volume = volumeOfPath(this.#project.name, shown);
     const known = this.#memory.volumes.get(volume);
     const own = { volume, labels: { [PATH_LABEL]: shown }, deployed: known?.mounts ?? [] };
@@ -312,14 +330,20 @@ class Contents {
     const purpose = known === undefined ? "new" : "follow";
     const facts = this.#inspect(path, isListed ? [""] : source.covered, purpose);
     const images = [...new Set(deployed.flatMap(({ image }) => image ?? []))];
+    const ignored = this.#ignoredIn(path, facts);
     const filled = (paths: readonly string[], isBlank = false): ProjectPath => {
       const fills = {
         volume: volume ?? "",
         data: paths,
+        ...(ignored && { ignored }),
         deployed: images,
         ...(isBlank && { isBlank }),
       };
-      const labels = { ...kept.labels, ...dataPathsLabel(paths) };
+      const labels = {
+        ...kept.labels,
+        ...dataPathsLabel(paths),
+        ...(ignored && { [IGNORED_LABEL]: ignored.join("\n") }),
+      };
       return { ...kept, is: "filled", labels, source: { ...source, fills } };
     };
     const unchanged: ProjectPath = { ...kept, is: "filled", labels: dataLabels(kept, data) };
@@ -337,7 +361,7 @@ class Contents {
       if (facts.is === "local data") return { ...kept, localData: facts.why };
       if (facts.is !== "directory") return this.#data(kept);
       const first = filled(data);
-      return facts.isIgnored
+      return facts.isIgnored && this.#isWritable(path)
         ? { ...first, is: "seeded", labels: { ...first.labels, ...SEED_LABELS } }
         : first;
     }

@@ -48,6 +48,8 @@ export interface VolumeFill {
   readonly volume: string;
   /** The relative paths that are data. */
   readonly data: readonly string[];
+  /** As in `FillTarget`. */
+  readonly ignored?: readonly string[] | undefined;
   /** The images that services have for it now. */
   readonly deployed: readonly string[];
   /** The volume has a single file, and an empty one is sent in place of this machine's. */
@@ -84,6 +86,8 @@ export type PathFacts =
       readonly access?: string;
       /** Of the directory for a new volume: git ignores all of its content. */
       readonly isIgnored?: true;
+      /** Of a directory with tracked files, for a volume. */
+      readonly ignoredFolders?: readonly string[];
     }
   | { readonly is: "file"; readonly bytes: number; readonly isDatabase?: true }
   /** It cannot be sent, for example because it has a database or is too large. */

@@ -7,6 +7,7 @@ import { scoped } from "../../../src/model/state/stack-names.ts";
 import {
   ACCESS_LABEL,
   DATA_PATHS_LABEL,
+  IGNORED_LABEL,
   PATH_LABEL,
 } from "../../../src/model/volumes/file-traits.ts";
 import { isStep } from "../../compose-file/core/depends-on.ts";
@@ -61,10 +62,10 @@ function labelsOf(path: ProjectPath, deps: StorageDeps): Readonly<Record<string,
   // COMPAT(0.3): its mounts have none of these labels.
   const isNew = (key: string): boolean =>
     old?.[PATH_LABEL] !== undefined && key in labels && labels[key] !== old[key];
+  // COMPAT(0.5): its mounts get the ignored folders only together with other files.
+  const keys = [ACCESS_LABEL, DATA_PATHS_LABEL, ...(old?.[IGNORED_LABEL] ? [IGNORED_LABEL] : [])];
   const isHeld = is !== "kept" && files === null;
-  return old !== undefined && (isHeld || ![ACCESS_LABEL, DATA_PATHS_LABEL].some(isNew))
-    ? old
-    : labels;
+  return old !== undefined && (isHeld || !keys.some(isNew)) ? old : labels;
 }
 
 function pathMount(path: ProjectPath, mount: ServiceVolume, deps: StorageDeps): ServiceVolume {

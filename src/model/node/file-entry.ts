@@ -13,4 +13,6 @@ export interface FileEntry extends FileTraits {
   readonly hash: string;
   readonly bytes: number;
   readonly mode: number;
+  /** It was sent as the first content of a folder that git ignores. */
+  readonly isSeed?: true;
 }

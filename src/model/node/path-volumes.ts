@@ -40,13 +40,14 @@ export const PATH_STATES_MAX = 50_000;
 const DATA_PATHS_MAX = 1_000;
 
 function decodeEntry(value: unknown): FileEntry {
-  const { kind, hash, bytes, mode, isTracked, access } = fieldsOf(value);
+  const { kind, hash, bytes, mode, isTracked, isSeed, access } = fieldsOf(value);
   return {
     kind: kind === "file" || kind === "directory" || kind === "link" ? kind : "other",
     hash: boundedText(hash),
     bytes: countOf(bytes),
     mode: countOf(mode),
     ...(isTracked === true && { isTracked }),
+    ...(isSeed === true && { isSeed }),
     ...(access !== undefined && { access: boundedText(access) }),
   };
 }

@@ -9,6 +9,8 @@ import type { FileTraits } from "../node/file-entry.ts";
 export const PATH_LABEL = "swarmd.files.path";
 /** The paths in the volume that are data, one on each line. `.` is the whole of it. */
 export const DATA_PATHS_LABEL = "swarmd.files.data";
+/** The folders in the volume that git ignores, one on each line. */
+export const IGNORED_LABEL = "swarmd.files.ignored";
 /** `file` on the mount of a subpath that is data, and no directory. See also `isSeed`. */
 export const KIND_LABEL = "swarmd.files.kind";
 /** These two have a value for each entry of the image, in the order of their paths (`runsText`). */

@@ -36,7 +36,7 @@ export function readManifest(text: string): FillManifest {
 }
 
 function entryOf(value: unknown): FileEntry {
-  const { kind, hash, bytes, mode, isTracked, access } = fieldsOf(value);
+  const { kind, hash, bytes, mode, isTracked, isSeed, access } = fieldsOf(value);
   if (kind !== "file" && kind !== "directory" && kind !== "link")
     throw new TypeError("invalid kind");
   return {
@@ -45,6 +45,7 @@ function entryOf(value: unknown): FileEntry {
     bytes: Number(bytes),
     mode: Number(mode),
     ...(isTracked === true && { isTracked }),
+    ...(isSeed === true && { isSeed }),
     ...(access !== undefined && { access: boundedText(access) }),
   };
 }

@@ -52,6 +52,8 @@ export interface FillTarget {
   readonly tree: FileTree;
   /** These paths are data. They are only created if they are missing. */
   readonly data: readonly string[];
+  /** Git ignores these folders. They get untracked files only when they are created. */
+  readonly ignored?: readonly string[] | undefined;
 }
 
 export interface FillPlan {
@@ -64,6 +66,8 @@ export interface FillPlan {
   readonly after: FillManifest;
   /** The project has another version of these, which the volume does not get. */
   readonly kept: readonly string[];
+  /** The same for the files of ignored folders. */
+  readonly withheld: readonly string[];
   /** Files that the project no longer has, and that stay. */
   readonly stale: readonly string[];
   /** Files that are replaced, and whose present version git may not have. Save these first. */
@@ -124,17 +128,19 @@ function removable(
  * directories among them.
  */
 export function planFill(manifest: FillManifest, present: FileTree, target: FillTarget): FillPlan {
-  const { image, tree: wanted } = target;
+  const { image } = target;
   const data = [...new Set([...manifest.data, ...target.data])];
-  const recorded = manifest.image === CHECKED_OUT ? trackedPart(present, wanted) : manifest.sent;
+  const recorded =
+    manifest.image === CHECKED_OUT ? trackedPart(present, target.tree) : manifest.sent;
   const sent = sentSoFar({ ...manifest, sent: recorded, data }, present);
+  const { wanted, withheld } = withSeeds(target, { sent, pending: manifest.pending }, present);
   // A container's changes of a database may be in the journal only.
   const inUse = new Set([...present.keys()].map(databaseOfJournal));
   const isUntouched = (path: string): boolean =>
     isSameContent(sent.get(path), present.get(path)) && !inUse.has(path);
   const removals = removable(present, (path, now) => {
     const next = wanted.get(path);
-    const isLeft = next === undefined || needsRemoval(now, next);
+    const isLeft = next === undefined ? !target.tree.has(path) : needsRemoval(now, next);
     return isLeft && isUntouched(path) && (sent.get(path)?.isTracked === true || isClutter(path));
   });
   const next = new Map(
@@ -166,8 +172,8 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
     next.set(path, entry);
   }
   const pending = new Map([...[...removals].map(path => [path, null] as const), ...writes]);
-  const stale = [...next].flatMap(([path, { kind }]) =>
-    wanted.has(path) || kind === "directory" ? [] : path,
+  const stale = [...next].flatMap(([path, { kind, isSeed }]) =>
+    target.tree.has(path) || kind === "directory" || isSeed ? [] : path,
   );
   const differences = differencesOf(kept, stale);
   return {
@@ -176,12 +182,39 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
     writes,
     after: { image, sent: next, pending: new Map(), data, differences },
     kept,
+    withheld,
     stale,
     untracked: [...writes].flatMap(([path, entry]) => {
       const old = sent.get(path);
       return old?.kind === "file" && !old.isTracked && !isSameContent(old, entry) ? path : [];
     }),
   };
+}
+
+/** The target's tree, without the untracked content of the ignored folders that the volume has. */
+function withSeeds(
+  { tree, ignored = [] }: FillTarget,
+  { sent, pending }: Pick<FillManifest, "sent" | "pending">,
+  present: FileTree,
+): { readonly wanted: FileTree; readonly withheld: readonly string[] } {
+  const wanted = new Map(tree);
+  const withheld: string[] = [];
+  for (const folder of ignored) {
+    const isContent = ([path, entry]: readonly [string, FileEntry | null]): boolean =>
+      isAtOrBelow(folder, path) && !entry?.isTracked && !tree.get(path)?.isTracked;
+    const earlier = [...sent].filter(isContent).map(([, entry]) => entry);
+    // COMPAT(0.5): it has sent such folders each time, and projects deploy build output that way.
+    if (earlier.some(one => one.kind === "file") && !earlier.some(one => one.isSeed)) continue;
+    const isFirst =
+      !present.has(folder) || [...pending].some(one => isContent(one) && one[1]?.isSeed);
+    for (const [path, entry] of [...tree].filter(isContent)) {
+      if (isFirst) wanted.set(path, { ...entry, isSeed: true });
+      else wanted.delete(path);
+      const isNews = entry.kind !== "directory" && !isSameContent(entry, sent.get(path));
+      if (isNews && !isFirst) withheld.push(path);
+    }
+  }
+  return { wanted, withheld };
 }
 
 /** Of a checkout, the entries that git tracks are the project's. All others count as a container's. */
@@ -192,8 +225,9 @@ function trackedPart(present: FileTree, wanted: FileTree): FileTree {
 /** A checkout that knows less, such as that of a CI job, takes no trait away. */
 function withTraitsOf(old: FileEntry | undefined, entry: FileEntry): FileEntry {
   if (old?.kind !== entry.kind) return entry;
-  const { access, isTracked } = old;
+  const { access, isTracked, isSeed } = old;
   return {
+    ...(isSeed && { isSeed }),
     ...(access && { access }),
     ...(isTracked && isSameContent(old, entry) && { isTracked }),
     ...entry,

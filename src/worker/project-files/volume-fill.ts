@@ -9,6 +9,7 @@ import {
   accessOf,
   DATA_PATHS_LABEL,
   dataPathsOf,
+  IGNORED_LABEL,
   isSeed,
   traitsOf,
 } from "../../model/volumes/file-traits.ts";
@@ -120,6 +121,7 @@ export function fillVolume(dir: string, files: Filling, keep: KeepFiles | null):
 /** The same image with other owners or other data is another version. */
 function versionOf({ image, labels }: Filling): string {
   const traits = [ACCESS_LABEL, DATA_PATHS_LABEL].map(key => labels[key] ?? "");
+  if (labels[IGNORED_LABEL]) traits.push(labels[IGNORED_LABEL]);
   return traits.some(Boolean) ? `${image} ${hashOf(JSON.stringify(traits))}` : image;
 }
 
@@ -142,8 +144,9 @@ async function newFill(root: Directory, manifest: FillManifest, files: Filling):
       .map(([path, entry]) => [path || SINGLE_FILE, entry]),
   );
   const data = dataPathsOf(labels).map(path => (isFile ? SINGLE_FILE : path));
+  const ignored = labels[IGNORED_LABEL]?.split("\n").filter(Boolean);
   const scan = await scanVolume(root, [manifest.sent, manifest.pending, tree]);
-  const plan = planFill(manifest, scan.tree, { image: versionOf(files), tree, data });
+  const plan = planFill(manifest, scan.tree, { image: versionOf(files), tree, data, ignored });
   return { root, files, scan, plan, own, temporary: await temporaryOf(root) };
 }
 

@@ -286,7 +286,7 @@ t.test("the plan names what happens in a volume", async t => {
   t.same(fillChanges(content, { image: "i", tree, data: [] }, "v"), [
     "adds new",
     "replaces code",
-    "saves the old code, which git did not track, in volume v.replaced. If that is data, list it in x-swarmd.data",
+    "saves the old code, which git did not track, in volume v.replaced, which grows until you remove it. If that is data, list it in x-swarmd.data",
     "removes old",
     "keeps photo, which the project no longer has, and git did not track",
     "keeps a container's version of conf",
@@ -342,6 +342,49 @@ t.test(
     );
   },
 );
+
+t.test("a later mount of a subfolder does not bring the old files back", async t => {
+  const { checkout, up } = await aHost(t);
+  const files = (text: string): Files => ({ "site/index": text, "site/css/all": text });
+  await up(checkout(["./site:/s"], files("1")));
+  const { seen } = await up(checkout(["./site:/s", "./site/css:/t:ro"], files("2")));
+  t.same(seen(), { "/s/index": "2", "/s/css/all": "2", "/t/all": "2" });
+});
+
+const IGNORED = "/site/uploads/*\n!.gitkeep\nvendor";
+
+t.test("an ignored folder beside tracked files is data, unless it has dependencies", async t => {
+  for (const placeholder of [{}, { "site/uploads/.gitkeep": "" }]) {
+    const { checkout, up } = await aHost(t);
+    const clone = (text: string, files: Files) => {
+      const code = { ".gitignore": IGNORED, "site/index": text, "site/vendor/lib": text };
+      return track(checkout(["./site:/s"], { ...code, ...placeholder, ...files }), ".");
+    };
+    await up(clone("1", { "site/uploads/logo": "production" }));
+    await up(clone("of CI", {}));
+    const laptop = clone("3", { "site/uploads/logo": "test", "site/uploads/new/cat": "test" });
+    const { "/s/uploads/.gitkeep": _, ...seen } = (await up(laptop)).seen();
+    t.same(seen, { "/s/index": "3", "/s/vendor/lib": "3", "/s/uploads/logo": "production" });
+  }
+});
+
+t.test("an ignored folder follows if it did before, or once it is mounted with :ro", async t => {
+  const cases = [
+    ["", []],
+    ["css", ["./site/css:/s/css:ro"]],
+  ] as const;
+  for (const [firstRule, mounts] of cases) {
+    const { checkout, up } = await aHost(t);
+    const clone = (text: string, rule: string, more: readonly string[] = []) => {
+      const files = { ".gitignore": rule, "site/index": "", "site/css/all": text };
+      return track(checkout(["./site:/s", ...more], files), "site/index");
+    };
+    await up(clone("1", firstRule));
+    await up(clone("2", "css"));
+    for (const text of ["2", "3"])
+      t.equal((await up(clone(text, "css", mounts))).seen()["/s/css/all"], text);
+  }
+});
 
 t.test("the files of the Finder and of Windows change nothing", async t => {
   const { host, checkout } = await aHost(t);
