@@ -3,7 +3,7 @@ import { errorMessage } from "../base/errors.ts";
 import { LinkedController } from "../base/linked-controller.ts";
 import { MS_PER_DAY } from "../base/units.ts";
 import type { BackupJob, BackupResult, JointReport } from "../model/node/backup-work.ts";
-import type { JobReport } from "../model/node/volume-work.ts";
+import { isDisturbance, type JobReport } from "../model/node/volume-work.ts";
 import type { UnsentCopy } from "../model/state/bucket-rows.ts";
 import {
   type Backup,
@@ -99,17 +99,20 @@ export class BackupRun {
     const served = this.#joint?.work.isRequested && { isProjectRequested: false };
     if (!isSame)
       await this.#write(() => ({ run, isRequested: false, copy: null, ...served }), signal);
-    const result = await this.#copy(bucket, run.id, signal).catch(errorMessage);
+    const result = await this.#copy(bucket, run.id, signal).catch((error: unknown) => ({
+      message: errorMessage(error),
+      ...(isDisturbance(error) && { isDisturbed: true }),
+    }));
     this.#joint?.leave();
     signal.throwIfAborted();
-    if (typeof result === "string") {
+    if ("message" in result) {
       if (this.#isOutdated(run.id) || this.#hasYielded)
         return this.#write(() => START_AGAIN, signal);
-      logger.error("a backup has failed", { volumes: names, error: result });
+      logger.error("a backup has failed", { volumes: names, error: result.message });
       return this.#write(({ failure, generation }, i) => {
         // A restore has replaced that data meanwhile, as after the loss of its host.
         if (generation !== this.#rows[i]?.generation) return START_AGAIN;
-        return { run: null, failure: { atMs, message: result, count: (failure?.count ?? 0) + 1 } };
+        return { run: null, failure: { atMs, ...result, count: (failure?.count ?? 0) + 1 } };
       }, signal);
     }
     const held = backupOf(this.#deps.store.view, names[0] ?? "")?.unsent;

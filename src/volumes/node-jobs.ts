@@ -3,7 +3,12 @@ import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import type { IdSource } from "../base/ids.ts";
 import { askAll, askNode, type QuestionCarrier } from "../model/node/ask.ts";
 import type { AnswerTo, Question, QuestionName } from "../model/node/questions.ts";
-import type { JobOnNode, JobReport, LocalJob } from "../model/node/volume-work.ts";
+import {
+  type JobOnNode,
+  type JobReport,
+  type LocalJob,
+  wasDisturbed,
+} from "../model/node/volume-work.ts";
 import { hostnameOf } from "../model/state/rows.ts";
 import type { StateView } from "../model/state/view.ts";
 import type { VolumeMove } from "../model/state/volume-rows.ts";
@@ -78,7 +83,8 @@ export class NodeJobs {
     for (;;) {
       const report = await this.ask(nodeId, { kind: "volume-job", id, start }, signal);
       if (report.state === "done") return report;
-      if (report.state !== "running") throw this.#failure(nodeId, report.error || RESTARTED);
+      if (report.state !== "running")
+        throw this.#failure(nodeId, report.error || RESTARTED, wasDisturbed(report));
     }
   }
 
@@ -179,11 +185,12 @@ export class NodeJobs {
     return leader;
   }
 
-  #failure(nodeId: string, reason: string): SwarmError {
+  #failure(nodeId: string, reason: string, isDisturbed = false): SwarmError {
     const node = this.#deps.view.table("nodes").get(nodeId);
     return new SwarmError(
       "failed_precondition",
       `node ${(node && hostnameOf(node)) || nodeId}: ${reason}`,
+      { isDisturbed },
     );
   }
 }

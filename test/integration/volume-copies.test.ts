@@ -202,7 +202,11 @@ t.test("the last copy of a move fails if a container has come and gone", { skip 
     a.disk.stop("job");
   };
   const report = await a.end(await startCopy(null));
-  t.match(report, { state: "failed", error: "container job used volume data during the copy" });
+  t.match(report, {
+    state: "failed",
+    error: "container job used volume data during the copy",
+    isDisturbed: true,
+  });
 });
 
 t.test("a move finds writes through mapped memory, which change no time", { skip }, async t => {

@@ -13,8 +13,6 @@ import { CLOCK_TOLERANCE_MS } from "./snapshots.ts";
 /** The last backup, the next one and the problem of each volume, from the state alone. */
 
 const UNLUCKY_ATTEMPTS = 2;
-const CONTAINER_CHANGED =
-  /\bcontainer \S+ (used volume|was stopped|cannot be paused|may not have stayed)/;
 /** The wait doubles with each failure, because each attempt may pause a database. */
 const RETRY_MS = 2 * MS_PER_MINUTE;
 /** The services of a restored volume start first. */
@@ -124,9 +122,9 @@ function hasChanged(view: StateView, sinceMs: number, past: (atMs: number) => nu
   });
 }
 
-/** A backup that meets a deployment fails, and the next attempt succeeds. Nodes report only a text. */
-function isBadLuck({ message, count }: NonNullable<BackupFields["failure"]>): boolean {
-  return count <= UNLUCKY_ATTEMPTS && CONTAINER_CHANGED.test(message);
+/** A backup that meets a deployment fails, and the next attempt succeeds. */
+function isBadLuck({ isDisturbed = false, count }: NonNullable<BackupFields["failure"]>): boolean {
+  return count <= UNLUCKY_ATTEMPTS && isDisturbed;
 }
 
 function backupProblem(

@@ -5,6 +5,7 @@ import { startDeadline } from "../../base/deadline.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import { firstOf } from "../../base/first-of.ts";
 import { MS_PER_S } from "../../base/units.ts";
+import { disturbance } from "../../model/node/volume-work.ts";
 import { BEFORE_LABEL, PAUSE_LABEL } from "../../model/service/options/backup.ts";
 import type { Engine } from "../../volumes/host/folders.ts";
 import { type UserWatch, type VolumeUser, watchUsers } from "../../volumes/host/volume-users.ts";
@@ -150,7 +151,7 @@ async function startGuard(
 /** The container may have ended, so another attempt can succeed. */
 function refusalOf(verb: "pause" | "unpause", name: string, error: unknown): SwarmError {
   const what = verb === "pause" ? "cannot be paused" : "may not have stayed paused during the copy";
-  return new SwarmError("unavailable", `container ${name} ${what}: ${errorMessage(error)}`);
+  return disturbance(`container ${name} ${what}: ${errorMessage(error)}`);
 }
 
 function tooLong(limitMs: number): SwarmError {

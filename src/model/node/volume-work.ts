@@ -1,3 +1,4 @@
+import { isSwarmError, SwarmError } from "../../base/errors.ts";
 import { boundedText, countOf, fieldsOf, itemsOf, textMapOf, timeOf } from "../api/untrusted.ts";
 import type { VolumeMark } from "../state/volume-rows.ts";
 import {
@@ -163,6 +164,8 @@ export interface JobReport {
   /** `unknown`: it was never started, or the daemon has restarted since. */
   readonly state: "running" | "done" | "failed" | "unknown";
   readonly error: string;
+  /** A container has started or stopped during the work, so another attempt may succeed. */
+  readonly isDisturbed?: boolean;
   /** When it started, on the node's clock. */
   readonly startedAtMs: number;
   /** What has passed through its tunnel. */
@@ -173,14 +176,32 @@ export interface JobReport {
 
 const JOB_STATES: readonly JobReport["state"][] = ["running", "done", "failed", "unknown"];
 
+/** COMPAT(0.5): its nodes report only a text. */
+const DISTURBED_TEXT =
+  /\bcontainer \S+ (used volume|was stopped|cannot be paused|may not have stayed)/;
+
+export function wasDisturbed({ isDisturbed, error }: JobReport): boolean {
+  return isDisturbed ?? DISTURBED_TEXT.test(error);
+}
+
+/** The error of a job whose report has `isDisturbed`. */
+export function disturbance(text: string): SwarmError {
+  return new SwarmError("unavailable", text, { isDisturbed: true });
+}
+
+export function isDisturbance(error: unknown): boolean {
+  return isSwarmError(error) && error.details["isDisturbed"] === true;
+}
+
 export function decodeJobReport(value: unknown): JobReport | null {
   const fields = fieldsOf(value);
   const state = JOB_STATES.find(known => known === fields["state"]);
   if (state === undefined) return null;
-  const { error, startedAtMs, bytes, result } = fields;
+  const { error, isDisturbed, startedAtMs, bytes, result } = fields;
   return {
     state,
     error: boundedText(error),
+    ...(typeof isDisturbed === "boolean" && { isDisturbed }),
     startedAtMs: timeOf(startedAtMs),
     bytes: countOf(bytes),
     ...(result !== undefined && { result: decodeBackupResult(result) }),

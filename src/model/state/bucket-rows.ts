@@ -56,6 +56,8 @@ export interface Backup extends RowMeta {
     readonly atMs: number;
     readonly message: string;
     readonly count: number;
+    /** As in `JobReport`. */
+    readonly isDisturbed?: boolean;
   } | null;
   /** That of the last receipt for this volume. It is stored before the receipt is written. */
   readonly order?: number;

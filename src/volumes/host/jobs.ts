@@ -3,7 +3,7 @@ import type { Clock } from "../../base/clock.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import { firstOf } from "../../base/first-of.ts";
 import type { BackupResult } from "../../model/node/backup-work.ts";
-import type { JobReport } from "../../model/node/volume-work.ts";
+import { isDisturbance, type JobReport } from "../../model/node/volume-work.ts";
 
 /** A question about a job that runs is answered after this time. */
 const REPORT_AFTER_MS = 1_000;
@@ -23,13 +23,19 @@ export interface JobOrder {
   readonly run: (signal: AbortSignal, startedAtMs: number) => Promise<void>;
 }
 
+type Failure = Pick<JobReport, "error" | "isDisturbed">;
+
+function failureOf(error: unknown): Failure {
+  return { error: errorMessage(error), isDisturbed: isDisturbance(error) };
+}
+
 interface Job {
   /** A finished job is known for an hour, so it then keeps no streams and buffers of its work. */
   order: Omit<JobOrder, "run">;
   readonly startedAtMs: number;
   readonly controller: AbortController;
   readonly ended: Promise<void>;
-  end: { readonly error: string | null; readonly atMs: number } | null;
+  end: { readonly failure: Failure | null; readonly atMs: number } | null;
 }
 
 const UNKNOWN: JobReport = { state: "unknown", error: "", startedAtMs: 0, bytes: 0 };
@@ -66,10 +72,10 @@ export class Jobs {
     const startedAtMs = this.#clock.nowMs();
     const ended = Promise.all(earlier.map(other => other.ended))
       .then(() => order.run(controller.signal, startedAtMs))
-      .then(() => null, errorMessage)
-      .then(error => {
+      .then(() => null, failureOf)
+      .then(failure => {
         job.order = finished(job.order);
-        job.end = { error, atMs: this.#clock.monoMs() };
+        job.end = { failure, atMs: this.#clock.monoMs() };
       });
     const job: Job = { order, startedAtMs, controller, ended, end: null };
     this.#jobs.set(order.id, job);
@@ -83,10 +89,10 @@ export class Jobs {
     const timer = this.#clock.setTimer("job report", REPORT_AFTER_MS, () => late.resolve());
     await withSignal(firstOf([job.ended, late.promise]), signal).finally(() => timer.cancel());
     const { end, startedAtMs, order } = job;
-    const state = end === null ? "running" : end.error === null ? "done" : "failed";
+    const state = end === null ? "running" : end.failure === null ? "done" : "failed";
     const result = order.result?.();
     const bytes = order.bytes?.() ?? 0;
-    return { state, error: end?.error ?? "", startedAtMs, bytes, ...(result && { result }) };
+    return { state, error: "", ...end?.failure, startedAtMs, bytes, ...(result && { result }) };
   }
 
   usesStage(stageId: string): boolean {

@@ -3,6 +3,7 @@ import { withDeadline } from "../../base/deadline.ts";
 import { errorMessage, orNull, SwarmError } from "../../base/errors.ts";
 import { LinkedController } from "../../base/linked-controller.ts";
 import { MS_PER_S, NS_PER_MS } from "../../base/units.ts";
+import { disturbance } from "../../model/node/volume-work.ts";
 import type { Engine } from "./folders.ts";
 
 /**
@@ -114,11 +115,11 @@ function judge(
   if (timeNano >= endMs * NS_PER_MS && !user?.isPaused) return;
   if (user !== undefined) throw notPaused(user.name);
   const container = Attributes?.container?.slice(0, SHORT_ID_CHARS);
-  throw new SwarmError("unavailable", `container ${container} used volume ${ID} during the copy`);
+  throw disturbance(`container ${container} used volume ${ID} during the copy`);
 }
 
 function notPaused(name: string): SwarmError {
-  return new SwarmError("unavailable", `container ${name} was stopped or resumed during the copy`);
+  return disturbance(`container ${name} was stopped or resumed during the copy`);
 }
 
 async function usersOf(
