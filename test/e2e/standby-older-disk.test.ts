@@ -101,6 +101,7 @@ t.test(
       await run(
         `service create --name ${name} ${flags} --mount source=${name},target=/data swarmd/app:1`,
       );
+    await m1.exec(["mkdir", `${lab.dir}/bucket`]);
     await run(`bucket set ${lab.dir}/bucket --recovery-file ${lab.dir}/recovery`);
     for (const [text, meanwhile] of [
       ["yesterday", TAKE_SNAPSHOT],

@@ -262,10 +262,12 @@ export class Life implements Surroundings {
           Object.assign(volume, { data: { ...volume.data, branch: volume.data.branch + 1 } }),
         );
     });
-    const isAway = chance.is(0.3);
-    await this.#inject(isAway ? "power-cut" : "task-exit", "standby", () =>
-      cluster.world.sleep(isAway ? 240_000 : 0),
-    );
+    if (chance.is(0.3)) {
+      cluster.trace.note(`FAULT power-cut on ${standby.host.name}, the standby`);
+      const undo = FAULTS["power-cut"](standby);
+      await cluster.world.sleep(240_000);
+      undo();
+    }
     await cluster.world.sleep(60_000);
     const { leader } = cluster;
     if (leader === null || !this.#row?.isHomeEmpty)
