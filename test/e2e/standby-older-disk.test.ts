@@ -109,7 +109,7 @@ t.test(
     ] as const) {
       for (const name of NAMES) await inside(name, `echo ${text} >/data/log; sync /data/log`);
       t.notMatch((await swarmd(m1, ["status"])).stdout, "gone back in time");
-      await run(`volume backup ${NAMES.join(" ")}`);
+      for (const name of NAMES) await run(`volume backup ${name}`);
       await reboot(w1, meanwhile);
     }
     const untilOffered = (choice: string) =>
@@ -123,7 +123,7 @@ t.test(
     await untilOffered("volume use w1/older");
     await run("volume use w1/older");
     t.match([await inside("newer", ":"), await inside("older", ":")], [/today/, /yesterday/]);
-    await run(`volume backup ${NAMES.join(" ")}`);
+    for (const name of NAMES) await run(`volume backup ${name}`);
     t.notMatch((await swarmd(m1, ["status"])).stdout, "gone back in time");
   },
 );
