@@ -1,5 +1,6 @@
 import { cp, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { cacheMount } from "./core/undo-actions.ts";
 
 const SHOP = join(import.meta.dirname, "shop");
 
@@ -16,6 +17,7 @@ export interface Edits {
   readonly version: string;
   readonly database: string;
   readonly mount: string;
+  readonly cache: string;
   readonly token: string;
   /** The label `swarmd.data` of the database. */
   readonly data: string;
@@ -28,6 +30,7 @@ export class Checkout {
     version: "",
     database: DATABASES[0],
     mount: MOUNTS[0],
+    cache: "tmpfs",
     token: "first",
     data: "keep",
   };
@@ -48,7 +51,9 @@ export class Checkout {
     const file = await readFile(join(SHOP, "compose.yaml"), "utf8");
     await this.write(
       "compose.yaml",
-      file.replace(/@(\w+)@/g, (_, name: keyof Edits) => this.edits[name]),
+      file
+        .replace('"@cache@"', cacheMount(this.edits.cache))
+        .replace(/@(\w+)@/g, (_, name: keyof Edits) => this.edits[name]),
     );
     await this.write("token", this.edits.token);
   }

@@ -20,6 +20,9 @@ async function serviceFacts(world: World): Promise<Facts> {
     version: spec("web")?.Labels?.["version"] ?? ABSENT,
     replicas: String(spec("web")?.Mode?.Replicated?.Replicas ?? ABSENT),
     database: DATABASES.filter(spec).join(" and ") || ABSENT,
+    cache:
+      spec("notes")?.TaskTemplate?.ContainerSpec?.Mounts?.find(({ Target }) => Target === "/cache")
+        ?.Type ?? ABSENT,
     mount: MOUNTS.find(mount => notes.includes(`"${mount.split(":")[1]}`)) ?? ABSENT,
   };
 }

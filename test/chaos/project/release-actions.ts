@@ -10,6 +10,7 @@ const ANY_RELEASE = {
   token: null,
   database: null,
   mount: null,
+  cache: null,
   replicas: null,
 };
 

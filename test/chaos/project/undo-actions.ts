@@ -15,11 +15,14 @@ export function playUndo(user: User, action: UndoAction): Promise<unknown> {
   return UNDOING[action]({
     compose: (words, effect) => swarmd(user, ["compose", ...words.split(" ")], effect, schemaFacts),
     deploy: kind => deploy(user, kind),
+    setCache: cache => {
+      user.checkout.edits = { ...user.checkout.edits, cache };
+    },
     runCron: () => swarmd(user, ["cron", "run", "shop_report"]),
     insist,
     versions: async () => {
-      const { version, schema } = await factsOf(world, schemaFacts());
-      return { ...(version && { version }), ...(schema && { schema }) };
+      const { version, cache, schema } = await factsOf(world, schemaFacts());
+      return { ...(version && { version }), ...(cache && { cache }), ...(schema && { schema }) };
     },
     healed: () => world.healed,
     trueTime: atMs => trueTime(world.jumps, atMs),

@@ -9,7 +9,10 @@ import { DATABASES, type Edits, GROUPS, MOUNTS, volumeOf } from "./shop.ts";
 import type { User } from "./user.ts";
 
 const ANY_RELEASE = Object.fromEntries(
-  ["version", "served", "token", "database", "mount", "replicas"].map(name => [name, null]),
+  ["version", "served", "token", "database", "mount", "cache", "replicas"].map(name => [
+    name,
+    null,
+  ]),
 );
 
 /** Deploys a new version of this kind. The user takes back edits that have failed. */
@@ -106,11 +109,14 @@ function undoerOf(user: User): Undoer {
   return {
     compose: (words, effect) => user.compose(words, effect),
     deploy: kind => deploy(user, kind),
+    setCache: cache => {
+      user.checkout.edits = { ...user.checkout.edits, cache };
+    },
     runCron: () => user.run("cron run shop_report"),
     insist: step => user.insist(step),
     versions: async () => {
-      const { version } = factsOf(scene);
-      return version === undefined ? {} : { version };
+      const { version, cache } = factsOf(scene);
+      return version && cache ? { version, cache } : {};
     },
     healed: () => healed(user),
     trueTime: atMs => trueTime(scene, atMs),
@@ -194,6 +200,8 @@ export const ACTIONS: Readonly<Record<Exclude<Action, "drill">, (user: User) => 
     "undo-again": undoing("undo-again"),
     "undo-failures": undoing("undo-failures"),
     "undo-beside-jobs": undoing("undo-beside-jobs"),
+    "undo-added-volume": undoing("undo-added-volume"),
+    "undo-removed-volume": undoing("undo-removed-volume"),
     "restore-project": undoing("restore-project"),
     "restore-stopped": undoing("restore-stopped"),
   };

@@ -27,6 +27,7 @@ const FIRST: Edits = {
   version: "good-0",
   database: DATABASES[0],
   mount: MOUNTS[0],
+  cache: "tmpfs",
   token: "first",
 };
 const BUCKET = { Address: "/bucket", Password: "password".repeat(4) };

@@ -37,6 +37,7 @@ export function factsOf(scene: Scene): Facts {
     replicas: String(service("web")?.replicas ?? ABSENT),
     database: DATABASES.filter(service).join(" and ") || ABSENT,
     mount: service("notes")?.mounts.find(({ ReadOnly }) => ReadOnly)?.Target ?? ABSENT,
+    cache: service("notes")?.mounts.find(({ Target }) => Target === "/cache")?.Type ?? ABSENT,
   };
   for (const node of view.table("nodes").all()) {
     facts[hostnameOf(node)] = node.spec.Availability;

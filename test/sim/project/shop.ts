@@ -1,6 +1,7 @@
 import { readService } from "../../../src/model/service/read-service.ts";
 import type { TaskWork } from "../../../src/worker/core/task-work.ts";
 import type { Store } from "../../chaos/project/core/history.ts";
+import { cacheMount } from "../../chaos/project/core/undo-actions.ts";
 import type { SimBehaviour } from "../../support/sim-executor.ts";
 
 /** The project, and what its programs do. */
@@ -18,6 +19,7 @@ export interface Edits {
   readonly version: string;
   readonly database: string;
   readonly mount: string;
+  readonly cache: string;
   readonly token: string;
 }
 
@@ -25,7 +27,7 @@ export function volumeOf(store: Store): string {
   return `shop_${store}`;
 }
 
-export function composeFile({ version, database, mount, token }: Edits): string {
+export function composeFile({ version, database, mount, cache, token }: Edits): string {
   return `
 services:
   web:
@@ -40,7 +42,7 @@ services:
     image: notes:1
     restart: always
     ports: ["8002:${PORT}"]
-    volumes: ["sqlite:/data", "uploads:/uploads", "uploads:${mount}:ro"]
+    volumes: ["sqlite:/data", "uploads:/uploads", "uploads:${mount}:ro", ${cacheMount(cache)}]
     labels: &backups { swarmd.backup: "@every 2m", swarmd.backup.pause: 30s, swarmd.update.deadline: 2m }
   migrate:
     image: migration:${version}
@@ -54,7 +56,7 @@ services:
   report:
     image: report:1
     labels: { swarmd.cron: "@yearly" }
-volumes: { postgres: {}, sqlite: {}, uploads: {} }
+volumes: { postgres: {}, sqlite: {}, uploads: {}, cache: {} }
 secrets: { token: { file: ${token} }, password: { external: true } }
 `;
 }

@@ -237,6 +237,7 @@ t.test("a second undo takes back the first, unless another release came between"
       },
       deploy: async () => command({ output: "Saved the data\nDeploying release 2" }),
       versions: async () => ({ version }),
+      setCache: () => undefined,
       runCron: async () => command({}),
       insist: step => step(),
       healed: async () => undefined,

@@ -30,6 +30,8 @@ export const UNDO_ACTIONS = [
   "undo-failures",
   "undo-beside-jobs",
   "restore-stopped",
+  "undo-added-volume",
+  "undo-removed-volume",
 ] as const;
 export type UndoAction = (typeof UNDO_ACTIONS)[number];
 export type Action = (typeof ACTIONS)[number] | UndoAction;

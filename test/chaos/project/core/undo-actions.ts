@@ -4,16 +4,23 @@ import type { UndoAction } from "./plan.ts";
 
 /** What a user does to take a whole project back, in the lab and in the simulator. */
 
+/** The fact `cache` is the type of a mount, so that one word adds and removes a volume. */
+export function cacheMount(type: string): string {
+  return `{ type: ${type}, target: /cache${type === "volume" ? ", source: cache" : ""} }`;
+}
+
 export interface Undoer {
   /** `swarmd compose …`. */
   compose(words: string, effect?: Command["effect"]): Promise<Command>;
   /** Deploys a release whose migration changes the database. Without a kind, it is a good one. */
   deploy(kind?: string): Promise<Command>;
+  /** Gives the checkout a further volume or takes it away, for the next deployment. */
+  setCache(type: "volume" | "tmpfs"): void;
   /** Starts a run of the scheduled job. */
   runCron(): Promise<Command>;
   /** Repeats the step until it succeeds. */
   insist(step: () => Promise<Command>): Promise<unknown>;
-  /** `version`, and in the lab also `schema`: the last migration that the database has seen. */
+  /** `version` and `cache`, and in the lab also `schema`: the last migration that the database has seen. */
   versions(): Promise<Facts>;
   /** Resolves when no host is cut off. The cluster cannot tell such a host from one that is off. */
   healed(): Promise<void>;
@@ -22,7 +29,7 @@ export interface Undoer {
   readonly restores: Restore[];
 }
 
-const OF_RELEASE = ["version", "served", "token", "database", "mount", "replicas"];
+const OF_RELEASE = ["version", "served", "token", "database", "mount", "cache", "replicas"];
 const HOMES = Object.fromEntries(STORES.map(store => [`home of ${store}`, null]));
 const ANYTHING = { ...HOMES, ...Object.fromEntries(OF_RELEASE.map(name => [name, null])) };
 
@@ -128,6 +135,19 @@ export const UNDOING: Readonly<Record<UndoAction, (user: Undoer) => Promise<unkn
   },
   "undo-beside-jobs": user =>
     undo(user, () => Promise.all([user.runCron(), user.compose("run -d notes sleep 5")])),
+  "undo-added-volume": async user => {
+    user.setCache("volume");
+    await undo(user);
+    user.setCache("tmpfs");
+  },
+  "undo-removed-volume": async user => {
+    user.setCache("volume");
+    await user.deploy();
+    user.setCache("tmpfs");
+    await undo(user);
+    // The other actions know only the stores, and could not restore this volume after the loss of a host.
+    await user.deploy();
+  },
   "restore-stopped": async user => {
     await user.compose("stop", { replicas: null, served: null });
     await UNDOING["restore-project"](user);

@@ -28,13 +28,13 @@ services:
     environment:
       &client { PGHOST: pg, PGUSER: postgres, PGPASSWORD: secret, PGCONNECT_TIMEOUT: "5" }
     volumes: ["./orders:/www:ro"]
-    labels: { swarmd.host: postgres.example.com }
+    labels: { swarmd.host: postgres.example.com, swarmd.data: disposable }
 
   notes:
     <<: *server
     image: sqlite:3
     command: httpd -f -h /www
-    volumes: ["./notes:/www:ro", "./data:/data", "./uploads:/uploads", "@mount@"]
+    volumes: ["./notes:/www:ro", "./data:/data", "./uploads:/uploads", "@mount@", "@cache@"]
     labels:
       <<: *backups
       swarmd.backup: "@every 8m"
@@ -68,5 +68,5 @@ services:
     volumes: ["db:/var/lib/postgresql/data"]
     labels: { <<: *backups, swarmd.data: "@data@" }
 
-volumes: { db: {} }
+volumes: { db: {}, cache: {} }
 secrets: { token: { file: token } }
