@@ -4,7 +4,7 @@ import type { Clock } from "../base/clock.ts";
 import { withDeadline } from "../base/deadline.ts";
 import { errnoOf } from "../base/errors.ts";
 import { readBytes } from "../base/read-bytes.ts";
-import type { ProxyCommand } from "./core/site-plan.ts";
+import type { ProxyCommand } from "./core/map-commands.ts";
 
 const ANSWER_BYTES_MAX = 16 * 1024 * 1024;
 const ANSWER_TIMEOUT_MS = 10_000;

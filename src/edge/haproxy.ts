@@ -9,10 +9,10 @@ import { AdminSocket } from "./admin-socket.ts";
 import { ADMIN_SOCKET, CONFIG_FILE, configText, type ProxyHost } from "./core/haproxy.ts";
 import { refusedCertificate } from "./core/haproxy-errors.ts";
 import { HEALTH_MAP, healthLines, VOUCHED_UNTIL } from "./core/health-path.ts";
+import { replaceMap } from "./core/map-commands.ts";
 import { LOG_NAME, SAMPLE_NAME } from "./core/request-log.ts";
 import {
   planSites,
-  replaceMap,
   type SitePlan,
   siteCommands,
   siteFiles,
@@ -45,10 +45,9 @@ export class Haproxy {
   readonly #socket: AdminSocket;
   readonly #process: ProxyProcess;
   readonly #files: ProxyFiles;
-  readonly #beforeReload: (earlierPid: number) => Promise<void>;
+  readonly #followLoad: () => Promise<void>;
   /** Null if it is not known. */
   #loaded: Loaded | null = null;
-  #workerPid = 0;
   /** The destinations that the health path of a worker has. */
   #ring: { readonly pid: number; readonly destinations: readonly Destination[] } | null = null;
   /** The certificates that HAProxy refuses, by host name. */
@@ -57,9 +56,9 @@ export class Haproxy {
   constructor(
     host: ProxyHost,
     { commands, ensureDir, clock, logger }: HaproxyDeps,
-    beforeReload: (earlierPid: number) => Promise<void>,
+    followLoad: () => Promise<void>,
   ) {
-    this.#beforeReload = beforeReload;
+    this.#followLoad = followLoad;
     this.#host = host;
     this.#logger = logger;
     this.#socket = new AdminSocket(join(host.dir, ADMIN_SOCKET), clock);
@@ -138,14 +137,12 @@ export class Haproxy {
     return this.#show(`events ${SAMPLE_NAME}`);
   }
 
-  /** The process that counts the requests; 0 until this daemon has loaded one. */
-  get workerPid(): number {
-    return this.#workerPid;
-  }
-
-  /** The table with the counts of requests; empty if the proxy does not run. */
-  traffic(): Promise<string> {
-    return this.#show(`table ${TRAFFIC_TABLE}`);
+  /** The table with the counts of requests, and its worker. Empty and 0 if none accepts visitors. */
+  async traffic(): Promise<{ readonly pid: number; readonly table: string }> {
+    const table = await this.#show(`table ${TRAFFIC_TABLE}; show info`);
+    // A worker that stops empties its table.
+    if (!/^Stopping: 0$/m.test(table)) return { pid: 0, table: "" };
+    return { pid: Number(/^Pid: (\d+)$/m.exec(table)?.[1]), table };
   }
 
   async #show(what: string): Promise<string> {
@@ -186,12 +183,8 @@ export class Haproxy {
         this.#refused.set(host, pem);
         continue;
       }
-      this.#workerPid = await this.#process.load(async pid => {
-        await this.#beforeReload(this.#workerPid === 0 ? pid : 0);
-        // Meanwhile, either worker may answer.
-        this.#workerPid = 0;
-      });
-      this.#loaded = { pid: this.#workerPid, installedMs, config, plan };
+      const pid = await this.#process.load(this.#followLoad);
+      this.#loaded = { pid, installedMs, config, plan };
       this.#logger.info("the edge serves host names", { names: sites.length });
       return;
     }

@@ -9,7 +9,7 @@ import { CONFIG_FILE } from "./core/haproxy.ts";
 
 const PROGRAM = "/usr/sbin/haproxy";
 const PID_FILE = "haproxy.pid";
-const POLL_MS = 20;
+const POLL_MS = 10;
 /** Besides the time in which HAProxy reads its certificates. */
 const RELOAD_TIMEOUT_MS = 10_000;
 
@@ -49,8 +49,8 @@ export class ProxyProcess {
     this.#checkMs = clock.monoMs() - beganMs;
   }
 
-  /** Makes a new worker read the files. Returns its pid when it has taken over. */
-  async load(lastCall: (oldWorker: number) => Promise<void>): Promise<number> {
+  /** Makes a new worker read the files. Returns its pid when it has taken over, and calls `follow` until then. */
+  async load(follow: () => Promise<void>): Promise<number> {
     const { socket, commands, clock } = this.#deps;
     const before = await socket.workerPid();
     const parents = await this.#parents();
@@ -59,7 +59,7 @@ export class ProxyProcess {
     for (const pid of mastersIn(parents)) if (pid !== master) tell(pid, "SIGUSR1");
     // COMPAT(0.5): a proxy that such a daemon has started lacks the protection.
     for (const pid of parents.keys()) protectFromOomKiller(pid);
-    await lastCall(before);
+    await follow();
     if (master !== undefined) tell(master, "SIGUSR2");
     else {
       const pidFile = join(this.#dir, PID_FILE);
@@ -68,6 +68,7 @@ export class ProxyProcess {
     const untilMs = clock.monoMs() + RELOAD_TIMEOUT_MS + 4 * this.#checkMs;
     let failure: unknown = new Error("HAProxy has not loaded its new configuration");
     while (clock.monoMs() < untilMs) {
+      await follow();
       try {
         const pid = await socket.workerPid();
         if (pid !== 0 && pid !== before) return pid;

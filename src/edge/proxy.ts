@@ -79,9 +79,9 @@ export class EdgeProxy {
     this.#haproxy = new Haproxy(
       { ...options, hasIpv6: existsSync("/proc/net/if_inet6") },
       deps,
-      pid =>
+      () =>
         this.#meter
-          .beforeReload(pid)
+          .followLoad()
           .catch((error: unknown) =>
             deps.logger.warn("cannot count requests", { error: errorMessage(error) }),
           ),
@@ -168,8 +168,9 @@ export class EdgeProxy {
 
   /** For the history: the figures since the last call. */
   async takeFigures(): Promise<readonly Measured[]> {
-    if (this.#settings === null || this.#haproxy.workerPid === 0) return [];
-    const sites = (await this.#meter.takeMinute()).map(([name, values]): Measured => {
+    const minute = this.#settings && (await this.#meter.takeMinute());
+    if (minute === null) return [];
+    const sites = minute.map(([name, values]): Measured => {
       const [host = ""] = name.split("/", 1);
       const route = this.#sites.get(host)?.routes.find(({ path }) => host + path === name);
       return { kind: "site", name, owner: route?.owner ?? "", values };
@@ -181,7 +182,7 @@ export class EdgeProxy {
   async totalTraffic(): Promise<readonly SiteTraffic[]> {
     if (this.#settings === null) return [];
     try {
-      const all = readTraffic(await this.#haproxy.traffic());
+      const all = readTraffic((await this.#haproxy.traffic()).table);
       return all.filter(({ site }) => this.#sites.has(site.split("/", 1)[0] ?? ""));
     } catch (error) {
       this.#deps.logger.warn("cannot count requests", { error: errorMessage(error) });

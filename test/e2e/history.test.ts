@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import t from "tap";
 import type { FiguresView } from "../../src/model/answers/history-views.ts";
 import { JudgedSite } from "../lab/judged-site.ts";
@@ -32,12 +31,8 @@ t.test(
       "the daemon",
       async () => (await past()).match(/swarmd started on m1/g)?.length === 2,
     );
-    // Requests in the moment of the reload are not counted.
-    await until(
-      "the reload",
-      () => readFileSync(m1.logPath, "utf8").match(/the edge serves/g)?.length === 2,
-    );
-    await visit();
+    // The daemon reloads the proxy meanwhile.
+    for (let round = 0; round < 12; round += 1) await visit();
     const expected = [statuses.length, statuses.filter(status => status >= 500).length];
     const series = await until(`${expected} requests and errors`, async () => {
       const { series } = await api<FiguresView>(m1, "GET", "/swarmd/v1/history/figures");
@@ -45,7 +40,8 @@ t.test(
       const counts = ["requests", "errors"].map(name =>
         figures[name]?.reduce((a, b) => Number(a) + Number(b)),
       );
-      if (`${counts}` !== `${expected}`) throw new Error(`${counts}`);
+      if (expected.some((sent, i) => !(Math.abs(Number(counts[i]) - sent) <= sent / 100)))
+        throw new Error(`${counts}`);
       return series;
     });
     t.same(series.map(({ name, owner }) => `${name} ${owner}`).sort(), [

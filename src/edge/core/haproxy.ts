@@ -30,6 +30,7 @@ const BACK_SOCKET = "back";
 /** The back's socket for requests that have found no task at their first attempt. */
 const RETRY_SOCKET = "retry";
 const FAILED_SOCKET = "failed";
+const SUCCESSOR_SOCKET = "successor";
 
 /** HAProxy reserves memory for each possible connection at its start. */
 const VISITORS_MAX = 50_000;
@@ -60,6 +61,8 @@ const [SHORT, LONG] = ["tcp-ut 5s", "tcp-ut 60s"];
 const SMALL_BODY_BYTES = 16_384;
 
 const FAILED_SERVER = `  server failed unix@/${FAILED_SOCKET} pool-max-conn 0`;
+/** HTTP/1.1 cannot carry every answer of gRPC, such as one that has only trailers. */
+const IS_GRPC = "{ req.hdr(content-type) -m reg ^application/grpc($|[+;]) }";
 const IS_HTTP = `{ ${route("protocol")} -m str http }`;
 /** Conditions under which the back would let a request pass: no rule, or only a password, which is right. */
 const WOULD_PASS = [
@@ -112,8 +115,9 @@ export function configText(host: ProxyHost, settings: EdgeSettings): string {
     ...commonLines(host.dir, 2 * visitors + plainVisitors, idleTime),
     ...front(host, { port: 80, options: "", visitors: plainVisitors }, rules.front("http")),
     ...front(host, { port: 443, options: tls, visitors }, rules.front("https")),
-    ...wayToBack("to-back", "  option http-server-close", ""),
-    ...wayToBack("grpc-to-back", "  option http-keep-alive", " proto h2"),
+    ...waysToBack("", "  option http-server-close", ""),
+    ...waysToBack("grpc-", "  option http-keep-alive", " proto h2"),
+    ...successor(host.dir, plainVisitors, rules.successor()),
     ...keptWayToBack(host.dir, visitors),
     ...since26(...wayToTask()),
     ...back(host.dir, visitors, rules.back()),
@@ -186,29 +190,60 @@ function front(
     ...rules,
     "  http-request set-var(txn.received) req.body_len unless METH_GET",
     `  use_backend reach if ${MUST_REACH}`,
-    // HTTP/1.1 cannot carry every answer of gRPC, such as one that has only trailers.
-    "  use_backend grpc-to-back if { req.hdr(content-type) -m reg ^application/grpc($|[+;]) }",
     // After a reload, this process and the back that it keeps connections to have the old routes.
+    `  use_backend grpc-to-successor if { stopping } ${IS_GRPC}`,
+    "  use_backend to-successor if { stopping }",
+    `  use_backend grpc-to-back if ${IS_GRPC}`,
     ...since26(
-      ...WOULD_PASS.map(
-        passes => `  use_backend to-task if METH_GET !body !{ stopping } ${IS_HTTP} ${passes}`,
-      ),
+      ...WOULD_PASS.map(passes => `  use_backend to-task if METH_GET !body ${IS_HTTP} ${passes}`),
     ),
-    "  use_backend kept-to-back if METH_GET !body !{ stopping }",
-    ...since26(`  use_backend kept-to-back if ${IS_WHOLE} !{ stopping }`),
+    "  use_backend kept-to-back if METH_GET !body",
+    ...since26(`  use_backend kept-to-back if ${IS_WHOLE}`),
     "  default_backend to-back",
   ];
 }
 
-function wayToBack(name: string, connectionMode: string, serverOptions: string): readonly string[] {
-  return [
-    `backend ${name}`,
+function waysToBack(
+  prefix: string,
+  connectionMode: string,
+  serverOptions: string,
+): readonly string[] {
+  const common = [
     connectionMode,
     "  http-reuse never",
     // Longer than the back's time, so that the back says why there is no answer.
     "  timeout server 12m",
     ...OWN_ANSWER.noted,
     `  server back unix@/${BACK_SOCKET}${serverOptions}`,
+  ];
+  return [
+    `backend ${prefix}to-back`,
+    ...common,
+    `backend ${prefix}to-successor`,
+    ...common,
+    // COMPAT(0.5): after a downgrade, the new process has only the back.
+    "  option redispatch 1",
+    "  use-server successor if TRUE",
+    `  server successor unix@/${SUCCESSOR_SOCKET} weight 0${serverOptions}`,
+  ];
+}
+
+/** Nobody reads the log and the counters of an old process, so its requests pass those of the present one. */
+function successor(
+  dir: string,
+  maxConnections: number,
+  rules: readonly string[],
+): readonly string[] {
+  return [
+    "frontend successor",
+    `  bind unix@${dir}/${CHROOT}/${SUCCESSOR_SOCKET} user haproxy mode 600`,
+    `  maxconn ${maxConnections}`,
+    // The old front limits the visitor's time.
+    "  timeout client 12m",
+    ...LOG_LINES,
+    ...rules,
+    `  use_backend grpc-to-back if ${IS_GRPC}`,
+    "  default_backend to-back",
   ];
 }
 

@@ -86,21 +86,25 @@ export function settingLines({
 export function siteLines(
   sites: readonly Site[],
 ): Readonly<Record<"allowed" | "logins" | "pages" | "routes", readonly string[]>> {
-  const routes = sites.flatMap(site => site.routes);
-  const wildcards = new Set(sites.map(({ id }) => id).filter(isWildcard));
+  const wildcards = new Set(sites.filter(({ id }) => isWildcard(id)).map(({ id }) => id));
   // The routes of a service share one list.
-  const lists = new Map(
-    routes.flatMap(route => (route.allow ? [[destinationText(route), route.allow] as const] : [])),
-  );
+  const lists = new Map<string, readonly string[]>();
+  const [logins, pages, routes]: [string[], string[], string[]] = [[], [], []];
+  for (const site of sites) {
+    for (const route of site.routes) {
+      if (route.allow) lists.set(destinationText(route), route.allow);
+      if (route.users) logins.push(...route.users.hashes);
+    }
+    if (site.page !== undefined) pages.push(`${site.id} ${site.page}\n`);
+    routes.push(...routeLines(site, wildcards.size > 0 && wildcards.has(wildcardOf(site.id))));
+  }
   return {
     allowed: setLines(
       [...lists].flatMap(([to, list]) => list.flatMap(hexPrefixes).map(one => `${to}/${one}`)),
     ),
-    logins: setLines(routes.flatMap(({ users }) => users?.hashes ?? [])),
-    pages: sites.flatMap(({ id, page }) => (page === undefined ? [] : `${id} ${page}\n`)),
-    routes: sites.flatMap(site =>
-      routeLines(site, wildcards.size > 0 && wildcards.has(wildcardOf(site.id))),
-    ),
+    logins: setLines(logins),
+    pages,
+    routes,
   };
 }
 

@@ -61,6 +61,11 @@ function plainAnswer(status: number, text: string, condition: string, headers = 
   return `  http-request return status ${status} ${content} if ${condition}`;
 }
 
+/** Not during maintenance, or a site would seem to fail for minutes afterwards. */
+const COUNT =
+  `  http-request track-sc0 var(txn.to),field(${ROUTE_FIELDS.length},/,0) table ${TRAFFIC_TABLE} ` +
+  `unless ${hasRule("maintenance")}`;
+
 export class RequestRules {
   readonly #dir: string;
   readonly #thumbprint: string;
@@ -77,9 +82,7 @@ export class RequestRules {
       ...this.#routeLookup(),
       ...this.#ownPaths(),
       ...this.#visitor(scheme),
-      // Otherwise a site would seem to fail for minutes after its maintenance.
-      `  http-request track-sc0 var(txn.to),field(${ROUTE_FIELDS.length},/,0) table ${TRAFFIC_TABLE} ` +
-        `unless ${hasRule("maintenance")}`,
+      COUNT,
       ...this.#redirects(),
       `  http-request del-header ${FORWARDING_HEADERS} -m reg`,
       `  http-request del-header ${CDN_HEADERS} -m reg if ${this.#flag("behind-proxy")} !trusted`,
@@ -89,6 +92,11 @@ export class RequestRules {
       "  http-request add-header X-Forwarded-Host %[req.hdr(host)]",
       ...this.#login(),
     ];
+  }
+
+  /** For requests that have passed the front of an old process. */
+  successor(): readonly string[] {
+    return [...this.#routeLookup(), "  http-request set-var(txn.client) req.hdr(x-real-ip)", COUNT];
   }
 
   back(): readonly string[] {

@@ -2,6 +2,7 @@ import { remembered } from "../../base/lookups.ts";
 import type { EdgeSettings, Site } from "../../model/state/edge.ts";
 import { CERTIFICATE_LIST } from "./haproxy.ts";
 import { HEALTH_MAP } from "./health-path.ts";
+import { changeMap, type ProxyCommand } from "./map-commands.ts";
 import { MAPS, type MapName, setLines, settingLines, siteLines } from "./maps.ts";
 
 /** The sites as HAProxy gets them: in files when it starts, and by commands while it runs. */
@@ -12,19 +13,12 @@ export interface SitePlan {
   readonly certificates: ReadonlyMap<string, string>;
 }
 
-export interface ProxyCommand {
-  readonly text: string;
-  /** Matches the answer after a success. */
-  readonly success: RegExp;
-}
-
-/** A command must fit into HAProxy's buffer of 16 KB. */
-const PAYLOAD_BYTES_MAX = 12_000;
-const SILENCE = /^\s*$/;
 const PEM_BLOCKS = /^(-----BEGIN [A-Z0-9 ]+-----)([A-Za-z0-9+/=\s]*)(-----END [A-Z0-9 ]+-----)/gm;
 
 /** A route must find the lists that it needs, so they change first. */
 const BEFORE_CERTIFICATES = ["trusted", "flags", "allowed", "logins", "pages", "routes"] as const;
+/** HAProxy searches the whole map for each. Only the maps of names are long. */
+const NAME_EDITS_MAX = 64;
 /** Each change of one site plans all again. */
 const PLAIN_PEMS = new WeakMap<Site, string>();
 
@@ -92,7 +86,12 @@ export function* siteCommands(
 ): Generator<ProxyCommand, void, string> {
   const list = `${dir}/${CERTIFICATE_LIST}`;
   const change = (name: MapName): Generator<ProxyCommand, void, string> =>
-    changeMap(`${dir}/${MAPS[name]}`, before.maps[name], after.maps[name]);
+    changeMap(
+      `${dir}/${MAPS[name]}`,
+      before.maps[name],
+      after.maps[name],
+      name === "routes" || name === "secure" ? NAME_EDITS_MAX : 0,
+    );
   for (const name of BEFORE_CERTIFICATES) yield* change(name);
   for (const [host, pem] of after.certificates) {
     const present = before.certificates.get(host);
@@ -111,45 +110,4 @@ export function* siteCommands(
     yield { text: `del ssl crt-list ${list} ${file}`, success: /deleted/ };
     yield { text: `del ssl cert ${file}`, success: /deleted/ };
   }
-}
-
-/** Requests see the old content or the new one, so a path never falls to another service in between. */
-function* changeMap(
-  file: string,
-  before: readonly string[],
-  after: readonly string[],
-): Generator<ProxyCommand, void, string> {
-  const known = new Set(before);
-  const added = [...inPayloads(after.filter(line => !known.has(line)))];
-  const kept = after.filter(line => known.has(line));
-  // So a new name costs the same, however many there are.
-  if (kept.length === before.length && added.length <= 1) {
-    for (const payload of added) yield { text: `add map ${file} <<\n${payload}`, success: SILENCE };
-    return;
-  }
-  yield* replaceMap(file, after);
-}
-
-export function* replaceMap(
-  file: string,
-  lines: readonly string[],
-): Generator<ProxyCommand, void, string> {
-  const answer = yield { text: `prepare map ${file}`, success: /^New version created: \d+/ };
-  const version = `@${/\d+/.exec(answer)?.[0]} ${file}`;
-  for (const payload of inPayloads(lines)) {
-    yield { text: `add map ${version} <<\n${payload}`, success: SILENCE };
-  }
-  yield { text: `commit map ${version}`, success: SILENCE };
-}
-
-function* inPayloads(lines: readonly string[]): Generator<string> {
-  let payload = "";
-  for (const line of lines) {
-    if (payload !== "" && payload.length + line.length > PAYLOAD_BYTES_MAX) {
-      yield payload;
-      payload = "";
-    }
-    payload += line;
-  }
-  if (payload !== "") yield payload;
 }

@@ -47,10 +47,11 @@ export class ProxyRig {
   readonly #ending = new AbortController();
   readonly #running: Promise<void>;
 
+  /** A second rig in a folder is like a daemon after a restart. */
   constructor(dir: string) {
     this.dir = join(dir, "edge");
-    mkdirSync(this.dir);
-    execFileSync("mount", ["-t", "tmpfs", "-o", "size=4m,mode=700", "tmpfs", this.dir]);
+    if (mkdirSync(this.dir, { recursive: true }) !== undefined)
+      execFileSync("mount", ["-t", "tmpfs", "-o", "size=4m,mode=700", "tmpfs", this.dir]);
     const host = new HostCommands({ clock: realClock });
     const run = async (command: readonly string[]): Promise<string> => {
       const { failure } = this;

@@ -1,5 +1,6 @@
 import t from "tap";
 import { configText } from "../../../src/edge/core/haproxy.ts";
+import { changeMap } from "../../../src/edge/core/map-commands.ts";
 import { planSites, siteCommands, siteFiles } from "../../../src/edge/core/site-plan.ts";
 import { EDGE_ID, NO_FRONT, type Site } from "../../../src/model/state/edge.ts";
 
@@ -73,4 +74,28 @@ t.test("no command is longer than HAProxy's buffer", async t => {
   t.equal(texts.at(-1), `commit map @7 ${DIR}/routes.map`);
   t.equal(texts.map(text => text.split("<<\n")[1] ?? "").join(""), after.maps.routes.join(""));
   t.ok(siteCommands(DIR, after, after).next().done, "an equal plan needs none");
+});
+
+t.test("a small change of a map leaves its other lines alone", async t => {
+  const others = Array.from({ length: 2_000 }, (_, i) => `${i}.test/ x\n`);
+  const texts = (before: string[], after: string[]) =>
+    Array.from(
+      changeMap("M", [...before, ...others], [...others, ...after], 64),
+      ({ text }) => text,
+    );
+  t.same(
+    texts(
+      ["a.test/api/ 1\n", "a.test/ 2\n", "*.test/api/v1/ 3\n", "b.test/ 4\n"],
+      ["b.test/ 5\n", "c.test/ 6\n", "c.test/api/ 7\n"],
+    ),
+    [
+      "add map M <<\nc.test/api/ 7\nc.test/ 6\n",
+      "set map M b.test/ 5",
+      "del map M *.test/api/v1/",
+      "del map M a.test/",
+      "del map M a.test/api/",
+    ],
+    "in an order in which no path falls to another service",
+  );
+  t.equal(texts(["a.test/x;y/ 1\n"], [])[0], "prepare map M", "a semicolon would end the command");
 });

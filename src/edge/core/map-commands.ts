@@ -1,0 +1,86 @@
+/** The commands that change a map of a running HAProxy. */
+
+export interface ProxyCommand {
+  readonly text: string;
+  /** Matches the answer after a success. */
+  readonly success: RegExp;
+}
+
+/** A command must fit into HAProxy's buffer of 16 KB. */
+const PAYLOAD_BYTES_MAX = 12_000;
+const SILENCE = /^\s*$/;
+/** Outside a payload, other characters could be syntax. */
+const PLAIN_LINE = /^[\w*./-]{1,999} [\w*./-]{1,999}\n$/;
+
+/**
+ * A request finds its old line or its new one, so a path never falls to another service in between. A small
+ * change takes few commands, however long the map is. `editsMax` limits the lines that are set or deleted singly.
+ */
+export function* changeMap(
+  file: string,
+  before: readonly string[],
+  after: readonly string[],
+  editsMax: number,
+): Generator<ProxyCommand, void, string> {
+  const { gone, come } = difference(before, after);
+  const [oldKeys, newKeys] = [new Set(gone.map(keyOf)), new Set(come.map(keyOf))];
+  const changed = come.filter(line => oldKeys.has(keyOf(line)));
+  const added = come.filter(line => !oldKeys.has(keyOf(line)));
+  const payloads = [...inPayloads(added.sort((a, b) => rankOf(b) - rankOf(a)))];
+  const isPlain = [...gone, ...changed].every(line => PLAIN_LINE.test(line));
+  if (payloads.length > 1 || gone.length > editsMax || !isPlain)
+    return yield* replaceMap(file, after);
+  for (const payload of payloads)
+    yield { text: `add map ${file} <<\n${payload}`, success: SILENCE };
+  for (const line of changed) yield { text: `set map ${file} ${line.trim()}`, success: SILENCE };
+  for (const key of [...oldKeys].sort((a, b) => rankOf(a) - rankOf(b)))
+    if (!newKeys.has(key)) yield { text: `del map ${file} ${key}`, success: SILENCE };
+}
+
+function keyOf(line: string): string {
+  return line.split(" ", 1)[0] ?? "";
+}
+
+/** Of two lines that match a request, the one with the higher rank wins: a full name, and then the longer key. */
+function rankOf(line: string): number {
+  const { length } = keyOf(line);
+  return line.startsWith("*") ? -1 / length : length;
+}
+
+function difference(
+  before: readonly string[],
+  after: readonly string[],
+): Readonly<Record<"gone" | "come", readonly string[]>> {
+  // Most lines keep their places at the beginning or the end.
+  const shorter = Math.min(before.length, after.length);
+  let [head, tail] = [0, 0];
+  while (head < shorter && before[head] === after[head]) head += 1;
+  while (head + tail < shorter && before.at(-1 - tail) === after.at(-1 - tail)) tail += 1;
+  const gone = new Set(before.slice(head, before.length - tail));
+  const come = after.slice(head, after.length - tail).filter(line => !gone.delete(line));
+  return { gone: [...gone], come };
+}
+
+export function* replaceMap(
+  file: string,
+  lines: readonly string[],
+): Generator<ProxyCommand, void, string> {
+  const answer = yield { text: `prepare map ${file}`, success: /^New version created: \d+/ };
+  const version = `@${/\d+/.exec(answer)?.[0]} ${file}`;
+  for (const payload of inPayloads(lines)) {
+    yield { text: `add map ${version} <<\n${payload}`, success: SILENCE };
+  }
+  yield { text: `commit map ${version}`, success: SILENCE };
+}
+
+function* inPayloads(lines: readonly string[]): Generator<string> {
+  let payload = "";
+  for (const line of lines) {
+    if (payload !== "" && payload.length + line.length > PAYLOAD_BYTES_MAX) {
+      yield payload;
+      payload = "";
+    }
+    payload += line;
+  }
+  if (payload !== "") yield payload;
+}
