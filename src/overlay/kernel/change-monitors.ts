@@ -35,7 +35,7 @@ interface Monitored {
 export interface ChangeMonitorsDeps {
   readonly logger: Logger;
   /** For tests. Absent: that of the namespace in NETNS_DIR. */
-  readonly inodeOf?: (namespace: string) => Promise<number | null>;
+  readonly inodeOf?: typeof inodeOf;
   /** For tests. Absent: the kernel's reports. */
   readonly subscribe?: typeof subscribe;
 }
@@ -46,6 +46,7 @@ export interface ChangeMonitorsDeps {
  */
 export class ChangeMonitors {
   readonly #deps: ChangeMonitorsDeps;
+  /** The next to be rechecked comes first. */
   readonly #monitored = new Map<string, Monitored>();
   #isClosed = false;
 
@@ -67,15 +68,26 @@ export class ChangeMonitors {
     return true;
   }
 
+  /** Lets the next audit read everything. */
+  distrust(): void {
+    this.recheck(this.#monitored.size);
+  }
+
   /**
-   * Lets the next audit read everything. Tries refused subscriptions again, and ends those that began
-   * while their namespace was removed.
+   * Lets the next audit read the host and so many other namespaces, in turn. Tries refused subscriptions
+   * again, and ends those that began while their namespace was removed.
    */
-  async distrust(): Promise<void> {
-    for (const [namespace, monitored] of [...this.#monitored]) {
+  recheck(count: number): void {
+    const others = [...this.#monitored.keys()].filter(name => name !== HOST_NAMESPACE);
+    const due = new Set([HOST_NAMESPACE, ...others.slice(0, count)]);
+    for (const [namespace, monitored] of [...this.#monitored].filter(([name]) => due.has(name))) {
       monitored.reads = Math.max(monitored.reads, 1);
+      this.#monitored.delete(namespace);
+      this.#monitored.set(namespace, monitored);
+    }
+    for (const [namespace, monitored] of [...this.#monitored]) {
       const isBlind = monitored.subscriptions.length === 0;
-      if (isBlind || (await this.#inodeOf(namespace)) !== monitored.inode) this.forget(namespace);
+      if (isBlind || this.#inodeOf(namespace) !== monitored.inode) this.forget(namespace);
     }
   }
 
@@ -90,13 +102,13 @@ export class ChangeMonitors {
     for (const namespace of this.#monitored.keys()) this.forget(namespace);
   }
 
-  async #inodeOf(namespace: string): Promise<number | null> {
+  #inodeOf(namespace: string): number | null {
     return namespace === HOST_NAMESPACE ? 0 : (this.#deps.inodeOf ?? inodeOf)(namespace);
   }
 
   /** A new namespace may have the name of an earlier one. */
   async #follow(namespace: string): Promise<void> {
-    const inode = await this.#inodeOf(namespace);
+    const inode = this.#inodeOf(namespace);
     if (this.#monitored.get(namespace)?.inode === inode) return;
     this.forget(namespace);
     if (inode === null) return;

@@ -1,5 +1,5 @@
-import { existsSync, readFileSync } from "node:fs";
-import { readdir, readFile, stat } from "node:fs/promises";
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { readdir, readFile } from "node:fs/promises";
 import { isIPv4, isIPv6 } from "node:net";
 import type { Commands } from "../../base/commands.ts";
 import { errorMessage } from "../../base/errors.ts";
@@ -274,11 +274,9 @@ export async function listNamespaces(): Promise<readonly string[]> {
 }
 
 /** Tells namespaces of the same name apart; null if there is none. */
-export function inodeOf(namespace: string): Promise<number | null> {
-  return stat(`${NETNS_DIR}/${namespace}`).then(
-    ({ ino }) => ino,
-    () => null,
-  );
+export function inodeOf(namespace: string): number | null {
+  // Each audit asks for each network, and the folder is in memory.
+  return statSync(`${NETNS_DIR}/${namespace}`, { throwIfNoEntry: false })?.ino ?? null;
 }
 
 /** Whether the host filters with the old iptables, which reports no changes (`iptables-legacy`). */

@@ -296,7 +296,7 @@ export class NetworkPrograms {
     const wasHere = this.#programs.delete(networkId);
     this.#deps.audits.forget(networkId);
     // Start no program without need: each change of hosts leads here while no port is published.
-    if (wasHere || (await inodeOf(namespaceOf(networkId))) !== null) {
+    if (wasHere || inodeOf(namespaceOf(networkId)) !== null) {
       await this.#deps.namespaces.remove(networkId);
       await this.#deps.guard.update();
     }

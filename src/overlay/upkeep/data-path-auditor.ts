@@ -22,8 +22,8 @@ import { Lasting } from "./lasting.ts";
 
 /** Time between two audits, which compare the kernel with the plan. */
 export const AUDIT_INTERVAL_MS = 3_000;
-/** Every 5 minutes an audit reads everything, in case the kernel did not report a change. */
-const AUDITS_PER_FULL = 100;
+/** Every 5 minutes an audit reads the host and some networks, in case the kernel did not report a change. */
+const [AUDITS_PER_RECHECK, NETWORKS_PER_RECHECK] = [100, 5];
 const AUDITS_AT_ONCE = 4;
 /** The Engine connects a container right after it has created its endpoint. */
 const CONNECT_LIMIT_MS = 60_000;
@@ -64,8 +64,8 @@ export class DataPathAuditor {
   async run(signal: AbortSignal): Promise<void> {
     for (let count = 1; !signal.aborted; count += 1) {
       await sleep(this.#deps.clock, AUDIT_INTERVAL_MS, signal, "routine");
-      if (count % AUDITS_PER_FULL === 0) {
-        await this.#deps.monitors.distrust();
+      if (count % AUDITS_PER_RECHECK === 0) {
+        this.#deps.monitors.recheck(NETWORKS_PER_RECHECK);
         this.#deps.flows.retry();
       }
       await this.#check(signal, () => this.#audit(signal));
@@ -142,7 +142,7 @@ export class DataPathAuditor {
     } catch (error) {
       signal.throwIfAborted();
       this.#deps.logger.info("cannot check the data path", { error: errorMessage(error) });
-      await this.#deps.monitors.distrust();
+      this.#deps.monitors.distrust();
     }
   }
 
@@ -179,7 +179,7 @@ export class DataPathAuditor {
     for (const networkId of new Set(alive.map(endpoint => endpoint.networkId))) {
       const program = this.#deps.programs.programmedOf(networkId);
       const isDone = program === null || (await this.#deps.repairs.plugAgain(program.plan));
-      if (!isDone) await this.#deps.monitors.distrust();
+      if (!isDone) this.#deps.monitors.distrust();
     }
   }
 

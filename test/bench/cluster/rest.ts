@@ -9,7 +9,7 @@ import { appService } from "./services.ts";
 /** After the last change, so that its work has ended. */
 const SETTLE_MS = 20_000;
 /**
- * It contains all regular work, also the full audit of the networks. In half a minute, a single
+ * It contains all regular work, also the recheck of the networks. In half a minute, a single
  * garbage collection would double the result.
  */
 const WATCH_MS = 300_000;

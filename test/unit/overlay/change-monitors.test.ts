@@ -13,7 +13,7 @@ function world() {
   const refused = new Set<string>();
   const monitors = new ChangeMonitors({
     logger: silentLogger,
-    inodeOf: async name => inodes.get(name) ?? null,
+    inodeOf: name => inodes.get(name) ?? null,
     subscribe: async (path, protocol) => {
       const key = `${path.split("/").at(-1)} ${protocol}`;
       if (refused.has(key)) throw new Error("EPERM");
@@ -43,13 +43,24 @@ t.test("a namespace is read after its own changes only", async t => {
   }
 });
 
+t.test("rechecks read the host, and the networks in turn", async t => {
+  const { inodes, monitors, ask } = world();
+  inodes.set("b", 2).set("c", 3);
+  const names = ["a", HOST_NAMESPACE, "b", "c"];
+  for (const name of names) await ask(name, READS_AFTER_CHANGE);
+  for (const spared of ["c", "b", "a"]) {
+    monitors.recheck(2);
+    for (const name of names) t.same(await ask(name, 1), [name !== spared]);
+  }
+});
+
 t.test("without a subscription, a namespace is always read", async t => {
   const { open, refused, monitors, ask } = world();
   refused.add("a 12");
   for (const name of ["gone", "a"]) t.same(await ask(name, 6), all(6, true));
   t.equal(open.size, 0);
   refused.clear();
-  await monitors.distrust();
+  monitors.distrust();
   t.same(await ask("a", 3), [true, true, false]);
   monitors.close();
   t.equal(open.size, 0);
@@ -75,7 +86,7 @@ t.test("monitors of a removed network end although no audit asks for it again", 
   await ask("a", 1);
   await ask(HOST_NAMESPACE, 1);
   inodes.delete("a");
-  await monitors.distrust();
+  monitors.distrust();
   t.equal(open.size, 2, "those of the host stay");
 });
 
@@ -83,6 +94,6 @@ t.test("an audit can read everything", async t => {
   const { monitors, ask } = world();
   await ask("a", READS_AFTER_CHANGE);
   t.same(await ask("a", 1), [false]);
-  await monitors.distrust();
+  monitors.distrust();
   t.same(await ask("a", 2), [true, false]);
 });
