@@ -45,6 +45,19 @@ function isOn({ hostname, nodeId }: Listed, ref: string): boolean {
   return hostname === ref || nodeId === ref;
 }
 
+function isAwaited({ state, data }: Listed): boolean {
+  return state === "in use" && (data === "kept" || data === "stateful");
+}
+
+/** Empty for a volume that is restored, and for an old copy of one. */
+function whySkipped(volume: Listed): string {
+  const { name, state, data, isLatest } = volume;
+  if (isAwaited(volume)) return "";
+  if (state === "left") return isLatest ? "no service uses it" : "";
+  const why = data === "pinned" ? "can run on no other host" : "does not wait for it";
+  return `its service ${why}. If it has a backup, see swarmd volume restore ${name}`;
+}
+
 /** A standby brings all of its volumes, also one whose own backup is newer. */
 function withWholeStandbys(steps: readonly Step[]): readonly Step[] {
   const keyOf = ({ volume: { standby } }: Step): string => `${standby?.hostname} ${standby?.atMs}`;
@@ -72,7 +85,12 @@ export class LostHost {
     const [context, flags] = [this.#context, this.#flags];
     if (flags.detach) throw new CliError("--detach needs the name of a volume", EXIT_USAGE);
     const atMs = flags.at === undefined ? 0 : parseAt(flags.at, context.nowMs());
-    const lost = await this.#lost();
+    const own = await this.#own();
+    const lost = own.filter(isAwaited);
+    for (const volume of own) {
+      const reason = whySkipped(volume);
+      if (reason !== "") context.out(`${volume.name} is skipped: ${reason}.\n`);
+    }
     if (lost.length === 0) return context.out(`No service waits for a volume of ${this.#ref}.\n`);
     const steps = withWholeStandbys(await this.#each(lost, volume => this.#plan(volume, atMs)));
     context.out(
@@ -89,10 +107,10 @@ export class LostHost {
       context.out(`Make sure that ${this.#ref} is off: it may still run the old containers.\n`);
       if (flags.yes !== true) await confirm(context, "Continue?");
     }
-    await this.#each(await this.#byProject(due), async own => {
-      for (const step of own) {
+    await this.#each(await this.#byProject(due), async project => {
+      for (const step of project) {
         // A restore would bring the volume that has failed along, perhaps with other data than planned.
-        const failed = own.find(({ volume }) => failures.has(volume));
+        const failed = project.find(({ volume }) => failures.has(volume));
         if (failed) failures.set(step.volume, `it waits for ${failed.volume.name}`);
         else
           await this.#take(step).catch((error: unknown) =>
@@ -121,8 +139,8 @@ export class LostHost {
     return nodes.filter(({ Status }) => Status.State !== "down");
   }
 
-  /** The volumes for which services wait. Throws if their host is not lost. */
-  async #lost(): Promise<readonly Listed[]> {
+  /** The volumes of the host. Throws if it is not lost. */
+  async #own(): Promise<readonly Listed[]> {
     const [all, live] = await Promise.all([volumesOf(this.#context), this.#liveNodes()]);
     // A new server may have the name of the lost one.
     const own = all.filter(
@@ -130,9 +148,7 @@ export class LostHost {
     );
     if (own.length === 0)
       throw new CliError(`${this.#ref} is not down, so its volumes stay. To restore one, name it`);
-    return own.filter(
-      ({ state, data }) => state === "in use" && (data === "kept" || data === "stateful"),
-    );
+    return own.sort((a, b) => a.name.localeCompare(b.name));
   }
 
   async #openMove(name: string): Promise<{ readonly id: string } | undefined> {
@@ -164,7 +180,11 @@ export class LostHost {
     const { name } = volume;
     try {
       const query = { to: this.#to, at, plan: true };
-      const { volumes } = await this.#context.client().own(RESTORE, { params: { name }, query });
+      // The plan weighs the standby itself, so a warning about it would mislead.
+      const isQuiet = volume.standby !== undefined;
+      const { volumes } = await this.#context
+        .client()
+        .own(RESTORE, { params: { name }, query, isQuiet });
       const { atMs = 0, bytes = 0, isLive } = volumes.find(one => one.name === name) ?? {};
       const doubt = isLive ? ", copied without a pause" : "";
       const text = `${whenText(atMs, this.#context.nowMs())}, ${formatBytes(bytes)}${doubt}`;
@@ -196,7 +216,7 @@ export class LostHost {
     context.interrupt.throwIfAborted();
     let move = await this.#openMove(name);
     // It may have come with another volume, or have failed over.
-    if (!(await this.#lost()).some(one => one.name === name)) return;
+    if (!(await this.#own()).some(one => one.name === name && isAwaited(one))) return;
     const query = { force: true, ifOff: this.#flags.yes };
     if (source === "standby") {
       const params = { node: standby?.hostname ?? "", name };
