@@ -1,5 +1,4 @@
 import { listed } from "../../src/base/text.ts";
-import type { BackupView } from "../../src/model/answers/bucket-views.ts";
 import type { VolumeDetails, VolumeView } from "../../src/model/answers/slot-views.ts";
 
 export interface Protection {
@@ -12,7 +11,7 @@ export interface Protection {
 
 export function protectionOf(
   volumes: readonly (VolumeView & Partial<VolumeDetails>)[],
-  backups: readonly BackupView[],
+  backups: readonly { readonly name: string; readonly last: { readonly atMs: number } | null }[],
 ): Protection {
   const used = volumes.filter(({ state, data }) => state === "in use" && data !== "disposable");
   const lastOf = ({ name }: VolumeView): number =>
@@ -25,6 +24,10 @@ export function protectionOf(
   const single = waiting.filter(one => lastOf(one) === 0 && !one.standby?.hostname);
   if (single.length > 0)
     return { backedUpAtMs, text: `there is no copy of ${names(single)}`, isAtRisk: true };
+  // Services do not wait for these, whatever copy there is.
+  const plain = waiting.filter(({ data }) => data === "plain");
+  if (plain.length > 0)
+    return { backedUpAtMs, text: `it starts without the data of ${names(plain)}`, isAtRisk: true };
   const text =
     waiting.length > 0 ? `it waits until you restore ${names(waiting)}` : "its data fails over";
   return { backedUpAtMs, text, isAtRisk: false };
