@@ -1,10 +1,11 @@
 import type { Command } from "commander";
 import { listed } from "../../src/base/text.ts";
-import { type Episode, episodesOf, lengthText } from "../../src/model/answers/history-views.ts";
+import { type Episode, episodesOf } from "../../src/model/answers/episodes.ts";
+import { type IncidentView, lengthText } from "../../src/model/answers/history-views.ts";
 import { byCause, needsAttention, type Problem } from "../../src/model/answers/problem.ts";
 import type { CliContext } from "../context.ts";
 import { ExitCode } from "../errors.ts";
-import { dateText } from "../format/backup-times.ts";
+import { dateText, zoneText } from "../format/backup-times.ts";
 import { parseTime, type TypedTime } from "../format/typed-time.ts";
 import { visibleCell } from "../format/visible.ts";
 
@@ -36,16 +37,30 @@ interface StatusFlags {
   readonly until?: string;
 }
 
+function headline(time: string, incident: IncidentView): string {
+  const length = lengthText(incident);
+  return `${time}${length && `, ${length}`}: ${incident.text}`;
+}
+
+/** A detail that an earlier line has is not repeated. */
 function entry(episode: Episode): string {
-  const { atMs, text, detail, meanwhile, command } = episode;
-  const length = lengthText(episode);
+  const { atMs, detail, further, meanwhile, command } = episode;
   const facts = [
     detail,
+    ...further.flatMap((one, i) => {
+      const isKnown = [episode, ...further.slice(0, i)].some(({ detail }) =>
+        detail.includes(one.detail),
+      );
+      return [
+        headline(dateText(one.atMs).replace(/^\S+ /, ""), one),
+        isKnown ? "" : `  ${one.detail}`,
+      ];
+    }),
     ...meanwhile.map(one => `Meanwhile: ${one}`),
     command && `Logs: ${command}`,
   ];
   const lines = [
-    `${dateText(atMs)}${length && `, ${length}`}: ${text}`,
+    headline(`${dateText(atMs)} ${zoneText(atMs)}`, episode),
     ...facts.filter(Boolean).map(fact => `  ${fact}`),
   ];
   return lines.map(line => `${visibleCell(line)}\n`).join("");

@@ -3,8 +3,8 @@ import { useState } from "preact/hooks";
 import type { ApiService } from "../../cli/types.ts";
 import { listed } from "../../src/base/text.ts";
 import { MS_PER_DAY, MS_PER_HOUR } from "../../src/base/units.ts";
+import { episodesOf } from "../../src/model/answers/episodes.ts";
 import {
-  episodesOf,
   type IncidentView,
   lengthText,
   type Series,
@@ -199,18 +199,22 @@ function Incidents({ incidents }: { readonly incidents: readonly IncidentView[] 
   return (
     <ul class="incidents">
       {episodes.slice(0, shown).map(one => (
-        <li key={`${one.atMs} ${one.text}`} class={`of-${one.kind}`}>
+        <li
+          key={`${one.atMs} ${one.text}`}
+          class={`of-${(one.further.findLast(({ kind }) => kind !== "load") ?? one).kind}`}
+        >
           <small>
             {dateTime(one.atMs)} {lengthText(one)}
           </small>
-          <p>
-            {one.text}{" "}
-            <bdi class="quiet">
-              {[one.detail, ...one.meanwhile.map(text => `Meanwhile: ${text}`)]
-                .filter(Boolean)
-                .join(". ")}
-            </bdi>
-          </p>
+          <div>
+            {[one, ...one.further].map(part => (
+              <p key={`${part.atMs} ${part.text}`} title={dateTime(part.atMs)}>
+                {part.text} {part !== one && <small>{lengthText(part)}</small>}{" "}
+                <bdi class="quiet">{part.detail}</bdi>
+              </p>
+            ))}
+            {one.meanwhile.length > 0 && <p class="quiet">Meanwhile: {one.meanwhile.join(". ")}</p>}
+          </div>
         </li>
       ))}
       {episodes.length > shown && (

@@ -32,35 +32,9 @@ export interface FiguresView extends FromHosts {
   readonly series: readonly Series[];
 }
 
-export interface Episode extends IncidentView {
-  /** What else was unusual while a site was slow or failed. */
-  readonly meanwhile: readonly string[];
-}
-
-const MEANWHILE_MAX = 5;
-const BESIDE_SITES: readonly Incident["kind"][] = ["load", "pause", "release", "failover"];
-
-/** For people: load is told with the trouble of a site, and a host's problem stands for its consequences. */
-export function episodesOf(incidents: readonly IncidentView[]): readonly Episode[] {
-  const overlapping = (
-    one: IncidentView,
-    others: readonly IncidentView[],
-  ): readonly IncidentView[] =>
-    others.filter(({ atMs, untilMs }) => atMs <= one.untilMs && one.atMs < untilMs);
-  const unusual = incidents.filter(({ kind }) => BESIDE_SITES.includes(kind));
-  const ofHosts = incidents.filter(({ kind, owner }) => kind === "problem" && owner === "");
-  return incidents
-    .filter(one => one.kind !== "consequence" || overlapping(one, ofHosts).length === 0)
-    .map(one => {
-      const others = one.kind === "slow" || one.kind === "errors" ? overlapping(one, unusual) : [];
-      // The latest to begin are the closest to it.
-      return { ...one, meanwhile: others.slice(-MEANWHILE_MAX).map(({ text }) => text) };
-    });
-}
-
-/** Such as "for 3 min". Empty for an instant. */
-export function lengthText({ atMs, untilMs, state }: IncidentView): string {
+/** Such as "for 3 min". Empty for an instant, and for a pause, whose text has its length. */
+export function lengthText({ kind, atMs, untilMs, state }: IncidentView): string {
   if (state === "lasting") return "until now";
-  if (untilMs - atMs < MS_PER_S) return "";
+  if (untilMs - atMs < MS_PER_S || kind === "pause") return "";
   return `for ${state === "unknown" ? "at least " : ""}${duration(untilMs - atMs)}`;
 }

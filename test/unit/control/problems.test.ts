@@ -296,6 +296,22 @@ t.test("of a manager that is away while its node is ready, the full disk is name
   ]);
 });
 
+t.test("a run holds up its schedule from the first skipped time until it ends", async t => {
+  const linesOf = (dueMs: number, endedAtMs = 0): readonly string[] => {
+    const runs = [{ iteration: 0, dueMs: 60_000, startedAtMs: 60_000, endedAtMs, failed: false }];
+    const skipped = { dueMs, reason: "running" } as const;
+    const schedule = { suspended: false, open: [], runs, skipped, completed: 0, failed: 0 };
+    return new Cluster({ spec: aSpec("web", { Labels: { "swarmd.cron": "* * * * *" } }), schedule })
+      .add()
+      .lines();
+  };
+  t.match(linesOf(120_000), [
+    /^warning: A run of web holds up its schedule: it began at 00:01.* 00:02.* was skipped/,
+  ]);
+  t.same(linesOf(0), [], "an earlier run has caused that");
+  t.same(linesOf(120_000, 130_000), []);
+});
+
 t.test("updates, runs and data", async t => {
   const linesOf = (state: "paused" | "rollback_completed", message: string): readonly string[] =>
     new Cluster({ updateStatus: { state, message, startedAtMs: 0, completedAtMs: 0 } })

@@ -8,7 +8,8 @@ import { HISTORY_OPERATIONS } from "../../../src/control/ops/monitoring/history.
 import { incidentViews } from "../../../src/history/core/incident-views.ts";
 import { IncidentWatch } from "../../../src/history/incident-watch.ts";
 import { minuteFamilies } from "../../../src/metrics/core/minute-families.ts";
-import { episodesOf, lengthText } from "../../../src/model/answers/history-views.ts";
+import { episodesOf } from "../../../src/model/answers/episodes.ts";
+import { type IncidentView, lengthText } from "../../../src/model/answers/history-views.ts";
 import type { QuestionCarrier } from "../../../src/model/node/ask.ts";
 import type { Measured, Values } from "../../../src/model/node/figures.ts";
 import type { Incident } from "../../../src/model/node/incidents.ts";
@@ -86,6 +87,7 @@ t.test("a slow period is one incident for all hosts, with what else was unusual"
       one.text,
       (one.atMs - HISTORY_START_MS) / MS_PER_MINUTE,
       lengthText(one),
+      ...one.further.map(({ text }) => text),
       ...one.meanwhile,
     ]),
     [
@@ -93,15 +95,46 @@ t.test("a slow period is one incident for all hosts, with what else was unusual"
         `shop.test failed for ${plural(1_200, "request")}`,
         30,
         "for 2 h",
-        "shop_db used 95 % of a core",
-      ],
-      [
         "shop.test was slow: 5 % of the requests took 3.0 s or more",
-        30,
-        "for 2 h",
         "shop_db used 95 % of a core",
       ],
-      ["shop_db used 95 % of a core", 30, "for 2 h"],
+    ],
+  );
+});
+
+t.test("incidents of one subject that begin together are one entry", async t => {
+  const at = (
+    minute: number,
+    kind: Incident["kind"],
+    owner: string,
+    text: string,
+  ): IncidentView => {
+    const period = { atMs: minute * MS_PER_MINUTE, untilMs: (minute + 1) * MS_PER_MINUTE };
+    return { kind, owner, text, ...period, detail: "", state: "ended", command: "" };
+  };
+  const episodes = episodesOf([
+    at(0, "release", "web", "update"),
+    at(0, "task", "web", "crash"),
+    at(1, "task", "db", "other service"),
+    at(1, "problem", "web", "loop"),
+    at(2, "release", "web", "rollback"),
+    at(9, "task", "web", "later crash"),
+    at(9, "problem", "", "m1 down"),
+    at(9, "problem", "", "m2 down"),
+    at(9, "consequence", "db", "no task"),
+    at(11, "start", "", "m1 started"),
+    at(11, "start", "", "m2 started"),
+  ]);
+  t.same(
+    episodes.map(one => [one, ...one.further].map(({ text }) => text).join()),
+    [
+      "update,crash,loop",
+      "other service",
+      "rollback",
+      "later crash",
+      "m1 down",
+      "m2 down",
+      "m1 started,m2 started",
     ],
   );
 });

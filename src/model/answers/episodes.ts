@@ -1,0 +1,81 @@
+import { MS_PER_MINUTE } from "../../base/units.ts";
+import type { IncidentKind } from "../node/incidents.ts";
+import type { IncidentView } from "./history-views.ts";
+
+/** The first of some incidents that people take for one, such as an update, its failed tasks and its errors. */
+export interface Episode extends IncidentView {
+  readonly further: readonly IncidentView[];
+  /** What else was unusual while a site was slow or failed. */
+  readonly meanwhile: readonly string[];
+}
+
+type Parts = [IncidentView, ...IncidentView[]];
+
+/** Figures and problems follow their event within this time. */
+const CLOSE_MS = 3 * MS_PER_MINUTE;
+const MEANWHILE_MAX = 5;
+const BESIDE_SITES: readonly IncidentKind[] = ["load", "pause", "release", "failover"];
+
+/** `incidents` has the oldest first. */
+export function episodesOf(incidents: readonly IncidentView[]): readonly Episode[] {
+  const ofHosts = incidents.filter(isOfHost);
+  const unusual = incidents.filter(one => BESIDE_SITES.includes(one.kind) || isOfHost(one));
+  const told = new Set<IncidentView>();
+  const all = grouped(
+    incidents.filter(
+      one => one.kind !== "consequence" || !ofHosts.some(host => overlap(one, host)),
+    ),
+  ).map(parts => {
+    const troubles = parts.filter(({ kind }) => kind === "slow" || kind === "errors");
+    // The latest to begin are the closest to it.
+    const others = unusual
+      .filter(one => troubles.some(trouble => overlap(trouble, one)) && !parts.includes(one))
+      .slice(-MEANWHILE_MAX);
+    for (const one of others) if (one.kind === "load" && areClose(one, parts[0])) told.add(one);
+    return { parts, others };
+  });
+  return all
+    .filter(({ parts }) => !parts.every(one => told.has(one)))
+    .map(({ parts, others }) => episodeOf(parts, others));
+}
+
+function isOfHost({ kind, owner }: IncidentView): boolean {
+  return kind === "problem" && owner === "";
+}
+
+function overlap(one: IncidentView, other: IncidentView): boolean {
+  return other.atMs <= one.untilMs && one.atMs < other.untilMs;
+}
+
+function areClose(one: IncidentView, other: IncidentView): boolean {
+  return Math.abs(one.atMs - other.atMs) <= CLOSE_MS;
+}
+
+/** The backups of all volumes run together, and so do the starts and the loads of hosts. */
+function subjectOf(one: IncidentView): string {
+  if (isOfHost(one)) return one.text;
+  return one.owner === "" || one.kind === "pause" ? `/${one.kind}` : one.owner;
+}
+
+/** Those of one subject that begin close together. */
+function grouped(incidents: readonly IncidentView[]): readonly Parts[] {
+  const groups: Parts[] = [];
+  const latest = new Map<string, Parts>();
+  for (const one of incidents) {
+    const subject = subjectOf(one);
+    const known = latest.get(subject);
+    if (known !== undefined && one.kind !== "release" && areClose(known[0], one)) known.push(one);
+    else {
+      const parts: Parts = [one];
+      groups.push(parts);
+      latest.set(subject, parts);
+    }
+  }
+  return groups;
+}
+
+function episodeOf(parts: Parts, others: readonly IncidentView[]): Episode {
+  const [first, ...further] = parts;
+  const { command } = parts.reduce((a, b) => (b.untilMs - b.atMs > a.untilMs - a.atMs ? b : a));
+  return { ...first, command, further, meanwhile: others.map(({ text }) => text) };
+}
