@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { mkdtempSync, readdirSync, rmSync, statSync, utimesSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -5,7 +6,7 @@ import { parseArgs } from "node:util";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { randomInt, SeededRng } from "../../src/base/rng.ts";
-import { MB, MS_PER_DAY } from "../../src/base/units.ts";
+import { MB, MS_PER_DAY, MS_PER_MINUTE } from "../../src/base/units.ts";
 import type { Measured } from "../../src/model/node/figures.ts";
 import { HistoryHost } from "../support/history-host.ts";
 import { loadNow } from "./cluster/machine.ts";
@@ -16,8 +17,8 @@ const { values } = parseArgs({
   args: process.argv.slice(3),
   options: { days: { type: "string", default: "365" } },
 });
-const days = Number(values.days);
-if (!(days >= 7)) throw new Error("--days takes a number from 7 on");
+const DAYS = Number(values.days);
+if (!(DAYS >= 7)) throw new Error("--days takes a number from 7 on");
 setFlagsFromString("--expose-gc");
 const collectGarbage: () => void = runInNewContext("gc");
 
@@ -36,32 +37,48 @@ function dateFiles(dir: string, nowMs: number): number {
   return paths.reduce((sum, path) => sum + statSync(path).blocks * 512, 0);
 }
 
-async function measure(services: number, dir: string): Promise<string> {
+/** The CPU time of one minute's record from the real sources. The proxy needs ports of its own. */
+function minuteMs(services: number, dir: string): number {
+  const namespaces = ["--net", "--mount-proc", "--pid", "--fork", "--kill-child"];
+  const node = [
+    process.execPath,
+    "--import=tsx",
+    join(import.meta.dirname, "history/minute-main.ts"),
+  ];
+  const start = ["sh", "-c", 'ip link set lo up && "$@"', "sh", ...node, dir, `${services}`];
+  return Number(execFileSync("unshare", [...namespaces, ...start], { encoding: "utf8" }));
+}
+
+async function measure(services: number, days: number, dir: string): Promise<string> {
   const rng = new SeededRng(1);
   const names = Array.from({ length: services }, (_, i) => `project${i}_web`);
-  const figures = (): Measured[] =>
-    names.flatMap(owner => [
-      {
+  const sites = names.map(owner => ({ name: `${owner}.example.com`, owner }));
+  const upTo = (most: number): number => randomInt(rng, most);
+  const figures = (): Measured[] => [
+    ...names.map(
+      (name): Measured => ({
         kind: "service",
-        name: owner,
-        owner,
-        values: [randomInt(rng, 300) / 10, 200 + randomInt(rng, 90)],
-      },
-      {
+        name,
+        owner: name,
+        values: [upTo(300) / 10, 200 + upTo(90)],
+      }),
+    ),
+    ...sites.map(
+      ({ name, owner }): Measured => ({
         kind: "site",
-        name: `${owner}.example.com`,
+        name,
         owner,
-        values: [900, 2, 90, 450].map(most => randomInt(rng, most)),
-      },
-    ]);
-  const [beforeMb, cpu] = [heapMb(), process.cpuUsage()];
+        values: [900, 2, 90, 450].map(upTo),
+      }),
+    ),
+  ];
+  const beforeMb = heapMb();
   const host = new HistoryHost(dir);
   let mostBytes = 0;
   for (let quarter = 0; quarter < 4 * days; quarter += 1) {
     await host.pass(360, figures);
     mostBytes = Math.max(mostBytes, dateFiles(dir, host.clock.nowMs()));
   }
-  const { user, system } = process.cpuUsage(cpu);
   const memoryMb = heapMb() - beforeMb;
   const sinceMs = performance.now();
   const [first] = await host.series(7 * MS_PER_DAY, "site");
@@ -70,17 +87,21 @@ async function measure(services: number, dir: string): Promise<string> {
   return [
     `disk ${(mostBytes / MB).toFixed(1)} MB`,
     `heap ${memoryMb.toFixed(1)} MB`,
-    `recording ${((user + system) / 10 / days / MS_PER_DAY).toFixed(4)} % of a core, without reading the sources`,
+    `${((100 * minuteMs(services, dir)) / MS_PER_MINUTE).toFixed(3)} % of a core`,
     `a week of all sites read in ${readS.toFixed(2)} s`,
     `${((7 * kept.filter(value => value !== null).length) / kept.length).toFixed(1)} days of it kept`,
   ].join(", ");
 }
 
-for (const services of [30, 300]) {
+// Ten times the services write as much in a tenth of the time.
+for (const [services, days] of [
+  [30, DAYS],
+  [300, Math.max(7, Math.ceil(DAYS / 10))],
+] as const) {
   const dir = mkdtempSync(join(tmpdir(), "swarmd-history-"));
   try {
     console.log(
-      `${services} services, ${days} days: ${await measure(services, dir)}; ${loadNow()}`,
+      `${services} services, ${days} days: ${await measure(services, days, dir)}; ${loadNow()}`,
     );
   } finally {
     rmSync(dir, { recursive: true });

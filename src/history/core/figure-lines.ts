@@ -30,7 +30,8 @@ export class LineWriter {
     if (atMs < this.#runAtMs || atMs - this.#runAtMs >= RUN_MS)
       [this.#runAtMs, this.#numbers] = [atMs, new Map()];
     const added: Record<number, Subject> = {};
-    const rows = all.map(({ values, ...subject }) => {
+    const rows = all.map(({ kind, name, owner, values }) => {
+      const subject = { kind, name, owner };
       const number = remembered(this.#numbers, subjectKey(subject), () => {
         added[this.#numbers.size] = subject;
         return this.#numbers.size;

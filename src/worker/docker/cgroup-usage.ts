@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { NS_PER_US } from "../../base/units.ts";
@@ -17,6 +18,7 @@ export async function readCgroupUsage(
   root = "/",
 ): Promise<Reading | null> {
   try {
+    // This file waits for a lock while containers start.
     const paths = cgroupPaths(await readFile(join(root, `proc/${pid}/cgroup`), "utf8"));
     const folderOf = (controller: string): string => {
       const path = paths.get(controller) ?? "";
@@ -24,9 +26,9 @@ export async function readCgroupUsage(
       return join(root, CGROUPS, controller, path);
     };
     // Version 1 has a hierarchy for each controller. Version 2 has one for all, without a name.
-    return await (paths.has("memory")
+    return paths.has("memory")
       ? readSplit(folderOf("memory"), folderOf("cpuacct"))
-      : readUnified(folderOf("")));
+      : readUnified(folderOf(""));
   } catch {
     // Also if the container has just ended. The Engine knows more.
     return null;
@@ -43,8 +45,8 @@ function cgroupPaths(text: string): ReadonlyMap<string, string> {
   );
 }
 
-async function readUnified(folder: string): Promise<Reading> {
-  const [cpu, usage, stats] = await readAll(folder, "cpu.stat", "memory.current", "memory.stat");
+function readUnified(folder: string): Reading {
+  const [cpu, usage, stats] = readAll(folder, "cpu.stat", "memory.current", "memory.stat");
   const cache = { inactive_file: fieldOf(stats, "inactive_file") };
   return {
     cpuNs: fieldOf(cpu, "usage_usec") * NS_PER_US,
@@ -52,9 +54,9 @@ async function readUnified(folder: string): Promise<Reading> {
   };
 }
 
-async function readSplit(memory: string, cpu: string): Promise<Reading> {
-  const [usage, stats] = await readAll(memory, "memory.usage_in_bytes", "memory.stat");
-  const [cpuNs] = await readAll(cpu, "cpuacct.usage");
+function readSplit(memory: string, cpu: string): Reading {
+  const [usage, stats] = readAll(memory, "memory.usage_in_bytes", "memory.stat");
+  const [cpuNs] = readAll(cpu, "cpuacct.usage");
   const cache = { total_inactive_file: fieldOf(stats, "total_inactive_file") };
   return {
     cpuNs: Number(cpuNs),
@@ -62,8 +64,9 @@ async function readSplit(memory: string, cpu: string): Promise<Reading> {
   };
 }
 
-function readAll(folder: string, ...names: readonly string[]): Promise<string[]> {
-  return Promise.all(names.map(name => readFile(join(folder, name), "utf8")));
+/** The kernel has these counters at hand. The way through the thread pool would cost more than the reading. */
+function readAll(folder: string, ...names: readonly string[]): string[] {
+  return names.map(name => readFileSync(join(folder, name), "utf8"));
 }
 
 /** The number after the name at the beginning of a line. */
