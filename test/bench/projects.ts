@@ -1,10 +1,14 @@
+import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { deepEqual } from "../../src/base/deep-equal.ts";
+import { errorMessage } from "../../src/base/errors.ts";
 import { Agency } from "../lab/agency.ts";
 import { Lab, type LabHost } from "../lab/lab.ts";
+import { buildSwarmd } from "../support/build.ts";
+import { eventually } from "../support/eventually.ts";
 import { call } from "./cluster/api.ts";
 import { Cluster } from "./cluster/cluster.ts";
 import { METRICS_ARGS } from "./cluster/health.ts";
@@ -13,8 +17,10 @@ import { helpersMb, kilobytes } from "./cluster/memory.ts";
 import { cpuNs, cpuPercent, readUse } from "./cluster/rest.ts";
 import { median } from "./cluster/samples.ts";
 import { SWARMD } from "./cluster/system.ts";
+import { frozenBuild } from "./cluster.ts";
+import { withPackagedNode } from "./packaged-node.ts";
 
-const USAGE = "usage: npm run bench -- projects [--projects 50] [--rest SECONDS]";
+const USAGE = "usage: npm run bench -- projects [--projects 50] [--rest SECONDS] [--this-node]";
 const FEW = 5;
 const [NAMED_SERVICES, NAMES_EACH] = [100, 50];
 const CHANGES = 30;
@@ -26,6 +32,7 @@ export async function benchProjects(args: string[]): Promise<number> {
   const options = {
     projects: { type: "string", default: "50" },
     rest: { type: "string", default: "300" },
+    "this-node": { type: "boolean" },
     help: { type: "boolean" },
   } as const;
   const { values } = parseArgs({ args, options });
@@ -34,15 +41,22 @@ export async function benchProjects(args: string[]): Promise<number> {
     console.log(USAGE);
     return values.help ? 0 : 2;
   }
+  if (!values["this-node"]) return withPackagedNode("projects", args);
   const lab = Lab.open(join(tmpdir(), `swarmd-projects-${process.pid}`));
   let agency: Agency | undefined;
   try {
-    await lab.up({ managers: 3, workers: 0, daemonArgs: METRICS_ARGS });
+    await lab.up({
+      managers: 3,
+      workers: 0,
+      daemonArgs: METRICS_ARGS,
+      swarmdBin: await frozenBuild(lab.dir, await buildSwarmd()),
+    });
     agency = new Agency(lab);
     await new Run(agency, new Cluster(lab, SWARMD), restMs).all(many);
   } finally {
     agency?.close();
     await lab.down();
+    await rm(`${lab.dir}.build`, { recursive: true, force: true });
   }
   return 0;
 }
@@ -55,6 +69,17 @@ async function secondsOf(work: () => Promise<unknown>, rounds = 1): Promise<numb
     times.push(Math.round(performance.now() - sinceMs) / 1_000);
   }
   return median(times);
+}
+
+/** An election is a result, and must not end the run. The first attempt may have made the change. */
+async function despiteElections(change: () => Promise<unknown>): Promise<void> {
+  const attempt = async (): Promise<boolean> => {
+    await change().catch((error: unknown) => {
+      if (!/: 40[49] /.test(errorMessage(error))) throw error;
+    });
+    return true;
+  };
+  await eventually(attempt, { what: "a change" });
 }
 
 function named(Name: string, names: number) {
@@ -103,13 +128,13 @@ class Run {
   }
 
   async #leader(): Promise<LabHost> {
-    return (await this.#cluster.leader()) ?? this.#cluster.first;
+    return eventually(() => this.#cluster.leader(), { what: "a leader" });
   }
 
   async #figures(title: string): Promise<void> {
+    await sleep(SETTLE_MS);
     const [agency, leader] = [this.#agency, await this.#leader()];
     const pid = (await leader.pid()) ?? 0;
-    await sleep(SETTLE_MS);
     const before = await readUse(leader, pid);
     await sleep(this.#restMs);
     const rest = cpuPercent(
@@ -119,21 +144,25 @@ class Run {
     const figures = [
       `at rest ${rest.toFixed(2)} % of a core`,
       `memory ${kilobytes(pid, "status", "VmRSS").toFixed(0)} + ${helpersMb(pid).toFixed(1)} MB of helpers`,
+      `anonymous ${kilobytes(pid, "status", "RssAnon").toFixed(0)} MB`,
       `CPU for a label ${await this.#changeMs(pid, n => ({ round: `${n}` }))} ms`,
       `for another name ${await this.#changeMs(pid, n => ({ "swarmd.host": `changed${n}.test` }))} ms`,
       `status ${await secondsOf(() => agency.manager.tryExec(["swarmd", "status"]), 7)} s`,
       `release ${await secondsOf(() => agency.deploy(1), 3)} s`,
     ];
+    if ((await this.#leader()).name !== leader.name) figures.push("but the leader has changed");
     console.log(`${title}: ${figures.join(", ")}; ${loadNow()}`);
   }
 
   async #changeMs(pid: number, labels: (n: number) => Record<string, string>): Promise<string> {
     const beforeNs = cpuNs(pid);
     for (let n = 0; n < CHANGES; n += 1) {
-      await this.#cluster.updateService("changed", spec => ({
-        ...spec,
-        Labels: { ...named("changed", 1).Labels, ...labels(n) },
-      }));
+      await despiteElections(() =>
+        this.#cluster.updateService("changed", spec => ({
+          ...spec,
+          Labels: { ...named("changed", 1).Labels, ...labels(n) },
+        })),
+      );
       await sleep(200);
     }
     return ((cpuNs(pid) - beforeNs) / 1e6 / CHANGES).toFixed(0);
@@ -152,17 +181,23 @@ class Run {
         )?.[1],
       );
     const term = await termOf();
-    let [longestS, isOver] = [0, false];
+    const pid = await leader.pid();
+    let [longestS, mostNs, isOver] = [0, 0, false];
+    const nodes = () => call(SWARMD.socket(leader), "GET", "/nodes");
     const ask = async (): Promise<void> => {
-      for (; !isOver; await sleep(20))
+      for (; !isOver; await sleep(20)) {
+        const beforeNs = cpuNs(pid);
         longestS = Math.max(
           longestS,
-          await secondsOf(() => call(SWARMD.socket(leader), "GET", "/nodes", undefined, 60_000)),
+          await secondsOf(() => eventually(nodes, { what: "an answer" })),
         );
+        // On a busy machine, most of a silence is the wait for a processor.
+        mostNs = Math.max(mostNs, cpuNs(pid) - beforeNs);
+      }
     };
     const changeAll = async (): Promise<void> => {
       try {
-        for (const name of names) await change(name);
+        for (const name of names) await despiteElections(() => change(name));
         await sleep(5_000);
       } finally {
         isOver = true;
@@ -170,7 +205,8 @@ class Run {
     };
     await Promise.all([ask(), changeAll()]);
     console.log(
-      `names ${verb}: the leader's longest silence ${longestS} s, ${(await termOf()) - term} elections`,
+      `names ${verb}: the leader's longest silence ${longestS} s, with at most ${(mostNs / 1e6).toFixed(0)} ms of CPU, ` +
+        `${(await termOf()) - term} elections; ${loadNow()}`,
     );
   }
 
