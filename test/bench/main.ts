@@ -1,7 +1,9 @@
 import { errorMessage } from "../../src/base/errors.ts";
+import { exitWithout } from "../lab/needs.ts";
+import { type BenchName, benchNeeds } from "./needs.ts";
 
 /** `npm run bench -- NAME [flags]`. Each benchmark is a module that runs when it is loaded. */
-const BENCHES: Readonly<Record<string, { readonly what: string; load(): Promise<unknown> }>> = {
+const BENCHES: Readonly<Record<BenchName, { readonly what: string; load(): Promise<unknown> }>> = {
   api: {
     what: "one host: lists of 1 000 services; docker load through either socket",
     load: async () => {
@@ -187,25 +189,24 @@ const BENCHES: Readonly<Record<string, { readonly what: string; load(): Promise<
 };
 
 const EXIT_USAGE = 2;
-const WITH_BUCKET = ["backup", "projects"];
 
 function usage(): string {
   const lines = Object.entries(BENCHES).map(([name, { what }]) => `  ${name.padEnd(15)}${what}`);
   return ["usage: npm run bench -- NAME [flags]", "", ...lines].join("\n");
 }
 
-const name = process.argv[2] ?? "";
-const bench = Object.hasOwn(BENCHES, name) ? BENCHES[name] : undefined;
-const needsBucket = WITH_BUCKET.includes(name) && !process.argv.includes("--help");
-const obstacle = needsBucket ? (await import("../support/s3-server.ts")).s3Unavailable() : null;
-if (bench === undefined) {
+function isBench(name: string): name is BenchName {
+  return Object.hasOwn(BENCHES, name);
+}
+
+const [name = "", ...flags] = process.argv.slice(2);
+if (!isBench(name)) {
   console.error(usage());
   process.exitCode = EXIT_USAGE;
-} else if (obstacle !== null) {
-  console.error(`bench: ${obstacle}`);
-  process.exitCode = 1;
 } else {
-  await bench.load().catch((error: unknown) => {
+  if (!flags.includes("--help") && !flags.includes("-h"))
+    exitWithout("bench", benchNeeds(flags)[name]);
+  await BENCHES[name].load().catch((error: unknown) => {
     console.error(`bench: ${errorMessage(error)}`);
     process.exitCode = 1;
   });

@@ -14,9 +14,7 @@ import { placeOf } from "./overlay/places.ts";
 import {
   answers,
   connections,
-  hasIperf,
   IPERF_PORT,
-  NEEDS_IPERF,
   startServers,
   throughput,
   throughputOutside,
@@ -34,7 +32,6 @@ every host's tables follow a container that becomes healthy or dies (middle / wo
   --rounds N  how often each figure is taken; the middle one is shown (3)
   --lab DIR   folder of the lab it makes and removes (${join(tmpdir(), "swarmd-overlay")})
 `;
-const NO_IPERF = `the part \`traffic\` ${NEEDS_IPERF}, or choose other parts with --only`;
 const SIZES = [10, 1_000, 5_000];
 const START_TIMEOUT_MS = 60_000;
 /** The number of containers that are ended, one after the other. */
@@ -69,10 +66,6 @@ export async function benchOverlay(argv: readonly string[]): Promise<number> {
   const rounds = Number(values.rounds);
   const parts = new Set(values.only.split(","));
   const columns: (readonly [string, Figures])[] = [];
-  if (parts.has("traffic") && !(await hasIperf())) {
-    console.error(NO_IPERF);
-    return 1;
-  }
   const systems = values.peer ? (["swarmd", "docker"] as const) : (["swarmd"] as const);
   if (parts.has("traffic") || parts.has("follow")) {
     for (const system of systems) {

@@ -14,7 +14,7 @@ import { Cluster } from "./cluster/cluster.ts";
 import { loadNow } from "./cluster/machine.ts";
 import { median } from "./cluster/samples.ts";
 import { DOCKER, SWARMD, type System } from "./cluster/system.ts";
-import { requireTraefik, TRAEFIK } from "./edge/peers.ts";
+import { TRAEFIK } from "./edge/peers.ts";
 
 const NETWORK = "10.77.0.0/24";
 const VISIT_MS = 500;
@@ -39,7 +39,6 @@ export async function benchReleases(args: string[]): Promise<number> {
     console.log(`usage: npm run bench -- releases [--only ${Object.keys(PARTS)}]`);
     return values.help ? 0 : 2;
   }
-  if (names.includes("swarm-mode")) requireTraefik();
   for (const name of names) console.log(`${name.padEnd(12)}${await PARTS[name]?.()}; ${loadNow()}`);
   return 0;
 }

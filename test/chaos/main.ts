@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { cp, mkdir } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { Lab } from "../lab/lab.ts";
+import { exitWithout, programs } from "../lab/needs.ts";
 import { prepareProgram, programsUnavailable } from "../lab/programs.ts";
 import { type LongOptions, watchConnections } from "../support/edge/long-connections.ts";
 import { s3Unavailable } from "../support/s3-server.ts";
@@ -171,10 +172,14 @@ function interruptible(): AbortSignal {
 function readOptions(): ChaosOptions | null {
   try {
     const options = parseChaosArgs(process.argv.slice(2));
-    const obstacle = options.project ? (programsUnavailable() ?? s3Unavailable()) : null;
-    if (obstacle === null) return options;
-    console.error(`chaos: ${obstacle}`);
-    return null;
+    if (options.edge) exitWithout("chaos", [programs(["haproxy", "openssl"])]);
+    if (options.project)
+      exitWithout("chaos", [
+        programsUnavailable,
+        s3Unavailable,
+        programs(["haproxy", "rsync", "mkfs.btrfs"]),
+      ]);
+    return options;
   } catch (error) {
     console.error(`chaos: ${error instanceof Error ? error.message : error}\n${USAGE}`);
     return null;

@@ -1,26 +1,19 @@
-import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
 import { ApiClient } from "../../cli/client.ts";
 import { readPageFiles } from "../../cli/ui/page-files.ts";
 import { UiServer } from "../../cli/ui/server.ts";
+import { browserPath, browserUnavailable } from "./browser-path.ts";
 import { PageCluster, type PageClusterOptions } from "./page-cluster.ts";
 
-/** The programs of Debian's packages `chromium-headless-shell` and `chromium`. */
-const BROWSERS = ["/usr/bin/chromium-headless-shell", "/usr/bin/chromium"];
 const PAGE = resolve(import.meta.dirname, "../../dist/ui");
 const TOKEN = "t".repeat(43);
 /** Long, for slow machines. */
 const TIMEOUT_MS = 300_000;
 
-function browserPath(): string | undefined {
-  return BROWSERS.find(path => existsSync(path));
-}
-
 /** Returns why this machine cannot open the page, or false if it can. */
 export function browserObstacle(): string | false {
-  if (browserPath() !== undefined || process.env["CI"] === "true") return false;
-  return "there is no Chromium here (Debian package chromium-headless-shell)";
+  return process.env["CI"] !== "true" && (browserUnavailable() ?? false);
 }
 
 /** The built page in a real browser, with a simulated cluster. */

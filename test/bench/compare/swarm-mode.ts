@@ -13,7 +13,6 @@ import { Recorder } from "../cluster/samples.ts";
 import { scaleOnce, updateOnce } from "../cluster/services.ts";
 import { DOCKER, SWARMD } from "../cluster/system.ts";
 import { frozenBuild } from "../cluster.ts";
-import { hasIperf, NEEDS_IPERF } from "../overlay/traffic.ts";
 import type { Results } from "./results.ts";
 import { inTurn, type PartOptions } from "./sides.ts";
 import { endPair, measureTraffic, type Pair, startPair } from "./traffic.ts";
@@ -106,7 +105,6 @@ async function update(both: Both, rounds: number): Promise<void> {
 }
 
 async function traffic(both: Both, rounds: number): Promise<void> {
-  if (!(await hasIperf())) throw new Error(`it ${NEEDS_IPERF}`);
   const started: (Measured & { readonly pair: Pair })[] = [];
   try {
     for (const one of both) started.push({ ...one, pair: await startPair(one.cluster) });

@@ -1,5 +1,4 @@
 import { createHash } from "node:crypto";
-import { existsSync } from "node:fs";
 import { CACHE } from "../../lab/engines.ts";
 import { importProgram } from "../../lab/programs.ts";
 import { LOCKED, NAME, PASSWORD, REPLICAS, type SiteHosts, USER, untilServed } from "./sites.ts";
@@ -88,16 +87,7 @@ https://${LOCKED} {
   },
 } as const;
 
-export function requireTraefik(): void {
-  if (!existsSync(TRAEFIK)) {
-    throw new Error(
-      `Traefik is missing: micromamba create -p ${CACHE}/traefik -c conda-forge traefik`,
-    );
-  }
-}
-
 export async function startPeers({ entry, visitors }: SiteHosts): Promise<void> {
-  requireTraefik();
   await importProgram("caddy", [entry], ["caddy:1"]);
   for (const [name, { port, config, run }] of Object.entries(PEERS)) {
     await entry.exec(["swarmd", "config", "create", name, "-"], { input: config });

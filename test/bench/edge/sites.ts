@@ -2,7 +2,6 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Lab, type LabHost } from "../../lab/lab.ts";
-import { isInstalled } from "../../lab/preflight.ts";
 import { importProgram } from "../../lab/programs.ts";
 import { must } from "../../lab/run.ts";
 import { buildSwarmd } from "../../support/build.ts";
@@ -39,7 +38,6 @@ export async function withSites(
   folder: string,
   work: (hosts: SiteHosts) => Promise<void>,
 ): Promise<void> {
-  if (!isInstalled("wrk")) throw new Error("wrk is missing: apt-get install wrk");
   const lab = Lab.open(folder);
   await lab.down();
   const dir = await mkdtemp(join(tmpdir(), "swarmd-site-"));

@@ -12,15 +12,6 @@ const CONCURRENCY = 8;
 export const IPERF_PORT = 5_201;
 const CONNECT_PORT = 5_202;
 
-export const NEEDS_IPERF = "needs iperf3: install it (apt-get install iperf3)";
-
-export function hasIperf(): Promise<boolean> {
-  return run(["iperf3", "--version"]).then(
-    ({ code }) => code === 0,
-    () => false,
-  );
-}
-
 const CONNECT_SERVER = `require("node:net").createServer(s => { s.on("error", () => {}); s.end("x"); })
   .listen(${CONNECT_PORT}, () => console.log("ready"));`;
 const CONNECT_CLIENT = `

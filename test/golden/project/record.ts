@@ -1,6 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { exitWithout, programs } from "../../lab/needs.ts";
 import { writeProject } from "../../support/project-files.ts";
 import { PROJECT_CASES } from "./cases.ts";
 
@@ -10,6 +11,7 @@ import { PROJECT_CASES } from "./cases.ts";
  *   COMPOSE=/path/to/docker-compose tsx test/golden/project/record.ts
  */
 const { COMPOSE = "docker-compose", PATH } = process.env;
+exitWithout("record", [programs([COMPOSE], "set COMPOSE to the path of Docker Compose 2")]);
 
 for (const [name, one] of Object.entries(PROJECT_CASES)) {
   const directory = writeProject({ teardown: work => process.once("exit", work) }, one.files);

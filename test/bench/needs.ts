@@ -1,0 +1,73 @@
+import { parseArgs } from "node:util";
+import { CACHE } from "../lab/engines.ts";
+import { type Need, programs } from "../lab/needs.ts";
+import { labObstacles } from "../lab/preflight.ts";
+import { programsUnavailable } from "../lab/programs.ts";
+import { browserUnavailable } from "../support/browser-path.ts";
+import { s3Unavailable } from "../support/s3-server.ts";
+
+const LAB: readonly Need[] = [() => labObstacles().join(" ") || null, programs(["curl", "git"])];
+const IMAGES = [...LAB, programsUnavailable];
+const PROXY = programs(["haproxy", "openssl"]);
+const STANDBY = programs(["mkfs.btrfs", "rsync"]);
+const WRK = programs(["wrk"], "apt-get install wrk");
+const IPERF = programs(["iperf3"], "apt-get install iperf3");
+const TRAEFIK = programs(
+  [`${CACHE}/traefik/bin/traefik`],
+  `micromamba create -p ${CACHE}/traefik -c conda-forge traefik`,
+);
+const COMPOSE = programs(
+  [process.env["DOCKER_COMPOSE"] ?? "docker-compose"],
+  "set DOCKER_COMPOSE to the path of Docker Compose 2",
+);
+const VISITORS = programs(
+  ["unbound", "named", "firefox-esr"],
+  "sudo sh scripts/bootstrap.sh visitor",
+);
+
+/** What each benchmark needs with these flags. */
+export function benchNeeds(args: string[]) {
+  const { only, peer } = parseArgs({
+    args,
+    options: { only: { type: "string" } },
+    strict: false,
+  }).values;
+  const part = (name: string, ...needs: Need[]): Need[] =>
+    typeof only !== "string" || only.split(",").includes(name) ? needs : [];
+  return {
+    api: LAB,
+    backup: [...IMAGES, s3Unavailable],
+    checks: LAB,
+    cluster: LAB,
+    compare: [
+      ...LAB,
+      ...part("traffic", IPERF),
+      ...part("proxy", PROXY, WRK, TRAEFIK, programsUnavailable),
+    ],
+    compose: [...IMAGES, PROXY, ...part("undo", programs(["restic"])), ...(peer ? [COMPOSE] : [])],
+    "control-plane": [],
+    edge: [...IMAGES, PROXY, WRK],
+    "from-swarm": [...IMAGES, programs(["ssh", "debootstrap"])],
+    history: [...LAB, PROXY],
+    images: IMAGES,
+    move: [...IMAGES, programs(["rsync", "ssh"])],
+    overlay: [...LAB, ...part("traffic", IPERF)],
+    page: [browserUnavailable],
+    pool: LAB,
+    problems: [],
+    projects: [...LAB, PROXY, s3Unavailable],
+    raft: [],
+    reach: LAB,
+    releases: [...IMAGES, PROXY, ...part("swarm-mode", TRAEFIK)],
+    rest: LAB,
+    scheduler: [],
+    sick: [...LAB, PROXY, programs(["mkfs.ext4"])],
+    snapshot: [],
+    soak: [...LAB, PROXY, STANDBY, programs(["restic"])],
+    standby: [...IMAGES, STANDBY, ...part("backups", s3Unavailable)],
+    takeover: [...IMAGES, COMPOSE],
+    visitor: [...IMAGES, PROXY, STANDBY, VISITORS, browserUnavailable],
+  } satisfies Record<string, readonly Need[]>;
+}
+
+export type BenchName = keyof ReturnType<typeof benchNeeds>;
