@@ -25,7 +25,7 @@ export function NetworksPage({ networks }: ListProps) {
     <>
       <h1>Networks</h1>
       <section>
-        <table>
+        <table class="rows">
           <thead>
             <tr>
               <th>Network</th>
@@ -37,12 +37,12 @@ export function NetworksPage({ networks }: ListProps) {
           <tbody>
             {networks.map(({ id, name, subnets, encrypted, attachable }) => (
               <tr key={id}>
-                <td>
+                <td class="first">
                   <a href={`#/networks/${id}`}>{name}</a>
                 </td>
                 <td>{subnets.join(", ")}</td>
-                <td>{encrypted ? "yes" : "no"}</td>
-                <td>{attachable ? "yes" : "no"}</td>
+                <td data-label="encrypted">{encrypted ? "yes" : "no"}</td>
+                <td data-label="attachable">{attachable ? "yes" : "no"}</td>
               </tr>
             ))}
           </tbody>
