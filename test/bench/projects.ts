@@ -75,11 +75,13 @@ async function secondsOf(work: () => Promise<unknown>, rounds = 1): Promise<numb
 async function despiteElections(change: () => Promise<unknown>): Promise<void> {
   const attempt = async (): Promise<boolean> => {
     await change().catch((error: unknown) => {
-      if (!/: 40[49] /.test(errorMessage(error))) throw error;
+      if (/: 40[49] /.test(errorMessage(error))) return;
+      console.error(`repeated after: ${errorMessage(error)}`);
+      throw error;
     });
     return true;
   };
-  await eventually(attempt, { what: "a change" });
+  await eventually(attempt, { what: "a change", timeoutMs: 300_000 });
 }
 
 function named(Name: string, names: number) {
@@ -120,10 +122,11 @@ class Run {
   async #grow(from: number, to: number): Promise<void> {
     let next = from;
     const deployer = async (): Promise<void> => {
-      while (next < to) await this.#agency.deploy(++next);
+      for (let n = ++next; n <= to; n = ++next)
+        await despiteElections(() => this.#agency.deploy(n));
     };
     await Promise.all([deployer(), deployer(), deployer()]);
-    await this.#agency.run("bucket", "backup");
+    await despiteElections(() => this.#agency.run("bucket", "backup"));
     await this.#figures(`${to} projects`);
   }
 
@@ -148,7 +151,7 @@ class Run {
       `CPU for a label ${await this.#changeMs(pid, n => ({ round: `${n}` }))} ms`,
       `for another name ${await this.#changeMs(pid, n => ({ "swarmd.host": `changed${n}.test` }))} ms`,
       `status ${await secondsOf(() => agency.manager.tryExec(["swarmd", "status"]), 7)} s`,
-      `release ${await secondsOf(() => agency.deploy(1), 3)} s`,
+      `release ${await secondsOf(() => despiteElections(() => agency.deploy(1)), 3)} s`,
     ];
     if ((await this.#leader()).name !== leader.name) figures.push("but the leader has changed");
     console.log(`${title}: ${figures.join(", ")}; ${loadNow()}`);
