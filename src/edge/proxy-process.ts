@@ -49,7 +49,7 @@ export class ProxyProcess {
     this.#checkMs = clock.monoMs() - beganMs;
   }
 
-  /** Makes a new worker read the files. Returns its pid when it has taken over, and calls `follow` until then. */
+  /** Makes a new worker read the files. Calls `follow` until it has taken over, and returns its pid. */
   async load(follow: () => Promise<void>): Promise<number> {
     const { socket, commands, clock } = this.#deps;
     const before = await socket.workerPid();

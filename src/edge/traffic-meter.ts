@@ -78,7 +78,7 @@ export class TrafficMeter {
     });
   }
 
-  /** The figures of each site with requests since the last call, the busiest first. Null before the proxy's first load. */
+  /** The sites with requests since the last call, the busiest first. Null before the proxy's first load. */
   async takeMinute(): Promise<readonly (readonly [string, Values])[] | null> {
     if (!this.#hasBegun) return null;
     await this.#updating;
@@ -91,7 +91,7 @@ export class TrafficMeter {
     return taken.map(([site, minute]) => [site, minute.values()]);
   }
 
-  /** Call it before a worker is loaded, and often until it has taken over: the old one's counters end then. */
+  /** Call it before a load, and often until the worker has taken over: the old one's counters end then. */
   async followLoad(): Promise<void> {
     await (this.#hasBegun ? this.#update() : this.#takeOver());
     this.#handOver();

@@ -14,7 +14,7 @@ const PLAIN_LINE = /^[\w*./-]{1,999} [\w*./-]{1,999}\n$/;
 
 /**
  * A request finds its old line or its new one, so a path never falls to another service in between. A small
- * change takes few commands, however long the map is. `editsMax` limits the lines that are set or deleted singly.
+ * change takes few commands, however long the map is. At most `editsMax` lines are set or deleted.
  */
 export function* changeMap(
   file: string,
@@ -41,7 +41,7 @@ function keyOf(line: string): string {
   return line.split(" ", 1)[0] ?? "";
 }
 
-/** Of two lines that match a request, the one with the higher rank wins: a full name, and then the longer key. */
+/** Of two lines that match a request, the higher one wins: a full name, and then the longer key. */
 function rankOf(line: string): number {
   const { length } = keyOf(line);
   return line.startsWith("*") ? -1 / length : length;

@@ -2,7 +2,7 @@ import { MS_PER_MINUTE } from "../../base/units.ts";
 import type { IncidentKind } from "../node/incidents.ts";
 import type { IncidentView } from "./history-views.ts";
 
-/** The first of some incidents that people take for one, such as an update, its failed tasks and its errors. */
+/** The first of some incidents that people take for one, such as an update and its failed tasks. */
 export interface Episode extends IncidentView {
   readonly further: readonly IncidentView[];
   /** What else was unusual while a site was slow or failed. */

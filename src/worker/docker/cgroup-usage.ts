@@ -64,7 +64,7 @@ function readSplit(memory: string, cpu: string): Reading {
   };
 }
 
-/** The kernel has these counters at hand. The way through the thread pool would cost more than the reading. */
+/** The kernel has these counters at hand. The thread pool would cost more than the reading. */
 function readAll(folder: string, ...names: readonly string[]): string[] {
   return names.map(name => readFileSync(join(folder, name), "utf8"));
 }
