@@ -1,11 +1,15 @@
 import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { NS_PER_US } from "../../base/units.ts";
 import { usedMemory } from "../../model/node/usage.ts";
 import type { Reading, RunningContainer } from "../usage-meter.ts";
 
 const CGROUPS = "sys/fs/cgroup";
+/** Finding the folders of a container costs more than reading them, and waits for a lock of the kernel. */
+const readers = new Map<string, () => Reading>();
+const READERS_MAX = 500;
 
 /**
  * Reads the kernel's accounts of a container, without work for its Engine. Null if the container has
@@ -14,25 +18,39 @@ const CGROUPS = "sys/fs/cgroup";
  * @param root - the folder with `proc` and `sys`.
  */
 export async function readCgroupUsage(
-  { pid, containerId }: RunningContainer,
+  container: RunningContainer,
   root = "/",
 ): Promise<Reading | null> {
+  const key = `${root} ${container.pid} ${container.containerId}`;
+  // Many containers must not hold the event loop together.
+  await setImmediate();
   try {
-    // This file waits for a lock while containers start.
-    const paths = cgroupPaths(await readFile(join(root, `proc/${pid}/cgroup`), "utf8"));
-    const folderOf = (controller: string): string => {
-      const path = paths.get(controller) ?? "";
-      if (!path.includes(containerId)) throw new Error("other containers share this account");
-      return join(root, CGROUPS, controller, path);
-    };
-    // Version 1 has a hierarchy for each controller. Version 2 has one for all, without a name.
-    return paths.has("memory")
-      ? readSplit(folderOf("memory"), folderOf("cpuacct"))
-      : readUnified(folderOf(""));
+    const read = readers.get(key) ?? (await readerOf(container, root));
+    const reading = read();
+    if (readers.size >= READERS_MAX) readers.clear();
+    readers.set(key, read);
+    return reading;
   } catch {
+    if (readers.delete(key)) return readCgroupUsage(container, root);
     // Also if the container has just ended. The Engine knows more.
     return null;
   }
+}
+
+async function readerOf(
+  { pid, containerId }: RunningContainer,
+  root: string,
+): Promise<() => Reading> {
+  const paths = cgroupPaths(await readFile(join(root, `proc/${pid}/cgroup`), "utf8"));
+  const folderOf = (controller: string): string => {
+    const path = paths.get(controller) ?? "";
+    if (!path.includes(containerId)) throw new Error("other containers share this account");
+    return join(root, CGROUPS, controller, path);
+  };
+  // Version 1 has a hierarchy for each controller. Version 2 has one for all, without a name.
+  return paths.has("memory")
+    ? readSplit.bind(null, folderOf("memory"), folderOf("cpuacct"))
+    : readUnified.bind(null, folderOf(""));
 }
 
 /** The path of a process by controller: `4:memory:/docker/ID`. */

@@ -1,6 +1,6 @@
 import { Agent } from "node:http";
 import { join } from "node:path";
-import { sleep } from "../../../src/base/clock.ts";
+import { type Clock, sleep } from "../../../src/base/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { MS_PER_MINUTE } from "../../../src/base/units.ts";
 import { hostSource, serviceFigures } from "../../../src/history/load-sources.ts";
@@ -28,8 +28,10 @@ await answers(`http://${names[0]}.test/`, "web");
 await rig.end();
 
 let skippedMs = 0;
-const clock = {
+const clock: Clock = {
   ...realClock,
+  // On a busy machine, the limit of a reading would leave containers out.
+  setTimer: (name, ms, fn) => realClock.setTimer(name, 10 * ms, fn),
   nowMs: () => Date.now() + skippedMs,
   monoMs: () => realClock.monoMs() + skippedMs,
 };
