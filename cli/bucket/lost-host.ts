@@ -182,9 +182,13 @@ export class LostHost {
       const query = { to: this.#to, at, plan: true };
       // The plan weighs the standby itself, so a warning about it would mislead.
       const isQuiet = volume.standby !== undefined;
-      const { volumes } = await this.#context
+      const { volumes, rivals = [] } = await this.#context
         .client()
         .own(RESTORE, { params: { name }, query, isQuiet });
+      if (rivals.length > 0) {
+        const text = `it has lost data lately, so choose a backup: swarmd volume restore ${name}`;
+        return { volume, source: "none", text };
+      }
       const { atMs = 0, bytes = 0, isLive } = volumes.find(one => one.name === name) ?? {};
       const doubt = isLive ? ", copied without a pause" : "";
       const text = `${whenText(atMs, this.#context.nowMs())}, ${formatBytes(bytes)}${doubt}`;
@@ -217,7 +221,8 @@ export class LostHost {
     let move = await this.#openMove(name);
     // It may have come with another volume, or have failed over.
     if (!(await this.#own()).some(one => one.name === name && isAwaited(one))) return;
-    const query = { force: true, ifOff: this.#flags.yes };
+    // COMPAT(0.5): it ignores `ifOff`. Without `force`, it refuses if a host is silent.
+    const query = { force: !this.#flags.yes, ifOff: this.#flags.yes };
     if (source === "standby") {
       const params = { node: standby?.hostname ?? "", name };
       move ??= await client.own("POST /swarmd/v1/volumes/{node}/{name}/use", { params, query });

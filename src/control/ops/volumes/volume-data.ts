@@ -189,17 +189,21 @@ async function useVolume(
         `${exportCommand(view, record)}, and import that file: see swarmd volume import --help`,
     );
   }
+  let { force } = args;
   if (args.ifOff) {
     const silent = silentTasks(view, [args.name], node).map(({ nodeId }) =>
       nodeHostname(view, nodeId),
     );
     await checkHostsAreOff(ctx, silent);
+    force ||= silent.length > 0;
   }
   const standby = standbyOn(view, node.id, [args.name]);
   // After a restore of the state, that node may have become the home since.
   const isNewer = homesOf(view, args.name).some(home => readVolume(home).newerOn === node.id);
   if (standby !== undefined && !isNewer)
-    return withVolumesLocked(ctx, standby.names, () => promote(ctx, node, standby, args));
+    return withVolumesLocked(ctx, standby.names, () =>
+      promote(ctx, node, standby, { ...args, force }),
+    );
   const group = groupOf(view, [args.name], () => true).names;
   // The node is asked under the lock, so that its copy is not removed after its answer.
   return withVolumesLocked(ctx, group, async () => {
@@ -208,7 +212,7 @@ async function useVolume(
     const isThere = (name: string): boolean =>
       volumes.some(one => one.name === name && !one.isEmpty);
     const { names } = groupOf(view, [args.name], isThere);
-    checkSwitch(view, node, names, args.force);
+    checkSwitch(view, node, names, force);
     return startSwitch(ctx, node, { id: args.id, kind: "use", names });
   });
 }
