@@ -11,7 +11,7 @@ import { hostnameOf, type Node } from "../model/state/rows.ts";
 import type { Standby } from "../model/state/standby-rows.ts";
 import { duration } from "../model/text/durations.ts";
 import { whyIrreplaceable } from "../model/volumes/lost-writes.ts";
-import { hostOf, ROUND_MS, roundId, SHORT_ROUND_MS, sentTo } from "../model/volumes/standbys.ts";
+import { hostOf, roundId, sentTo } from "../model/volumes/standbys.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 import { isReplaceable, mayDropRounds } from "../volumes/core/guard.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
@@ -22,6 +22,7 @@ import {
   parentAmong,
   RETRY_AFTER_MS,
 } from "./core/evidence.ts";
+import { roundInterval } from "./core/interval.ts";
 import { Places } from "./core/places.ts";
 import { StandbyImages } from "./images.ts";
 import { type Lease, type StandbyDeps, standbyRow } from "./lease.ts";
@@ -70,7 +71,8 @@ export class Rounds {
   #busyRounds = 0;
   /** Since the last good round. */
   #stalls = 0;
-  #isChanging = false;
+  /** Of the present step. Null if it has sent no snapshot. */
+  #sentBytes: number | null = null;
 
   constructor(id: string, deps: StandbyDeps & { readonly lease: Lease }) {
     this.#id = id;
@@ -79,11 +81,11 @@ export class Rounds {
     this.#jobs = new NodeJobs({ ...deps, view: deps.store.view }, { awaitsLostNodes: false });
   }
 
-  /** The time from the start of a step to the next one. Rounds take at most half of a busy host's time. */
+  /** The time from the start of a step to the next one. */
   intervalAfter(tookMs: number): number {
-    const shortest = this.#isChanging ? SHORT_ROUND_MS : ROUND_MS;
-    this.#isChanging = false;
-    return Math.min(ROUND_MS, Math.max(shortest, 2 * tookMs));
+    const intervalMs = roundInterval(tookMs, this.#sentBytes);
+    this.#sentBytes = null;
+    return intervalMs;
   }
 
   /** The regular round, to the best node. */
@@ -94,7 +96,6 @@ export class Rounds {
     try {
       const isRepeated = await this.between(() => this.#repeat(toId, names, signal), signal);
       if (!isRepeated) await this.send({ toId, names, isLast: false }, signal, stallMs);
-      this.#isChanging = !isRepeated;
       this.#stalls = 0;
       this.#failures.delete(toId);
     } catch (error) {
@@ -306,6 +307,9 @@ export class Rounds {
     if (parent !== "" && errors.some(text => REFUSED.test(text))) this.#badParent = parent;
     if (errors.length > 0)
       throw new SwarmError("failed_precondition", listed([...new Set(errors)]));
+    this.#sentBytes = Math.max(
+      ...results.map(end => (end.status === "fulfilled" ? end.value.bytes : 0)),
+    );
   }
 
   async #bytesOf(nodeId: string, names: readonly string[], signal: AbortSignal): Promise<number> {

@@ -9,11 +9,11 @@ import {
   validateServiceSpec,
 } from "../../../src/model/validation/service.ts";
 import { isInQuestion } from "../../../src/standby/core/arming.ts";
+import { roundInterval } from "../../../src/standby/core/interval.ts";
 import { standbyNotes } from "../../../src/standby/core/plan-notes.ts";
 import { missingStandbys, purposeOf } from "../../../src/standby/core/purpose.ts";
 import { DataCluster, type DataForm, dataSpec } from "../../support/data-cluster.ts";
 import { aNode } from "../../support/rows.ts";
-
 import { DB, Scene } from "../../support/standby-scene.ts";
 
 t.test("volumes that services share have one standby, and their tasks know them", async t => {
@@ -180,4 +180,11 @@ t.test("no restore is advised while the standby has newer data", async t => {
   t.notMatch(advice(), "volume restore");
   scene.down("n2");
   t.match(advice(), "volume restore");
+});
+
+t.test("rounds are short while data changes, unless the hosts or the service are busy", async t => {
+  t.equal(roundInterval(500, null), 10_000);
+  t.equal(roundInterval(500, 50_000), 3_000);
+  t.equal(roundInterval(2_500, 50_000), 5_000);
+  t.equal(roundInterval(500, 5_000_000), 10_000);
 });
