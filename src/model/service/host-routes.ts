@@ -1,4 +1,5 @@
 import { deepEqual } from "../../base/deep-equal.ts";
+import { groupBy } from "../../base/group-by.ts";
 import { remembered } from "../../base/lookups.ts";
 import type { ServiceSpec } from "../api/service-spec.ts";
 import { wildcardOf } from "../state/edge.ts";
@@ -29,6 +30,8 @@ const NEW_RULES =
  */
 export class HostRoutes {
   readonly #view: StateView;
+  /** A service is asked once for each of its names. */
+  readonly #byHost = new Map<ServiceSpec, ReadonlyMap<string, readonly EdgeRoute[]>>();
   /** Whether labels of Traefik count. Null until a service has some. */
   #usesTraefik: boolean | null = null;
 
@@ -67,10 +70,11 @@ export class HostRoutes {
   ): readonly OwnedRoute[] {
     const byPath = new Map<string, OwnedRoute>();
     for (const service of [...among].sort((a, b) => a.createdAtMs - b.createdAtMs)) {
-      for (const route of this.all(service.spec)) {
-        if (route.host === host && route.refusal === "" && !byPath.has(route.path))
-          byPath.set(route.path, { route, service });
-      }
+      const byHost = remembered(this.#byHost, service.spec, () =>
+        groupBy(this.served(service.spec), route => route.host),
+      );
+      for (const route of byHost.get(host) ?? [])
+        if (!byPath.has(route.path)) byPath.set(route.path, { route, service });
     }
     return [...byPath.values()];
   }
