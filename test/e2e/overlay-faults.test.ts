@@ -55,7 +55,12 @@ t.test("open connections", { skip: labUnavailable() ?? false }, async t => {
 
   t.comment("firewalls with the documented ports, and the device of an interrupted probe");
   await w1.exec(["sh", "-ec", FIREWALLS]);
-  await w1.exec("ip link add vxdoctor type vxlan id 16777213 dstport 4789".split(" "));
+  // The regular probes keep such a device, and the kernel frees that of a removed namespace a little later.
+  await w1.stop();
+  await w1.tryExec(["ip", "netns", "del", "swdoctor"]);
+  const leftover = "ip link add vxdoctor type vxlan id 16777213 dstport 4789".split(" ");
+  await until("the device is added", async () => (await w1.tryExec(leftover)).code === 0);
+  await w1.start();
   await untilHealthy();
 
   t.comment("a host that keeps its tasks loses no connection, and is reported");
