@@ -72,7 +72,8 @@ t.test("open connections", { skip: labUnavailable() ?? false }, async t => {
   await w1.exec(["iptables", "-D", ...closed]);
   await untilAllGet("answer");
   await untilHealthy();
-  t.notMatch(await must(m1, "status"), "cannot be reached");
+  // A regular probe from before the repair may end after the doctor's.
+  await until("no problem is left", () => must(m1, "status"));
 
   t.comment("both ends learn that the other one is given up, although they send nothing");
   t.ok(await isAppConnected());

@@ -94,7 +94,7 @@ export async function must(host: LabHost, ...args: string[]): Promise<string> {
     result => (result.code === 0 ? "" : result.stderr),
   );
   if (code === 0) return stdout;
-  throw new Error(`${host.name}: swarmd ${args.join(" ")}: ${code}: ${stderr}`);
+  throw new Error(`${host.name}: swarmd ${args.join(" ")}: ${code}: ${stderr || stdout}`);
 }
 
 /** Starts a command that does not end by itself, and ends it when its output is as wanted. */

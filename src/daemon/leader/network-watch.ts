@@ -62,8 +62,7 @@ async function probeRound(
   before: Suspects,
   signal: AbortSignal,
 ): Promise<Suspects> {
-  const known = brokenLinks(store.view);
-  const plans = planRound(store.view, round, [...known, ...before.values()]);
+  const plans = planRound(store.view, round, [...brokenLinks(store.view), ...before.values()]);
   const question = (id: string): Question<"probe-links"> => {
     const plan = plans.get(id);
     assert(plan !== undefined, `node ${id} has no plan of probes`);
@@ -71,7 +70,8 @@ async function probeRound(
   };
   const { answers } = await askAll(carrier, [...plans.keys()], question, signal);
   const probed = probedLinks(store.view, answers);
-  const recorded = new Set(known.map(linkKey));
+  // The doctor may have found a link repaired since its probe was sent.
+  const recorded = new Set(brokenLinks(store.view).map(linkKey));
   const suspects: Suspects = new Map(
     probed
       .filter(link => !link.works && !recorded.has(linkKey(link)))
