@@ -194,14 +194,16 @@ t.test("a move finds files with the same size and time, and keeps new holes", { 
 });
 
 t.test("the last copy of a move fails if a container has come and gone", { skip }, async t => {
-  const { source, a, startCopy } = world(t);
+  const { source, a, b, startCopy } = world(t);
   writeFileSync(join(source, "file"), "data");
   a.disk.onCall = call => {
     if (call !== "past events") return;
     a.disk.start("job", ["data"]);
     a.disk.stop("job");
   };
-  const report = await a.end(await startCopy(null));
+  const id = await startCopy(null);
+  // The receiver must have ended before the teardown removes its folder.
+  const [report] = await Promise.all([a.end(id), b.end(id)]);
   t.match(report, {
     state: "failed",
     error: "container job used volume data during the copy",
