@@ -80,7 +80,9 @@ async function backUp(
   }: WaitFlags & { readonly afterwards: string; readonly hint?: string },
 ): Promise<readonly ProjectVolume[]> {
   const params = { name };
-  await context.client().own("POST /swarmd/v1/stacks/{name}/backups", { params });
+  await follow(context, { afterwards: "", timeout }, () =>
+    context.client().own("POST /swarmd/v1/stacks/{name}/backups", { params }),
+  );
   return follow(context, { afterwards, timeout, everyMs: POLL_MS }, async () => {
     const { volumes, oldDumps = [] } = await context
       .client()

@@ -4,6 +4,7 @@ import { readService, type ServiceSettings } from "../../src/model/service/read-
 import type { Provenance } from "../../src/model/state/release-rows.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
+import { patiently } from "../patience.ts";
 import { afterJobs, type JobWaitFlags, waitForJobs } from "../releases/job-wait.ts";
 import { provenanceOf } from "../releases/provenance.ts";
 import { waitForRelease } from "../releases/release-wait.ts";
@@ -92,7 +93,7 @@ export async function up(
       .own("POST /swarmd/v1/stacks/{name}/deploy", { params: { name }, query, body });
   };
   await checkNetworks(context, planned.externalNetworks);
-  const outcome = await deploy(planned.request, { plan: true });
+  const outcome = await patiently(context, () => deploy(planned.request, { plan: true }));
   const wanted = planned.request.Services ?? [];
   const Inputs = checkedInputs(project, outcome.inputs, { wanted, deployed: specs });
   const { directories = [] } = outcome;

@@ -13,7 +13,7 @@ import type { StateView } from "../../model/state/view.ts";
 import { isSeed, PATH_LABEL } from "../../model/volumes/file-traits.ts";
 import { homesOf } from "../../model/volumes/homes.ts";
 import { askerOf, type OperationContext } from "../context.ts";
-import { refusePlainly } from "../core/errors.ts";
+import { refusePlainly, rpcError } from "../core/errors.ts";
 import { nodeHostname } from "../core/lookup.ts";
 import { readyNodes } from "../ops/volumes/volume-reports.ts";
 import { locateKeptVolumes } from "./data-places.ts";
@@ -79,8 +79,9 @@ export async function locateData(
       if (answers.has(id)) return [];
       const why = silent.get(id);
       const text = `${nodeHostname(view, id)} cannot tell whether docker compose has data of ${stack} there`;
+      // After an election, the nodes need a moment to connect, and the command asks again.
       if (why !== undefined && !CANNOT_LOOK.test(why))
-        refusePlainly(`${text}: ${why}. Try again, or see swarmd status`);
+        throw rpcError("unavailable", `${text}: ${why}. See swarmd status`);
       return `${text}: ${why === undefined ? "it is down" : "it runs an older swarmd"}`;
     });
   const users = [...running].map(([container, path]) => `${container} uses ${path}`).sort();

@@ -28,7 +28,10 @@ t.test("no volume starts empty beside the data of docker compose", async t => {
   await t.rejects(up({ n2: { ...OLD, volume: "anonymous" } }), /would start empty/);
   await t.rejects(up({ n2: { ...OLD, isRunning: true } }), /shop-db-1 on n2 uses .*Stop it first/);
   await t.rejects(up({ n1: OLD, n2: OLD }), /on n1 and in .* on n2/);
-  await t.rejects(up({ n2: new Error("no answer") }), /n2 cannot tell .*: no answer/);
+  await t.rejects(up({ n2: new Error("no answer") }), {
+    code: "unavailable",
+    message: /n2 cannot tell .*: no answer/,
+  });
   const { warnings } = await up({ n2: new Error("this release does not support the request") });
   t.match(warnings.join(), /n2 cannot tell .* older swarmd/);
   await t.resolves(up({ n2: { ...OLD, volume: "shop_data" } }), "the same volume needs no copy");
