@@ -20,7 +20,6 @@ import type { StartMode } from "../raft/driver/options.ts";
 import { formatHostPort, parseHostPort } from "../rpc/address.ts";
 import { readInterfaces } from "../sockets/interfaces.ts";
 import { PoolExit } from "../standby/host/pool-exit.ts";
-import { haveOthersDisarmed } from "../standby/manager-stop.ts";
 import { IdentityStore } from "../tls/identity-store.ts";
 import { parseUnlockKey } from "../tls/unlock-key.ts";
 import { EngineInfo } from "../worker/docker/engine-info.ts";
@@ -48,9 +47,9 @@ import {
   type NodeAddresses,
   resolveAddresses,
 } from "./node/addresses.ts";
-import { receivedCluster } from "./node/ca-backend.ts";
 import type { ClusterNode, ClusterNodeDeps, LocalEngine } from "./node/cluster-node.ts";
 import { newRaftId } from "./node/manager-side.ts";
+import { receivedCluster } from "./node/member-rows.ts";
 import { RunningNode } from "./node/running-node.ts";
 
 /** Docker's words (moby daemon/cluster/errors.go). */
@@ -190,15 +189,7 @@ export class Lifecycle implements NodeLifecycle {
     this.#isClosed = true;
     const { worker, manager } = this.#running?.node ?? {};
     await worker?.settleStandbys({ shutsDown: occasion === "shutdown" });
-    if (worker && manager) {
-      const { nodeId } = this.#identity.current();
-      await haveOthersDisarmed({
-        store: manager.store,
-        clock: this.#deps.clock,
-        nodeId,
-        sayStopping: () => worker.sayStopping(),
-      });
-    }
+    if (worker) await manager?.prepareStop(() => worker.sayStopping());
     if (occasion === "restart") await worker?.sayRestarting();
     await this.#running?.end("the daemon stops");
   }

@@ -1,19 +1,11 @@
 import type { LoopHealth } from "../base/loop-health.ts";
 import { MS_PER_S, US_PER_S } from "../base/units.ts";
-import { bucketView } from "../bucket/core/bucket-view.ts";
-import { bucketFamilies } from "../metrics/core/bucket-families.ts";
 import type { Family } from "../metrics/core/exposition.ts";
 import { type Health, healthOf } from "../metrics/core/health.ts";
 import { minuteFamilies } from "../metrics/core/minute-families.ts";
 import { nodeFamilies, type ProcessFacts } from "../metrics/core/node-families.ts";
-import { raftFamilies } from "../metrics/core/raft-families.ts";
-import { standbyFamilies } from "../metrics/core/standby-families.ts";
-import { siteFamily, stateFamilies } from "../metrics/core/state-families.ts";
 import { trafficFamilies } from "../metrics/core/traffic-families.ts";
-import type { StateView } from "../model/state/view.ts";
-import { newDueTimesReader } from "../orchestrator/due-times.ts";
 import type { Lifecycle } from "./lifecycle.ts";
-import type { Manager } from "./node/manager.ts";
 
 export interface DaemonMetricsDeps {
   readonly lifecycle: Lifecycle;
@@ -34,28 +26,9 @@ function processFacts(): ProcessFacts {
   };
 }
 
-/** Metrics of the state, kept for as long as the state does not change. */
-export class StateCounts {
-  #last: {
-    /** Another cluster has another view, and may have the same index. */
-    readonly view: StateView;
-    readonly index: number;
-    readonly families: readonly Family[];
-  } | null = null;
-
-  of(view: StateView): readonly Family[] {
-    const { index } = view;
-    if (this.#last?.view !== view || this.#last.index !== index) {
-      this.#last = { view, index, families: stateFamilies(view) };
-    }
-    return this.#last.families;
-  }
-}
-
 /** Collects the metrics of all parts of the daemon at each scrape. */
 export class DaemonMetrics {
   readonly #deps: DaemonMetricsDeps;
-  readonly #counts = new StateCounts();
 
   constructor(deps: DaemonMetricsDeps) {
     this.#deps = deps;
@@ -67,7 +40,6 @@ export class DaemonMetrics {
     const traffic = (await lifecycle.node?.worker?.siteTraffic()) ?? [];
     const { node } = lifecycle;
     const { nodeId, isManager } = lifecycle.state();
-    const manager = node?.manager ?? null;
     const own = nodeFamilies({
       version,
       nodeId,
@@ -83,7 +55,7 @@ export class DaemonMetrics {
       ...own,
       ...trafficFamilies(traffic),
       ...minuteFamilies(node?.worker?.lastMinute ?? []),
-      ...(manager === null ? [] : this.#ofManager(manager)),
+      ...(node?.manager?.metrics() ?? []),
     ];
   }
 
@@ -102,24 +74,5 @@ export class DaemonMetrics {
       failedProbes: node?.worker?.failedProbes ?? {},
       isDiverted: node?.worker?.isDiverted === true,
     });
-  }
-
-  #ofManager(manager: Manager): Family[] {
-    const { raft, store, record, sessions } = manager;
-    const names = new Map(store.members().map(member => [member.raftId, member.nodeId]));
-    return [
-      ...raftFamilies({
-        status: raft.status(),
-        counts: raft.stats(),
-        leaderChanges: record.leaderChanges,
-        names,
-        reachable: id => raft.reachable(id),
-      }),
-      ...record.families(sessions),
-      ...this.#counts.of(store.view),
-      siteFamily(store.view, Date.now()),
-      ...standbyFamilies(store.view),
-      ...bucketFamilies(bucketView(store.view, Date.now(), newDueTimesReader())),
-    ];
   }
 }

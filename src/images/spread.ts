@@ -7,7 +7,8 @@ import { authOf } from "../model/service/edit-spec.ts";
 import { readService } from "../model/service/read-service.ts";
 import type { StateView } from "../model/state/view.ts";
 import { type DutyDeps, onChanges } from "../state/on-changes.ts";
-import { type ImageOrder, mayHaveCopy, ordersFor, STILL_PULLING } from "./core/registry-copies.ts";
+import { type ImageOrder, ordersFor } from "./core/orders.ts";
+import { mayHaveCopy, STILL_PULLING } from "./core/registry-copies.ts";
 
 /** Somebody may have pruned the image. */
 const RECHECK_MS = 5 * MS_PER_MINUTE;

@@ -23,7 +23,7 @@ import { newMeshKey } from "../../tls/mesh-key.ts";
 import { signProbeNode, tryRoot } from "../../tls/root-probe.ts";
 import { newUnlockKey } from "../../tls/unlock-key.ts";
 import { hostPart } from "../node/addresses.ts";
-import { nodeRow } from "../node/ca-backend.ts";
+import { nodeRow } from "../node/member-rows.ts";
 import type { RunningNode } from "../node/running-node.ts";
 
 /** A swarm on the same hosts shares the VXLAN port, and counts its ids from 4096. */

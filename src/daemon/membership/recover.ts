@@ -24,9 +24,9 @@ import { prepareNewGroup, readOldGroup } from "../disk/new-group.ts";
 import type { NodeState } from "../disk/node-state.ts";
 import { askAllMembers } from "../group/ask-group.ts";
 import { hostPart } from "../node/addresses.ts";
-import { nodeRow, receivedCluster } from "../node/ca-backend.ts";
 import type { Manager } from "../node/manager.ts";
 import { newRaftId } from "../node/manager-side.ts";
+import { nodeRow, receivedCluster } from "../node/member-rows.ts";
 
 /** Time for all external CAs of the cluster together. */
 const EXTERNAL_CA_TIMEOUT_MS = 20_000;

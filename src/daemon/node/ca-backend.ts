@@ -1,38 +1,17 @@
 import { assert, SwarmError } from "../../base/errors.ts";
 import { NS_PER_MS } from "../../base/units.ts";
 import { signingUrls } from "../../model/state/external-ca.ts";
-import type { Cluster, Node, NodeRole } from "../../model/state/rows.ts";
-import type { StateView } from "../../model/state/view.ts";
+import type { Cluster, NodeRole } from "../../model/state/rows.ts";
 import type { SigningRoot } from "../../pki/ca.ts";
 import type { RaftNode } from "../../raft/ports.ts";
 import type { StateStore } from "../../state/ports.ts";
 import type { CaBackend, NewNode, RecordedCertificate } from "../../tls/ports.ts";
 import { leaderAddrOf } from "../group/group-service.ts";
+import { effectiveRole, nodeRow, receivedCluster } from "./member-rows.ts";
 
 export interface CaBackendDeps {
   readonly store: StateStore;
   readonly raft: RaftNode;
-}
-
-/** The cluster's row. Throws unavailable if this manager has not received it yet. */
-export function receivedCluster(view: StateView): Cluster {
-  const [cluster] = view.table("cluster").all();
-  if (cluster === undefined) {
-    throw new SwarmError("unavailable", "this manager has not caught up with the cluster yet");
-  }
-  return cluster;
-}
-
-/**
- * The role for a node's certificate: that of its spec, but `manager` until it has left the Raft
- * group.
- */
-export function effectiveRole(view: StateView, nodeId: string): NodeRole | null {
-  const node = view.table("nodes").get(nodeId);
-  if (node === undefined) return null;
-  if (node.spec.Role === "manager") return "manager";
-  for (const member of view.table("members").all()) if (member.nodeId === nodeId) return "manager";
-  return "worker";
 }
 
 /**
@@ -106,20 +85,4 @@ export class StateCaBackend implements CaBackend {
   get #cluster(): Cluster {
     return receivedCluster(this.#deps.store.view);
   }
-}
-
-type NewNodeRow = Omit<Node, "version" | "createdAtMs" | "updatedAtMs">;
-
-/** The row of a new node. */
-export function nodeRow(node: NewNode): NewNodeRow {
-  return {
-    id: node.nodeId,
-    spec: { Labels: {}, Role: node.role, Availability: node.availability },
-    description: null,
-    joinedAs: node.hostname,
-    status: { state: "unknown", message: "Node has not connected yet", addr: node.remoteIp },
-    certRole: node.role,
-    certificatePem: node.certificatePem,
-    rootGeneration: node.rootGeneration,
-  };
 }

@@ -24,7 +24,7 @@ import { REBOOT_REQUIRED_FILE } from "../../model/state/reboot.ts";
 import type { NodeRole } from "../../model/state/rows.ts";
 import type { HostProbe } from "../../overlay/host-probe.ts";
 import type { StartMode } from "../../raft/driver/options.ts";
-import { RAFT_CLIENT_LIMITS } from "../../raft/transport/grpc-transport.ts";
+import { RAFT_CLIENT_LIMITS } from "../../raft/transport/client-limits.ts";
 import { RpcClients } from "../../rpc/clients.ts";
 import type { HostCommands } from "../../system/host-commands.ts";
 import type { IdentityStore } from "../../tls/identity-store.ts";

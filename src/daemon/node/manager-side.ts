@@ -349,7 +349,7 @@ export class ManagerSide {
     const self: PeerInfo = { raftId, nodeId, addr };
     const member = raftJoined ? "restart" : "join";
     const mode = start === "bootstrap" ? start : member;
-    // A worker has no use for this quarter of the daemon's code.
+    // A worker has no use for this third of the daemon's code.
     const { Manager } = await import("./manager.ts");
     return Manager.open(
       {

@@ -25,6 +25,7 @@ import { mayTake, neededNames } from "../../images/core/rights.ts";
 import { ImageGiver } from "../../images/giver.ts";
 import { ImageOffers } from "../../images/offers.ts";
 import type { NodeImages } from "../../images/taker.ts";
+import type { Family } from "../../metrics/core/exposition.ts";
 import { cannotWrite } from "../../model/state/conditions.ts";
 import type { NotifyDeps } from "../../notify/notifier.ts";
 import { type Line, watchQuorum } from "../../notify/quorum-watch.ts";
@@ -49,6 +50,7 @@ import { MembershipService } from "../../rpc/gen/swarmd/v1/membership.ts";
 import { RaftClient, RaftService } from "../../rpc/gen/swarmd/v1/raft.ts";
 import type { IdentitySource } from "../../rpc/ports.ts";
 import { peerOf, RpcServer } from "../../rpc/server.ts";
+import { haveOthersDisarmed } from "../../standby/manager-stop.ts";
 import { ReplicatedStore } from "../../state/store.ts";
 import { CA_ACCESS, CaServer, caHandlers } from "../../tls/ca-service.ts";
 import { ExternalCa } from "../../tls/external-ca.ts";
@@ -65,6 +67,7 @@ import type { OldSwarmDeps } from "../leader/old-swarm-watch.ts";
 import { PlanFile } from "../leader/plan-file.ts";
 import { StateCaBackend } from "./ca-backend.ts";
 import { logLimitsOf, oldSnapshotsOf } from "./log-limits.ts";
+import { managerFamilies, StateCounts } from "./manager-metrics.ts";
 import { ManagerRecord } from "./manager-record.ts";
 import { NodeRights, takesRights } from "./node-rights.ts";
 import { tokenSource } from "./token-source.ts";
@@ -127,6 +130,7 @@ export class Manager {
   readonly #leadership: Leadership;
   readonly #planFile: PlanFile;
   readonly #notify: NotifyDeps;
+  readonly #counts = new StateCounts();
 
   private constructor(options: ManagerOptions, deps: ManagerDeps, parts: ManagerParts) {
     const { store, raft, transport, record, sealer } = parts;
@@ -260,6 +264,16 @@ export class Manager {
   /** Number of connected nodes; null while this manager does not lead. */
   get sessions(): number | null {
     return this.#leadership.dispatcher?.sessionCount ?? null;
+  }
+
+  metrics(): readonly Family[] {
+    return managerFamilies(this, this.#counts, this.#deps.clock.nowMs());
+  }
+
+  /** Has the standbys disarmed that depend on this manager's vote. */
+  prepareStop(sayStopping: () => void): Promise<void> {
+    const { nodeId } = this.#options.self;
+    return haveOthersDisarmed({ store: this.store, clock: this.#deps.clock, nodeId, sayStopping });
   }
 
   /** Opens the log and applies committed entries. Throws data_loss or failed_precondition. */

@@ -5,7 +5,7 @@ import type { RowMeta } from "../../model/state/row-meta.ts";
 import { type Validity, validityOf } from "../../pki/certificate.ts";
 import { CERT_BACKDATE_MS } from "../../pki/core/csr-policy.ts";
 import type { StateStore } from "../../state/ports.ts";
-import { effectiveRole } from "./ca-backend.ts";
+import { effectiveRole } from "./member-rows.ts";
 
 /** Limit for the difference between the clocks of successive leaders, which issue certificates. */
 const CLOCK_SKEW_MS = 10 * 60_000;

@@ -19,16 +19,6 @@ import { Refusal } from "./refusal.ts";
 import { sendSnapshot } from "./snapshot-sender.ts";
 
 /**
- * Limits of the daemon's connections between members, for `RpcClients`. They have no HTTP/2 pings,
- * which would cost a manager at rest as much as its heartbeats: `PeerSender` notices a silent peer.
- */
-export const RAFT_CLIENT_LIMITS = {
-  keepaliveMs: 0,
-  connectTimeoutMs: 1_000,
-  handshakeTimeoutMs: 1_000,
-} as const;
-
-/**
  * A new member must answer at its address within this time (etcd's health check before a join: 5
  * s).
  */

@@ -10,9 +10,9 @@ import { nextTurn } from "../../../src/raft/driver/turns.ts";
 import { DRIVER_DEFAULTS, RaftDriver } from "../../../src/raft/driver.ts";
 import { LevelRaftStorage } from "../../../src/raft/storage/level-storage.ts";
 import { AesGcmSealer, DEK_BYTES } from "../../../src/raft/storage/sealer.ts";
+import { RAFT_CLIENT_LIMITS } from "../../../src/raft/transport/client-limits.ts";
 import {
   GrpcRaftTransport,
-  RAFT_CLIENT_LIMITS,
   raftServiceHandlers,
 } from "../../../src/raft/transport/grpc-transport.ts";
 import { RpcClients } from "../../../src/rpc/clients.ts";

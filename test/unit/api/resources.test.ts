@@ -4,7 +4,7 @@ import t from "tap";
 import { parseJson } from "../../../src/api/http/json-body.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
 import type { LogSource } from "../../../src/control/ports.ts";
-import { nodeRow } from "../../../src/daemon/node/ca-backend.ts";
+import { nodeRow } from "../../../src/daemon/node/member-rows.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { NO_OFFERS, SELF_ID } from "../../support/control-rig.ts";
 import { eventually } from "../../support/eventually.ts";

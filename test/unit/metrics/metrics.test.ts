@@ -17,7 +17,7 @@ import t, { type Test } from "tap";
 import type { Clock } from "../../../src/base/clock.ts";
 import type { Logger } from "../../../src/base/logger.ts";
 import { loadConfig } from "../../../src/daemon/config.ts";
-import { StateCounts } from "../../../src/daemon/metrics.ts";
+import { StateCounts } from "../../../src/daemon/node/manager-metrics.ts";
 import { ManagerRecord } from "../../../src/daemon/node/manager-record.ts";
 import { isLoopback, parseHttpAddress } from "../../../src/metrics/core/address.ts";
 import { counter, exposition, family, gauge } from "../../../src/metrics/core/exposition.ts";

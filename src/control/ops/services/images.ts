@@ -1,5 +1,6 @@
 import { addTo } from "../../../base/group-by.ts";
-import { ordersFor, STILL_PULLING } from "../../../images/core/registry-copies.ts";
+import { ordersFor } from "../../../images/core/orders.ts";
+import { STILL_PULLING } from "../../../images/core/registry-copies.ts";
 import { imagesNeededBy, neededNames } from "../../../images/core/rights.ts";
 import { orderImage } from "../../../images/spread.ts";
 import { isLimited, mayUseImage } from "../../../model/access/projects.ts";

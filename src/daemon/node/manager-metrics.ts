@@ -1,0 +1,58 @@
+import { bucketView } from "../../bucket/core/bucket-view.ts";
+import { bucketFamilies } from "../../metrics/core/bucket-families.ts";
+import type { Family } from "../../metrics/core/exposition.ts";
+import { raftFamilies } from "../../metrics/core/raft-families.ts";
+import { standbyFamilies } from "../../metrics/core/standby-families.ts";
+import { siteFamily, stateFamilies } from "../../metrics/core/state-families.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { newDueTimesReader } from "../../orchestrator/due-times.ts";
+import type { RaftDriver } from "../../raft/driver.ts";
+import type { ReplicatedStore } from "../../state/store.ts";
+import type { ManagerRecord } from "./manager-record.ts";
+
+/** Metrics of the state, kept for as long as the state does not change. */
+export class StateCounts {
+  #last: {
+    /** Another cluster has another view, and may have the same index. */
+    readonly view: StateView;
+    readonly index: number;
+    readonly families: readonly Family[];
+  } | null = null;
+
+  of(view: StateView): readonly Family[] {
+    const { index } = view;
+    if (this.#last?.view !== view || this.#last.index !== index) {
+      this.#last = { view, index, families: stateFamilies(view) };
+    }
+    return this.#last.families;
+  }
+}
+
+interface MeasuredParts {
+  readonly raft: RaftDriver;
+  readonly store: ReplicatedStore;
+  readonly record: ManagerRecord;
+  readonly sessions: number | null;
+}
+
+export function managerFamilies(
+  { raft, store, record, sessions }: MeasuredParts,
+  counts: StateCounts,
+  nowMs: number,
+): readonly Family[] {
+  const names = new Map(store.members().map(member => [member.raftId, member.nodeId]));
+  return [
+    ...raftFamilies({
+      status: raft.status(),
+      counts: raft.stats(),
+      leaderChanges: record.leaderChanges,
+      names,
+      reachable: id => raft.reachable(id),
+    }),
+    ...record.families(sessions),
+    ...counts.of(store.view),
+    siteFamily(store.view, nowMs),
+    ...standbyFamilies(store.view),
+    ...bucketFamilies(bucketView(store.view, nowMs, newDueTimesReader())),
+  ];
+}

@@ -1,0 +1,35 @@
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { imagesOf } from "../../model/service/images.ts";
+import { readService } from "../../model/service/read-service.ts";
+import { RELIEF_PERCENT, usedPercent } from "../../model/state/disk.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { platformKey } from "../../scheduler/core/demand.ts";
+import { fitsAny } from "../../scheduler/core/filters.ts";
+
+export interface ImageOrder {
+  readonly nodeId: string;
+  readonly image: string;
+  readonly registryAuth: string;
+}
+
+/** For each image of the spec with a digest: the managers that can run it, and have room. */
+export function ordersFor(
+  view: StateView,
+  spec: ServiceSpec,
+  registryAuth: string,
+): readonly ImageOrder[] {
+  const service = readService(spec);
+  const images = imagesOf(service).filter(image => image.includes("@"));
+  if (images.length === 0) return [];
+  const platforms = new Set(service.placement.platforms.map(platformKey));
+  return view
+    .table("members")
+    .unordered()
+    .flatMap(({ nodeId }) => {
+      const { status, description = null } = view.table("nodes").get(nodeId) ?? {};
+      const isFull =
+        description?.disk !== undefined && usedPercent(description.disk) > RELIEF_PERCENT;
+      if (status?.state !== "ready" || isFull || !fitsAny(description, platforms)) return [];
+      return images.map(image => ({ nodeId, image, registryAuth }));
+    });
+}
