@@ -207,7 +207,8 @@ if (!isBench(name)) {
   if (!flags.includes("--help") && !flags.includes("-h"))
     exitWithout("bench", benchNeeds(flags)[name]);
   await BENCHES[name].load().catch((error: unknown) => {
-    console.error(`bench: ${errorMessage(error)}`);
+    const cause = error instanceof Error && error.cause ? `: ${errorMessage(error.cause)}` : "";
+    console.error(`bench: ${errorMessage(error)}${cause}`);
     process.exitCode = 1;
   });
 }

@@ -19,7 +19,7 @@ import { outageOf, PATIENCE_MS, type Visit } from "./visitor/visitors.ts";
 
 const LAB_DIR = join(tmpdir(), "swarmd-visitor-bench");
 const WATCH_S = 180;
-const HELP = `usage: npm run bench -- visitor [--only web,database,leader,peer] [--picture FILE] [--lab DIR]
+const HELP = `usage: npm run bench -- visitor [--only web,database,leader,peer] [--busy N] [--picture FILE] [--lab DIR]
 
 Three managers on this machine, as root, run a shop whose PostgreSQL has a standby. Chromium, Firefox and
 curl write to it through each front door, and give up after ${PATIENCE_MS / MS_PER_S} s. A host loses power for ${WATCH_S} s.
@@ -29,6 +29,7 @@ curl write to it through each front door, and give up after ${PATIENCE_MS / MS_P
   leader        the leader, which also has the database
   peer          as web, with Docker's swarm mode behind the load balancers
 
+  --busy N        from the cut on, N endless loops run on each remaining host of swarmd
   --picture FILE  draws the part leader as SVG
   --lab DIR       directory of the lab it makes and removes (${LAB_DIR})
 `;
@@ -50,13 +51,18 @@ export async function benchVisitor(argv: readonly string[]): Promise<number> {
     args: [...argv],
     options: {
       only: { type: "string", default: [...CUTS, "peer"].join() },
+      busy: { type: "string", default: "0" },
       picture: { type: "string" },
       lab: { type: "string", default: LAB_DIR },
       help: { type: "boolean", short: "h", default: false },
     },
   });
   const parts = values.only.split(",");
-  if (values.help || parts.some(part => part !== "peer" && !CUTS.includes(part))) {
+  if (
+    values.help ||
+    !/^\d+$/.test(values.busy) ||
+    parts.some(part => part !== "peer" && !CUTS.includes(part))
+  ) {
     console.log(HELP);
     return values.help ? 0 : 2;
   }
@@ -65,7 +71,7 @@ export async function benchVisitor(argv: readonly string[]): Promise<number> {
   const cuts = parts.filter(part => part !== "peer");
   if (cuts.length > 0) {
     const options = { swarmdBin: await buildSwarmd() };
-    await inLab(lab, options, outside => onSwarmd(lab, outside, cuts, values.picture));
+    await inLab(lab, options, outside => onSwarmd(lab, outside, cuts, values));
   }
   if (parts.includes("peer"))
     await inLab(lab, { mode: "engines-only" }, outside => onSwarmMode(lab, outside));
@@ -100,7 +106,7 @@ async function onSwarmd(
   lab: Lab,
   outside: Outside,
   cuts: readonly string[],
-  picture?: string,
+  { busy, picture }: { readonly busy: string; readonly picture?: string },
 ): Promise<void> {
   const hosts = lab.hosts();
   await lab.host("m1").swarmd(["edge", "on", "--no-certificates"], LONG);
@@ -118,7 +124,10 @@ async function onSwarmd(
     await untilHealthy(visits, Object.keys(DOORS).length * COLUMNS.length);
     if ((await leaderOf(lab)).name !== leader.name)
       throw new Error("the leader has changed: run it again");
-    const cutMs = await measureCut(lab, `swarmd, ${kind}`, victim, visits);
+    const [cutMs] = await Promise.all([
+      measureCut(lab, `swarmd, ${kind}`, victim, visits),
+      ...hosts.filter(({ name }) => name !== victim.name).map(host => keepBusy(host, busy)),
+    ]);
     if (kind === "leader" && picture !== undefined) {
       const rowOf = (door: string) => visits.filter(one => keyOf(one) === `${door} chromium new`);
       const rows = Object.entries(PICTURED).map(([door, title]) => [title, rowOf(door)] as const);
@@ -131,6 +140,11 @@ async function onSwarmd(
     await eventually(isWhole, { what: `${victim.name} is back`, ...LONG });
     await remove();
   }
+}
+
+function keepBusy(host: LabHost, loops: string): Promise<unknown> {
+  const script = `for i in $(seq ${loops}); do while :; do :; done & done; wait`;
+  return host.tryExec(["timeout", `${WATCH_S}`, "sh", "-c", script], LONG);
 }
 
 async function onSwarmMode(lab: Lab, outside: Outside): Promise<void> {
