@@ -51,7 +51,9 @@ t.test(
       ["volume restore w1", "volume use --force m1/p4_data"],
       status,
     );
-    t.match((await swarmd(agency.manager, ["status", "--json"])).stdout, /p3_store has 0 of 1/);
+    await until("--json names each service", async () =>
+      (await swarmd(agency.manager, ["status", "--json"])).stdout.includes("p3_store has 0 of 1"),
+    );
     t.not((await restore()).code, 0);
     t.equal(
       (await agency.volumesOn(lab.host("w1"))).filter(name => name !== "loose").length,

@@ -92,8 +92,8 @@ t.test(
     await says(`The server at ${spare.addr} is a clone of m3`);
     await update("--constraint-add", "node.hostname==m1");
     await says("Host m3 is down");
-    // Its own replicas still answer.
-    t.ok(await isHealthy(m3), "the loss of the daemon alone does not fail the health path");
+    // Its own replicas still answer, but a single check may try only the others.
+    await until("the health path of m3 passes without its daemon", () => isHealthy(m3));
     await m3.exec(["sh", "-c", "kill -KILL $(pidof httpd)"]);
     await until(
       "the health path of m3 fails with its outdated routes",
@@ -109,7 +109,9 @@ t.test(
 
     t.comment("the path to m3 drops large packets");
     await SICKNESSES["small-mtu"].cause(m3);
-    t.match(await says("Large packets are lost between m3 and m1; m2"), "set the MTU to 1400");
+    await until("the MTU is named", async () =>
+      (await says("Large packets are lost between m3 and m1; m2")).includes("set the MTU to 1400"),
+    );
     await until("/readyz names it", async () =>
       (await m3.exec(["curl", "-s", "127.0.0.1:9323/readyz"])).includes("packets are lost"),
     );

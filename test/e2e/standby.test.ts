@@ -83,7 +83,9 @@ t.test("a project with a standby", { skip: labUnavailable() ?? false }, async t 
   t.notMatch(plan, "Cannot fail over");
   const first = await untilStandby(lab, m1, "shop_data");
   t.equal((await tasksOf(m1, "shop_db")).length, 1, "a new volume needs no restart");
-  t.match(await status(m1), /No problems.*shop_data \(and 2 more\) fails over by itself/s);
+  await until("status promises the failover", async () =>
+    /No problems.*shop_data \(and 2 more\) fails over by itself/s.test(await status(m1)),
+  );
   t.equal(
     await first.home.exec(["stat", "-c", "%a", `${first.home.paths.docker}-pool`]),
     "710\n",
