@@ -9,7 +9,18 @@ import type { Command } from "commander";
 const ADVISERS = ["compose", "stack", "volume", "bucket", "status"];
 /** Their output is the user's own text, or is meant for programs. */
 const PRINTS_DATA = /^(config|inspect|logs|exec|top|--json|--format(=.*)?)$/;
-const ADVISED = [...ADVISERS, "cron", "edge", "logs", "node", "secret", "service"];
+const ADVISED = [
+  ...ADVISERS,
+  "cron",
+  "edge",
+  "host",
+  "logs",
+  "network",
+  "node",
+  "ps",
+  "secret",
+  "service",
+];
 const COMMAND = /\bswarmd (?:compose (?:-p (\S+) )?)?([a-z]+)\b/g;
 /** Quotes from a container's log. */
 const LOG_LINE = "  | ";

@@ -163,7 +163,7 @@ export function addComposeCommands(program: Command, context: CliContext): void 
       if (flags.data === true)
         return rollBackWithData(context, name, release, {
           ...flags,
-          failedUp: await failedUp(project()),
+          failedUp: await failedUp(name),
         });
       if (flags.at !== undefined) throw new CliError("--at needs --data", EXIT_USAGE);
       await rollBack(context, name, release, flags);

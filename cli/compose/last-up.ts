@@ -33,8 +33,14 @@ export async function noteUp(
   }
 }
 
-/** The release that the last `up` in this directory has made, or 0. Null unless that command has failed. */
-export async function failedUp(project: Pick<ProjectFlags, "projectName">): Promise<number | null> {
-  const text = await orMissing(readFile(notePath(project), "utf8"));
-  return text === null ? null : Number(text) || 0;
+/**
+ * The release that the last `up` in this directory has made, or 0. Null unless that command has failed.
+ * It may have named the project with `-p` or not, whatever the undo does.
+ */
+export async function failedUp(name: string): Promise<number | null> {
+  const notes = await Promise.all(
+    [{ projectName: name }, {}].map(flags => orMissing(readFile(notePath(flags), "utf8"))),
+  );
+  const releases = notes.flatMap(text => (text === null ? [] : Number(text) || 0));
+  return releases.length === 0 ? null : Math.min(...releases);
 }

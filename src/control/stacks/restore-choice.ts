@@ -22,11 +22,12 @@ import { backupOf } from "../../model/volumes/backups.ts";
 import { usersOf } from "../../model/volumes/users.ts";
 import type { OperationContext } from "../context.ts";
 import { refusePlainly } from "../core/errors.ts";
-import type { SavePoint } from "../core/releases/undo-choice.ts";
 import {
+  changedRelease,
   obviousPoint,
   offeredPoints,
   pointsWithCode,
+  type SavePoint,
   undoTarget,
 } from "../core/releases/undo-choice.ts";
 import { backupsOf, isWhole } from "../ops/bucket/backup-choice.ts";
@@ -167,9 +168,11 @@ export async function chooseByRelease(
   const releases = releasesOf(ctx.view, stack);
   const target = undoTarget(releases, to);
   if (atMs === null || target === undefined) {
-    const point = obviousPoint(releases, to);
+    const changed =
+      to === 0 ? changedRelease(releases, dataHistory(ctx.view, stack, ctx.nowMs)) : undefined;
+    const point = changed ? undefined : obviousPoint(releases, to);
     if (point !== undefined) return fromPoint(ctx, point, target ?? point.target);
-    throw await listChoices(ctx, stack, to);
+    throw await listChoices(ctx, stack, to, changed);
   }
   const points = pointsWithCode(releases, target).map(one => ({
     ...one,
@@ -233,7 +236,12 @@ export function stillUploading(name: string): SwarmError {
 }
 
 /** The refusal if no data is the obvious choice. */
-async function listChoices(ctx: OperationContext, stack: string, to: number): Promise<SwarmError> {
+async function listChoices(
+  ctx: OperationContext,
+  stack: string,
+  to: number,
+  changed: Release | undefined,
+): Promise<SwarmError> {
   const releases = releasesOf(ctx.view, stack);
   const [last, target] = [releases.at(-1), undoTarget(releases, to)];
   if (last === undefined)
@@ -248,7 +256,8 @@ async function listChoices(ctx: OperationContext, stack: string, to: number): Pr
   const backups = (target ? await backupOffers(ctx, target) : []).filter(({ atMs, others }) =>
     points.every(point => point.atMs < atMs || (point.others?.length && !others?.length)),
   );
-  const offers = [...backups, ...points].flatMap(one => offerLines(ctx, stack, one));
+  const newer = changed ? await backupOffers(ctx, changed) : [];
+  const offers = [...newer, ...backups, ...points].flatMap(one => offerLines(ctx, stack, one));
   const isSaved =
     to === 0 ? savedData(last).length > 0 : target && pointsWithCode(releases, target).length > 0;
   if (isSaved) {

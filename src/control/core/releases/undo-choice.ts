@@ -71,6 +71,16 @@ export function obviousPoint(releases: readonly Release[], to: number): SavePoin
   return hasServedAfter(releases, only) ? undefined : only;
 }
 
+/** The last release, if another client has replaced its code. The user may then mean to undo only that. */
+export function changedRelease(
+  releases: readonly Release[],
+  present: DataHistory | undefined,
+): Release | undefined {
+  const last = releases.at(-1);
+  const isChanged = present?.others.some(({ kind }) => kind === "outside");
+  return isChanged && last?.state === "deployed" ? last : undefined;
+}
+
 /** Whether the point's code had later data too, which was not saved. */
 function hasServedAfter(
   releases: readonly Release[],

@@ -60,7 +60,7 @@ async function readFigures(
   const { answers, silent } = await askEveryNode(ctx, { ...question, kind: "figures" });
   const series = seriesOf(
     question,
-    answers.flatMap(({ subjects }) => subjects),
+    answers.map(({ subjects }) => subjects),
   );
   return { sinceMs: question.sinceMs, stepMs: question.stepMs, series, silent };
 }
