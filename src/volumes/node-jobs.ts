@@ -16,6 +16,8 @@ import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 
 const RESTARTED = "its daemon has restarted";
 const RETRY_MS = 250;
+/** The far end of a tunnel starts its job a little after the relay has answered. */
+const START_MS = 2_000;
 /** A node connects again within this time, or is marked as down. */
 const PATIENCE_MS = 60_000;
 
@@ -137,18 +139,21 @@ export class NodeJobs {
     onProgress: Round["onProgress"],
     signal: AbortSignal,
   ): Promise<(nodeId: string) => Promise<JobReport>> {
-    const { carrier, view, nodeId: leader } = this.#deps;
+    const { carrier, view, clock, nodeId: leader } = this.#deps;
     // All three have a session with this leader before the copy starts, which cannot be asked for twice.
     const probe = { kind: "volume-job", id: from.job.id } as const;
     for (const nodeId of [from.nodeId, to.nodeId]) await this.ask(nodeId, probe, signal);
     const relayId = await this.#relayOf({ fromId: from.nodeId, toId: to.nodeId }, probe, signal);
     await askNode(carrier, relayId, { kind: "relay-volume", from, to }, signal);
+    const startedByMs = clock.monoMs() + START_MS;
     return async nodeId => {
       for (;;) {
+        const isEarly = clock.monoMs() < startedByMs;
         const report = await this.ask(nodeId, probe, signal);
         const { state, error, bytes } = report;
         if (state === "done") return report;
-        if (state !== "running") throw this.#failure(nodeId, error || RESTARTED);
+        if (state === "unknown" && isEarly) await sleep(clock, RETRY_MS, signal);
+        else if (state !== "running") throw this.#failure(nodeId, error || RESTARTED);
         // The connections of a host that has lost power stay silent.
         if (relayId !== leader && view.table("nodes").get(relayId)?.status.state === "down") {
           throw this.#failure(relayId, "it passed on the data, and is down");
