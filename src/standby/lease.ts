@@ -8,7 +8,7 @@ import { askAll, askNode, type QuestionCarrier } from "../model/node/ask.ts";
 import type { GateOrder, GateReport, Ticket } from "../model/node/standby-work.ts";
 import { patchOf } from "../model/state/change.ts";
 import type { Standby, StandbyCopy } from "../model/state/standby-rows.ts";
-import { isCurrent, LATE, sentTo } from "../model/volumes/standbys.ts";
+import { isCurrent, LATE, PROMOTE_LIVING_AFTER_MS, sentTo } from "../model/volumes/standbys.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 import type { RaftNode } from "../raft/ports.ts";
 import type { StateStore } from "../state/ports.ts";
@@ -17,7 +17,7 @@ import {
   type ArmingFacts,
   isInQuestion,
   mayBeLifted,
-  PROMOTE_LIVING_AFTER_MS,
+  PROMOTE_AFTER_MS,
   promoteAfterMs,
   promotion,
   whyNotArmed,
@@ -27,6 +27,8 @@ import { Places } from "./core/places.ts";
 /** A home that can send but not receive connects again and again, so it is not marked as down for long. */
 const NO_ANSWER_MS = 15_000;
 const REACH_MS = 500;
+/** A host that was reached so lately counts as on, because a single packet may be lost. */
+const STILL_ON_MS = 10_000;
 
 export interface StandbyDeps {
   readonly store: StateStore;
@@ -71,6 +73,7 @@ export class Lease {
   #seen = { record: "", atMs: 0 };
   /** Since when the home has answered no question. */
   #failingSinceMs: number | null = null;
+  #reachedAtMs = Number.NEGATIVE_INFINITY;
   /** The round from before an outage of the managers, if there was one. */
   readonly #outdated: string | undefined;
 
@@ -142,8 +145,12 @@ export class Lease {
         return;
       }
       const mayPromote = sinceMs >= promoteAfterMs(store.view, row);
-      if (isGone(nodeOf(store.view, row.homeId)))
-        return mayPromote ? this.#promote(row, signal) : undefined;
+      if (isGone(nodeOf(store.view, row.homeId))) {
+        if (mayPromote) await this.#promote(row, signal);
+        // So that the first attempt to promote does not depend on one probe.
+        else if (row.isArmed && sinceMs < PROMOTE_AFTER_MS) await this.#isHostOn(row, signal);
+        return;
+      }
       const gate = await this.#ask(row, undefined, signal).catch(async (error: unknown) => {
         this.#failingSinceMs ??= clock.monoMs();
         if (mayPromote && clock.monoMs() - this.#failingSinceMs >= NO_ANSWER_MS)
@@ -239,7 +246,7 @@ export class Lease {
 
   /** Then only its daemon may be silent, and its services have taken writes that the copy lacks. */
   async #isHostOn({ homeId, copy }: Standby, signal: AbortSignal): Promise<boolean> {
-    const { store, carrier, nodeId } = this.#deps;
+    const { store, carrier, clock, nodeId } = this.#deps;
     const witnesses = [...new Set([nodeId, copy?.nodeId ?? nodeId])].filter(id => id !== homeId);
     const { addr = "" } = nodeOf(store.view, homeId)?.status ?? {};
     const { answers } = await askAll(
@@ -248,7 +255,8 @@ export class Lease {
       { kind: "reach", addr, timeoutMs: REACH_MS },
       signal,
     );
-    return [...answers.values()].some(({ reached }) => reached);
+    if ([...answers.values()].some(({ reached }) => reached)) this.#reachedAtMs = clock.monoMs();
+    return clock.monoMs() - this.#reachedAtMs < STILL_ON_MS;
   }
 
   #ask(

@@ -11,6 +11,13 @@ import { kernelRig, until } from "./rig.ts";
 const STORE = 'read n && echo "$n" >>/data/log && sync /data/log /data && hostname';
 const CLOSE_CLUSTER_PORT = `nft 'table ip cut { chain in {
   type filter hook input priority 0; tcp dport 2377 drop; tcp sport 2377 drop; }; }'`;
+/** The third server has no curl. */
+const LIST_VOLUMES = `/usr/lib/swarmd/bin/node -e 'http.get(
+  { socketPath: "/run/swarmd/swarmd.sock", path: "/swarmd/v1/volumes" }, body => body.pipe(process.stdout))'`;
+/** An emulated daemon pauses for seconds, above all while its server stops everything at once. */
+const ALLOW_FOR_EMULATION = `mkdir -p /etc/systemd/system/swarmd.service.d
+  printf '[Service]\\nEnvironment=SWARMD_RAFT_TICK_MS=700\\nCPUWeight=400\\n' \\
+    >/etc/systemd/system/swarmd.service.d/slow.conf`;
 
 t.setTimeout(NO_TIMEOUT);
 
@@ -19,6 +26,7 @@ t.test("a standby on a stock kernel", async t => {
   const third = await lab.boot();
   const swarmd = (...args: string[]): Promise<string> => run(program, ...args);
   await Promise.all([first, second].map(loadImages));
+  await Promise.all([first, second, third].map(host => host.sh(ALLOW_FOR_EMULATION)));
   t.comment(await swarmd("up", "--yes", `root@${third.addr}`, ...targets));
   await swarmd(
     ...["service", "create", "--name", "db", "--no-resolve-image", "--init", "-p", "8080:80"],
@@ -41,9 +49,7 @@ t.test("a standby on a stock kernel", async t => {
   const untilArmed = (sinceMs = Date.now()) =>
     until("a new copy is armed", async () => {
       await write();
-      const list =
-        "curl -sSf --unix-socket /run/swarmd/swarmd.sock http://localhost/swarmd/v1/volumes";
-      const volumes: VolumeView[] = JSON.parse(await third.sh(list));
+      const volumes: VolumeView[] = JSON.parse(await third.sh(LIST_VOLUMES));
       return volumes.find(({ standby }) => standby?.isArmed && standby.atMs > sinceMs);
     });
   const isOnFirst = (await until("a write succeeds", write)) === first.name;

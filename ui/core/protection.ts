@@ -28,7 +28,9 @@ export function protectionOf(
   const plain = waiting.filter(({ data }) => data === "plain");
   if (plain.length > 0)
     return { backedUpAtMs, text: `it starts without the data of ${names(plain)}`, isAtRisk: true };
-  const text =
-    waiting.length > 0 ? `it waits until you restore ${names(waiting)}` : "its data fails over";
+  const alone = waiting.filter(({ standby }) => !standby?.hostname);
+  const step =
+    alone.length > 0 ? `restore ${names(alone)}` : `promote the standby of ${names(waiting)}`;
+  const text = waiting.length > 0 ? `it waits until you ${step}` : "its data fails over";
   return { backedUpAtMs, text, isAtRisk: false };
 }

@@ -20,6 +20,8 @@ export const ROUND_MS = 10_000;
 export const SHORT_ROUND_MS = 3_000;
 /** The gate of an armed home closes this long after the start of the last recorded round. */
 export const LEASE_MS = 30_000;
+/** For a host that is on, or has shut down. systemd has restarted a daemon by then, and most hosts reboot. */
+export const PROMOTE_LIVING_AFTER_MS = 90_000;
 
 /** The rounds of a node that the row has forgotten are kept as volumes. */
 const SENT_NODES_MAX = 16;

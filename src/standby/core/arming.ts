@@ -8,7 +8,13 @@ import type { StateView } from "../../model/state/view.ts";
 import type { MoveFields } from "../../model/state/volume-rows.ts";
 import { tasksMounting } from "../../model/volumes/homes.ts";
 import { isHolding, moveOf } from "../../model/volumes/moves.ts";
-import { hasAllWrites, LEASE_MS, STARTING, standbysOf } from "../../model/volumes/standbys.ts";
+import {
+  hasAllWrites,
+  LEASE_MS,
+  PROMOTE_LIVING_AFTER_MS,
+  STARTING,
+  standbysOf,
+} from "../../model/volumes/standbys.ts";
 import { doubtAbout } from "../../model/volumes/trust.ts";
 import { usersOf } from "../../model/volumes/users.ts";
 import { elapsedMs } from "../../orchestrator/core/elapsed.ts";
@@ -23,8 +29,6 @@ import { purposeOf } from "./purpose.ts";
 
 /** The lease, and a margin for clocks that run at different speeds. */
 export const PROMOTE_AFTER_MS = LEASE_MS + 5_000;
-/** For a host that is on, or has shut down. systemd has restarted a daemon by then, and most hosts reboot. */
-export const PROMOTE_LIVING_AFTER_MS = 90_000;
 /** A service that brings its host down must not take the next one too. */
 export const REST_AFTER_FAILOVER_MS = MS_PER_HOUR;
 const MANAGERS_MIN = 3;

@@ -6,7 +6,13 @@ import { withLinked } from "../../base/linked-controller.ts";
 import { Semaphore } from "../../base/semaphore.ts";
 import type { Question } from "../../model/node/questions.ts";
 import type { GateOrder, GateReport, Ticket } from "../../model/node/standby-work.ts";
-import { LATE, LEASE_MS, ROUND_MS, STARTING } from "../../model/volumes/standbys.ts";
+import {
+  LATE,
+  LEASE_MS,
+  PROMOTE_LIVING_AFTER_MS,
+  ROUND_MS,
+  STARTING,
+} from "../../model/volumes/standbys.ts";
 
 /** With less than this left of its lease, the home asks to be disarmed. */
 const MARGIN_MS = 10_000;
@@ -14,8 +20,8 @@ const MARGIN_MS = 10_000;
 const OPEN_WAIT_MS = 10_000;
 /** If no leader has asked about a volume for so long, it has another home, or nobody can open its gate. */
 const FORGOTTEN_MS = 2 * LEASE_MS;
-/** How long a shutdown waits for the last rounds. */
-const LAST_ROUND_WAIT_MS = 30_000;
+/** How long a shutdown waits for the last rounds. The node may first need a new session. */
+const LAST_ROUND_WAIT_MS = 60_000;
 /** A leader asks every second, and an election takes less than this. */
 const ASKED_MS = 8_000;
 const SHUTS_DOWN = "its host shuts down";
@@ -98,8 +104,7 @@ export class Gates {
     for (const gate of this.#of(names)) gate.askedAtMs = atMs;
     if (wantsLast) this.#asked.set(names[0] ?? "", { names, atMs });
     else this.#asked.delete(names[0] ?? "");
-    for (const [name, asked] of this.#asked)
-      if (asked.atMs < atMs - ASKED_MS) this.#asked.delete(name);
+    this.#forgetUnasked();
     const ticket: Ticket = {
       process: this.#process,
       limits: this.#limits,
@@ -137,7 +142,8 @@ export class Gates {
   async shutDown(): Promise<readonly string[]> {
     this.#shutdown.abort(new SwarmError("unavailable", SHUTS_DOWN));
     const { clock } = this.#deps;
-    const groups = [...this.#asked.values()].filter(({ atMs }) => atMs > clock.monoMs() - ASKED_MS);
+    this.#forgetUnasked();
+    const groups = [...this.#asked.values()];
     const { signal } = new AbortController();
     await withDeadline(clock, "sealing the gates", OPEN_WAIT_MS, signal, async inner => {
       for (const { names } of groups)
@@ -157,6 +163,14 @@ export class Gates {
     const isOpen = (): boolean =>
       [...this.#gates].every(([name, one]) => one.askedAtMs < sinceMs || this.#saved.has(name));
     return this.#until(isOpen, OPEN_WAIT_MS, new AbortController().signal);
+  }
+
+  /** An armed standby fails over also if the load of a shutdown has cost its home the session. */
+  #forgetUnasked(): void {
+    for (const [key, { names, atMs }] of this.#asked) {
+      const keptMs = this.#of(names).length > 0 ? PROMOTE_LIVING_AFTER_MS : ASKED_MS;
+      if (atMs < this.#deps.clock.monoMs() - keptMs) this.#asked.delete(key);
+    }
   }
 
   /** Containers may outlive their Engine. Only those behind a gate are known without it. */

@@ -188,3 +188,23 @@ t.test("rounds are short while data changes, unless the hosts or the service are
   t.equal(roundInterval(2_500, 50_000), 5_000);
   t.equal(roundInterval(500, 5_000_000), 10_000);
 });
+
+t.test("a sick home gets the command that promotes, with its loss", async t => {
+  const scene = new Scene().patch({ isArmed: false });
+  const { description } = scene.store.view.table("nodes").get("n1") ?? {};
+  const fields = { description: { ...description, failedProbes: { disk: "it hangs" } } } as never;
+  scene.store.put({ op: "patch", table: "nodes", id: "n1", fields });
+  scene.clock.advance(240_000);
+  const all = findProblems(
+    scene.store.view,
+    { nowMs: scene.clock.nowMs(), managers: [] },
+    new Map(),
+  );
+  t.match(
+    all.find(({ text }) => text.includes("its host is sick")),
+    {
+      detail: "loses all writes since",
+      command: "swarmd volume use --force n2/",
+    },
+  );
+});

@@ -31,7 +31,7 @@ function aHost() {
       );
     return Object.assign(ask, { gates });
   };
-  return { kernel, startDaemon };
+  return { clock, kernel, startDaemon };
 }
 
 t.test("an order to open that arrives after the next arming is refused", async t => {
@@ -77,3 +77,15 @@ t.test("no round is a last one while a container without a gate has the volume",
   t.same(await ask.gates.shutDown(), ["db"]);
   t.notOk((await ask()).ticket.isLast);
 });
+
+t.test(
+  "an armed home waits for its last round although no leader has asked for a while",
+  async t => {
+    const { clock, startDaemon } = aHost();
+    const ask = startDaemon("first");
+    const { ticket } = await ask({ action: "limit", ticket: (await ask()).ticket });
+    clock.advance(40_000);
+    void ask.gates.shutDown();
+    t.ok((await ask({ action: "limit", ticket })).ticket.isLast);
+  },
+);

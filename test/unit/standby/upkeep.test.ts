@@ -383,10 +383,9 @@ for (const [what, own, others] of [
 }
 
 t.test("the promotion waits for a host that is on, and as long as the label says", async t => {
-  const secondsWith = async (isOn: boolean, wait?: string) => {
+  const secondsWith = async (isOn: boolean | "with lost probes", wait?: string) => {
     const { scene, home, lease } = rig();
     const { store } = scene;
-    home.isOn = isOn;
     for (const { id, spec } of wait ? store.view.table("services").unordered() : []) {
       const fields = {
         spec: { ...spec, Labels: { ...spec.Labels, "swarmd.failover": wait ?? "" } },
@@ -395,6 +394,7 @@ t.test("the promotion waits for a host that is on, and as long as the label says
     }
     scene.down("n1");
     for (let seconds = 0; seconds < 400; seconds += 5) {
+      home.isOn = isOn === "with lost probes" ? seconds % 10 === 0 : isOn;
       await lease.check(new AbortController().signal);
       if (store.view.table("moves").size > 0) return seconds;
       scene.clock.advance(5_000);
@@ -404,11 +404,12 @@ t.test("the promotion waits for a host that is on, and as long as the label says
   const all = [
     secondsWith(false),
     secondsWith(true),
+    secondsWith("with lost probes"),
     secondsWith(false, "1s"),
     secondsWith(false, "5m"),
     secondsWith(false, "never"),
   ];
-  t.same(await Promise.all(all), [35, 90, 35, 300, "swarmd.failover is never"]);
+  t.same(await Promise.all(all), [35, 90, 90, 35, 300, "swarmd.failover is never"]);
 });
 
 t.test("a standby's host keeps its copy while it reboots", async t => {

@@ -35,7 +35,7 @@ const CASES: readonly (readonly [
   [{ new: {}, never: {} }, null, "there is no copy of never", true],
   [{ new: { data: "plain" } }, 2, "it starts without the data of new", true],
   [{ db: standby(true) }, null, "its data fails over", false],
-  [{ db: standby(false) }, null, "it waits until you restore db", false],
+  [{ db: standby(false) }, null, "it waits until you promote the standby of db", false],
   [{ db: standby(false, "") }, null, "there is no copy of db", true],
 ];
 
