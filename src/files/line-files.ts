@@ -69,6 +69,11 @@ export class LineFiles {
     await this.#writing;
   }
 
+  /** The time of the last write to each file. */
+  async writeTimes(): Promise<readonly number[]> {
+    return (await this.#files()).map(({ mtimeMs }) => mtimeMs);
+  }
+
   async #write(): Promise<void> {
     while (this.#waiting.length > 0) {
       const lines = this.#waiting;

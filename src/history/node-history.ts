@@ -21,13 +21,15 @@ import {
 } from "../model/node/incidents.ts";
 import type { Question } from "../model/node/questions.ts";
 import { LineWriter, PageReader, RUN_MS } from "./core/figure-lines.ts";
-import { IncidentJournal, REWRITE_MAX_MS } from "./core/incident-journal.ts";
+import { FAILURES_APART_MS, IncidentJournal, REWRITE_MAX_MS } from "./core/incident-journal.ts";
 import { latestRecords, reachMs } from "./core/incident-views.ts";
 import { HISTORY_MS, stepsOf } from "./core/series.ts";
 import { Unusual } from "./core/unusual.ts";
 
 const FILES = { keptMs: HISTORY_MS, maxFileBytes: 128 * KIB };
 const [FIGURES_BYTES, INCIDENTS_BYTES] = [24 * MIB, 4 * MIB];
+/** A restart leaves a shorter gap between two minutes. */
+const ABSENCE_MS = 2 * MS_PER_MINUTE;
 
 export interface NodeHistoryOptions {
   readonly dir: string;
@@ -81,7 +83,9 @@ export class NodeHistory {
 
   async run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
-    this.#noteStart();
+    this.#noteStart(
+      Math.max(0, ...(await this.#orNothing(() => this.#figures.writeTimes(), signal))),
+    );
     const hour = stepsOf({ sinceMs: clock.nowMs() - MS_PER_HOUR, untilMs: clock.nowMs() });
     const past = async (): Promise<readonly SubjectRows[]> =>
       (await this.#readFigures({ ...hour, subjects: "", of: "" }, signal)).subjects;
@@ -115,6 +119,17 @@ export class NodeHistory {
     for (const incident of this.#journal.take(untilMs)) this.#incidents.add(incident);
   }
 
+  /** The task may survive it, and then nothing else tells. */
+  noteOomKill(owner: string): void {
+    const [nowMs, detail] = [this.#deps.clock.nowMs(), `on ${this.#options.hostname}`];
+    const text = `A process of ${owner} was killed for lack of memory`;
+    this.#journal.see(
+      { topic: `oom/${owner}`, kind: "task", text, detail, owner, amount: 1 },
+      { sinceMs: nowMs, untilMs: nowMs },
+      FAILURES_APART_MS,
+    );
+  }
+
   async flushed(): Promise<void> {
     await Promise.all([this.#figures.flushed(), this.#incidents.flushed()]);
   }
@@ -135,13 +150,22 @@ export class NodeHistory {
     }
   }
 
-  #noteStart(): void {
+  /** `recordedAtMs` is 0 at the first start. */
+  #noteStart(recordedAtMs: number): void {
     const { nodeId, hostname, bootedAtMs } = this.#options;
     const nowMs = this.#deps.clock.nowMs();
-    const note = (topic: string, text: string, atMs: number): void =>
+    const note = (topic: string, text: string, atMs: number, untilMs = atMs): void =>
       this.#journal.see(
         { topic, kind: "start", text, detail: "", owner: "", amount: 0 },
-        { sinceMs: atMs, untilMs: atMs },
+        { sinceMs: atMs, untilMs },
+      );
+    // Without a leader, nobody else has recorded that outage.
+    if (recordedAtMs > 0 && nowMs - recordedAtMs > ABSENCE_MS)
+      note(
+        `absence/${nodeId}`,
+        `Host ${hostname} recorded nothing until swarmd started`,
+        Math.round(recordedAtMs),
+        nowMs,
       );
     note(`boot/${nodeId}`, `Host ${hostname} booted`, Math.round(bootedAtMs));
     note(`start/${nodeId}/${nowMs}`, `swarmd started on ${hostname}`, nowMs);

@@ -24,6 +24,8 @@ t.test(
       /Release 1 of shop .*: deployed/.test(await past()),
     );
     await visit();
+    // A kill while a minute is being recorded loses that minute.
+    await until("the middle of a minute", () => Math.abs((Date.now() % 60_000) - 32_000) < 22_000);
     await m1.kill();
     await visit();
     await m1.start();
@@ -34,21 +36,30 @@ t.test(
     // The daemon reloads the proxy meanwhile.
     for (let round = 0; round < 12; round += 1) await visit();
     const expected = [statuses.length, statuses.filter(status => status >= 500).length];
-    const series = await until(`${expected} requests and errors`, async () => {
-      const { series } = await api<FiguresView>(m1, "GET", "/swarmd/v1/history/figures");
-      const { figures = {} } = series.find(({ kind }) => kind === "site") ?? {};
-      const counts = ["requests", "errors"].map(name =>
-        figures[name]?.reduce((a, b) => Number(a) + Number(b)),
-      );
-      if (expected.some((sent, i) => !(Math.abs(Number(counts[i]) - sent) <= sent / 100)))
-        throw new Error(`${counts}`);
-      return series;
-    });
+    const series = await until(
+      `${expected} requests and errors`,
+      async () => {
+        const { series } = await api<FiguresView>(m1, "GET", "/swarmd/v1/history/figures");
+        const { figures = {} } = series.find(({ kind }) => kind === "site") ?? {};
+        const counts = ["requests", "errors"].map(name =>
+          figures[name]?.reduce((a, b) => Number(a) + Number(b)),
+        );
+        if (expected.some((sent, i) => !(Math.abs(Number(counts[i]) - sent) <= sent / 100)))
+          throw new Error(`${counts}`);
+        return series.length < 3 ? null : series;
+      },
+      180_000,
+    );
     t.same(series.map(({ name, owner }) => `${name} ${owner}`).sort(), [
       "m1 ",
       "shop.test shop_web",
       "shop_web shop_web",
     ]);
+    const hog = ["--limit-memory", "16m", "busybox", "sh", "-c", "tail /dev/zero; sleep 9999"];
+    await must(m1, "service", "create", "-d", "--no-resolve-image", "--name", "hog", ...hog);
+    await until("the record of an OOM kill that its task survives", async () =>
+      (await past()).includes("A process of hog was killed for lack of memory"),
+    );
     const text = await past();
     t.comment(text);
     t.match(text, /shop.test failed for \d+ requests/);

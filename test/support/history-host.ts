@@ -57,10 +57,9 @@ export class HistoryHost {
   async series(lengthMs: number, subjects = ""): Promise<readonly Series[]> {
     const untilMs = this.clock.nowMs();
     const question = { ...stepsOf({ sinceMs: untilMs - lengthMs, untilMs }), subjects, of: "" };
-    return seriesOf(
-      question,
+    return seriesOf(question, [
       (await askNode(this.carrier, "n1", { ...question, kind: "figures" }, never)).subjects,
-    );
+    ]);
   }
 
   async incidents(): Promise<readonly Incident[]> {

@@ -167,6 +167,7 @@ export class WorkerSide {
         copies: deps.images.taker,
         takeImage: (image, signal) => deps.images.taker.take(image, signal),
         describeNow: () => this.#session.describeNow(),
+        onOomKill: service => this.#history.noteOomKill(service),
       },
     );
     const bootedAtMs = clock.nowMs() - uptime() * MS_PER_S;

@@ -8,6 +8,8 @@ export function rewriteMs({ atMs, untilMs }: Incident): number {
 }
 
 export const REWRITE_MAX_MS = 10 * MS_PER_MINUTE;
+/** The restarts of a failing task are closer than this. */
+export const FAILURES_APART_MS = 10 * MS_PER_MINUTE;
 
 export function isCounted({ kind }: Occurrence): boolean {
   return kind === "task" || kind === "errors";

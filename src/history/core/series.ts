@@ -25,15 +25,18 @@ export function stepsOf({ sinceMs, untilMs }: Period): Period & { readonly stepM
 /** Joins the rows of all hosts. */
 export function seriesOf(
   { sinceMs, untilMs, stepMs }: FiguresQuestion,
-  parts: readonly SubjectRows[],
+  hosts: readonly (readonly SubjectRows[])[],
 ): readonly Series[] {
   const steps = Array.from(
     { length: Math.ceil((untilMs - sinceMs) / stepMs) },
     (_, i) => sinceMs / stepMs + i,
   );
-  const counted = new Set(
-    parts.flatMap(({ kind, rows }) => (kind === "proxy" ? rows.map(([step]) => step) : [])),
-  );
+  const parts = hosts.flatMap(subjects => {
+    const counted = new Set(
+      subjects.flatMap(({ kind, rows }) => (kind === "proxy" ? rows.map(([step]) => step) : [])),
+    );
+    return subjects.map(subject => ({ ...subject, counted }));
+  });
   return [...groupBy(parts, subjectKey).values()].flatMap(own => {
     const { kind = "proxy", name = "", owner = "" } = own[0] ?? {};
     if (kind === "proxy") return [];
@@ -42,7 +45,9 @@ export function seriesOf(
       ([step]) => step,
     );
     const joined = steps.map(step => {
-      const idle = kind === "site" && counted.has(step) ? [[step, 0, 0]] : [];
+      // All visitors of a site may come to a host that has not counted.
+      const idle =
+        kind === "site" && own.every(({ counted }) => counted.has(step)) ? [[step, 0, 0]] : [];
       return joinRows(kind, "overHosts", byStep.get(step) ?? idle);
     });
     const figures = FIGURES[kind].map((figure, i) => [

@@ -1,9 +1,9 @@
 import { listed } from "../../base/text.ts";
-import { MS_PER_MINUTE } from "../../base/units.ts";
 import { nodeHostname } from "../../control/core/lookup.ts";
 import { figureText, type Period } from "../../model/node/figures.ts";
 import type { Occurrence } from "../../model/node/incidents.ts";
 import { changeLine } from "../../model/service/change-words.ts";
+import { readService } from "../../model/service/read-service.ts";
 import type { Backup } from "../../model/state/bucket-rows.ts";
 import type { RowEvent } from "../../model/state/change.ts";
 import type { Release } from "../../model/state/release-rows.ts";
@@ -13,11 +13,9 @@ import { stackOf } from "../../model/state/stack-names.ts";
 import type { Standby } from "../../model/state/standby-rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { timeOfDay } from "../../model/text/durations.ts";
-import type { IncidentJournal } from "./incident-journal.ts";
+import { FAILURES_APART_MS, type IncidentJournal } from "./incident-journal.ts";
 
 const LONG_PAUSE_MS = 1_000;
-/** The restarts of a failing task are closer than this. */
-const FAILURES_APART_MS = 10 * MS_PER_MINUTE;
 
 /** Notes what a change of the state means for users. */
 export function noteEvent(
@@ -39,7 +37,8 @@ export function noteEvent(
 type Found = Omit<Occurrence, "detail" | "amount"> & Partial<Occurrence & Period>;
 
 function occurrenceOf(event: RowEvent, view: StateView): Found | null {
-  if (event.after === null) return null;
+  if (event.after === null)
+    return event.table === "services" && event.before ? ofRemoval(event.before) : null;
   switch (event.table) {
     case "releases":
       return event.before?.state === event.after.state ? null : ofRelease(event.after);
@@ -98,6 +97,17 @@ function ofUpdate(
   const detail = changeLine(stackOf(spec.Labels), previousSpec, spec);
   const text = `${spec.Name} was updated by ${author.by}`;
   return { topic: `update/${id}/${specVersion}`, kind: "release", text, detail, owner: spec.Name };
+}
+
+/** Its problems end with it, which must not look like a recovery. */
+function ofRemoval({ id, spec }: Service): Found | null {
+  if (readService(spec).oneOff !== null) return null;
+  return {
+    topic: `removal/${id}`,
+    kind: "release",
+    text: `${spec.Name} was removed`,
+    owner: spec.Name,
+  };
 }
 
 function ofTask({ serviceName: owner, nodeId, status }: Task, view: StateView): Found | null {

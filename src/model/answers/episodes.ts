@@ -14,12 +14,12 @@ type Parts = [IncidentView, ...IncidentView[]];
 /** Figures and problems follow their event within this time. */
 const CLOSE_MS = 3 * MS_PER_MINUTE;
 const MEANWHILE_MAX = 5;
-const BESIDE_SITES: readonly IncidentKind[] = ["load", "pause", "release", "failover"];
+const BESIDE_SITES: readonly IncidentKind[] = ["load", "pause", "release", "failover", "problem"];
 
 /** `incidents` has the oldest first. */
 export function episodesOf(incidents: readonly IncidentView[]): readonly Episode[] {
   const ofHosts = incidents.filter(isOfHost);
-  const unusual = incidents.filter(one => BESIDE_SITES.includes(one.kind) || isOfHost(one));
+  const unusual = incidents.filter(one => BESIDE_SITES.includes(one.kind));
   const told = new Set<IncidentView>();
   const all = grouped(
     incidents.filter(
@@ -30,6 +30,7 @@ export function episodesOf(incidents: readonly IncidentView[]): readonly Episode
     // The latest to begin are the closest to it.
     const others = unusual
       .filter(one => troubles.some(trouble => overlap(trouble, one)) && !parts.includes(one))
+      .filter(({ kind, owner }) => kind !== "problem" || ["", parts[0].owner].includes(owner))
       .slice(-MEANWHILE_MAX);
     for (const one of others) if (one.kind === "load" && areClose(one, parts[0])) told.add(one);
     return { parts, others };
@@ -76,6 +77,7 @@ function grouped(incidents: readonly IncidentView[]): readonly Parts[] {
 
 function episodeOf(parts: Parts, others: readonly IncidentView[]): Episode {
   const [first, ...further] = parts;
-  const { command } = parts.reduce((a, b) => (b.untilMs - b.atMs > a.untilMs - a.atMs ? b : a));
-  return { ...first, command, further, meanwhile: others.map(({ text }) => text) };
+  // The logs of the first trouble are the closest to its cause.
+  const { command } = parts.find(({ kind }) => kind !== "release") ?? first;
+  return { ...first, command, further, meanwhile: [...new Set(others.map(({ text }) => text))] };
 }

@@ -22,6 +22,7 @@ import {
   type ContainerCreateBody,
   containerConfig,
   type FileMount,
+  SERVICE_NAME_LABEL,
   TASK_LABEL,
 } from "../core/container-config.ts";
 import {
@@ -132,6 +133,7 @@ export interface DockerExecutorDeps {
   readonly keptLogs?: Pick<KeptLogs, "keep">;
   /** Sends the node's description to the managers. Absent: there are none. */
   readonly describeNow?: () => Promise<void>;
+  readonly onOomKill?: (serviceName: string) => void;
 }
 
 interface NewContainer {
@@ -155,6 +157,7 @@ export class DockerExecutor implements Executor {
   readonly #images: ImagePuller;
   readonly #logLimits: LogLimits;
   readonly #keptLogs: DockerExecutorDeps["keptLogs"];
+  readonly #onOomKill: DockerExecutorDeps["onOomKill"];
   #dataPaths: readonly string[] = [];
   readonly #volumeDrivers = new VolumeDrivers();
   /** New containers that this process has made completely, with files and networks. */
@@ -177,6 +180,7 @@ export class DockerExecutor implements Executor {
     this.#images = new ImagePuller(deps);
     this.#logLimits = new LogLimits(deps.engine);
     this.#keptLogs = deps.keptLogs;
+    this.#onOomKill = deps.onOomKill;
   }
 
   /** Where the Engine keeps its data. Empty until it has been described. */
@@ -510,8 +514,12 @@ export class DockerExecutor implements Executor {
     this.#requirements.engineStarted();
     yield { kind: "connected", engine: await this.#engineRun(signal) };
     for await (const message of messages) {
-      const event = containerEvent(message as EventAnswer, this.#clusterId);
-      if (event !== null) yield event;
+      const answer = message as EventAnswer;
+      const event = containerEvent(answer, this.#clusterId);
+      if (event === null) continue;
+      if (answer.Action === "oom")
+        this.#onOomKill?.(answer.Actor?.Attributes?.[SERVICE_NAME_LABEL] ?? "");
+      yield event;
     }
     throw new SwarmError("unavailable", "the Docker Engine closed its stream of events");
   }

@@ -1,11 +1,14 @@
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import t from "tap";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { MS_PER_MINUTE } from "../../../src/base/units.ts";
 import { HISTORY_OPERATIONS } from "../../../src/control/ops/monitoring/history.ts";
+import { IncidentJournal } from "../../../src/history/core/incident-journal.ts";
 import { incidentViews } from "../../../src/history/core/incident-views.ts";
+import { seriesOf } from "../../../src/history/core/series.ts";
+import { noteEvent } from "../../../src/history/core/state-incidents.ts";
 import { IncidentWatch } from "../../../src/history/incident-watch.ts";
 import { minuteFamilies } from "../../../src/metrics/core/minute-families.ts";
 import { episodesOf } from "../../../src/model/answers/episodes.ts";
@@ -15,6 +18,7 @@ import type { Measured, Values } from "../../../src/model/node/figures.ts";
 import type { Incident } from "../../../src/model/node/incidents.ts";
 import { plural } from "../../../src/model/text/amounts.ts";
 import { never } from "../../support/control-calls.ts";
+import { eventually } from "../../support/eventually.ts";
 import { HISTORY_START_MS, HistoryHost } from "../../support/history-host.ts";
 import { ProjectCluster } from "../../support/project-cluster.ts";
 
@@ -189,4 +193,50 @@ t.test("each manager gets the incidents, and a project's key sees only its own",
   };
   t.match(seenBy("shop"), /^Release 1/);
   t.equal(seenBy("blog"), "");
+});
+
+t.test("an idle proxy does not turn the gap of another host into zero", async t => {
+  const proxy = (...steps: number[]) =>
+    ({ kind: "proxy", name: "", owner: "", rows: steps.map(step => [step]) }) as const;
+  const visited = [proxy(0, 2), { ...site([]), rows: [[0, 10, 0, 5, 9]] }];
+  const question = { sinceMs: 0, untilMs: 3, stepMs: 1, subjects: "", of: "" };
+  const [shop] = seriesOf(question, [visited, [proxy(0, 1, 2)]]);
+  t.strictSame(shop?.figures["requests"], [10, null, 0]);
+});
+
+t.test("a host records its own outage when it is back", async t => {
+  const dir = t.testdir();
+  const host = new HistoryHost(dir);
+  await host.pass(1, () => []);
+  const atMs = host.clock.nowMs();
+  for (const name of readdirSync(join(dir, "figures")))
+    utimesSync(join(dir, "figures", name), atMs / 1_000, atMs / 1_000);
+  host.clock.advance(180 * MS_PER_MINUTE);
+  const end = new AbortController();
+  const running = host.restart().run(end.signal);
+  const find = async () =>
+    (await host.incidents()).find(({ text }) => text.includes("recorded nothing"));
+  t.match(await eventually(find, { what: "the record" }), { atMs, untilMs: host.clock.nowMs() });
+  await Promise.allSettled([running, end.abort()]);
+});
+
+t.test("failovers, long pauses and removals are incidents", async t => {
+  const { view } = new ProjectCluster().store;
+  const journal = new IncidentJournal("n1");
+  const failover = { names: ["db"], fromId: "n1", toId: "n2", atMs: 5, dataAtMs: 1 };
+  for (const event of [
+    { table: "standbys", before: {}, after: { id: "s", failover } },
+    { table: "backups", before: {}, after: { id: "db", last: { atMs: 5, pauseMs: 2_500 } } },
+    { table: "backups", before: {}, after: { id: "quick", last: { atMs: 5, pauseMs: 90 } } },
+    { table: "services", before: { id: "w", spec: { Name: "web" } }, after: null },
+  ])
+    noteEvent(journal, event as never, view, 9_000);
+  t.same(
+    journal.take(9_000).map(({ text }) => text),
+    [
+      "db failed over from n1 to n2",
+      "The backup of db paused its services for 2.5 s",
+      "web was removed",
+    ],
+  );
 });
