@@ -55,12 +55,17 @@ export class LineFiles {
 
   /** Returns at once. Lines that arrive during a write are written together. */
   add(value: unknown, nowMs = this.#clock.nowMs()): void {
+    this.addAll([value], nowMs);
+  }
+
+  addAll(values: readonly unknown[], nowMs = this.#clock.nowMs()): void {
+    if (values.length === 0) return;
     if (this.#waiting.length >= MAX_WAITING) {
-      this.#drop(1, "the disk is too slow");
+      this.#drop(values.length, "the disk is too slow");
       return;
     }
     if (this.#waiting.length === 0) this.#waitingSinceMs = nowMs;
-    this.#waiting.push(`${JSON.stringify(value)}\n`);
+    this.#waiting.push(...values.map(value => `${JSON.stringify(value)}\n`));
     this.#writing ??= this.#write();
   }
 
@@ -156,12 +161,13 @@ export class LineFiles {
 
   /**
    * The values of each file that may have lines of the period, the oldest file first. Damaged lines are left
-   * out. `until` returns the end as an ISO time, if one is known by now.
+   * out, and so are those without the prefix. `until` returns the end as an ISO time, if one is known.
    */
   async *read(
     sinceMs: number,
     until: () => string | null,
     signal: AbortSignal,
+    prefix = "",
   ): AsyncGenerator<readonly unknown[]> {
     await withSignal(this.flushed(), signal);
     for (const { name, path, mtimeMs } of await this.#files()) {
@@ -173,7 +179,7 @@ export class LineFiles {
         emptyIfMissing,
       );
       yield lines
-        .filter(Boolean)
+        .filter(line => line !== "" && line.startsWith(prefix))
         .map(jsonOf)
         .filter(value => value !== undefined);
     }

@@ -20,7 +20,7 @@ import {
   type IncidentsPage,
 } from "../model/node/incidents.ts";
 import type { Question } from "../model/node/questions.ts";
-import { LineWriter, PageReader, RUN_MS } from "./core/figure-lines.ts";
+import { LineWriter, PageReader, prefixFor, RUN_MS } from "./core/figure-lines.ts";
 import { FAILURES_APART_MS, IncidentJournal, REWRITE_MAX_MS } from "./core/incident-journal.ts";
 import { latestRecords, reachMs } from "./core/incident-views.ts";
 import { HISTORY_MS, stepsOf } from "./core/series.ts";
@@ -113,7 +113,7 @@ export class NodeHistory {
       all.length > SUBJECTS_MAX
         ? all.filter(({ kind }) => kind !== "proxy").slice(0, SUBJECTS_MAX)
         : all;
-    this.#figures.add(this.#lines.lineOf(sinceMs, this.last));
+    this.#figures.addAll(this.#lines.linesOf(sinceMs, this.last));
     for (const found of this.last.flatMap(one => this.#unusual.in(one)))
       this.#journal.see(found, { sinceMs, untilMs }, MS_PER_MINUTE);
     for (const incident of this.#journal.take(untilMs)) this.#incidents.add(incident);
@@ -175,7 +175,8 @@ export class NodeHistory {
   async #readFigures(question: FiguresQuestion, signal: AbortSignal): Promise<FiguresPage> {
     const reader = new PageReader(question);
     const until = new Date(question.untilMs + RUN_MS).toISOString();
-    for await (const lines of this.#figures.read(question.sinceMs - RUN_MS, () => until, signal)) {
+    const [sinceMs, prefix] = [question.sinceMs - RUN_MS, prefixFor(question)];
+    for await (const lines of this.#figures.read(sinceMs, () => until, signal, prefix)) {
       if (!lines.every(line => reader.add(line))) break;
     }
     return reader.page();

@@ -22,7 +22,7 @@ export function pageFigures(question: FiguresQuestion): FiguresPage {
       3 + 2 * Math.sin((2 * Math.PI * atMs) / MS_PER_DAY) + (fnvHash(`${atMs}`) % 100) / 150;
     const isSlow = isIn(PAGE_HOURS_AGO.slow, atMs);
     const site = isSlow ? [500, 150, 400, 2_500] : [Math.round(120 * load), 0, 40, 60 * load];
-    const line = writer.lineOf(atMs, [
+    const lines = writer.linesOf(atMs, [
       { kind: "site", name: "shop.example.com", owner: "web", values: site },
       { kind: "service", name: "web", owner: "web", values: [8 * load, 300 + 9 * load] },
       {
@@ -32,7 +32,7 @@ export function pageFigures(question: FiguresQuestion): FiguresPage {
         values: [9 * load, 0, isSlow ? 45 : 1, 6_000, 50_000],
       },
     ]);
-    if (!isIn(PAGE_HOURS_AGO.gap, atMs)) reader.add(line);
+    if (!isIn(PAGE_HOURS_AGO.gap, atMs)) for (const line of lines) reader.add(line);
   }
   return reader.page();
 }

@@ -1,3 +1,4 @@
+import { groupBy } from "../../base/group-by.ts";
 import { remembered } from "../../base/lookups.ts";
 import { MS_PER_MINUTE } from "../../base/units.ts";
 import { countOf, fieldsOf } from "../../model/api/untrusted.ts";
@@ -14,8 +15,9 @@ import {
 } from "../../model/node/figures.ts";
 
 /**
- * The line of a minute is `[MINUTE, RUN, {NUMBER: SUBJECT}, [NUMBER, VALUE…]…]`. Subjects get their numbers
- * anew in each run of lines, so a lost line costs at most the rest of its run, and never mislabels a value.
+ * A minute has a line for each kind: `[KIND, MINUTE, RUN, {NUMBER: SUBJECT}, [NUMBER, VALUE…]…]`. Subjects get
+ * their numbers anew in each run of lines, so a lost line costs at most the rest of its run, and never
+ * mislabels a value.
  */
 export const RUN_MS = 30 * MS_PER_MINUTE;
 /** A message has 512 KB. */
@@ -26,9 +28,14 @@ export class LineWriter {
   #runAtMs = Number.NEGATIVE_INFINITY;
   #numbers = new Map<string, number>();
 
-  lineOf(atMs: number, all: readonly Measured[]): readonly unknown[] {
+  linesOf(atMs: number, all: readonly Measured[]): readonly unknown[] {
     if (atMs < this.#runAtMs || atMs - this.#runAtMs >= RUN_MS)
       [this.#runAtMs, this.#numbers] = [atMs, new Map()];
+    const byKind = groupBy(all, ({ kind }) => (kind === "proxy" ? "site" : kind));
+    return [...byKind].map(([kind, own]) => [kind, ...this.#fieldsOf(atMs, own)]);
+  }
+
+  #fieldsOf(atMs: number, all: readonly Measured[]): readonly unknown[] {
     const added: Record<number, Subject> = {};
     const rows = all.map(({ kind, name, owner, values }) => {
       const subject = { kind, name, owner };
@@ -40,6 +47,11 @@ export class LineWriter {
     });
     return [atMs / MS_PER_MINUTE, this.#runAtMs / MS_PER_MINUTE, added, ...rows];
   }
+}
+
+/** How the lines begin that a question needs. Parsing takes most of the time, so the others are skipped. */
+export function prefixFor({ subjects }: FiguresQuestion): string {
+  return subjects === "" ? "" : `["${subjects}"`;
 }
 
 /** Joins rows whose values begin in their second place. */
@@ -91,7 +103,7 @@ export class PageReader {
   /** Returns whether the page has room for more. */
   add(line: unknown): boolean {
     if (!Array.isArray(line)) return true;
-    const [minute, run, added]: readonly unknown[] = line;
+    const [, minute, run, added]: readonly unknown[] = line;
     const { sinceMs, untilMs, stepMs } = this.#question;
     const atMs = countOf(minute) * MS_PER_MINUTE;
     this.#learn(run, added);

@@ -1,3 +1,4 @@
+import { setMaxListeners } from "node:events";
 import { Agent } from "node:http";
 import { join } from "node:path";
 import { type Clock, sleep } from "../../../src/base/clock.ts";
@@ -18,6 +19,8 @@ import { answers, echoAt, ProxyRig, visit } from "../../support/edge/proxy-rig.t
  * each site, and the cgroup of this process stands for each container's.
  */
 
+// As in the daemon.
+setMaxListeners(0);
 const [dir = "", count = ""] = process.argv.slice(2);
 const [MINUTES, REQUESTS] = [20, 300];
 const names = Array.from({ length: Number(count) }, (_, i) => `project${i}`);

@@ -240,3 +240,13 @@ t.test("failovers, long pauses and removals are incidents", async t => {
     ],
   );
 });
+
+t.test("a question about one kind gets only that kind, with its idle minutes", async t => {
+  const host = new HistoryHost(t.testdir());
+  const db: Measured = { kind: "service", name: "db", owner: "db", values: [3, 40] };
+  await host.pass(2, minute => (minute === 0 ? [db, site([10, 1, 5, 9])] : [db]));
+  const firstFigures = async (kind: string) =>
+    (await host.series(2 * MS_PER_MINUTE, kind)).map(({ figures }) => Object.values(figures)[0]);
+  t.strictSame(await firstFigures("site"), [[10, 0]]);
+  t.strictSame(await firstFigures("service"), [[3, 3]]);
+});
