@@ -26,10 +26,16 @@ export interface UndoOptions {
 export type Figures = Map<string, number[]>;
 
 /** Rows of 1 kB that are stored in place, and compress by half. */
-function filling(mb: number): string {
+function filling(mb: number): readonly string[] {
   const text = "(SELECT string_agg(md5(n || '.' || i), '') FROM generate_series(1, 30) i)";
-  // Without a log, the volume has the size of the table.
-  return `CREATE UNLOGGED TABLE ballast AS SELECT n, ${text} FROM generate_series(1, ${mb * 1_000}) n; CHECKPOINT`;
+  // A short log keeps the volume at the size of the table. An unlogged table would be empty after a restore.
+  return [
+    "ALTER SYSTEM SET max_wal_size = '80MB'",
+    "SELECT pg_reload_conf()",
+    `CREATE TABLE ballast WITH (autovacuum_enabled = off) AS SELECT n, ${text}
+      FROM generate_series(1, ${mb * 1_000}) n`,
+    "CHECKPOINT",
+  ].flatMap(statement => ["-c", statement]);
 }
 
 export async function measureUndo(lab: Lab, { mb, rounds, peer }: UndoOptions): Promise<Figures> {
@@ -93,7 +99,7 @@ export async function measureUndo(lab: Lab, { mb, rounds, peer }: UndoOptions): 
   const first = `${CREATE_ORDERS}; INSERT INTO orders VALUES (1) ON CONFLICT DO NOTHING`;
   await edit("v1", first);
   await compose("up");
-  await compose("exec", "-T", "db", "psql", "-U", "postgres", "-c", filling(mb));
+  await compose("exec", "-T", "db", "psql", "-U", "postgres", ...filling(mb));
   await mkdir(join(lab.dir, "bucket"));
   await m3.swarmd(
     ["bucket", "set", join(lab.dir, "bucket"), "--recovery-file", join(lab.dir, "recovery")],
@@ -102,7 +108,7 @@ export async function measureUndo(lab: Lab, { mb, rounds, peer }: UndoOptions): 
   if (peer !== null) {
     await byHand("compose up -d");
     await untilServed(laptop);
-    await byHand(`compose exec -T db psql -U postgres -c "${filling(mb)}"; compose stop; restic -q init
+    await byHand(`compose exec -T db psql -U postgres "${filling(mb).join('" "')}"; compose stop; restic -q init
       (cd $volumes; restic -q backup shop_db/_data shop_uploads/_data)`);
   }
   for (let round = 0; round < rounds; round += 1) {
@@ -143,5 +149,8 @@ export async function measureUndo(lab: Lab, { mb, rounds, peer }: UndoOptions): 
     await timed("the backup before a release, without a standby", untilCopied);
     await untilIdle();
   }
+  const size = "SELECT pg_table_size('ballast') / 1e6";
+  const leftMb = Number(await compose("exec", "-T", "db", "psql", "-U", "postgres", "-Atc", size));
+  if (!(leftMb >= 0.9 * mb)) throw new Error(`only ${leftMb} of ${mb} MB were measured`);
   return figures;
 }
