@@ -193,6 +193,8 @@ async function cuts(lab: Lab, count: number): Promise<void> {
     await createDatabase(lab, name, "standby", "--publish", "5432:5432");
     const writer = await writerOn(m1);
     await writer.next();
+    // The first armed round has the writes of the database's start, which lengthen the interval after it.
+    await untilStandby(lab, m1, name);
     const { home } = await untilStandby(lab, m1, name);
     // The cuts are spread evenly over the time between two rounds.
     await writer.next(Date.now() + ((cut + 0.5) / count) * SHORT_ROUND_MS);
