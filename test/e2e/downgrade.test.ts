@@ -29,7 +29,7 @@ function inTasks(via: LabHost, script: string): Promise<string[]> {
   return until("both services run", () => Promise.all(["shop_db.1", "shop_media.1"].map(run)));
 }
 
-for (const release of RELEASES.filter(({ name }) => name.startsWith("0.4."))) {
+for (const release of RELEASES.filter(({ name }) => /^0\.[45]\./.test(name))) {
   const skip = labUnavailable() ?? (await releaseUnavailable(release)) ?? false;
   t.test(`from release ${release.name}, and back`, { skip }, async t => {
     const released = await buildRelease(release, join(t.testdir(), "release"));
@@ -53,7 +53,7 @@ for (const release of RELEASES.filter(({ name }) => name.startsWith("0.4."))) {
     await present("compose", "-p", "shop", "backup");
     await inTasks(m1, "echo damaged >/data/word");
     const restore = () => present("compose", "-p", "shop", "restore", "--yes");
-    await t.rejects(restore, /node w1 runs an older swarmd/);
+    if (release.name.startsWith("0.4.")) await t.rejects(restore, /node w1 runs an older swarmd/);
     await restartAs(PRESENT, w1);
     await until("the project is restored", restore);
     t.same(await inTasks(m1, "cat /data/word"), ["first", "first"], "with the old node's backup");

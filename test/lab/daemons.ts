@@ -13,7 +13,7 @@ import type { Service } from "./service.ts";
 const ENGINE_START_TIMEOUT_MS = 60_000;
 const ENGINE_STOP_TIMEOUT_MS = 60_000;
 const DAEMON_START_TIMEOUT_MS = 60_000;
-const DAEMON_STOP_TIMEOUT_MS = 60_000;
+const DAEMON_STOP_TIMEOUT_MS = 120_000;
 
 /**
  * Each task pulls its tag. With this proxy, at which nothing listens, a pull from a public registry fails
