@@ -84,12 +84,16 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     .addOption(waitTimeoutFlag())
     .option("-y, --yes", "do not ask before a port of a database becomes public")
     .action(async (services: string[], flags: UpFlags) => {
-      const onRelease = (release: number): Promise<void> => noteUp(context, project(), release);
+      let named = project();
+      const onRelease = (projectName: string, release: number): Promise<void> => {
+        named = { ...named, projectName };
+        return noteUp(context, named, release);
+      };
       await (await load()).up(context, project(), services, {
         ...withWaitTimeout(flags),
         onRelease,
       });
-      await noteUp(context, project(), null);
+      await noteUp(context, named, null);
     });
   // Hosts remove the images that nothing needs.
   accepted(group.command("down"), "--remove-orphans", "--rmi <type>")

@@ -31,7 +31,8 @@ export async function backup(
 ): Promise<void> {
   const name = await projectName(context, project);
   if (flags.list === true) return listBackups(context, name);
-  const afterwards = "The backup continues in the background. See: swarmd compose backup --list";
+  const afterwards =
+    "A backup that has begun continues in the background. See: swarmd compose backup --list";
   const volumes = await backUp(context, name, ({ state }) => state === "ended", {
     ...flags,
     afterwards,
@@ -80,10 +81,11 @@ async function backUp(
   }: WaitFlags & { readonly afterwards: string; readonly hint?: string },
 ): Promise<readonly ProjectVolume[]> {
   const params = { name };
-  await follow(context, { afterwards: "", timeout }, () =>
-    context.client().own("POST /swarmd/v1/stacks/{name}/backups", { params }),
-  );
+  let isRequested = false;
   return follow(context, { afterwards, timeout, everyMs: POLL_MS }, async () => {
+    if (!isRequested)
+      await context.client().own("POST /swarmd/v1/stacks/{name}/backups", { params });
+    isRequested = true;
     const { volumes, oldDumps = [] } = await context
       .client()
       .own("GET /swarmd/v1/stacks/{name}/data", { params });

@@ -8,7 +8,8 @@ import type { ProjectFlags } from "./open.ts";
 
 /**
  * Remembers an `up` that has not succeeded, for `up || rollback --data --yes`. The cluster cannot: the
- * command may fail or be killed before it has reached a manager, or has read the project's name.
+ * command may fail or be killed before it has reached a manager, or has read the project's name. Until then
+ * its note has no name, and counts for any project of the directory.
  */
 
 function notePath({ projectName }: Pick<ProjectFlags, "projectName">): string {
@@ -26,6 +27,7 @@ export async function noteUp(
     await rm(notePath(project), { force: true });
     // Other users can create links in that directory, and this flag follows none.
     if (release !== null) await writeFile(notePath(project), String(release), { flag: "wx" });
+    if (project.projectName !== undefined) await rm(notePath({}), { force: true });
   } catch (error) {
     context.warn(
       `warning: a later rollback --data cannot know how this command ended: ${errorMessage(error)}`,
@@ -33,14 +35,11 @@ export async function noteUp(
   }
 }
 
-/**
- * The release that the last `up` in this directory has made, or 0. Null unless that command has failed.
- * It may have named the project with `-p` or not, whatever the undo does.
- */
-export async function failedUp(name: string): Promise<number | null> {
-  const notes = await Promise.all(
-    [{ projectName: name }, {}].map(flags => orMissing(readFile(notePath(flags), "utf8"))),
-  );
-  const releases = notes.flatMap(text => (text === null ? [] : Number(text) || 0));
-  return releases.length === 0 ? null : Math.min(...releases);
+/** The release that the last `up` in this directory has made, or 0. Null unless that command has failed. */
+export async function failedUp(projectName: string): Promise<number | null> {
+  for (const project of [{}, { projectName }]) {
+    const text = await orMissing(readFile(notePath(project), "utf8"));
+    if (text !== null) return Number(text) || 0;
+  }
+  return null;
 }

@@ -47,8 +47,8 @@ export interface UpFlags extends PrepareFlags, JobWaitFlags {
   readonly forceRecreate?: boolean;
   /** Such as `web=3`. */
   readonly scale?: readonly string[];
-  /** Gets the number of the release as soon as the cluster has it. */
-  readonly onRelease?: (release: number) => Promise<void>;
+  /** Gets 0 as soon as the project's name is known, and then the number of the release. */
+  readonly onRelease?: (name: string, release: number) => Promise<void>;
 }
 
 /** `swarmd compose up`. */
@@ -62,6 +62,7 @@ export async function up(
   const isAlone = flags.deps === false && services.length > 0;
   const project = isAlone ? { ...opened, selected: new Set(services) } : opened;
   const { name } = project;
+  await flags.onRelease?.(name, 0);
   if (Object.keys(project.file.services).length === 0) {
     throw new CliError(`project ${name} has no service without a profile: add --profile`);
   }
@@ -166,7 +167,7 @@ export async function up(
     flags,
     needsBackup ? withBackup : () => deploy(sent, query),
   );
-  await flags.onRelease?.(release);
+  await flags.onRelease?.(name, release);
   if (release > 0) context.out(`Deploying release ${release}\n`);
   if (flags.forceRecreate === true) {
     const isNamed = services.length > 0;

@@ -81,7 +81,7 @@ export async function locateData(
       const text = `${nodeHostname(view, id)} cannot tell whether docker compose has data of ${stack} there`;
       // After an election, the nodes need a moment to connect, and the command asks again.
       if (why !== undefined && !CANNOT_LOOK.test(why))
-        throw rpcError("unavailable", `${text}: ${why}. See swarmd status`);
+        throw rpcError("unavailable", `${text}: ${why}. Try again, or see swarmd status`);
       return `${text}: ${why === undefined ? "it is down" : "it runs an older swarmd"}`;
     });
   const users = [...running].map(([container, path]) => `${container} uses ${path}`).sort();

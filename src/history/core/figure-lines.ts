@@ -15,8 +15,8 @@ import {
 } from "../../model/node/figures.ts";
 
 /**
- * A minute has a line for each kind: `[KIND, MINUTE, RUN, {NUMBER: SUBJECT}, [NUMBER, VALUE…]…]`. Subjects get
- * their numbers anew in each run of lines, so a lost line costs at most the rest of its run, and never
+ * A minute has a line for each kind: `[KIND, MINUTE, RUN, {NUMBER: SUBJECT}, [NUMBER, VALUE…]…]`. Subjects
+ * get their numbers anew in each run of lines, so a lost line costs at most the rest of its run, and never
  * mislabels a value.
  */
 export const RUN_MS = 30 * MS_PER_MINUTE;

@@ -9,6 +9,7 @@ t.test("an undo finds the failed up, whether that has named the project or not",
     t.equal(await failedUp("shop"), 0);
     await noteUp(context, flags, null);
   }
-  await noteUp(context, { projectName: "staging" }, 0);
-  t.equal(await failedUp("shop"), null);
+  await noteUp(context, {}, 0);
+  await noteUp(context, { projectName: "staging" }, 7);
+  t.strictSame([await failedUp("shop"), await failedUp("staging")], [null, 7]);
 });
