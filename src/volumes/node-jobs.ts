@@ -17,7 +17,7 @@ import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 const RESTARTED = "its daemon has restarted";
 const RETRY_MS = 250;
 /** The far end of a tunnel starts its job a little after the relay has answered. */
-const START_MS = 2_000;
+const START_POLLS = 4;
 /** A node connects again within this time, or is marked as down. */
 const PATIENCE_MS = 60_000;
 
@@ -145,14 +145,13 @@ export class NodeJobs {
     for (const nodeId of [from.nodeId, to.nodeId]) await this.ask(nodeId, probe, signal);
     const relayId = await this.#relayOf({ fromId: from.nodeId, toId: to.nodeId }, probe, signal);
     await askNode(carrier, relayId, { kind: "relay-volume", from, to }, signal);
-    const startedByMs = clock.monoMs() + START_MS;
     return async nodeId => {
-      for (;;) {
-        const isEarly = clock.monoMs() < startedByMs;
+      for (let poll = 0; ; poll += 1) {
         const report = await this.ask(nodeId, probe, signal);
         const { state, error, bytes } = report;
         if (state === "done") return report;
-        if (state === "unknown" && isEarly) await sleep(clock, RETRY_MS, signal);
+        if (state === "unknown" && poll < START_POLLS)
+          await sleep(clock, RETRY_MS * (poll + 1), signal);
         else if (state !== "running") throw this.#failure(nodeId, error || RESTARTED);
         // The connections of a host that has lost power stay silent.
         if (relayId !== leader && view.table("nodes").get(relayId)?.status.state === "down") {
