@@ -22,6 +22,8 @@ export const DAEMON_FLAGS = [
   "--max-semi-space-size=4",
   "--heap-growing-percent=40",
   "--initial-old-space-size=40",
+  // Of the two optimizing compilers, this one costs 1.5 MB and only shortens the warm-up.
+  "--no-maglev",
   // `MemoryTrimmer` calls `vm.measureMemory`, and the warning would break the format of the log.
   "--disable-warning=ExperimentalWarning",
 ] as const;

@@ -1,7 +1,6 @@
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { isAbsolute } from "node:path";
-import { parse as parseYaml } from "yaml";
 import { errnoOf, errorMessage, SwarmError } from "../base/errors.ts";
 import { decodeText } from "../base/text.ts";
 import { PORT_MAX } from "../base/units.ts";
@@ -256,9 +255,9 @@ export interface ConfigSources {
 }
 
 /** Reads and checks all settings. Throws invalid_argument with all faults at once. */
-export function loadConfig(sources: ConfigSources): DaemonConfig {
+export async function loadConfig(sources: ConfigSources): Promise<DaemonConfig> {
   const faults: string[] = [];
-  const file = readConfigFile(sources.file, faults);
+  const file = await readConfigFile(sources.file, faults);
   const known = new Set(Object.values(SETTINGS).map(setting => setting.flag));
   for (const key of Object.keys(file)) {
     if (!known.has(key)) faults.push(`${sources.file.path}: unknown setting '${key}'`);
@@ -314,12 +313,16 @@ function resolve<T>(
   return setting.fallback;
 }
 
-function readConfigFile(
+async function readConfigFile(
   file: ConfigSources["file"],
   faults: string[],
-): Readonly<Record<string, Raw>> {
+): Promise<Readonly<Record<string, Raw>>> {
   try {
-    const content: unknown = parseYaml(decodeText(readFileSync(file.path), "it", { utf16: true }));
+    const text = decodeText(readFileSync(file.path), "it", { utf16: true });
+    // The package's file has only comments, and the parser would stay in memory.
+    if (!/^[ \t]*[^#\s]/m.test(text)) return {};
+    const { default: yaml } = await import("yaml");
+    const content: unknown = yaml.parse(text);
     if (content === null || content === undefined) return {};
     if (typeof content === "object" && !Array.isArray(content)) {
       return { ...content } as Readonly<Record<string, Raw>>;

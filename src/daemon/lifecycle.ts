@@ -34,12 +34,7 @@ import { networksOfHost } from "./membership/host-networks.ts";
 import { removalAdvice } from "./membership/leave-advice.ts";
 import { freeImages, removeLeftContainers } from "./membership/left-containers.ts";
 import { isInterface, movedState } from "./membership/new-address.ts";
-import {
-  forceNewGroup,
-  type NodeControl,
-  readRestorable,
-  stateBackupOf,
-} from "./membership/new-cluster.ts";
+import type { NodeControl } from "./membership/new-cluster.ts";
 import {
   type AskedAddresses,
   hostPart,
@@ -249,7 +244,9 @@ export class Lifecycle implements NodeLifecycle {
   init(request: InitRequest, signal: AbortSignal): Promise<string> {
     return this.#change("init", async () => {
       if (request.forceNewCluster && this.#running !== null) {
-        return forceNewGroup(this.#nodeControl(), this.#running.node, request, signal);
+        const { node } = this.#running;
+        const { forceNewGroup } = await import("./membership/new-cluster.ts");
+        return forceNewGroup(this.#nodeControl(), node, request, signal);
       }
       if (request.forceNewCluster && this.#locked !== null) {
         throw new SwarmError("unavailable", NODE_STATE_TEXT.locked);
@@ -365,6 +362,7 @@ export class Lifecycle implements NodeLifecycle {
   async backup(passphrase: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
     const manager = this.#running?.node.manager ?? null;
     if (manager === null) throw new SwarmError("unavailable", NOT_IN);
+    const { stateBackupOf } = await import("./membership/new-cluster.ts");
     return stateBackupOf(manager, this.#nodeControl(), passphrase, signal);
   }
 
@@ -376,6 +374,7 @@ export class Lifecycle implements NodeLifecycle {
     return this.#change("restore", async () => {
       this.#mustBeOut();
       await this.#checkEngine({}, signal);
+      const { readRestorable } = await import("./membership/new-cluster.ts");
       const make = await readRestorable(this.#nodeControl(), request, file, signal);
       return this.#allOrNothing(async () => {
         await this.#files.eraseParts();

@@ -78,7 +78,7 @@ function help(): string {
 }
 
 /** Returns a function that reads all settings from where they come from. */
-function settingsReader(argv: readonly string[]): (() => DaemonConfig) | "help" {
+function settingsReader(argv: readonly string[]): (() => Promise<DaemonConfig>) | "help" {
   const options = Object.fromEntries(
     [...Object.values(SETTINGS).map(setting => setting.flag), "config"].map(flag => [
       flag,
@@ -111,7 +111,8 @@ export async function runDaemon(argv: readonly string[]): Promise<number> {
     sockets = await PassedSockets.find(process.env, process.pid);
     const log = standardError();
     process.on("uncaughtExceptionMonitor", () => log.flushNow());
-    await serve(new RunningSettings(read), sockets, log).finally(() => log.flushed());
+    const settings = new RunningSettings(await read(), read);
+    await serve(settings, sockets, log).finally(() => log.flushed());
     return EXIT.ok;
   } catch (error) {
     const reason = errorMessage(error);
@@ -166,7 +167,10 @@ async function serve(
     process.on(signal, () => stopped.resolve(signal));
   }
   process.on("SIGUSR1", () => logger.info("process report", processReport()));
-  process.on("SIGHUP", () => settings.reload(logger));
+  let reloaded = Promise.resolve();
+  process.on("SIGHUP", () => {
+    reloaded = reloaded.then(() => settings.reload(logger));
+  });
   if (!protectFromOomKiller("self")) logger.debug("this daemon may not lower its OOM score");
   const lock = await lockDataDir(config.dataDir);
   const runDir = dirname(config.socket);
@@ -186,7 +190,7 @@ async function serve(
     const credentials = new OwnApiCredentials(shared);
     const deps = { ...shared, commands, probe, requests, events, credentials, ownResources };
     const lifecycle = await Lifecycle.open({ config, runDir }, deps);
-    process.on("SIGHUP", () => void lifecycle.describeNow());
+    process.on("SIGHUP", () => void reloaded.then(() => lifecycle.describeNow()));
     const counters = (): Readonly<Record<string, number>> => lifecycle.counters();
     const loop = new LoopMonitor({ clock: realClock, logger, counters });
     const api = new ApiServer(

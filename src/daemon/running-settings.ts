@@ -5,13 +5,13 @@ import { type DaemonConfig, SETTINGS } from "./config.ts";
 
 /** The settings of the running daemon. Some can change without a restart. */
 export class RunningSettings {
-  readonly #read: () => DaemonConfig;
+  readonly #read: () => Promise<DaemonConfig>;
   #current: DaemonConfig;
 
   /** `read` returns the settings as a daemon that starts now would have them, or throws. */
-  constructor(read: () => DaemonConfig) {
+  constructor(current: DaemonConfig, read: () => Promise<DaemonConfig>) {
     this.#read = read;
-    this.#current = read();
+    this.#current = current;
   }
 
   get current(): DaemonConfig {
@@ -19,10 +19,10 @@ export class RunningSettings {
   }
 
   /** Reads the settings again. If one is wrong, none changes. */
-  reload(logger: Logger): void {
+  async reload(logger: Logger): Promise<void> {
     let next: DaemonConfig;
     try {
-      next = this.#read();
+      next = await this.#read();
     } catch (error) {
       logger.error("no setting was changed", { error: errorMessage(error) });
       return;

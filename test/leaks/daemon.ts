@@ -69,7 +69,11 @@ export async function startDaemon(
     "listen-addr": `${LOOPBACK}:${port}`,
     "advertise-addr": LOOPBACK,
   };
-  const config = loadConfig({ flags, env: {}, file: { path: join(dir, "none"), required: false } });
+  const config = await loadConfig({
+    flags,
+    env: {},
+    file: { path: join(dir, "none"), required: false },
+  });
   const shared = { clock, rng: new KernelRng(), ids: newIdSource(), logger: silentLogger };
   const commands = new HostCommands({ clock });
   const parts = {

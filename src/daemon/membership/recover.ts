@@ -20,7 +20,7 @@ import { firstIndexOfGroup, imageOfNewGroup } from "../../recovery/core/new-grou
 import type { Credentials } from "../../rpc/ports.ts";
 import { ExternalCa, type OwnCertificate } from "../../tls/external-ca.ts";
 import type { IdentityStore } from "../../tls/identity-store.ts";
-import { prepareNewGroup, readOldGroup } from "../disk/new-group.ts";
+import { prepareNewGroup, readOldGroup } from "../disk/group-logs.ts";
 import type { NodeState } from "../disk/node-state.ts";
 import { askAllMembers } from "../group/ask-group.ts";
 import { hostPart } from "../node/addresses.ts";

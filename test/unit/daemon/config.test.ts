@@ -25,7 +25,7 @@ function scratch(t: Test): string {
 t.test("configuration: flags win over environment, file and defaults", async t => {
   const path = join(scratch(t), "swarmd.yaml");
   writeFileSync(path, "data-dir: /from/file\nlog-level: warn\nraft-tick-ms: 50\n");
-  const config = loadConfig({
+  const config = await loadConfig({
     flags: { "data-dir": "/from/flag" },
     env: { SWARMD_DATA_DIR: "/from/env", SWARMD_LOG_LEVEL: "debug" },
     file: { path, required: true },
@@ -37,14 +37,16 @@ t.test("configuration: flags win over environment, file and defaults", async t =
 });
 
 t.test("configuration: addresses are checked at the start of the daemon", async t => {
-  const load = (addr: string) =>
-    loadConfig({
-      flags: { "listen-addr": addr, "advertise-addr": addr },
-      env: {},
-      file: { path: "/nonexistent/swarmd.yaml", required: false },
-    }).advertiseAddr;
+  const load = async (addr: string) =>
+    (
+      await loadConfig({
+        flags: { "listen-addr": addr, "advertise-addr": addr },
+        env: {},
+        file: { path: "/nonexistent/swarmd.yaml", required: false },
+      })
+    ).advertiseAddr;
   for (const good of ["", "10.0.0.1", "10.0.0.1:2377", "eth0", "eth0:4000", "::1", "[fe80::1]:1"]) {
-    t.equal(load(good), good);
+    t.equal(await load(good), good);
   }
   const bad = [
     "x:99999999",
@@ -57,8 +59,8 @@ t.test("configuration: addresses are checked at the start of the daemon", async 
     "eth0:x",
   ];
   for (const addr of bad) {
-    t.throws(
-      () => load(addr),
+    await t.rejects(
+      load(addr),
       /--listen-addr must be an IP .*\n.*--advertise-addr must be an IP/,
       addr,
     );
@@ -69,7 +71,7 @@ t.test("configuration: all errors are reported together", async t => {
   const path = join(scratch(t), "swarmd.yaml");
   writeFileSync(path, "data-dri: /x\nlog-level: loud\n");
   try {
-    loadConfig({
+    await loadConfig({
       flags: { "raft-tick-ms": "1", socket: "relative" },
       env: {},
       file: { path, required: true },
@@ -87,45 +89,49 @@ t.test("configuration: all errors are reported together", async t => {
     }
   }
   const missing = { path: "/nonexistent/swarmd.yaml", required: true };
-  t.throws(() => loadConfig({ flags: {}, env: {}, file: missing }), /ENOENT/);
-  const optional = loadConfig({ flags: {}, env: {}, file: { ...missing, required: false } });
+  await t.rejects(loadConfig({ flags: {}, env: {}, file: missing }), /ENOENT/);
+  const optional = await loadConfig({ flags: {}, env: {}, file: { ...missing, required: false } });
   t.equal(optional.listenAddr, "0.0.0.0:2377");
 });
 
 t.test("further sources of overlay packets are addresses or networks", async t => {
-  const load = (text: string): readonly string[] =>
-    loadConfig({
-      flags: { "data-path-sources": text },
-      env: {},
-      file: { path: "/nonexistent/swarmd.yaml", required: false },
-    }).dataPathSources;
-  t.same(load("192.0.2.7, 10.1.2.3/8,FD00::1,0.0.0.0/0"), [
+  const load = async (text: string) =>
+    (
+      await loadConfig({
+        flags: { "data-path-sources": text },
+        env: {},
+        file: { path: "/nonexistent/swarmd.yaml", required: false },
+      })
+    ).dataPathSources;
+  t.same(await load("192.0.2.7, 10.1.2.3/8,FD00::1,0.0.0.0/0"), [
     "192.0.2.7",
     "10.0.0.0/8",
     "fd00::1",
     "0.0.0.0/0",
   ]);
-  t.throws(
-    () => load("router"),
+  await t.rejects(
+    load("router"),
     /--data-path-sources must be IP addresses or networks .* not 'router'/,
   );
 });
 
 t.test("the resources of the setting join those of the Engine", async t => {
-  const load = (text: string): readonly GenericResourceSpec[] =>
-    loadConfig({
-      flags: { "node-generic-resource": text },
-      env: {},
-      file: { path: "/nonexistent/swarmd.yaml", required: false },
-    }).genericResources;
+  const load = async (text: string) =>
+    (
+      await loadConfig({
+        flags: { "node-generic-resource": text },
+        env: {},
+        file: { path: "/nonexistent/swarmd.yaml", required: false },
+      })
+    ).genericResources;
   const disk = { DiscreteResourceSpec: { Kind: "disk", Value: 2 } };
   const gpus = ["a", "b"].map(Value => ({ NamedResourceSpec: { Kind: "gpu", Value } }));
-  t.same(load("disk=2, gpu=a,gpu=b"), [disk, ...gpus]);
-  t.throws(
-    () => load("disk"),
+  t.same(await load("disk=2, gpu=a,gpu=b"), [disk, ...gpus]);
+  await t.rejects(
+    load("disk"),
     /--node-generic-resource must be KIND=NUMBER or KIND=ID, not 'disk'/,
   );
-  t.throws(() => load("disk=1,disk=2"), /must have one number for disk, or its ids/);
+  await t.rejects(load("disk=1,disk=2"), /must have one number for disk, or its ids/);
   const described = (generic: readonly GenericResourceSpec[]): NodeDescription => ({
     hostname: "h",
     architecture: "x86_64",

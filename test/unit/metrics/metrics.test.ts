@@ -333,19 +333,20 @@ t.test("addresses", async t => {
 });
 
 t.test("an address that others can reach needs mutual TLS", async t => {
-  const load = (flags: Readonly<Record<string, string>>): string =>
-    loadConfig({ flags, env: {}, file: { path: "/nonexistent", required: false } }).httpAddr;
+  const load = async (flags: Readonly<Record<string, string>>) =>
+    (await loadConfig({ flags, env: {}, file: { path: "/nonexistent", required: false } }))
+      .httpAddr;
   const tls = { "http-cert": "/c", "http-key": "/k", "http-client-ca": "/a" };
-  t.equal(load({}), "");
-  t.equal(load({ "http-addr": "127.0.0.1:9323" }), "127.0.0.1:9323");
-  t.equal(load({ "http-addr": "0.0.0.0:9323", ...tls }), "0.0.0.0:9323");
-  t.throws(() => load({ "http-addr": "0.0.0.0:9323" }), {
+  t.equal(await load({}), "");
+  t.equal(await load({ "http-addr": "127.0.0.1:9323" }), "127.0.0.1:9323");
+  t.equal(await load({ "http-addr": "0.0.0.0:9323", ...tls }), "0.0.0.0:9323");
+  await t.rejects(load({ "http-addr": "0.0.0.0:9323" }), {
     message: /--http-addr 0\.0\.0\.0:9323 can be reached from other hosts: set up mutual TLS/,
   });
-  t.throws(() => load({ "http-addr": "127.0.0.1:1", "http-cert": "/c" }), {
+  await t.rejects(load({ "http-addr": "127.0.0.1:1", "http-cert": "/c" }), {
     message: /must be used together/,
   });
-  t.throws(() => load({ "http-addr": "eth0:9323" }), { message: /must be ADDRESS:PORT/ });
+  await t.rejects(load({ "http-addr": "eth0:9323" }), { message: /must be ADDRESS:PORT/ });
 });
 
 interface Answer {

@@ -4,9 +4,9 @@ import t from "tap";
 /** Node.js keeps all loaded code in memory, and one import can bring in a whole part of the managers. */
 
 const OF_MANAGERS =
-  /^src\/(allocator|control\/ops|daemon\/leader|dispatcher|notify|orchestrator|scheduler)\//;
+  /^src\/(allocator|control\/ops|daemon\/leader|dispatcher|notify|orchestrator|raft\/storage\/level|scheduler)\b/;
 
-t.test("a worker loads no planner or operation of the managers", async t => {
+t.test("a worker loads no planner, operation or Raft log of the managers", async t => {
   const entry = "src/daemon/main.ts";
   const { metafile } = await build({
     entryPoints: [entry],

@@ -3,11 +3,8 @@ import { join } from "node:path";
 import t from "tap";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
-import {
-  adoptNewGroup,
-  eraseNewGroups,
-  prepareNewGroup,
-} from "../../../src/daemon/disk/new-group.ts";
+import { prepareNewGroup } from "../../../src/daemon/disk/group-logs.ts";
+import { adoptNewGroup, eraseNewGroups } from "../../../src/daemon/disk/new-group.ts";
 import {
   type GroupAsking,
   groupHandlers,
