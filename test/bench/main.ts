@@ -164,6 +164,13 @@ const BENCHES: Readonly<Record<BenchName, { readonly what: string; load(): Promi
       process.exitCode = await benchSoak(process.argv.slice(3));
     },
   },
+  level: {
+    what: "one manager and 30,000 runs of jobs: where its resident memory levels off",
+    load: async () => {
+      const { benchLevel } = await import("./level.ts");
+      process.exitCode = await benchLevel(process.argv.slice(3));
+    },
+  },
   visitor: {
     what: "three managers and real browsers: how long visitors cannot write after a power cut",
     load: async () => {

@@ -50,6 +50,7 @@ export function benchNeeds(args: string[]) {
     "from-swarm": [...IMAGES, programs(["ssh", "debootstrap"])],
     history: [...LAB, PROXY],
     images: IMAGES,
+    level: [],
     move: [...IMAGES, programs(["rsync", "ssh"])],
     overlay: [...LAB, ...part("traffic", IPERF)],
     page: [browserUnavailable],
