@@ -25,7 +25,8 @@ export function projectRecord(view: StateView, stack: string, nowMs: number): Pr
   };
 }
 
-function ownServices(view: StateView, stack: string): readonly Service[] {
+/** Without those of `compose run`. */
+export function ownServices(view: StateView, stack: string): readonly Service[] {
   return view
     .table("services")
     .unordered()

@@ -3,7 +3,7 @@ import { MS_PER_S } from "../../base/units.ts";
 import type { Chosen, Listed } from "../../bucket/core/choice.ts";
 import { backupAt, doubtsAbout, isNamedBy, preferred } from "../../bucket/core/choice.ts";
 import { projectBackups, recordOf } from "../../bucket/core/project-backups.ts";
-import { dataHistory } from "../../bucket/core/project-record.ts";
+import { dataHistory, ownServices } from "../../bucket/core/project-record.ts";
 import { PROJECT_VOLUMES_MAX, volumesOfProject } from "../../bucket/core/projects.ts";
 import { releaseCode } from "../../model/service/code.ts";
 import type { UnsentCopy } from "../../model/state/bucket-rows.ts";
@@ -168,8 +168,7 @@ export async function chooseByRelease(
   const releases = releasesOf(ctx.view, stack);
   const target = undoTarget(releases, to);
   if (atMs === null || target === undefined) {
-    const changed =
-      to === 0 ? changedRelease(releases, dataHistory(ctx.view, stack, ctx.nowMs)) : undefined;
+    const changed = to === 0 ? changedRelease(releases, ownServices(ctx.view, stack)) : undefined;
     const point = changed ? undefined : obviousPoint(releases, to);
     if (point !== undefined) return fromPoint(ctx, point, target ?? point.target);
     throw await listChoices(ctx, stack, to, changed);
@@ -262,7 +261,13 @@ async function listChoices(
     to === 0 ? savedData(last).length > 0 : target && pointsWithCode(releases, target).length > 0;
   if (isSaved) {
     const question = `it is not clear which data ${stack} should get, so nothing was changed. Choose one:`;
-    return new SwarmError("failed_precondition", [question, ...offers].join("\n"));
+    const onlyCode = changed
+      ? [
+          `  only the code that another client has deployed after release ${changed.number}: keeps all data`,
+          `    ${composeCommand(stack, "rollback")}`,
+        ]
+      : [];
+    return new SwarmError("failed_precondition", [question, ...onlyCode, ...offers].join("\n"));
   }
   const when = to === 0 ? `before release ${last.number}` : `at the end of release ${to}`;
   const lack =

@@ -547,17 +547,31 @@ t.test("after the restore of one volume, the next deployment runs the jobs again
   t.same((await shop.up(version(2), { isPlan: true })).changes, ["migrate: restart"]);
 });
 
-t.test("an undo asks if another client has changed the code since the last release", async t => {
-  const shop = await Shop.deployed();
-  await shop.release(2);
-  const atMs = shop.backUp();
+function updateFromOutside(shop: Shop) {
   const api = shop.store.view.serviceByName("shop_api");
   if (api === undefined) throw new Error("no service");
   const spec = { ...api.spec, TaskTemplate: { ContainerSpec: { Image: "api:3" } } };
   const moment = { view: shop.store.view, nowMs: shop.clock.nowMs() };
   shop.store.put(...updateServiceChanges(api, { spec, updateStatus: null }, moment));
   shop.pass(40);
-  await t.rejects(shop.undo(), /Choose one.*--data 2 --at .*--data 1 --at /s);
+}
+
+t.test("an undo asks if another client has changed the code since the last release", async t => {
+  const shop = await Shop.deployed();
+  await shop.release(2);
+  const atMs = shop.backUp();
+  updateFromOutside(shop);
+  await t.rejects(
+    shop.undo(),
+    /Choose one.*keeps all data.*rollback\n.*--data 2 --at .*--data 1 --at /s,
+  );
   await shop.undo({ to: 2, atMs });
   t.same(shop.fill().install().pass(40).runs(), V2);
+});
+
+t.test("an undo also asks if another client has repaired a failed release", async t => {
+  const shop = await Shop.deployed();
+  await shop.release("bad");
+  updateFromOutside(shop);
+  await t.rejects(shop.undo(), /Choose one.*keeps all data/s);
 });

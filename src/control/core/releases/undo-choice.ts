@@ -1,7 +1,8 @@
-import { releaseCode } from "../../../model/service/code.ts";
+import { releaseCode, serviceCode } from "../../../model/service/code.ts";
 import type { DataHistory, OtherCode } from "../../../model/state/data-history.ts";
 import type { DataBefore, Release } from "../../../model/state/release-rows.ts";
 import { currentOf } from "../../../model/state/releases.ts";
+import type { Service } from "../../../model/state/rows.ts";
 
 /** Which saved data `rollback --data` means, if only one choice is reasonable (docs/design/undo.md). */
 
@@ -71,14 +72,18 @@ export function obviousPoint(releases: readonly Release[], to: number): SavePoin
   return hasServedAfter(releases, only) ? undefined : only;
 }
 
-/** The last release, if another client has replaced its code. The user may then mean to undo only that. */
+/** The current release, if another client has replaced its code. The user may mean to undo only that. */
 export function changedRelease(
   releases: readonly Release[],
-  present: DataHistory | undefined,
+  running: readonly Service[],
 ): Release | undefined {
-  const last = releases.at(-1);
-  const isChanged = present?.others.some(({ kind }) => kind === "outside");
-  return isChanged && last?.state === "deployed" ? last : undefined;
+  const current = currentOf(releases);
+  if (current === undefined) return undefined;
+  // After a failed release, each service has its new spec or the last one that worked.
+  const proven = releases.findLast(({ state }) => state === "deployed") ?? current;
+  const since = releases.filter(({ number }) => number >= Math.min(proven.number, current.number));
+  const released = new Set(since.flatMap(({ services }) => services.map(serviceCode)));
+  return running.some(({ spec }) => !released.has(serviceCode(spec))) ? current : undefined;
 }
 
 /** Whether the point's code had later data too, which was not saved. */
