@@ -251,7 +251,7 @@ export class Life {
     });
   }
 
-  /** Does only what `status` suggests, or what docs/notifications.md names as the end of its problem. */
+  /** Does only what `status` suggests, or what ends its problem by docs/design/notifications.md. */
   async #followAdvice(): Promise<void> {
     const owner = this.#owner;
     await restoreLost(owner);

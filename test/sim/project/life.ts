@@ -162,7 +162,7 @@ class Life {
     };
   }
 
-  /** Does only what `status` suggests, or what docs/notifications.md names as the end of its problem. */
+  /** Does only what `status` suggests, or what ends its problem by docs/design/notifications.md. */
   async #followAdvice(): Promise<Rest> {
     const owner = this.#owner;
     const problems = await this.#scene.problems();
