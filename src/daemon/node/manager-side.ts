@@ -6,6 +6,7 @@ import {
   errorMessage,
   isDiskRefusal,
   isReadOnlyDisk,
+  isSwarmError,
   SwarmError,
   toSwarmError,
 } from "../../base/errors.ts";
@@ -137,7 +138,7 @@ export class ManagerSide {
     if (identity.current().role === "worker") await this.#forgetGroup(signal);
     while (!signal.aborted) {
       await this.#untilRole("manager", signal);
-      const retiredBy = await this.#outlastFullDisks(signal, mode);
+      const retiredBy = await this.#outlastDiskFaults(signal, mode);
       if (retiredBy !== null) await this.#learnRole(retiredBy, signal);
       if (signal.aborted) return;
       const { role } = identity.current();
@@ -164,7 +165,7 @@ export class ManagerSide {
   }
 
   /** After a failed write, only the disk knows the log. So each attempt has a new manager. */
-  async #outlastFullDisks(signal: AbortSignal, start: StartMode): Promise<string | null> {
+  async #outlastDiskFaults(signal: AbortSignal, start: StartMode): Promise<string | null> {
     const { record, logger } = this.#deps;
     for (let mode = start; ; mode = "restart") {
       try {
@@ -172,6 +173,14 @@ export class ManagerSide {
         if (this.#diskRefusal !== null) await record.save({});
         return await this.#manageUntilDemoted(signal, mode);
       } catch (error) {
+        // A member must not forget what it has acknowledged. The leader has all that this one has lost.
+        if (isSwarmError(error, "data_loss") && error.details["isBehindLeader"] === true) {
+          logger.warn(
+            "the disk has gone back in time, so this manager joins again as a new member",
+          );
+          await record.save({ raftId: 0, raftJoined: false });
+          continue;
+        }
         if (!this.#patient || !isDiskRefusal(error)) throw error;
         this.#problem = "";
         this.#diskRefusal = refusalOf(error, this.#config.dataDir);

@@ -180,7 +180,7 @@ export class RaftLog {
         "data_loss",
         `the cluster has committed entry ${index} but the log here ends at ${this.lastIndex}: ` +
           "acknowledged entries were lost; remove this member and join it again as a new one",
-        { commit: index, lastIndex: this.lastIndex },
+        { commit: index, lastIndex: this.lastIndex, isBehindLeader: true },
       );
     }
     this.#committed = index;
