@@ -94,9 +94,10 @@ export function whyNotArmed(view: StateView, row: Standby, { nowMs, votes }: Arm
     return "its standby is down: start that host, or add one that can run the services";
   if (keeper?.spec.Availability !== "active")
     return "its standby takes no tasks: make that node active, or add another";
-  // The Engine may still start a container after its node has given up waiting for that.
+  // The Engine may still start a container after its node has given up waiting for that. A task with a
+  // process only waits for its checks, which can take minutes.
   const tasks = tasksMounting(view, row.homeId, row.names);
-  if (tasks.some(({ status }) => status.state === "starting")) return STARTING;
+  if (tasks.some(({ status }) => status.state === "starting" && status.pid === 0)) return STARTING;
   return mismatchOf(view, row) || (row.copy ? doubtAboutCopy(row.copy) : "");
 }
 

@@ -208,3 +208,17 @@ t.test("a sick home gets the command that promotes, with its loss", async t => {
     },
   );
 });
+
+t.test("it is armed while a container that has started waits for its health check", async t => {
+  const scene = new Scene();
+  const obstacleWith = (pid: number) => {
+    for (const task of scene.wanted("db")) {
+      const row = { ...task, status: { ...task.status, state: "starting", pid } } as const;
+      scene.store.put({ op: "delete", table: "tasks", id: task.id });
+      scene.store.put({ op: "create", table: "tasks", row });
+    }
+    return scene.obstacle;
+  };
+  t.match(obstacleWith(0), "a container is starting");
+  t.equal(obstacleWith(77), "");
+});
