@@ -164,17 +164,21 @@ export class Upkeep {
 
   /** Whatever a home gets after it has lost its data, a backup or nothing, may be worse than the copy. */
   async #protectCopy(missing: string, isOlder: boolean, signal: AbortSignal): Promise<void> {
-    const { copy, homeId, names, isHomeEmpty = false } = this.#row;
+    const { copy, homeId, names, isHomeEmpty = false, isHomeOlder = false } = this.#row;
+    // The services stop only if there is a choice.
+    const mustWait =
+      isOlder && (isHomeOlder || !isGone(nodeOf(this.#deps.store.view, copy?.nodeId ?? "")));
     const keep = `swarmd volume use ${hostOf(this.#deps.store.view, homeId)}/${names[0]}`;
     const lack = isOlder
-      ? `its disk has gone back in time, and the services have older data (to keep that: ${keep})`
+      ? `its disk has gone back in time (to continue with that older data: ${keep})`
       : missing;
     if (isHomeEmpty && lack === "" && copy !== null) {
       if (nodeOf(this.#deps.store.view, copy.nodeId)) await this.#old.keep(this.#row, copy, signal);
     }
-    if (isHomeEmpty !== (lack !== "")) {
+    if (isHomeEmpty !== (lack !== "") || isHomeOlder !== mustWait) {
       const change = patchOf("standbys", this.#row, {
         isHomeEmpty: lack !== "",
+        isHomeOlder: mustWait,
         ...(missing !== "" && detached(this.#row)),
       });
       await this.#deps.store.submit([change], signal);

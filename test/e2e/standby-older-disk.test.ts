@@ -3,7 +3,15 @@ import { dirname } from "node:path";
 import t from "tap";
 import type { VolumeView } from "../../src/model/answers/slot-views.ts";
 import type { LabHost } from "../lab/lab.ts";
-import { api, labUnavailable, must, startLab, swarmd, until } from "../support/e2e.ts";
+import {
+  api,
+  containersOf,
+  labUnavailable,
+  must,
+  startLab,
+  swarmd,
+  until,
+} from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
 import { PATIENCE_MS } from "../support/standbys.ts";
 
@@ -69,6 +77,9 @@ t.test(
       const { stdout } = await swarmd(m1, ["status"]);
       return choices.every(choice => stdout.includes(choice));
     });
+    await until("that no service takes writes", async () =>
+      (await containersOf(m1)).every(({ running }) => !running),
+    );
     for (const choice of choices) await must(m1, ...choice.split(" "));
     t.match([await inside("newer", ":"), await inside("older", ":")], [/today/, /yesterday/]);
     await untilCopied();

@@ -77,6 +77,8 @@ export interface Standby extends RowMeta {
   readonly failover?: Failover;
   /** The home has lacked data of the copy since the last round. No later round may replace the copy. */
   readonly isHomeEmpty?: boolean;
+  /** With `isHomeEmpty`: the home has older data, on which its services could run. */
+  readonly isHomeOlder?: boolean;
   /** The specs for which a move into or out of the pool has begun, and has not succeeded. */
   readonly triedFor?: string;
   /** Why the volumes stay in the pool, although no service has the label. Empty or absent: no reason. */

@@ -71,7 +71,8 @@ const WAIT_REASONS = {
   },
   doubt: {
     text: "waits for its newest data: {doubt}",
-    meaning: "The cluster's state was restored, and the volume may have moved after it was saved.",
+    meaning:
+      "The cluster's state or a host's disk was restored, and another node may have newer data.",
     remedy: "Let all nodes connect, or choose a copy: `swarmd volume use`.",
   },
   restore: {

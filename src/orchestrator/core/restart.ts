@@ -5,6 +5,7 @@ import { isTerminal, isWanted, wasInterrupted, withReason } from "../../model/st
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";
 import { holdOn } from "../../model/volumes/moves.ts";
+import { olderVolumeOf } from "../../model/volumes/older-home.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 import { answersToAwait } from "./awaited-answers.ts";
 import { portsToAwait } from "./awaited-ports.ts";
@@ -243,10 +244,12 @@ function heirsOf(draft: ServiceDraft, task: Task, slot: Slot): readonly Task[] {
   return others.filter(other => other.specVersion <= task.specVersion || isUp(draft.view, other));
 }
 
-/** Whether the task must make way for a move of its volumes, or for a task on their new node. */
+/** Whether the task must make way for a move or a choice of its data, or for a task on its new node. */
 function followsData(draft: ServiceDraft, task: Task): boolean {
   // A companion ends with its main task.
-  if (draft.kind !== "main" && occupiesNode(task) && holdOn(draft.view, task)) return true;
+  if (draft.kind !== "main" && occupiesNode(task)) {
+    if (holdOn(draft.view, task) || olderVolumeOf(draft.view, task, task.nodeId)) return true;
+  }
   if (!draft.isStateful) return false;
   const home = homeOf(draft, task.slot);
   if (isUnplaced(task)) return task.nodeId !== home;

@@ -13,6 +13,7 @@ import {
 import type { Node, Service, Task } from "../../model/state/rows.ts";
 import { isTerminal, type TaskState } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { awaitsChoice } from "../../model/volumes/older-home.ts";
 import { mountedNames, servicesOfVolumes } from "../../model/volumes/users.ts";
 import { holdBackUnproven } from "./canary.ts";
 import { ServiceDraft } from "./draft.ts";
@@ -105,6 +106,8 @@ function keysOf(event: RowEvent, view: StateView): Iterable<string> {
       [event.before, event.after].flatMap(row => row?.name ?? []),
     );
   }
+  if (event.table === "standbys" && awaitsChoice(event.after) && !awaitsChoice(event.before))
+    return servicesOfVolumes(view, event.after?.names ?? []);
   if (event.table === "moves" && event.before?.phase !== event.after?.phase) {
     return servicesOfVolumes(view, event.after?.names ?? []);
   }

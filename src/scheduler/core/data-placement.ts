@@ -9,6 +9,7 @@ import { waitReason } from "../../model/state/wait-reasons.ts";
 import { awaitsRestore, isAwaited } from "../../model/volumes/backups.ts";
 import { isHome, recordOn } from "../../model/volumes/homes.ts";
 import { holdOn, MOVED_AT_ONCE_MAX } from "../../model/volumes/moves.ts";
+import { olderVolumeOf } from "../../model/volumes/older-home.ts";
 import { readVolume } from "../../model/volumes/read-volume.ts";
 import { standbyGroups } from "../../model/volumes/standbys.ts";
 import { doubtText, isInDoubt } from "../../model/volumes/trust.ts";
@@ -69,6 +70,11 @@ export class DataPlacement {
       .flatMap(name => recordOn(view, nodeId, name) ?? [])
       .find(isInDoubt);
     if (doubted) return { wait: waitReason("doubt", { doubt: doubtText(view, doubted) }) };
+    const older = olderVolumeOf(view, task, nodeId);
+    if (older !== undefined) {
+      const doubt = `the standby of volume ${older} has newer data than its home: see swarmd status`;
+      return { wait: waitReason("doubt", { doubt }) };
+    }
     const isThere = (name: string): boolean => {
       const volume = recordOn(view, nodeId, name);
       return volume !== undefined && isHome(volume);

@@ -272,6 +272,8 @@ export class Life implements Surroundings {
     const { leader } = cluster;
     if (leader === null || !this.#row?.isHomeEmpty)
       return cluster.witness.fail("rounds-stay", "the older disk is not reported");
+    if (ledger.open.length > 0)
+      cluster.witness.fail("rounds-stay", "the service takes writes on the older disk");
     const args = {
       id: new RngIdSource(chance.rng).newId(),
       node: home.host.nodeId,

@@ -421,6 +421,17 @@ t.test("a standby's host keeps its copy while it reboots", async t => {
   t.equal(scene.row.copy?.nodeId, "n3");
 });
 
+t.test("services take no writes on an older home until the user has chosen", async t => {
+  const { scene, home, step } = rig();
+  const states = () => ["db", "web"].map(name => scene.rest().wanted(name)[0]?.status.state);
+  Object.assign(home, { rounds: ["old"], standby: { rounds: ["r"] } });
+  await t.rejects(step(), /gone back in time/);
+  t.same(states(), ["pending", "pending"]);
+  t.match(scene.wanted("db")[0]?.status.err, "has newer data than its home");
+  scene.move(["data", "files"], "", "n1");
+  t.same(states(), ["running", "running"]);
+});
+
 t.test("an older home is also recognized while the standby's host is down", async t => {
   const { scene, home, jobs, step } = rig({ copyAgeMs: 600_000 });
   scene.down("n2");
