@@ -165,11 +165,13 @@ export class TrafficMeter {
       const ended = requests + (wasOpen.get(site) ?? 0) - (open.get(site) ?? 0);
       const slice = {
         requests,
-        errors: errors + abandonedAmong(own, ended),
+        errors: errors + estimate(own, ended, one => one.failure === "abandoned"),
         sample: own,
         open: open.get(site) ?? 0,
       };
-      if (requests + slice.errors + own.length > 0) this.#minuteOf(site).add(slice);
+      const unanswered = estimate(own, ended, one => one.isUnanswered === true);
+      if (requests + slice.errors + own.length > 0)
+        this.#minuteOf(site).add({ ...slice, errors: errors + unanswered });
       this.#windowOf(site).add(slice, this.#readAtMs);
     }
     for (const [site, window] of this.#windows) {
@@ -179,8 +181,12 @@ export class TrafficMeter {
   }
 }
 
-/** HAProxy does not count these requests as failed. Their share of the sample gives their number. */
-function abandonedAmong(sample: readonly SampledRequest[], ended: number): number {
-  const seen = sample.filter(({ failure }) => failure === "abandoned").length;
+/** HAProxy does not count abandoned requests as failed. Their share of the sample gives their number. */
+function estimate(
+  sample: readonly SampledRequest[],
+  ended: number,
+  counts: (request: SampledRequest) => boolean,
+): number {
+  const seen = sample.filter(counts).length;
   return seen === 0 ? 0 : Math.max(seen, Math.round((seen * ended) / sample.length));
 }

@@ -17,6 +17,9 @@ export const SAMPLE_NAME = "sample";
 const SAMPLE_BYTES = 128 * 1024;
 /** A visitor who leaves without an answer after this time has met an error. */
 const LONG_WAIT_MS = 5_000;
+/** Many programs give up sooner. That is an error in the history, but too little to roll a release back. */
+const SHORT_WAIT_MS = 1_500;
+const CLIENT_LEFT = /^C[CH]/;
 const LINE_BYTES_MAX = 1_200;
 
 /** Requests are logged at their end, without queries and headers, which may contain secrets. */
@@ -99,6 +102,8 @@ export interface SampledRequest extends EdgeRequest {
   readonly host: string;
   /** `abandoned`: the visitor has given up after a long wait. `proxy`: no task has answered. */
   readonly failure: "program" | "abandoned" | "proxy" | null;
+  /** The visitor has given up, perhaps after a shorter wait. */
+  readonly isUnanswered?: boolean;
 }
 
 /** The requests after a time, the oldest first. Only the end of the log is parsed. */
@@ -109,7 +114,8 @@ export function readSample(log: string, afterMs: number): readonly SampledReques
     const request = readLine(line, host);
     if (request === null || own === "maintenance") continue;
     if (request.atMs <= afterMs) break;
-    requests.push({ ...request, host, failure: failureOf(request, own, end) });
+    const isUnanswered = CLIENT_LEFT.test(end) && request.durationMs >= SHORT_WAIT_MS;
+    requests.push({ ...request, host, failure: failureOf(request, own, end), isUnanswered });
   }
   return requests.reverse();
 }
@@ -119,7 +125,7 @@ function failureOf(
   own: string,
   end: string,
 ): SampledRequest["failure"] {
-  if (/^C[CH]/.test(end)) return durationMs >= LONG_WAIT_MS ? "abandoned" : null;
+  if (CLIENT_LEFT.test(end)) return durationMs >= LONG_WAIT_MS ? "abandoned" : null;
   if (!isErrorStatus(status)) return null;
   return own === NONE && end === "--" ? "program" : "proxy";
 }

@@ -1,5 +1,5 @@
 import t from "tap";
-import { readRequests } from "../../../src/edge/core/request-log.ts";
+import { readRequests, readSample } from "../../../src/edge/core/request-log.ts";
 import { readNodeDescription } from "../../../src/model/node/node-report.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import { aSpec, create, never } from "../../support/control-calls.ts";
@@ -52,3 +52,16 @@ t.test("a long log is read whole, in pages that fit into an answer", async t => 
   t.same((await read(10_000)).map(({ path }) => path).sort(), paths.toSorted());
   t.equal((await read(3_000)).length, 3_000);
 });
+
+t.test(
+  "a client with a short timeout counts for the history, but not against a release",
+  async t => {
+    const log = [200, 4_000, 6_000]
+      .map(ms => `- - > ${ms} ::1 -1 0 ${ms} CH GET a.test /`)
+      .join("\n");
+    t.same(
+      readSample(log, 0).map(one => `${one.isUnanswered} ${one.failure}`),
+      ["false null", "true null", "true abandoned"],
+    );
+  },
+);
