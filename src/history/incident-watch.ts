@@ -1,16 +1,22 @@
 import { sleep } from "../base/clock.ts";
 import { errorMessage } from "../base/errors.ts";
 import { askTraffic } from "../control/core/edge/site-traffic.ts";
+import { Sites } from "../control/core/edge/sites.ts";
 import type { ManagerHealth } from "../control/core/problems/hosts.ts";
 import { findProblems } from "../control/problems.ts";
-import { needsAttention, type Problem } from "../model/answers/problem.ts";
+import { needsAttention } from "../model/answers/problem.ts";
 import { askAll, type QuestionCarrier } from "../model/node/ask.ts";
-import { decodeIncident, INCIDENTS_PAGE, type Incident } from "../model/node/incidents.ts";
+import {
+  decodeIncident,
+  INCIDENTS_PAGE,
+  type Incident,
+  type Occurrence,
+} from "../model/node/incidents.ts";
 import type { Question } from "../model/node/questions.ts";
 import type { DutyDeps } from "../state/on-changes.ts";
 import { IncidentJournal } from "./core/incident-journal.ts";
 import { latestRecords } from "./core/incident-views.ts";
-import { noteEvent } from "./core/state-incidents.ts";
+import { noteEvent, ofProblem, siteOutages } from "./core/state-incidents.ts";
 
 const ROUND_MS = 10_000;
 /** Problems rarely begin or end without a change of the state. */
@@ -30,7 +36,7 @@ export interface IncidentWatchDeps extends DutyDeps {
 export class IncidentWatch {
   readonly #deps: IncidentWatchDeps;
   readonly #journal: IncidentJournal;
-  #problems: readonly Problem[] = [];
+  #problems: readonly Occurrence[] = [];
   /** By node id. */
   #waiting = new Map<string, readonly Incident[]>();
 
@@ -86,25 +92,19 @@ export class IncidentWatch {
   async #findProblems(signal: AbortSignal): Promise<void> {
     const { store, clock, carrier, managers } = this.#deps;
     const traffic = await askTraffic(store.view, carrier, signal);
-    this.#problems = findProblems(
+    const problems = findProblems(
       store.view,
       { nowMs: clock.nowMs(), managers: managers() },
       traffic,
     ).filter(needsAttention);
+    const sites = new Sites(store.view, clock.nowMs()).all();
+    this.#problems = [...problems.map(ofProblem), ...siteOutages(sites)];
   }
 
   #noteProblems(): void {
     const nowMs = this.#deps.clock.nowMs();
-    for (const { key: topic, level, text, detail, owner, cause } of this.#problems) {
-      const [kind, amount] = [
-        cause ? "consequence" : "problem",
-        Number(level === "urgent"),
-      ] as const;
-      this.#journal.see(
-        { topic, kind, text, detail, owner, amount },
-        { sinceMs: nowMs, untilMs: nowMs },
-        ROUND_MS / 2,
-      );
+    for (const problem of this.#problems) {
+      this.#journal.see(problem, { sinceMs: nowMs, untilMs: nowMs }, ROUND_MS / 2);
     }
   }
 

@@ -15,12 +15,29 @@ export function isCounted({ kind }: Occurrence): boolean {
   return kind === "task" || kind === "errors";
 }
 
+export function isProblem({ kind }: Occurrence): boolean {
+  return kind === "problem" || kind === "consequence";
+}
+
+/** Different problems share a topic. But a host that is first unreachable and then down has one outage. */
+function isKnownByText(one: Occurrence): boolean {
+  return isProblem(one) && !one.topic.startsWith("host/");
+}
+
+/** The same for all parts of one incident. Counts and ages in its text may change. */
+export function identityOf(one: Occurrence): string {
+  const { topic, amount, text } = one;
+  return isKnownByText(one) ? `${topic} ${amount} ${text.replace(/ \d\S*/g, "")}` : topic;
+}
+
 /** Two parts of one incident. `next` does not begin earlier. */
 export function joinIncidents(first: Incident, next: Incident): Incident {
   const { untilMs, isOpen } = next.untilMs >= first.untilMs ? next : first;
   const told = isCounted(first) || next.amount >= first.amount ? next : first;
   const amount = isCounted(first) ? first.amount + next.amount : told.amount;
-  return { ...told, amount, atMs: first.atMs, untilMs, isOpen };
+  // The words stand beside the time of the beginning, so they must have been true then.
+  const { text, detail } = isKnownByText(first) ? first : told;
+  return { ...told, text, detail, amount, atMs: first.atMs, untilMs, isOpen };
 }
 
 interface Entry {
@@ -40,11 +57,12 @@ export class IncidentJournal {
 
   /** The incident ends unless it is seen again within `quietMs`. */
   see(occurrence: Occurrence, { sinceMs: atMs, untilMs }: Period, quietMs = 0): void {
-    const known = this.#entries.get(occurrence.topic);
+    const identity = identityOf(occurrence);
+    const known = this.#entries.get(identity);
     // A task fails at an instant, even if further ones are counted with it.
     const seen = { ...occurrence, by: this.#by, atMs, untilMs, isOpen: occurrence.kind !== "task" };
     const incident = known ? joinIncidents(known.incident, seen) : seen;
-    this.#entries.set(occurrence.topic, {
+    this.#entries.set(identity, {
       incident,
       endsAtMs: untilMs + quietMs,
       written: known?.written,
@@ -54,10 +72,10 @@ export class IncidentJournal {
   /** The records to write now. */
   take(nowMs: number): readonly Incident[] {
     const records: Incident[] = [];
-    for (const [topic, entry] of this.#entries) {
+    for (const [identity, entry] of this.#entries) {
       const { incident, endsAtMs, written } = entry;
       if (nowMs >= endsAtMs) {
-        this.#entries.delete(topic);
+        this.#entries.delete(identity);
         records.push({ ...incident, isOpen: false });
       } else if (written !== incident && nowMs - (written?.untilMs ?? 0) >= rewriteMs(incident)) {
         entry.written = incident;

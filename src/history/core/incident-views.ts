@@ -2,7 +2,7 @@ import { groupBy } from "../../base/group-by.ts";
 import type { IncidentView } from "../../model/answers/history-views.ts";
 import { type Incident, recordKey } from "../../model/node/incidents.ts";
 import { plural } from "../../model/text/amounts.ts";
-import { joinIncidents, rewriteMs } from "./incident-journal.ts";
+import { identityOf, isProblem, joinIncidents, rewriteMs } from "./incident-journal.ts";
 
 /** Hosts record once a minute, and a new leader needs a moment. */
 const GAP_MS = 90_000;
@@ -23,6 +23,12 @@ export function reachMs(incident: Incident): number {
   return incident.untilMs + GAP_MS + (incident.isOpen ? rewriteMs(incident) : 0);
 }
 
+/** A problem whose end a leader has seen is over, however soon it comes back. */
+function continues(last: Incident, next: Incident): boolean {
+  const endMs = isProblem(last) && !last.isOpen ? last.untilMs : reachMs(last);
+  return identityOf(last) === identityOf(next) && next.atMs <= endMs;
+}
+
 /** Joins what several hosts, or several leaders in turn, have seen of one incident. */
 export function incidentViews(
   records: readonly Incident[],
@@ -31,13 +37,10 @@ export function incidentViews(
 ): readonly IncidentView[] {
   const inOrder = (a: Incident, b: Incident): number => a.atMs - b.atMs;
   const joined: Incident[] = [];
-  for (const parts of groupBy(
-    latestRecords(records).toSorted(inOrder),
-    ({ topic }) => topic,
-  ).values()) {
+  for (const parts of groupBy(latestRecords(records).toSorted(inOrder), identityOf).values()) {
     for (const part of parts) {
       const last = joined.at(-1);
-      if (last?.topic === part.topic && part.atMs <= reachMs(last))
+      if (last !== undefined && continues(last, part))
         joined.splice(-1, 1, joinIncidents(last, part));
       else joined.push(part);
     }

@@ -1,8 +1,12 @@
+import { groupBy } from "../../base/group-by.ts";
 import { listed } from "../../base/text.ts";
 import { nodeHostname } from "../../control/core/lookup.ts";
+import type { SiteView } from "../../model/answers/edge-view.ts";
+import type { Problem } from "../../model/answers/problem.ts";
 import { figureText, type Period } from "../../model/node/figures.ts";
 import type { Occurrence } from "../../model/node/incidents.ts";
 import { changeLine } from "../../model/service/change-words.ts";
+import { routeKey } from "../../model/service/options/host-names.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Backup } from "../../model/state/bucket-rows.ts";
 import type { RowEvent } from "../../model/state/change.ts";
@@ -31,6 +35,27 @@ export function noteEvent(
     { detail: "", amount: 1, ...rest },
     { sinceMs, untilMs },
     rest.kind === "task" ? FAILURES_APART_MS : 0,
+  );
+}
+
+export function ofProblem({ key: topic, level, text, detail, owner, cause }: Problem): Occurrence {
+  const kind = cause ? "consequence" : "problem";
+  return { topic, kind, text, detail, owner, amount: Number(level === "urgent") };
+}
+
+/** `swarmd status` has only a note for them, because a start needs no attention. Visitors still notice. */
+export function siteOutages(sites: readonly SiteView[]): readonly Occurrence[] {
+  const down = sites.filter(
+    one =>
+      one.running === 0 && one.wanted > 0 && !one.isInMaintenance && one.redirect === undefined,
+  );
+  return [...groupBy(down, ({ serviceId }) => serviceId)].flatMap(
+    ([id, [site]]): Occurrence | [] => {
+      if (site === undefined) return [];
+      const { problem: detail, service: owner } = site;
+      const text = `${routeKey(site)} is down`;
+      return { topic: `outage/${id}`, kind: "problem", text, detail, owner, amount: 1 };
+    },
   );
 }
 

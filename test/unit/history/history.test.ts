@@ -8,7 +8,7 @@ import { HISTORY_OPERATIONS } from "../../../src/control/ops/monitoring/history.
 import { IncidentJournal } from "../../../src/history/core/incident-journal.ts";
 import { incidentViews } from "../../../src/history/core/incident-views.ts";
 import { seriesOf } from "../../../src/history/core/series.ts";
-import { noteEvent } from "../../../src/history/core/state-incidents.ts";
+import { noteEvent, siteOutages } from "../../../src/history/core/state-incidents.ts";
 import { IncidentWatch } from "../../../src/history/incident-watch.ts";
 import { minuteFamilies } from "../../../src/metrics/core/minute-families.ts";
 import { episodesOf } from "../../../src/model/answers/episodes.ts";
@@ -249,4 +249,45 @@ t.test("a question about one kind gets only that kind, with its idle minutes", a
     (await host.series(2 * MS_PER_MINUTE, kind)).map(({ figures }) => Object.values(figures)[0]);
   t.strictSame(await firstFigures("site"), [[10, 0]]);
   t.strictSame(await firstFigures("service"), [[3, 3]]);
+});
+
+t.test("a problem that returns or becomes another one has its own time", async t => {
+  const journal = new IncidentJournal("n1");
+  const texts = [
+    "db is 70s behind",
+    "db is 80s behind",
+    "m1 has lost db",
+    "",
+    "m1 has lost db",
+    "",
+  ];
+  const records = texts.flatMap((text, i) => {
+    const nowMs = i * 10_000;
+    const seen = { topic: "standby/s", text, detail: `round ${i}`, owner: "db", amount: 1 };
+    if (text) journal.see({ ...seen, kind: "problem" }, { sinceMs: nowMs, untilMs: nowMs }, 5_000);
+    return journal.take(nowMs);
+  });
+  t.same(
+    incidentViews(records, 60_000, () => "").map(one => [
+      one.atMs,
+      one.untilMs,
+      one.text,
+      one.detail,
+    ]),
+    [
+      [0, 10_000, "db is 70s behind", "round 0"],
+      [20_000, 20_000, "m1 has lost db", "round 2"],
+      [40_000, 40_000, "m1 has lost db", "round 4"],
+    ],
+  );
+});
+
+t.test("a site without a ready task is down, unless that is intended", async t => {
+  const down = { host: "shop.test", path: "", serviceId: "s", running: 0, wanted: 1 };
+  const texts = (more: object) => siteOutages([{ ...down, ...more } as never]).map(one => one.text);
+  t.same(texts({}), ["shop.test is down"]);
+  t.same(
+    [{ running: 1 }, { wanted: 0 }, { isInMaintenance: true }, { redirect: "a" }].flatMap(texts),
+    [],
+  );
 });
