@@ -52,6 +52,8 @@ export interface LostWrites {
    * - `older disk`: there was no failover. The copy was a standby, and the home has gone back in time.
    */
   readonly cause?: "shutdown" | "older disk";
+  /** The old home had lost its data before the failover, so the copy may be old or missing. */
+  readonly wasDamaged?: true;
 }
 
 /** What a copy says about itself on its disk. Unlike the record, it survives the loss of the state. */

@@ -119,6 +119,7 @@ export function commitChanges(view: StateView, move: VolumeMove): readonly Chang
       atMs: move.updatedAtMs,
       dataAtMs: standby.copy.atMs,
       ...(hasAllWrites(standby) && { cause: "shutdown" }),
+      ...(standby.isHomeEmpty && { wasDamaged: true }),
     };
     return leaveChanges(view, home, { lostWrites });
   });

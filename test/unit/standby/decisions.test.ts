@@ -222,3 +222,11 @@ t.test("it is armed while a container that has started waits for its health chec
   t.match(obstacleWith(0), "a container is starting");
   t.equal(obstacleWith(77), "");
 });
+
+t.test("no newer data is promised on a home that had lost its data", async t => {
+  const scene = new Scene().patch({ isHomeEmpty: true });
+  t.ok(scene.down("n1").promote());
+  t.ok(scene.rest().finish("m"));
+  t.match(scene.problems, /failed over to n2 .*: n1 had lost the data before/);
+  t.notMatch(scene.problems, /newer data/);
+});

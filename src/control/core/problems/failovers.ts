@@ -43,15 +43,19 @@ export function failoverProblems(view: StateView, nowMs: number): readonly Probl
     const next = isLossless
       ? `swarmd volume rm ${refs.join(" ")}`
       : volumes.map(one => exportCommand(view, one.record)).join(" && ");
+    const kept = isSetAside
+      ? `${data} is kept in ${refs.join(", ")}${advice}. It stays until you remove it`
+      : `${data} stays on node ${from}`;
+    const remains =
+      `${from} had lost the data before. If anything was left or written there since, ` +
+      `it stays in ${refs.join(", ")} until you remove it`;
     return {
       key,
       kind: "standby",
       level: isRecent || lost.cause === "older disk" ? "warning" : "note",
       text: texts[lost.cause ?? "failure"],
-      detail: isSetAside
-        ? `${data} is kept in ${refs.join(", ")}${advice}. It stays until you remove it`
-        : `${data} stays on node ${from}`,
-      command: isSetAside ? next : "swarmd volume ls --all",
+      detail: lost.wasDamaged ? remains : kept,
+      command: isSetAside && !lost.wasDamaged ? next : "swarmd volume ls --all",
       link: "#/storage",
       owner: lost.name,
     };
