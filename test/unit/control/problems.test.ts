@@ -150,9 +150,9 @@ t.test("a crash loop", async t => {
   t.same(looping().add().lines(), ["urgent: web keeps failing: exit code 3"]);
   t.same(looping().add().after(10).lines(), [], "it ends when the task stays up");
   const denied = { status: aStatus("rejected", { err: "pull access denied" }) };
-  t.match(new Cluster().addFailed(denied).addFailed(denied).addFailed(denied).add().lines(), [
-    /denied. .* deploy again$/,
-  ]);
+  const rejected = new Cluster().addFailed(denied).addFailed(denied).addFailed(denied);
+  const pulling = { status: aStatus("preparing"), runningSinceMs: 0 };
+  t.match(rejected.add(pulling).lines(), [/denied. .* deploy again$/]);
   const upFor = (minutes: number, crashedAfterMs: number): readonly string[] => {
     const cluster = new Cluster().after(5);
     const nowMs = cluster.clock.nowMs();
@@ -172,6 +172,20 @@ t.test("a crash loop", async t => {
     [],
     "a one-off job is never a problem",
   );
+});
+
+t.test("the advice of rejected tasks ends when a later one starts", async t => {
+  const missing = {
+    status: aStatus("rejected", { err: "start without its data" }),
+    runningSinceMs: 0,
+  };
+  const next = (state: "preparing" | "starting" | "running"): readonly string[] => {
+    const cluster = new Cluster().addFailed(missing).addFailed(missing).addFailed(missing).after(1);
+    const runningSinceMs = state === "running" ? cluster.clock.nowMs() : 0;
+    return cluster.add({ status: aStatus(state), runningSinceMs, fastFailures: 3 }).lines();
+  };
+  t.match(next("preparing"), [/keeps failing/]);
+  t.same([...next("starting"), ...next("running")], []);
 });
 
 t.test("a program that exits with 0 as soon as it starts is a crash loop too", async t => {

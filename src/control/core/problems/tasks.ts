@@ -7,7 +7,7 @@ import type { StateView } from "../../../model/state/view.ts";
 import { plural } from "../../../model/text/amounts.ts";
 import { endedByItself } from "../../../orchestrator/core/restart-delay.ts";
 import { isJob, isStuck } from "../services/status.ts";
-import { RECENT_MS, type Verdict, verdictOf } from "../services/verdict.ts";
+import { RECENT_MS, type Verdict, verdictOf, withoutPastRejections } from "../services/verdict.ts";
 
 /** What a problem of a service has besides its key, link and owner. */
 export type Finding = Omit<Problem, "key" | "link" | "owner">;
@@ -17,9 +17,7 @@ const NEW_LOGIN = "If the credentials have expired, run docker login and deploy 
 /** The one most important thing that is wrong with the tasks of a service. */
 export function taskFinding(view: StateView, service: Service, nowMs: number): Finding | null {
   const verdict = verdictOf(view, service, nowMs);
-  const failed = view
-    .tasksOfService(service.id)
-    .filter(task => hasFailed(task) && nowMs - task.endedAtMs < RECENT_MS);
+  const failed = failuresOf(view, service).filter(task => nowMs - task.endedAtMs < RECENT_MS);
   if (verdict.loops.length === 0)
     return shortage(view, service, verdict) ?? recentFailures(service, failed);
   const name = service.spec.Name;
@@ -37,6 +35,12 @@ export function taskFinding(view: StateView, service: Service, nowMs: number): F
     // A rejected task has had no container, and so no log.
     command: isRejected ? `swarmd service ps --no-trunc ${name}` : `swarmd logs ${name}`,
   };
+}
+
+function failuresOf(view: StateView, { id }: Service): readonly Task[] {
+  const tasks = view.tasksOfService(id);
+  if (!tasks.some(hasFailed)) return [];
+  return [...groupBy(tasks, slotOrNode).values()].flatMap(withoutPastRejections).filter(hasFailed);
 }
 
 function hasFailed(task: Task): boolean {
@@ -72,7 +76,7 @@ function shortage(view: StateView, service: Service, verdict: Verdict): Finding 
   const { running, wanted, missing, lacking, isShort } = verdict;
   if (missing === 0) return null;
   const reason = lacking.find(({ status }) => status.err !== "")?.status.err ?? "";
-  const detail = service.startWait?.reason || reason || lastFailure(tasks);
+  const detail = service.startWait?.reason || reason || lastFailure(failuresOf(view, service));
   if (!isShort && detail === "") return null;
   const cause = causeOf(view, tasks, lacking);
   return {

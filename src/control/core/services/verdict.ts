@@ -142,10 +142,18 @@ export function isStoppedServer(view: StateView, task: Task): boolean {
   return (isServer || ranMs(task) >= LONGEST_STEP_MS) && !isJob && lifetimeOf(spec) === "once";
 }
 
+/** Of one replica. Once a later task has started, the reason of a rejection and its advice are outdated. */
+export function withoutPastRejections(tasks: readonly Task[]): readonly Task[] {
+  const startedMs = tasks
+    .filter(({ status, runningSinceMs }) => runningSinceMs > 0 || status.state === "starting")
+    .reduce((ms, { createdAtMs }) => Math.max(ms, createdAtMs), 0);
+  return tasks.filter(one => one.status.state !== "rejected" || one.createdAtMs >= startedMs);
+}
+
 /** A loop ends with an update, or when the task has clearly outlasted those that crashed. */
 function loopOf({ view, nowMs }: ServiceDraft, { tasks, wanted }: Slot): Task | null {
   for (const task of wanted) {
-    const crashes = tasks
+    const crashes = withoutPastRejections(tasks)
       .filter(one => one.specVersion === task.specVersion)
       .filter(one => hasCrashed(view, one) && nowMs - past(one.endedAtMs, nowMs) < RECENT_MS);
     // Only a restart makes a crash part of a loop. The history may be too short to count them.
