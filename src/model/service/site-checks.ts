@@ -20,13 +20,19 @@ export function siteChecks(
   const { hostCheck } = readService(spec);
   if (hostCheck === null || view.table("edge").get(EDGE_ID) === undefined) return [];
   const checks = new Map<string, SiteCheck>();
-  for (const route of new HostRoutes(view).served(spec)) {
+  const routes = new HostRoutes(view);
+  for (const route of routes.served(spec)) {
     const { host, target: port, protocol, redirect } = route;
     const [site, path] = [routeKey(route), hostCheck || `${route.path}/`];
     const isClosed = view.table("maintenance").get(host)?.isOn === true;
     if (redirect !== undefined || isClosed || among?.includes(site) === false) continue;
     const check = { site, host: host.replace("*", WILDCARD_PART), path, port, protocol };
-    if (!checks.has(`${port}${path}`)) checks.set(`${port}${path}`, check);
+    if (checks.has(`${port}${path}`)) continue;
+    const otherPaths = routes
+      .at(host)
+      .map(one => one.route.path)
+      .filter(one => one.startsWith(`${route.path}/`));
+    checks.set(`${port}${path}`, { ...check, ...(otherPaths.length > 0 && { otherPaths }) });
   }
   return [...checks.values()].slice(0, SITE_CHECKS_MAX);
 }

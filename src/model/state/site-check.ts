@@ -9,6 +9,8 @@ export interface SiteCheck {
   /** In the container. */
   readonly port: number;
   readonly protocol: HostProtocol;
+  /** The paths below the route that other routes have. A redirect to them leaves this task. */
+  readonly otherPaths?: readonly string[];
 }
 
 /** A service can have many paths, and each check is a request to each of its tasks. */
