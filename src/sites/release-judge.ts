@@ -17,6 +17,7 @@ import {
   SLOW_ANSWER_MS,
 } from "../model/state/site-check.ts";
 import type { StateView } from "../model/state/view.ts";
+import { stopsServices } from "../model/volumes/project-restores.ts";
 import { type Answer, answeredSites, askService } from "./answers.ts";
 import { Patience } from "./core/patience.ts";
 import type { JudgeDeps } from "./update-judge.ts";
@@ -27,12 +28,9 @@ const RETRY_MS = 2_000;
 /** A host that does not answer for this long is down, or too sick to be waited for. */
 const UNTOLD_MS = 30_000;
 
-/** Whether the release still needs `judgeRelease`. A rollback is never judged. */
-export function awaitsJudgement(
-  view: StateView,
-  { stack, state, origin, sites }: Release,
-): boolean {
-  if (state !== "deploying" || origin === "rollback" || origin === "restore") return false;
+/** Whether the release still needs `judgeRelease`. */
+export function awaitsJudgement(view: StateView, { stack, state, sites }: Release): boolean {
+  if (state !== "deploying") return false;
   return sites?.isOpen ?? sitesOfStack(view, stack).length > 0;
 }
 
@@ -55,14 +53,17 @@ export async function judgeRelease(
   for (;;) {
     const release = store.view.table("releases").get(id);
     if (release === undefined || !awaitsJudgement(store.view, release)) return;
-    if (release.sites !== undefined && !isWorking(store.view, release, clock.nowMs())) {
+    const { stack, sites: before } = release;
+    if (
+      before &&
+      (stopsServices(store.view, stack) || !isWorking(store.view, release, clock.nowMs()))
+    ) {
       await sleep(clock, POLL_MS, signal);
       continue;
     }
-    const { stack, sites: before } = release;
     const sites = await (before
       ? ending.judge(stack, before, signal)
-      : atStart(deps, stack, signal));
+      : atStart(deps, release, signal));
     if (sites !== null && store.view.table("releases").get(id)?.state === "deploying")
       await store.submit([{ op: "patch", table: "releases", id, fields: { sites } }], signal);
     if (sites === null || (before && sites.isOpen)) await sleep(clock, RETRY_MS, signal);
@@ -91,9 +92,12 @@ async function askStack(
 
 async function atStart(
   deps: JudgeDeps,
-  stack: string,
+  { stack, origin }: Release,
   signal: AbortSignal,
 ): Promise<ReleaseSites | null> {
+  // The way back must not fail, so its sites count as new, and their errors are only warnings.
+  if (origin === "rollback" || origin === "restore")
+    return { answered: [], errorShares: {}, isOpen: true };
   const all = await askStack(deps, stack, signal);
   if (all === null) return null;
   const shares = all.map(({ service: { id, spec } }) => {

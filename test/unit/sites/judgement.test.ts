@@ -94,6 +94,7 @@ t.test("a first release, an attempt at a fix and a rollback are not judged", asy
     await world.finish();
     t.equal(world.release?.state, "deployed");
   }
+  t.same(world.release?.sites?.notes, ["shop.example.com answers with 500"], "the rollback warns");
 });
 
 t.test("the label gives another path, or none", async t => {

@@ -154,6 +154,7 @@ function releaseToBlame(
   const before = releases.slice(0, -1).findLast(({ state }) => state === "deployed");
   if (release?.state !== "deployed" || release.sites === undefined || before === undefined)
     return null;
+  if (release.origin === "rollback" || release.origin === "restore") return null;
   const isSuspect =
     nowMs - release.createdAtMs < SUSPECTED_MS ||
     2 * shareOf(release.traffic ?? NO_TRAFFIC) >= shareOf(seen);
