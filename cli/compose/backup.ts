@@ -1,7 +1,7 @@
 import type { ListedProjectBackup, ProjectVolume } from "../../src/model/answers/project-data.ts";
 import { isRefusal } from "../../src/model/api/answer-notes.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
-import { composeCommand } from "../../src/model/text/compose-commands.ts";
+import { composeCommand, exactTime } from "../../src/model/text/compose-commands.ts";
 import { orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
@@ -41,6 +41,12 @@ export async function backup(
     if (one.failure === "") context.out(`${one.name}: ${backedUpText(one)}\n`);
   const failures = failureLines(volumes);
   if (failures.length > 0) throw new CliError(failures.join("\n"));
+  // Each host has its own time for the copy, and only the latest one selects them all.
+  const times = volumes.flatMap(({ copy }) => copy?.atMs ?? []);
+  if (times.length === volumes.length) {
+    const at = exactTime(Math.ceil(Math.max(...times)));
+    context.out(`To export from this backup: swarmd volume export VOLUME --at ${at}\n`);
+  }
   if (!isOneMoment(volumes)) return context.warn(NOT_ONE_MOMENT);
   context.out(`${name} is backed up, as it was at ${timeOf(volumes)}.\n`);
 }
