@@ -2,8 +2,8 @@
 
 const LAST_LINES = 10;
 const CAUSES = 3;
-/** Frames of a stack are indented in Node.js, Java, Python and Go. Their names often have these words. */
-const CAUSE = /^(?=\S).*(?:error|exception|panic|fatal)/i;
+/** Frames of a stack often have these words too. PHP numbers them, and most other languages indent them. */
+const CAUSE = /^(?=\S)(?!#\d+ ).*(?:error|exception|panic|fatal)/i;
 
 /** The end of the log. A stack trace pushes its message out of that, so the last errors come before it. */
 export function logExcerpt(lines: readonly string[]): readonly string[] {

@@ -192,6 +192,8 @@ t.test("the excerpt of a log has the error above a long stack trace", async t =>
   t.same(logExcerpt([cause, ...frames.slice(5)]), [cause, ...frames.slice(5)]);
   t.same(logExcerpt(["starting", cause]), ["starting", cause]);
   t.same(logExcerpt(frames), frames.slice(5));
+  const php = frames.map((_, i) => `#${i} Database.php(952): reportQueryError()`);
+  t.same(logExcerpt([cause, ...php]), [cause, "…", ...php.slice(5)]);
 });
 
 t.test("down --volumes keeps the last writes before a failover", async t => {
