@@ -74,15 +74,22 @@ async function undo(
     await consent(context, name, { interruptJobs: true });
   const plan = open === undefined ? await start(context, name, wish, flags) : undefined;
   if (flags.dryRun === true || flags.detach === true) return;
-  if (plan?.isDone) return waitForRelease(context, name, 0, flags);
+  if (plan?.isDone) {
+    await waitForRelease(context, name, 0, flags);
+    return;
+  }
   const done = await awaitRestore(context, name, (open ?? plan)?.id ?? "", flags);
   const wayBack = wayBackLines(name, done);
-  await waitForRelease(context, name, done.release, flags).catch((error: unknown) => {
-    throw new CliError([faultText(error), "The data is restored.", ...wayBack].join("\n"));
-  });
+  const siteNotes = await waitForRelease(context, name, done.release, flags).catch(
+    (error: unknown) => {
+      throw new CliError([faultText(error), "The data is restored.", ...wayBack].join("\n"));
+    },
+  );
   const { specs } = await statusOf(context, name);
   const stopped = specs.filter(isStopped).map(({ Name }) => Name);
-  context.out(`${[...resultLines(name, done, { ...plan, stopped }), ...wayBack].join("\n")}\n`);
+  context.out(
+    `${[...resultLines(name, done, { ...plan, stopped, siteNotes }), ...wayBack].join("\n")}\n`,
+  );
 }
 
 function resultLines(
@@ -90,18 +97,27 @@ function resultLines(
   { returnsTo }: RestoreProgress,
   {
     stopped,
+    siteNotes,
+    otherCode,
     staying = [],
     unseenJobs = [],
-  }: Partial<ProjectRestoreView> & { readonly stopped: readonly string[] },
+  }: Partial<ProjectRestoreView> & Readonly<Record<"stopped" | "siteNotes", readonly string[]>>,
 ): readonly string[] {
   const todo = (what: string, services: readonly string[], verb: string): readonly string[] => {
     const names = services.map(one => unscoped(name, one)).join(", ");
     return names === "" ? [] : [`${what}: ${names}. To start: ${composeCommand(name, verb)}`];
   };
   const what = returnsTo ? `is back at release ${returnsTo}, with its data` : "is restored";
+  const except = staying.length > 0 ? `, except for ${staying.join(", ")}` : "";
+  const doubts = [
+    ...(otherCode
+      ? [`the data still has what ${otherCode} did to it and may not fit the code`]
+      : []),
+    ...siteNotes,
+  ];
   return [
     ...todo("Still stopped", stopped, "start"),
-    `${name} ${what}${staying.length > 0 ? `, except for ${staying.join(", ")}` : ""}.`,
+    `${name} ${what}${except}${doubts.length > 0 ? `, but ${doubts.join(", and ")}` : ""}.`,
     ...todo("Not yet run on this data", unseenJobs, "up"),
   ];
 }
@@ -181,8 +197,9 @@ async function start(
   const failedUp = wish.to === 0 && wish.at === 0 ? (flags.failedUp ?? null) : null;
   const hasTime = wish.rollback === true && wish.at > 0;
   const plan = dryRun || !yes || hasTime || failedUp !== null;
+  const isOwn = failedUp !== null && failedUp === (await statusOf(context, name)).release?.number;
   // COMPAT(0.5): it ignores `ifOff`. Without `force`, it refuses if a host is silent.
-  const view = await send({ plan });
+  const view = await send({ plan, ...(isOwn && { lastRelease: failedUp }) });
   // COMPAT(0.5): it ignores the time of a rollback.
   if (hasTime && view.isDone === undefined) throw new CliError(runsOlder("the leader"));
   if (failedUp !== null && failedUp !== view.lastRelease) {

@@ -17,14 +17,14 @@ const LOG_TIMEOUT_MS = 3_000;
 /**
  * Shows the progress until the leader has judged a release and the services are at rest. With number 0
  * the command has made no release, and follows the one that is open, if any. Throws a CliError if the
- * release or a service has failed.
+ * release or a service has failed. Resolves with the warnings about its sites.
  */
 export function waitForRelease(
   context: CliContext,
   stack: string,
   made: number,
   { quiet, timeout }: WaitFlags,
-): Promise<void> {
+): Promise<readonly string[]> {
   const history = `swarmd stack history ${stack}`;
   const afterwards = `The cluster continues without this command: ${history}`;
   let [number, isTold] = [made, false];
@@ -51,7 +51,7 @@ export function waitForRelease(
     if (release?.state !== "deploying" && (open.length === 0 || failed.length > 0)) {
       if (failed.length > 0 || isTold) throw new CliError(endText(stack, release, failed));
       for (const note of siteNotes) context.warn(`warning: ${note}`);
-      return;
+      return siteNotes;
     }
     const late = open.map(({ name, text: why }) => `${name} is not ready after ${timeout}: ${why}`);
     return new Pending(`${stack} must be ready`, [...late, ...siteNotes].join("\n") || undefined);
@@ -70,16 +70,21 @@ function endText(
     lines.push(
       `Release ${release.number} has failed. ${stack} ${place} release ${release.returnsTo}.`,
     );
+    if (release.failure?.jobs?.length)
+      lines.push(
+        "Only the code has returned. It may not work with the data that the jobs have left.",
+      );
   } else if (release?.state === "failed") {
     lines.push(`Release ${release.number} has failed, and its services stay as they are.`);
   }
   if (release?.hasDataOf !== undefined && release.dataAtMs === undefined && release.failure) {
-    const { hasDataOf, savedAtMs } = release;
-    // Without a time, the command lists the choices.
+    const { hasDataOf, savedAtMs, otherCode } = release;
+    // COMPAT(0.5): its leader does not name the time.
     const command = savedAtMs
       ? undoCommand(stack, hasDataOf, savedAtMs)
       : composeCommand(stack, `rollback --data ${hasDataOf}`);
     lines.push(`If it has changed the data, take that back too: ${command}`);
+    if (otherCode) lines.push(`That keeps what ${otherCode} did to the data earlier.`);
   }
   return [...lines, `See the logs: swarmd logs ${service}`].join("\n");
 }

@@ -9,6 +9,7 @@ import type {
 } from "../../model/answers/stack-views.ts";
 import { withRegistryAuth } from "../../model/service/edit-spec.ts";
 import { sameService } from "../../model/service/spec-equality.ts";
+import { otherCodeText } from "../../model/state/data-history.ts";
 import { type Provenance, RELEASES_FEATURE, type Release } from "../../model/state/release-rows.ts";
 import { currentOf, releasesOf } from "../../model/state/releases.ts";
 import { managerWithout } from "../../model/validation/state-features.ts";
@@ -62,6 +63,7 @@ function dataOf({ view }: OperationContext, { name }: Named): ProjectData {
 
 function viewOf(release: Release): ReleaseView {
   const { number, origin, by, changes, state, returnsTo, failure, createdAtMs: atMs } = release;
+  const others = release.dataBefore?.history?.others ?? [];
   return {
     number,
     origin,
@@ -75,7 +77,8 @@ function viewOf(release: Release): ReleaseView {
     ...(release.traffic && { traffic: release.traffic }),
     ...(release.sites?.notes?.length && { siteNotes: release.sites.notes }),
     ...(release.dataBefore && { hasDataOf: release.dataBefore.release }),
-    ...(release.dataBefore?.history?.others.length === 0 && { savedAtMs: release.dataBefore.atMs }),
+    ...(release.dataBefore && { savedAtMs: release.dataBefore.atMs }),
+    ...(others.length > 0 && { otherCode: otherCodeText(others) }),
     ...(release.restored && { dataAtMs: release.restored.atMs }),
   };
 }

@@ -163,13 +163,14 @@ export async function chooseByRelease(
   stack: string,
   to: number,
   atMs: number | null,
+  isLastMeant: boolean,
 ): Promise<Choice> {
   theBucket(ctx.view);
   const releases = releasesOf(ctx.view, stack);
   const target = undoTarget(releases, to);
   if (atMs === null || target === undefined) {
     const changed = to === 0 ? changedRelease(releases, ownServices(ctx.view, stack)) : undefined;
-    const point = changed ? undefined : obviousPoint(releases, to);
+    const point = changed ? undefined : obviousPoint(releases, to, isLastMeant);
     if (point !== undefined) return fromPoint(ctx, point, target ?? point.target);
     throw await listChoices(ctx, stack, to, changed);
   }
@@ -207,7 +208,7 @@ async function backupsWithCode(ctx: OperationContext, target: Release): Promise<
 
 async function fromPoint(
   ctx: OperationContext,
-  { data, precedes }: SavePoint,
+  { data, precedes, others }: SavePoint,
   target: Release,
 ): Promise<Choice> {
   const sourceOf = async (one: BackedUpVolume): Promise<Source> => {
@@ -226,7 +227,25 @@ async function fromPoint(
   };
   const sources = await Promise.all(data.volumes.map(one => ("atMs" in one ? sourceOf(one) : one)));
   const { atMs, isOneMoment, history } = data;
-  return { atMs, isOneMoment, sources, target, history, notes: [] };
+  const notes =
+    others.length > 0 ? furtherBack(releasesOf(ctx.view, target.stack), target, atMs) : [];
+  return { atMs, isOneMoment, sources, target, history, notes };
+}
+
+/** The retry of a migration that has failed half-way saves data that is already damaged. */
+function furtherBack(
+  releases: readonly Release[],
+  target: Release,
+  atMs: number,
+): readonly string[] {
+  const point = pointsWithCode(releases, target).findLast(
+    ({ data, others }) => others.length === 0 && data.atMs < atMs,
+  );
+  if (point === undefined) return [];
+  const command = undoCommand(target.stack, point.target.number, point.data.atMs);
+  return [
+    `To go back to before ${otherCodeText([point.precedes])}, and discard more writes: ${command}`,
+  ];
 }
 
 export function stillUploading(name: string): SwarmError {

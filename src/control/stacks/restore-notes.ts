@@ -39,7 +39,7 @@ export function describeRestore(
   stack: string,
   choice: Choice,
   steps: readonly Step[],
-): Pick<ProjectRestoreView, "notes" | "staying" | "unseenJobs"> {
+): Pick<ProjectRestoreView, "notes" | "staying" | "unseenJobs" | "otherCode"> {
   const { view } = moment;
   const { sources, target, history } = choice;
   const services = servicesOfStack(view, stack);
@@ -61,7 +61,12 @@ export function describeRestore(
     ...added.flatMap(place => addedNote(view, place)),
     ...steps.flatMap(passwordNote),
   ];
-  return { notes, staying, unseenJobs: unseen };
+  return {
+    notes,
+    staying,
+    unseenJobs: unseen,
+    ...(history?.others.length && { otherCode: otherCodeText(history.others) }),
+  };
 }
 
 /** The names of the jobs among these services whose work is not in the history. */

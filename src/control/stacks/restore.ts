@@ -49,7 +49,7 @@ export interface ProjectRestoreArgs extends Pick<Provenance, "user"> {
   readonly to: number | null;
   /** The last data until then. Null: the obvious choice, if there is one. */
   readonly atMs: number | null;
-  /** `lastRelease` of the plan to which the user has agreed. 0: any. */
+  /** `lastRelease` of the plan to which the user has agreed, or the release to undo. 0: any. */
   readonly lastRelease: number;
   /** Also if a node that is down may still run tasks of the project. */
   readonly force: boolean;
@@ -78,7 +78,7 @@ export async function restoreProject(
   if (standing?.returnsTo === to && isSameData) return repeatedUndo(standing, lastRelease);
   const choice = await (to === null
     ? chooseByTime(ctx, stack, args.atMs)
-    : chooseByRelease(ctx, stack, to, args.atMs));
+    : chooseByRelease(ctx, stack, to, args.atMs, args.lastRelease > 0));
   if (to !== null && standing?.restored?.atMs === choice.atMs)
     return repeatedUndo(standing, lastRelease);
   if (choice.question !== undefined && !isPlan) refusePlainly(choice.question);
@@ -171,10 +171,10 @@ function checkJudged(view: StateView, stack: string): void {
 async function checkedSteps(
   ctx: OperationContext,
   { name: stack, id }: ProjectRestoreArgs,
-  { target }: Choice,
+  { target, history }: Choice,
 ): Promise<readonly Step[]> {
   const { view, nowMs, person } = ctx;
-  const steps = target === undefined ? [] : stepsWithData(view, target, nowMs);
+  const steps = target === undefined ? [] : stepsWithData(view, target, nowMs, history);
   const stops = servicesOfStack(view, stack).map(before => ({ before, after: before.spec }));
   for (const { before, after } of [...stops, ...steps]) {
     if (isLimited(person)) checkReturn({ view, nowMs, person }, before?.spec, after);

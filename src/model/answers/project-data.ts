@@ -91,4 +91,6 @@ export interface ProjectRestoreView {
   readonly staying?: readonly string[];
   /** The jobs whose work the data may lack. The next deployment runs them. */
   readonly unseenJobs?: readonly string[];
+  /** Other code that had run on the data, such as `release 4`. */
+  readonly otherCode?: string;
 }

@@ -21,8 +21,10 @@ export interface ReleaseView
   readonly siteNotes?: readonly string[];
   /** The release whose data was saved just before this one, for `rollback --data`. */
   readonly hasDataOf?: number;
-  /** The time of that data, unless other code had run on it. COMPAT(0.5): absent. */
+  /** The time of that data. COMPAT(0.5): absent. */
   readonly savedAtMs?: number;
+  /** Other code that had run on that data, such as `release 4`. */
+  readonly otherCode?: string;
   /** The time of the data with which it began, if it has restored that. */
   readonly dataAtMs?: number;
 }

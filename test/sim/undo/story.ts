@@ -203,14 +203,27 @@ export class UndoStory {
     return said;
   }
 
-  /** The `up` fails in its release, or because of a mistake in its flags. */
+  /** The `up` fails in its release, or because of a mistake in its flags. It may be a retry. */
   async #chain(): Promise<void> {
     const world = this.#world;
+    if (this.#chance.is(0.5)) await this.#up(++this.#newest, "bad");
     const [{ last }, version] = [world.content(DATABASE), world.version];
-    await (this.#chance.is(0.5)
+    const failed = await (this.#chance.is(0.5)
       ? this.#up(++this.#newest, "bad")
       : this.#type(`${SHOP} up --timeout soon`));
-    await this.#restore(`${SHOP} rollback --data`);
+    const { isOk, output } = await this.#restore(`${SHOP} rollback --data`);
+    const [advice] = /take that back too: .*/.exec(failed.output) ?? [];
+    demand(
+      !advice || (isOk && advice.includes("--at")),
+      "advice works",
+      "the failed up was not undone",
+    );
+    const isClean = world.content(DATABASE).schema <= world.version;
+    demand(
+      !isOk || isClean || output.includes("but the data still has"),
+      "code and data fit",
+      "the result hides an earlier attempt",
+    );
     const isSame = world.version === version && world.content(DATABASE).last === last;
     demand(isSame, "no unnamed loss", "more than the failed up was undone");
   }

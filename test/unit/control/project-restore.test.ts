@@ -575,3 +575,26 @@ t.test("an undo also asks if another client has repaired a failed release", asyn
   updateFromOutside(shop);
   await t.rejects(shop.undo(), /Choose one.*keeps all data/s);
 });
+
+for (const image of ["seed:slow", "seed:bad"]) {
+  t.test(
+    `the undo of ${image}, which is no job, does not repeat its completed version`,
+    async t => {
+      const shop = await Shop.deployed();
+      await shop.up({
+        seed: { image: "step:1", restart: "none" },
+        api: { image: "api:1", after: "seed" },
+      });
+      const options = { isPlan: false, takesOver: false, backup: shop.pass(40).backUp() };
+      const request = { Services: [projectSpec("seed", { image, restart: "none" })] };
+      shop.busy.add(image);
+      await shop.call("stack.deploy", { name: "shop", id: shop.newId(), request, ...options });
+      shop.pass(40).busy.clear();
+      await shop.pass(5).undo();
+      shop.started.length = 0;
+      t.same(shop.fill().install().pass(40).runs(), V1);
+      t.notOk(shop.started.includes("step:1"));
+      t.match((await shop.history()).at(-1), /rollback, deployed/);
+    },
+  );
+}

@@ -81,7 +81,9 @@ function targetOf({ view, stack, id, returnsTo }: OpenRestore): Release | undefi
 
 function stepsOf(restore: OpenRestore): readonly Step[] {
   const target = restore.returnsTo === undefined ? undefined : targetOf(restore);
-  return target === undefined ? [] : stepsWithData(restore.view, target, restore.nowMs);
+  return target === undefined
+    ? []
+    : stepsWithData(restore.view, target, restore.nowMs, restore.history);
 }
 
 /** A job ends by itself, and a companion with its main service. */

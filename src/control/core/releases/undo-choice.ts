@@ -57,15 +57,22 @@ export function pointsWithCode(
   return savePoints(releases).filter(one => releaseCode(releases, one.target) === code);
 }
 
-/** Undefined if there is none, or if the user may as well mean another one. */
-export function obviousPoint(releases: readonly Release[], to: number): SavePoint | undefined {
+/**
+ * Undefined if there is none, or if the user may as well mean another one. `isLastMeant`: the user wants to
+ * undo exactly the last release, whatever had run before it.
+ */
+export function obviousPoint(
+  releases: readonly Release[],
+  to: number,
+  isLastMeant: boolean,
+): SavePoint | undefined {
   const [last, target] = [releases.at(-1), undoTarget(releases, to)];
   if (last === undefined || target === undefined) return undefined;
   const points = pointsWithCode(releases, target).filter(one => one.target.number >= target.number);
   if (to === 0) {
     const point = last.runs?.length ? undefined : points.find(({ holder }) => holder === last);
     // What a restore has set aside is exactly what its undo asks for.
-    return last.restored || point?.others.length === 0 ? point : undefined;
+    return isLastMeant || last.restored || point?.others.length === 0 ? point : undefined;
   }
   const [only, second] = points;
   if (only === undefined || second !== undefined || only.others.length > 0) return undefined;

@@ -2,9 +2,10 @@ import { hasCompleted } from "../../../bucket/core/project-record.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { runKey, serviceCode } from "../../../model/service/code.ts";
 import { withReplicas } from "../../../model/service/edit-spec.ts";
+import { mayBeUnawaitedStep } from "../../../model/service/lifetime.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { sameTasks } from "../../../model/service/spec-equality.ts";
-import { isStopped } from "../../../model/service/stopping.ts";
+import { isStopped, started, stopped } from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { DataHistory } from "../../../model/state/data-history.ts";
 import type { Release } from "../../../model/state/release-rows.ts";
@@ -20,7 +21,12 @@ import { NO_RUNS, type Step, specsToRestore, stepsBackTo } from "./steps.ts";
  * The steps back to a release whose data returns too. Unlike in a rollback, a migration that has completed
  * since does not stay as it is: its work is undone, so the next deployment must run it again.
  */
-export function stepsWithData(view: StateView, target: Release, nowMs: number): readonly Step[] {
+export function stepsWithData(
+  view: StateView,
+  target: Release,
+  nowMs: number,
+  history: DataHistory | undefined,
+): readonly Step[] {
   const steps = stepsBackTo(view, target, nowMs);
   const undone = specsToRestore(view, target).flatMap((spec): Step | [] => {
     const before = view.serviceByName(spec.Name);
@@ -29,7 +35,19 @@ export function stepsWithData(view: StateView, target: Release, nowMs: number): 
     const after = isStopped(spec) ? spec : withoutWork(spec);
     return after === null ? [] : { before, after };
   });
-  return [...steps, ...undone];
+  return [...steps, ...undone].map(step => withoutRepeat(view, step, history));
+}
+
+/** If the present version of such a step runs or has failed, only the history tells it from a server. */
+function withoutRepeat(view: StateView, step: Step, history: DataHistory | undefined): Step {
+  const { before, after } = step;
+  if (!after || !mayBeUnawaitedStep(after) || !history?.jobs.includes(serviceCode(after)))
+    return step;
+  // A database that somebody has stopped has exited with 0 too.
+  const isServer =
+    before && view.tasksOfService(before.id).some(({ status }) => status.listening?.length);
+  const idle = isServer ? null : withoutWork(started(after));
+  return idle === null ? step : { before, after: isStopped(after) ? stopped(idle) : idle };
 }
 
 /** Null for a global service, which has no count. */
