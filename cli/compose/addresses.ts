@@ -1,11 +1,12 @@
 import { type EdgeView, siteUrl } from "../../src/model/answers/edge-view.ts";
+import { mayBeUnawaitedStep } from "../../src/model/service/lifetime.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import type { CliContext } from "../context.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
 import { formatPorts } from "../format/columns.ts";
 import { ofStack } from "../stack/removal.ts";
-import type { ApiService } from "../types.ts";
+import type { ApiService, ApiTask } from "../types.ts";
 
 /** A program may open its ports one after the other. */
 const PORT_TIMEOUT = "2m";
@@ -16,6 +17,7 @@ export async function printAddresses(
   context: CliContext,
   stack: string,
   { timeout = PORT_TIMEOUT }: WaitFlags,
+  siteNotes: readonly string[] = [],
 ): Promise<void> {
   const filters = ofStack(stack);
   const services = await context.client().get<ApiService[]>("/services", { filters });
@@ -31,7 +33,19 @@ export async function printAddresses(
     const places = [...urls, formatPorts(Endpoint?.Ports ?? [], Spec.Labels)].filter(Boolean);
     return places.map(place => `  ${unscoped(stack, Spec.Name)}: ${place}\n`);
   });
-  context.out(`${stack} is running${lines.length === 0 ? "" : ":"}\n${lines.sort().join("")}`);
+  const state =
+    siteNotes.length > 0 ? `is deployed, but ${siteNotes.join(", and ")}` : "is running";
+  context.out(`${stack} ${state}${lines.length === 0 ? "" : ":"}\n${lines.sort().join("")}`);
+  for (const { ID, Spec } of services.filter(one => mayBeUnawaitedStep(one.Spec))) {
+    const tasks = await context
+      .client()
+      .get<ApiTask[]>("/tasks", { filters: JSON.stringify({ service: [ID] }) });
+    if (!tasks.some(({ Status }) => Status.State === "running")) continue;
+    context.warn(
+      `warning: ${unscoped(stack, Spec.Name)} still runs, and this command has not waited for its result. ` +
+        "If it is a step such as a migration, give it deploy: {mode: replicated-job}",
+    );
+  }
 }
 
 function listeningSites(

@@ -176,7 +176,7 @@ export async function up(
     await recreate(context, { stack: name, chosen, isNamed }, flags);
   }
   if (flags.detach === true && flags.wait !== true) return;
-  await waitForRelease(context, name, release, flags).finally(async () => {
+  const siteNotes = await waitForRelease(context, name, release, flags).finally(async () => {
     if (moment > 0 && release > 0 && !context.interrupt.aborted)
       await warnOfLostBackup(
         context,
@@ -185,7 +185,7 @@ export async function up(
         one => outcome.volumes[one] === "",
       );
   });
-  await printAddresses(context, name, flags);
+  await printAddresses(context, name, flags, siteNotes);
 }
 
 /** As if the file had these numbers, so that the same checks apply. */

@@ -39,3 +39,17 @@ t.test("a port may open late, and sites of other projects do not count", async t
   ]);
   t.same([error, out], [null, "shop is running:\n  web: https://a.example\n"]);
 });
+
+t.test("the end names a failing site, and a step for which nothing has waited", async t => {
+  const Spec = { Name: "shop_migrate", TaskTemplate: { RestartPolicy: { Condition: "none" } } };
+  const { socket } = await fakeDaemon(t, {
+    "GET /services": [{ ID: "migrate", Spec }],
+    "GET /tasks": [{ Status: { State: "running" } }],
+  });
+  const notes = ["a.example answers with 500"];
+  const { out, err } = await runProgram(socket, ["up"], (program, context) => {
+    program.command("up").action(() => printAddresses(context, "shop", {}, notes));
+  });
+  t.equal(out, "shop is deployed, but a.example answers with 500\n");
+  t.match(err, /migrate still runs.*replicated-job/);
+});
