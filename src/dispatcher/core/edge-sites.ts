@@ -16,7 +16,7 @@ import { isGuarded } from "../../model/service/options/host-guard.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { findUsersSecret, readUsers } from "../../model/service/site-users.ts";
 import type { Commit, RowEvent } from "../../model/state/change.ts";
-import { mayChangeEffects, nodesUnder } from "../../model/state/conditions.ts";
+import { hasCondition, mayChangeEffects, nodesUnder } from "../../model/state/conditions.ts";
 import {
   EDGE_ID,
   type EdgeChange,
@@ -33,6 +33,7 @@ import {
 import type { Edge, Node, Secret, Service, SiteCertificate } from "../../model/state/rows.ts";
 import { trustedNetworks } from "../../model/state/trusted-proxies.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { isHome } from "../../model/volumes/homes.ts";
 
 type Items = ReadonlyMap<string, EdgeSettings | Site>;
 
@@ -70,7 +71,8 @@ export class EdgeSites {
 
   /** Returns whether other hosts are diverted than before. The last host of the edge keeps its visitors. */
   #divert(view: StateView): boolean {
-    const [before, sick] = [this.#diverted, nodesUnder(view, "divert")];
+    const before = this.#diverted;
+    const sick = new Set([...nodesUnder(view, "divert")].filter(id => !isCutOffWithData(view, id)));
     const takesVisitors = (node: Node): boolean =>
       node.status.state === "ready" &&
       node.spec.Availability !== "drain" &&
@@ -94,7 +96,8 @@ export class EdgeSites {
       events.flatMap(event => this.#namesIn(event, view)),
     );
     const hasOtherHosts = events.some(concernsHosts);
-    const isDiverted = (hasOtherHosts || events.some(mayChangeEffects)) && this.#divert(view);
+    const mayDivert = events.some(event => event.table === "volumes" || mayChangeEffects(event));
+    const isDiverted = (hasOtherHosts || mayDivert) && this.#divert(view);
     return hasNews || hasOtherHosts || isDiverted;
   }
 
@@ -213,6 +216,14 @@ export class EdgeSites {
       return { salt, hashes };
     });
   }
+}
+
+/** Other hosts do not reach this one's data. If it has half or more, they serve no better than it does. */
+function isCutOffWithData(view: StateView, nodeId: string): boolean {
+  if (hasCondition(view.table("nodes").get(nodeId), "disk")) return false;
+  const homes = view.table("volumes").unordered().filter(isHome);
+  const own = homes.filter(home => home.nodeId === nodeId);
+  return own.length > 0 && 2 * own.length >= homes.length;
 }
 
 function mapItems(

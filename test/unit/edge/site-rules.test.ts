@@ -250,3 +250,19 @@ t.test("rules in labels of Traefik count after the labels are switched on again"
   await rig.client.call("labels.understand", { foreign: ["traefik"] }, never);
   t.match(rig.sent("new"), { routes: [{ allow: ["192.0.2.7/32"] }] });
 });
+
+t.test("a host that loses packets keeps its visitors if the others need its data", async t => {
+  const rig = await cluster("b", "c");
+  rig.store.put({ op: "patch", table: "nodes", id: "new", fields: { losesPackets: true } });
+  t.match(rig.sent("new", EDGE_ID), { isDrained: true });
+  const row = {
+    id: "v",
+    name: "db",
+    nodeId: "new",
+    serviceName: "db",
+    slot: 0,
+    releasedTask: null,
+  };
+  rig.store.put({ op: "create", table: "volumes", row: { ...row, kind: "kept" } });
+  t.notMatch(rig.sent("new", EDGE_ID), { isDrained: true });
+});

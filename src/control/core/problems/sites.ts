@@ -10,6 +10,7 @@ import {
   TRAFFIC_MINUTES,
 } from "../../../model/node/edge-traffic.ts";
 import { routeKey } from "../../../model/service/options/host-names.ts";
+import { hasCondition } from "../../../model/state/conditions.ts";
 import type { Release } from "../../../model/state/release-rows.ts";
 import { releasesOf } from "../../../model/state/releases.ts";
 import type { Service } from "../../../model/state/rows.ts";
@@ -96,6 +97,11 @@ function faultProblem([site, ...others]: readonly SiteView[]): readonly Problem[
 function ejectionProblems(view: StateView, { id, spec }: Service): readonly Problem[] {
   const tasks = view.tasksOfService(id).filter(task => task.ejection && isServing(view, task));
   if (tasks.length === 0) return [];
+  // A new task would not reach the other services either.
+  const losesPackets = view
+    .table("nodes")
+    .unordered()
+    .some(node => hasCondition(node, "network"));
   const names = tasks.map(
     ({ slot, nodeId }) => `${spec.Name}${slot ? `.${slot}` : ""} on ${nodeHostname(view, nodeId)}`,
   );
@@ -106,7 +112,9 @@ function ejectionProblems(view: StateView, { id, spec }: Service): readonly Prob
       level: "warning",
       text: `${listed(names)} ${tasks.length === 1 ? "gets" : "get"} no visitors`,
       detail: `${tasks[0]?.ejection} there, while other replicas answer`,
-      command: `swarmd service update --force ${spec.Name}`,
+      command: losesPackets
+        ? "swarmd network doctor"
+        : `swarmd service update --force ${spec.Name}`,
       link: `#/services/${id}`,
       owner: spec.Name,
     },
