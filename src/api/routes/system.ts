@@ -13,6 +13,9 @@ import { swarmHeader } from "../node-state.ts";
 import type { LocalNodeInfo } from "../ports.ts";
 import { type ApiRoute, ownRoute } from "../route.ts";
 
+/** `node ls` waits for this, and users need it most while an Engine hangs. */
+const ENGINE_WAIT_MS = 15_000;
+
 async function ping(exchange: Exchange): Promise<void> {
   const { engine, lifecycle } = exchange.deps;
   const identity = await engine.identity();
@@ -35,7 +38,10 @@ async function ping(exchange: Exchange): Promise<void> {
 async function engineObject(exchange: Exchange, path: string): Promise<Fields | null> {
   const { engine } = exchange.deps;
   const versioned = `/v${formatApiVersion(exchange.version)}${path}`;
-  const answer = await engine.request("GET", versioned, { signal: exchange.signal });
+  const answer = await engine.request("GET", versioned, {
+    signal: exchange.signal,
+    timeoutMs: ENGINE_WAIT_MS,
+  });
   const body = parseJson(answer.body.toString("utf8"));
   if (answer.status === 200) return body as Fields;
   exchange.reply(answer.status, body);

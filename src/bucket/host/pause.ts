@@ -85,6 +85,9 @@ export function whilePaused(
   return watchUsers({ names }, copy, deps, signal);
 }
 
+/** A healthy Engine pauses containers much sooner, so a higher limit would not help. */
+const HUNG_MS = 3_000;
+
 /** Throws unless it resumes each container itself. That fails for one that is not frozen any more. */
 async function pause(
   containers: readonly VolumeUser[],
@@ -111,6 +114,7 @@ async function pause(
     return (await Promise.all(failures)).find(failure => failure !== undefined);
   };
   let failure: unknown = await tell("pause");
+  const hasEngineHung = clock.monoMs() - startMs > Math.max(limitMs, HUNG_MS);
   try {
     if (failure === undefined) await work(limit.signal);
   } catch (error) {
@@ -124,6 +128,11 @@ async function pause(
   const pauseMs = Math.ceil(clock.monoMs() - startMs);
   failure ??= notResumed;
   if (failure === undefined) return pauseMs;
+  if (hasEngineHung)
+    throw new SwarmError(
+      "unavailable",
+      "the Docker Engine did not pause the containers in time: see swarmd status",
+    );
   // The guard's timer has started a moment earlier.
   throw limit.expired || pauseMs > limitMs * 0.95 ? tooLong(limitMs) : failure;
 }
