@@ -1,9 +1,10 @@
-import type { Clock, Timer } from "../base/clock.ts";
+import { type Clock, sleep, type Timer } from "../base/clock.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { readNodeDescription } from "../model/node/node-report.ts";
 import type { Change } from "../model/state/change.ts";
 import type { Node, NodeDescription } from "../model/state/rows.ts";
+import { lacksOnlyDaemon } from "../model/state/serving.ts";
 import type { StateStore } from "../state/ports.ts";
 import { heartbeatPeriodMs } from "./core/beat-pace.ts";
 import { Liveness, type LivenessOptions } from "./core/liveness.ts";
@@ -27,6 +28,8 @@ const ANSWER_PERIODS = 0.4;
 const LONGEST_CHECK_MS = 1_000;
 const LIVENESS_CHECK_MS = 250;
 const MAX_CHECK_GAP_MS = 2_000;
+/** A host whose daemon is silent is probed this often, and counts as off after three failures in a row. */
+const HOST_PROBE = { everyMs: 3_000, timeoutMs: 1_000, failures: 3 } as const;
 
 export interface NodePresenceDeps {
   readonly store: StateStore;
@@ -36,7 +39,7 @@ export interface NodePresenceDeps {
   readonly signal: AbortSignal;
   /** The node was silent for too long: its session must end. */
   readonly onSilent: (nodeId: string) => void;
-  readonly witnesses: Pick<Witnesses, "recruit" | "isUnreached">;
+  readonly witnesses: Pick<Witnesses, "recruit" | "isUnreached" | "isReached">;
   /** Time between two heartbeats of a node. */
   readonly beatMs: () => number;
 }
@@ -50,6 +53,8 @@ export class NodePresence {
   readonly #deps: NodePresenceDeps;
   readonly #liveness: Liveness;
   readonly #writes: NodeWrites;
+  /** The silent nodes whose hosts are being probed, and whether one of the probes has succeeded. */
+  readonly #hostsOn = new Map<string, boolean>();
   #timer: Timer | null = null;
 
   constructor(deps: NodePresenceDeps) {
@@ -63,6 +68,7 @@ export class NodePresence {
     for (const node of this.#deps.store.view.table("nodes").all()) {
       this.expect(node);
       this.#mendDescription(node);
+      if (lacksOnlyDaemon(node)) this.#watchHost(node.id);
     }
     const check = (): void => {
       this.#check();
@@ -194,7 +200,7 @@ export class NodePresence {
     if (node === undefined) return;
     // A pending write may be about to mark the node as ready.
     if (node.status.state === "down" && !this.#writes.isPending(nodeId)) return;
-    await this.#patch(nodeId, { status: this.#down(node, "node left the swarm") });
+    await this.#patch(nodeId, { status: this.#down(node, "node left the swarm"), isHostOn: false });
   }
 
   #node(nodeId: string): Node | undefined {
@@ -231,8 +237,42 @@ export class NodePresence {
     for (const [nodeId, atMs] of this.#liveness.takeUnasked(silent)) {
       void witnesses.isUnreached(nodeId, timeoutMs).then(isUnreached => {
         if (isUnreached) this.#liveness.unreached(nodeId, atMs, clock.monoMs());
+        else this.#watchHost(nodeId);
       });
     }
+  }
+
+  #watchHost(nodeId: string): void {
+    const { logger, signal } = this.#deps;
+    if (this.#hostsOn.has(nodeId)) return;
+    this.#hostsOn.set(nodeId, false);
+    this.#probeHost(nodeId)
+      .catch((error: unknown) => {
+        if (signal.aborted) return;
+        logger.warn("could not record that a host is off", {
+          node: nodeId,
+          error: errorMessage(error),
+        });
+      })
+      .finally(() => this.#hostsOn.delete(nodeId));
+  }
+
+  /** Ends when the node is heard again, or its host is off. */
+  async #probeHost(nodeId: string): Promise<void> {
+    const { witnesses, clock, signal } = this.#deps;
+    const isSilent = (): boolean =>
+      this.#node(nodeId) !== undefined &&
+      (this.#liveness.heardForMs(nodeId, clock.monoMs()) === 0 ||
+        this.#liveness.silent(clock.monoMs()).has(nodeId));
+    for (let failures = 0; failures < HOST_PROBE.failures; ) {
+      if (!isSilent()) return;
+      const isOn = await witnesses.isReached(nodeId, HOST_PROBE.timeoutMs);
+      if (isOn) this.#hostsOn.set(nodeId, true);
+      failures = isOn ? 0 : failures + 1;
+      await sleep(clock, HOST_PROBE.everyMs, signal);
+    }
+    if (this.#node(nodeId)?.isHostOn || this.#writes.isPending(nodeId))
+      await this.#patch(nodeId, { isHostOn: false });
   }
 
   #down({ status }: Node, message: string): Node["status"] {
@@ -244,11 +284,13 @@ export class NodePresence {
     const { id } = node;
     const { logger, clock, signal } = this.#deps;
     const status = this.#down(node, "heartbeat failure");
-    this.#patch(id, { status }).catch((error: unknown) => {
-      if (signal.aborted) return;
-      logger.warn("could not record a silent node", { node: id, error: errorMessage(error) });
-      this.#liveness.expect(id, clock.monoMs());
-    });
+    this.#patch(id, { status, isHostOn: this.#hostsOn.get(id) === true }).catch(
+      (error: unknown) => {
+        if (signal.aborted) return;
+        logger.warn("could not record a silent node", { node: id, error: errorMessage(error) });
+        this.#liveness.expect(id, clock.monoMs());
+      },
+    );
   }
 }
 
@@ -269,6 +311,7 @@ function livenessOptions({ store, beatMs }: NodePresenceDeps): LivenessOptions {
 interface NodeFields {
   readonly description?: NodeDescription;
   readonly status?: Node["status"];
+  readonly isHostOn?: boolean;
   readonly seenFrom?: readonly string[];
 }
 

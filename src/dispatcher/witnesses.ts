@@ -90,6 +90,16 @@ export class Witnesses {
     return !isReached && misses.length * 2 > asked.length;
   }
 
+  /** Whether any node reaches the host. A success proves that, whoever has it. */
+  async isReached(nodeId: string, timeoutMs: number): Promise<boolean> {
+    const { sessions, addrOf } = this.#deps;
+    const others = [...sessions.values()].filter(other => other.nodeId !== nodeId);
+    // A new server may have got the address of a lost one.
+    if (others.some(other => addrOf(other.nodeId) === addrOf(nodeId))) return false;
+    const answers = await this.#ask(others.slice(0, WITNESSES), nodeId, timeoutMs);
+    return [...answers.values()].some(({ reached }) => reached);
+  }
+
   /** Ignores ended sessions: the node may have moved or been upgraded since. */
   #triedFor(session: Session): ReadonlyMap<Session, Probe> {
     const { sessions } = this.#deps;

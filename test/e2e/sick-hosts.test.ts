@@ -117,5 +117,14 @@ t.test(
     );
     for (const host of [m1, m2, m3]) await host.exec(["ip", "link", "set", "eth0", "mtu", "1400"]);
     await says("No problems.");
+
+    t.comment("the only host that can run the site has no daemon, and then no power");
+    await m1.kill();
+    await says("start swarmd there");
+    await until("the site answers through another host", async () =>
+      (await page(m2)).includes("v2"),
+    );
+    await m1.poweroff();
+    await says("Next: swarmd node ps m1");
   },
 );

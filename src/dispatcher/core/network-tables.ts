@@ -34,7 +34,7 @@ import {
   type Service,
   type Task,
 } from "../../model/state/rows.ts";
-import { isServing, isShuttingDown } from "../../model/state/serving.ts";
+import { isFit, isServing, isShuttingDown, lacksOnlyDaemon } from "../../model/state/serving.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
@@ -163,7 +163,9 @@ export class NetworkTables {
         heirs.flatMap(heir => endpointsOf(heir, view)),
       );
     } else if (event.table === "nodes") {
-      if (isDown(event.before) === isDown(event.after)) return;
+      const { before, after } = event;
+      if (isDown(before) === isDown(after) && lacksOnlyDaemon(before) === lacksOnlyDaemon(after))
+        return;
       for (const task of view.tasksOfNode(event.id)) {
         yield* this.#replace(placesOf(task, view), endpointsOf(task, view));
       }
@@ -438,7 +440,10 @@ function placesOf(task: Task, view: StateView): OverlayEndpoint[] {
 function isLastResort(view: StateView, task: Task): boolean {
   const { nodeId, status, desiredState } = task;
   const hasStarted = status.pid > 0 && isWanted(desiredState) && !isServing(view, task);
-  if (!hasStarted || view.table("nodes").get(nodeId)?.status.state === "down") return false;
+  if (!hasStarted) return false;
+  const node = view.table("nodes").get(nodeId) ?? null;
+  // A database needs no daemon to answer, and no other host can replace it.
+  if (isDown(node)) return lacksOnlyDaemon(node) && status.state === "running" && isFit(status);
   // A site may call itself to answer its check.
   return status.isAwaitingSites === true || readService(specOfTask(view, task)?.spec).isCompose;
 }

@@ -155,6 +155,8 @@ export interface Node extends RowMeta {
     /** When the node went down. Read it with `downSinceMs`. */
     readonly downSinceMs?: number;
   };
+  /** While it is down: other nodes reach its host. Read it with `lacksOnlyDaemon`. */
+  readonly isHostOn?: boolean;
   /** The role in the node's present certificate. It differs from spec.Role during a change. */
   readonly certRole: NodeRole;
   /**

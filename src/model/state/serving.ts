@@ -1,4 +1,4 @@
-import type { Task, TaskStatus } from "./rows.ts";
+import type { Node, Task, TaskStatus } from "./rows.ts";
 import { isWanted, UNHEALTHY_TEXT } from "./task-state.ts";
 import type { StateView } from "./view.ts";
 
@@ -13,6 +13,11 @@ export function isUnhealthy({ health, err }: Pick<TaskStatus, "health" | "err">)
  */
 export function isSilent(state: string | undefined): boolean {
   return state === "down" || state === "unknown";
+}
+
+/** Whether the node is down although its host is on, so that its containers probably still run. */
+export function lacksOnlyDaemon(node: Node | null | undefined): boolean {
+  return node?.status.state === "down" && node.isHostOn === true;
 }
 
 /** Whether no check of a running task has failed. */

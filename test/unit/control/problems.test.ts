@@ -252,6 +252,10 @@ t.test("a host that is away is the cause of what its services lack", async t => 
     { kind: "host", text: "Host w1 is down", detail: "heartbeat failure; short of tasks: web" },
     { kind: "tasks", cause: "down" },
   ]);
+  t.match(stranded().setNode("w1", { status: DOWN, isHostOn: true }).problems()[0], {
+    detail: "may still run",
+    command: "systemctl restart swarmd",
+  });
   const spec = { Role: "worker", Availability: "drain" } as const;
   t.match(stranded().setNode("w1", { spec }).problems(), [{ kind: "tasks", cause: "drain" }]);
   t.equal(stranded().problems()[0]?.cause, undefined);

@@ -5,6 +5,7 @@ import { hasCondition } from "../../../model/state/conditions.ts";
 import { NFTABLES_EFFECTS, nftablesText } from "../../../model/state/engine-firewall.ts";
 import { isRebooting } from "../../../model/state/reboot.ts";
 import type { Node } from "../../../model/state/rows.ts";
+import { lacksOnlyDaemon } from "../../../model/state/serving.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { plural } from "../../../model/text/amounts.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
@@ -61,6 +62,12 @@ export function hostProblems(
     if (disk !== undefined) {
       const detail = [disk.detail, "its manager is unreachable", ...effects.filter(Boolean)];
       problems.push({ ...disk, detail: detail.join("; ") });
+      continue;
+    }
+    if (lacksOnlyDaemon(node)) {
+      const advice = "its host answers, so its containers may still run: start swarmd there";
+      const command = `swarmd host ssh ${nodeHostname(view, node.id)} systemctl restart swarmd`;
+      problems.push({ ...absence(view, node, [advice, ...effects]), command });
       continue;
     }
     const isOwn = (volume: string): boolean =>

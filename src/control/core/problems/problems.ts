@@ -1,7 +1,9 @@
 import type { BackupView } from "../../../model/answers/bucket-views.ts";
 import type { SiteView } from "../../../model/answers/edge-view.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
+import { lacksOnlyDaemon } from "../../../model/state/serving.ts";
 import type { StateView } from "../../../model/state/view.ts";
+import { homesOf } from "../../../model/volumes/homes.ts";
 import { usersOf } from "../../../model/volumes/users.ts";
 import type { TrafficBySite } from "../edge/site-traffic.ts";
 import { backupProblems, unrestoredProblems, withRestore } from "./backups.ts";
@@ -36,7 +38,10 @@ const LEVELS: readonly Problem["level"][] = ["urgent", "warning", "note"];
 export function problemsOf(view: StateView, facts: ProblemFacts): readonly Problem[] {
   const { nowMs, backups, certificates } = facts;
   const spared = withLiveStandby(view);
-  const restorable = backups.filter(({ name }) => !spared.has(name));
+  // A restore would discard what the containers of a host without a daemon still write.
+  const mayRun = (name: string): boolean =>
+    homesOf(view, name).some(({ nodeId }) => lacksOnlyDaemon(view.table("nodes").get(nodeId)));
+  const restorable = backups.filter(({ name }) => !spared.has(name) && !mayRun(name));
   const hasLeader = facts.managers.some(({ leader }) => leader);
   const ofServices = serviceProblems(view, nowMs).map(problem => {
     const isOwn = (volume: string): boolean =>
