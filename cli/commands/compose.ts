@@ -82,7 +82,7 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     .addOption(limitFlag())
     .option("--wait", "wait until the services are ready, also with -d")
     .addOption(waitTimeoutFlag())
-    .option("-y, --yes", "do not ask before a port of a database becomes public")
+    .option("-y, --yes", "do not ask about database ports or lost host names")
     .action(async (services: string[], flags: UpFlags) => {
       let named = project();
       const onRelease = (projectName: string, release: number): Promise<void> => {

@@ -9,6 +9,7 @@ import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import type { ApiNode } from "../types.ts";
+import type { LostHosts } from "./core/lost-hosts.ts";
 import type { Project } from "./core/project.ts";
 import type { Translation } from "./core/translate.ts";
 
@@ -102,4 +103,20 @@ export async function checkDatabasePorts(
   for (const line of lines) context.warn(line);
   context.warn("Other services need no published port. Remove it, or put 127.0.0.1: before it");
   if (mayAsk && context.streams.stdin.isTTY === true) await confirm(context, "Publish it anyway?");
+}
+
+/** Warns if a project with data loses all its host names. In a terminal it also asks, if `mayAsk`. */
+export async function checkLostHosts(
+  context: CliContext,
+  stack: string,
+  { names, isSuspect }: LostHosts,
+  mayAsk: boolean,
+): Promise<void> {
+  if (!isSuspect) return;
+  context.warn(
+    `warning: project ${stack} has data, and loses all its host names: ${names.join(", ")}`,
+  );
+  context.warn("If this is another site, give it its own name with -p or COMPOSE_PROJECT_NAME");
+  if (mayAsk && context.streams.stdin.isTTY === true)
+    await confirm(context, `Change ${stack} anyway?`);
 }

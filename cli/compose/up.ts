@@ -12,6 +12,7 @@ import { parseScale } from "../service/write.ts";
 import { printAddresses } from "./addresses.ts";
 import { afterBackup, warnOfLostBackup } from "./backup.ts";
 import { checkedInputs } from "./core/inputs.ts";
+import { lostHosts } from "./core/lost-hosts.ts";
 import { projectPlanText, unchangedText } from "./core/plan-text.ts";
 import type { Project } from "./core/project.ts";
 import { isGlobal, servicesOf, withServices } from "./core/services.ts";
@@ -25,6 +26,7 @@ import { type PrepareFlags, prepare, withAuth } from "./prepare.ts";
 import {
   askToTakeOver,
   checkDatabasePorts,
+  checkLostHosts,
   checkNetworks,
   importLines,
   refuseSecondWriter,
@@ -100,10 +102,15 @@ export async function up(
   const { directories = [] } = outcome;
   const shares = await sharesWithOriginal(context, projectFlags, project);
   const staying = orphans.filter(one => !Remove.includes(one));
+  const lost = lostHosts(specs, wanted, Remove);
   const plan = { project, translation: planned, sources: lines, outcome, shares, orphans: staying };
   const isSame =
     outcome.objects.length + outcome.changes.length + (outcome.obstacles?.length ?? 0) === 0;
-  context.out(isSame && flags.dryRun !== true ? unchangedText(plan) : projectPlanText(plan));
+  context.out(
+    isSame && flags.dryRun !== true
+      ? unchangedText(plan)
+      : projectPlanText({ ...plan, lostHosts: lost.names }),
+  );
   const imports = await importLines(context, project, planned, outcome);
   if (flags.start === false && flags.dryRun !== true) {
     await fetchImages(context, (await send()).request.Services ?? [], flags);
@@ -121,6 +128,7 @@ export async function up(
     );
   }
   refuseSecondWriter(wanted, specs, staying);
+  await checkLostHosts(context, name, lost, mayAsk);
   await checkDatabasePorts(context, { wanted, deployed: specs }, mayAsk);
   if (flags.dryRun === true) return;
   if (outcome.takesOver && flags.takeOver !== true) await askToTakeOver(context, name);

@@ -24,6 +24,7 @@ export interface PlanFacts {
   readonly shares?: Shares | null;
   /** Services of the stack that the file no longer has, and that stay. */
   readonly orphans: readonly string[];
+  readonly lostHosts?: readonly string[];
 }
 
 /** What `swarmd compose up` prints before it changes anything. */
@@ -34,6 +35,7 @@ export function projectPlanText({
   outcome,
   orphans,
   shares,
+  lostHosts = [],
 }: PlanFacts): string {
   const { name } = project;
   const { notes } = translation;
@@ -62,6 +64,7 @@ export function projectPlanText({
         ...orphanLines(name, orphans),
       ],
     ],
+    ["No longer served", lostHosts],
     ["Must stop first, for example with docker compose down", outcome.obstacles ?? []],
     ["To move in from docker compose", moveInLines(name, outcome)],
     [
