@@ -1,7 +1,7 @@
 import { SwarmError } from "../../base/errors.ts";
 import { IN_REGISTRY } from "../../images/offers.ts";
 import type { Person } from "../../model/access/person.ts";
-import { isAtLeast, roleAnywhere } from "../../model/access/projects.ts";
+import { isAtLeast, roleAnywhere, roleOn } from "../../model/access/projects.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { imagesOf } from "../../model/service/images.ts";
 import { givenName, isClusterImage } from "../../model/service/options/cluster-image.ts";
@@ -18,20 +18,25 @@ import { askOnlyRegistry, askRegistry, mayOffer } from "./distribution.ts";
  * its images. An update keeps those that the service has in `present`.
  *
  * @param auth - the credentials that the service gets, as in X-Registry-Auth.
+ * @param siblings - the services of its project. Exactly their images are allowed too, as for `compose run`.
  */
 export async function checkImages(
   exchange: Exchange,
   sent: object,
   present: ServiceSpec,
   auth: string,
+  siblings: readonly ServiceSpec[] = [],
 ): Promise<void> {
   const { limited } = exchange;
   // The cluster refuses other people anyway.
   if (limited === null || !isAtLeast(roleAnywhere(limited), "deploy")) return;
   const had = new Set(imagesOf(readService(present)).map(repositoryOf));
+  const shared = siblings
+    .filter(({ Name = "" }) => isAtLeast(roleOn(limited, Name), "deploy"))
+    .flatMap(spec => imagesOf(readService(spec)));
   for (const image of imagesOf(readService(normalizeServiceSpec(sent)))) {
     // The leader decides about images that no registry has.
-    if (isClusterImage(image) || had.has(repositoryOf(image))) continue;
+    if (isClusterImage(image) || had.has(repositoryOf(image)) || shared.includes(image)) continue;
     const { status } = await askRegistry(exchange, image, auth);
     if (status === 200) continue;
     throw new SwarmError(

@@ -57,7 +57,8 @@ export const STACK_ROUTES = [
         });
         for (const spec of request.Services ?? []) {
           const present = specs.find(({ Name }) => Name === spec.Name) ?? {};
-          await checkImages(exchange, spec, present, request.RegistryAuth?.[spec.Name ?? ""] ?? "");
+          const auth = request.RegistryAuth?.[spec.Name ?? ""] ?? "";
+          await checkImages(exchange, spec, present, auth, specs);
           // Images are sent after the plan.
           if (!query.plan) await checkDigests(exchange, spec);
         }
