@@ -124,6 +124,8 @@ interface Resolution {
   readonly ready: ReadyImage | null;
   /** Why no registry gives the image. */
   readonly reason: string;
+  /** By service, the latest first: what the cluster still has from that registry. */
+  readonly last: ReadonlyMap<string, ReadyImage | null>;
   readonly inUse: UsedImage | undefined;
   /** When the manager's image was built. NaN if that is not known. */
   readonly createdMs: number;
@@ -233,7 +235,7 @@ class Preparation {
     const pulled = pull === "missing" ? this.#pulledOf(source) : undefined;
     const staysAsItIs = keepsImages || (isPinned && pull === "missing" && pulled === undefined);
     if ((isPinned || isSent) && staysAsItIs) return { source: name, ready: held, lines: [] };
-    const { ready, reason } = await this.#resolve(pulled ?? name, await authOf(name));
+    const { ready, reason, last } = await this.#resolve(pulled ?? name, await authOf(name));
     if (ready !== null && !isClusterImage(ready.image)) return this.#fromRegistry(source, ready);
     // A copy on this machine or on the manager may be of any age.
     if (isPinned && pull === "missing")
@@ -248,16 +250,19 @@ class Preparation {
           `No service was changed. ${isSplit ? ONE_BY_ONE : WITHOUT_PULL}`,
       );
     }
-    return this.#withoutRegistry(source, { ready, reason }, isSent ? held : null);
+    return this.#withoutRegistry(source, { ready, reason, last }, isSent ? held : null);
   }
 
   /** `sent` is the image that the services have got from somebody's Docker. */
   async #withoutRegistry(
     source: ImageSource,
-    { ready, reason }: Pick<Resolution, "ready" | "reason">,
+    { ready, reason, last }: Pick<Resolution, "ready" | "reason" | "last">,
     sent: ReadyImage | null,
   ): Promise<Prepared> {
     const { name } = source;
+    // It has written the project's data, and a copy on this machine may be of any age.
+    const [, own] = [...last].find(([service]) => source.services.includes(service)) ?? [];
+    if (own && sent === null) return this.#fromEarlier(source, own, reason);
     const local = await this.#docker.image(name);
     const isUsable = typeof local !== "string" && this.#runsOnHosts(local.found);
     const running = sent && (await this.#resolve(sent.image));
@@ -274,6 +279,8 @@ class Preparation {
     }
     if (isUsable) return this.#fromDocker(source, local, origin("this machine"));
     if (ready !== null) return this.#described(source, ready, origin("the manager"));
+    const [latest] = last.values();
+    if (latest) return this.#fromEarlier(source, latest, reason);
     const here =
       typeof local === "string"
         ? "does not have it"
@@ -282,6 +289,14 @@ class Preparation {
       `image ${name} of ${this.#shown(source)} is not available: ${reason}\n` +
         `This machine's Docker ${here}. Check the name, or use docker login if the image is private`,
     );
+  }
+
+  #fromEarlier(source: ImageSource, ready: ReadyImage, reason: string): Prepared {
+    this.#context.warn(
+      `warning: cannot pull ${source.name} (${reason}), so ${this.#shown(source)} gets the copy ` +
+        `that the cluster still has, which may be outdated: ${ready.image}`,
+    );
+    return this.#fromRegistry(source, ready);
   }
 
   /** A host pulls the variant for its own processor, so `platform` can only choose among the hosts. */
@@ -378,15 +393,22 @@ class Preparation {
 
   async #resolve(Image: string, auth: string | null = null): Promise<Resolution> {
     const input = { body: { Image }, headers: authHeader(auth), signal: this.#signal };
-    const { Found, Reason, InUse } = await this.#context
-      .client()
-      .own("POST /swarmd/v1/images/resolve", input);
-    const ready = Found && {
-      image: Found.Image,
-      platforms: Found.Platforms,
-      volumes: Found.Volumes,
+    const {
+      Found,
+      Reason,
+      InUse,
+      Last = [],
+    } = await this.#context.client().own("POST /swarmd/v1/images/resolve", input);
+    const readyOf = (one: typeof Found): ReadyImage | null =>
+      one && { image: one.Image, platforms: one.Platforms, volumes: one.Volumes };
+    const last = new Map(Last.map(one => [one.Service, readyOf(one.Found)]));
+    return {
+      ready: readyOf(Found),
+      last,
+      reason: Reason,
+      inUse: InUse,
+      createdMs: Date.parse(Found?.Created ?? ""),
     };
-    return { ready, reason: Reason, inUse: InUse, createdMs: Date.parse(Found?.Created ?? "") };
   }
 }
 

@@ -2,6 +2,7 @@ import type { Clock } from "../base/clock.ts";
 import { deepEqual } from "../base/deep-equal.ts";
 import { errorMessage, isSwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
+import { readService } from "../model/service/read-service.ts";
 import { type Duty, onChanges } from "../state/on-changes.ts";
 import type { StateStore } from "../state/ports.ts";
 import { neededImages } from "./core/rights.ts";
@@ -15,7 +16,7 @@ export const RECHECK_MS = 30_000;
 export interface ManagerCopiesDeps {
   readonly store: Pick<StateStore, "view" | "onCommit" | "onRestore">;
   readonly images: {
-    readonly store: Pick<ImageStore, "find" | "markUsed">;
+    readonly store: Pick<ImageStore, "find" | "markUsed" | "last">;
     readonly holds: Pick<ImageHolds, "keepOnly" | "hold">;
     readonly taker: Pick<ImageTaker, "take">;
   };
@@ -33,6 +34,15 @@ export async function keepCopies(deps: ManagerCopiesDeps, signal: AbortSignal): 
   let checked: readonly string[] | null = null;
   let dueMs = Number.POSITIVE_INFINITY;
   const step = async (): Promise<number | null> => {
+    await deps.images.store.last?.record(
+      store.view
+        .table("services")
+        .unordered()
+        .flatMap(({ spec }) => {
+          const { name: service, image, isCompose, oneOff } = readService(spec);
+          return isCompose && oneOff === null ? { service, image } : [];
+        }),
+    );
     const needed = [...neededImages(store.view)].sort();
     if (!deepEqual(needed, checked) || copies.lacksAny || clock.monoMs() >= dueMs) {
       const isDone = await copies.complete(needed, signal);

@@ -29,6 +29,7 @@ export interface ImageOffersDeps {
     | "offer"
     | "offerCopy"
     | "offerContent"
+    | "offerLast"
     | "volumesOf"
     | "find"
     | "hasNamed"
@@ -84,6 +85,11 @@ export class ImageOffers {
     const offered = await store.offerContent(image, signal);
     if (offered !== null && !neededImages(view).has(image)) this.#noteFresh(image);
     return offered;
+  }
+
+  /** See `ImageStore.offerLast`. Only for admins, because no registry has confirmed the caller. */
+  offerLast(name: string, signal: AbortSignal): Promise<ReadonlyMap<string, OfferedImage>> {
+    return this.#deps.store.offerLast(name, signal);
   }
 
   #noteFresh(image: string): void {

@@ -1,6 +1,7 @@
 import { statfs } from "node:fs/promises";
 import { connect } from "node:net";
 import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
+import { groupBy } from "../base/group-by.ts";
 import { MB } from "../base/units.ts";
 import type { ContainerdContent } from "../engine/containerd.ts";
 import type { DockerEngine, EngineBody } from "../engine/docker-engine.ts";
@@ -24,6 +25,7 @@ import { copyNameOf, neededAs } from "./core/registry-copies.ts";
 import { DamagedCopies, damagedImage } from "./damaged-copies.ts";
 import { EngineImages, type EngineImagesDeps, hasContainerdStore } from "./engine-images.ts";
 import { ImageHolds } from "./holds.ts";
+import type { LastImages } from "./last-images.ts";
 import { filesOfImage } from "./layer-files.ts";
 import type { PushedTags, Tag } from "./pushed-tags.ts";
 
@@ -71,9 +73,16 @@ export class ImageStore {
   readonly #images: EngineImages;
   readonly #pushed: PushedTags | null;
   readonly damaged: DamagedCopies;
+  readonly last?: LastImages | undefined;
 
   /** @param pushed - without it, the tags of pushes stay. */
-  constructor(engine: DockerEngine, deps: EngineImagesDeps, pushed: PushedTags | null = null) {
+  constructor(
+    engine: DockerEngine,
+    deps: EngineImagesDeps,
+    pushed: PushedTags | null = null,
+    last?: LastImages,
+  ) {
+    this.last = last;
     this.#pushed = pushed;
     this.#engine = engine;
     this.#deps = deps;
@@ -122,6 +131,19 @@ export class ImageStore {
   async offerContent(image: string, signal: AbortSignal): Promise<OfferedImage | null> {
     const found = await this.find(image, signal);
     return found === null ? null : offerOf(image, found);
+  }
+
+  /** By service, the latest first: the image that it last had by a registry's name, if this node has it. */
+  async offerLast(name: string, signal: AbortSignal): Promise<ReadonlyMap<string, OfferedImage>> {
+    const offers = new Map<string, OfferedImage>();
+    const all = (await this.last?.named(name)) ?? [];
+    for (const [image, users] of groupBy(all, one => one.image)) {
+      const copy = await this.copyOf(image, signal);
+      const found = await this.#images.inspect(nameOnNode(copy ?? image), signal);
+      if (found !== null)
+        for (const { service } of users) offers.set(service, offerOf(image, found));
+    }
+    return offers;
   }
 
   /** The VOLUME paths of a registry's image with a digest. It is pulled if this node lacks it. */

@@ -114,6 +114,7 @@ export const NO_OFFERS: ManagerParts["images"] = {
   mayOffer: async () => false,
   offer: async () => null,
   offerContent: async () => null,
+  offerLast: async () => new Map(),
   volumesOf: async () => [],
   isGenuine: async () => true,
   inUse: async () => null,

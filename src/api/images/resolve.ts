@@ -30,6 +30,11 @@ export interface ImageResolution {
   } | null;
   /** Why no registry gives the image; empty if one does, or if the name has the digest of a content. */
   readonly Reason: string;
+  /**
+   * For an admin whom the registry refuses: what services last had by this name, if the manager still has
+   * it. The latest comes first. COMPAT(0.5): absent.
+   */
+  readonly Last?: readonly { readonly Service: string; readonly Found: ImageResolution["Found"] }[];
   /** For a name with the digest of a content: the image that services run by this name, if any. */
   readonly InUse?: { readonly Image: string; readonly Layers: readonly string[] };
 }
@@ -62,7 +67,13 @@ export async function resolveImage(exchange: Exchange, image: string): Promise<I
   const answer = parseJson(body.toString("utf8"));
   if (status !== 200) {
     const { message = `status ${status}` } = fieldsOf(answer);
-    return resolutionOf(await offerByTag(exchange, image), String(message));
+    const last = exchange.limited === null ? await images.offerLast(image, signal) : [];
+    const Last = [...last].map(([Service, one]) => ({
+      Service,
+      Found: resolutionOf(one, "").Found,
+    }));
+    const own = resolutionOf(await offerByTag(exchange, image), String(message));
+    return Last.length === 0 ? own : { ...own, Last };
   }
   const { Descriptor, Platforms } = answer as Distribution;
   const name = nameWithTag(image);

@@ -15,6 +15,7 @@ import type { Rng } from "../../base/rng.ts";
 import type { SwarmEventRelay } from "../../control/event-relay.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import { ImageHolds } from "../../images/holds.ts";
+import { LastImages } from "../../images/last-images.ts";
 import { PushedTags } from "../../images/pushed-tags.ts";
 import { ImageStore } from "../../images/store.ts";
 import { type ImageSweepDeps, sweepImages } from "../../images/sweep.ts";
@@ -113,7 +114,11 @@ export class ClusterNode {
       join(workerDirOf(options.config.dataDir), "pushed-images.json"),
       logger,
     );
-    const store = new ImageStore(deps.engine, deps, pushed);
+    const last = new LastImages(
+      join(workerDirOf(options.config.dataDir), "last-images.json"),
+      logger,
+    );
+    const store = new ImageStore(deps.engine, deps, pushed, last);
     const managers = (): readonly string[] => this.#managersForImages();
     const dial = (addr: string, onread?: OnRead): Promise<Duplex> =>
       this.#clients.http(addr, onread);

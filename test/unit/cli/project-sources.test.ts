@@ -191,6 +191,12 @@ async function aLaptop(t: Test, machines = ["x86_64"], variables = {}) {
     const Platforms = [{ Architecture: "amd64", OS: "linux" }];
     if (Image === "db:1")
       return answer({ Found: { Image: "db:1@sha256:d", Platforms, Volumes: [] }, Reason: "" });
+    if (Image === "was:1") {
+      const Last = ["blog_web", "shop_web"].map(Service => {
+        return { Service, Found: { Image: `was:1@sha256:${Service}`, Platforms, Volumes: [] } };
+      });
+      return answer({ Found: null, Reason: "denied", Last });
+    }
     const Created = /^shop_sent:.*@sha384:(\d{4})/.exec(Image)?.[1];
     if (Created) return answer({ Found: { Image, Platforms, Volumes: [], Created }, Reason: "" });
     const isOther = "REPLACED" in variables && Image.includes("@");
@@ -421,6 +427,11 @@ t.test("an image that is not built comes from its registry, or else from this ma
     (await up(images("nowhere:1"))).error?.message,
     /image nowhere:1 of web is not available: denied/,
   );
+  t.match(await up(images("was:1")), {
+    sent: { "was:1": { image: "was:1@sha256:shop_web" } },
+    err: /warning: cannot pull was:1 \(denied\)/,
+  });
+  t.match((await up(images("was:1", "always"))).error?.message, /cannot pull/);
   const local = await up(images("mine:1"));
   const name = "shop_mine-1-df0ecf:swarmd-build";
   t.match(local, { sent: { "mine:1": { image: `${name}@${contentDigest(FOUND)}` } } });

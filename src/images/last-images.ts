@@ -1,0 +1,54 @@
+import { errorMessage } from "../base/errors.ts";
+import type { Logger } from "../base/logger.ts";
+import { ListFile } from "../files/list-file.ts";
+import { boundedText, fieldsOf } from "../model/api/untrusted.ts";
+import { isImageReference, taggedNameOf } from "../model/text/reference.ts";
+import { mayHaveCopy } from "./core/registry-copies.ts";
+
+/** Of services that were removed. */
+const REMEMBERED_MAX = 1_000;
+
+export interface LastImage {
+  readonly service: string;
+  readonly image: string;
+}
+
+/** Remembers the image of each service beyond its removal. An Engine pulls by digest, and knows no tag. */
+export class LastImages {
+  /** The last change first. */
+  readonly #file: ListFile<LastImage>;
+
+  constructor(path: string, logger: Logger) {
+    this.#file = new ListFile(path, readLast, error =>
+      logger.warn("cannot keep the list of deployed images", { error: errorMessage(error) }),
+    );
+  }
+
+  async record(present: readonly LastImage[]): Promise<void> {
+    const known = new Map((await this.#file.read()).map(one => [one.service, one.image]));
+    const changed = present.filter(({ service, image }) => known.get(service) !== image);
+    if (changed.length === 0) return;
+    const names = new Set(changed.map(({ service }) => service));
+    await this.#file.change(all =>
+      [...changed, ...all.filter(one => !names.has(one.service))].slice(
+        0,
+        present.length + REMEMBERED_MAX,
+      ),
+    );
+  }
+
+  /** The images of registries, with their digests, for which this name has stood. */
+  async named(name: string): Promise<readonly LastImage[]> {
+    const isMeant = (image: string): boolean =>
+      name.includes("@")
+        ? image === name
+        : taggedNameOf(image.replace(/@.*/, "")) === taggedNameOf(name);
+    return (await this.#file.read()).filter(({ image }) => mayHaveCopy(image) && isMeant(image));
+  }
+}
+
+function readLast(value: unknown): LastImage | null {
+  const { service, image } = fieldsOf(value);
+  const last = { service: boundedText(service), image: boundedText(image) };
+  return isImageReference(last.image) ? last : null;
+}
