@@ -125,7 +125,9 @@ export class LostHost {
         flags,
       );
     const lines = [...failures].map(([{ name }, why]) => `${name} is not restored: ${why}`);
-    throw new CliError(`${lines.join("\n")}\nTo try these again, repeat the command`);
+    if (due.some(({ volume }) => failures.has(volume)))
+      lines.push("To try these again, repeat the command");
+    throw new CliError(lines.join("\n"));
   }
 
   #each<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<readonly R[]> {

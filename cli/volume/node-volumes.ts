@@ -58,7 +58,8 @@ function removalText(volume: Volume): string {
   if (data !== "kept")
     return `${stays}: the cluster has lost its data, and ${usersText(volume)} starts with an empty volume`;
   return (
-    `${stays}: its tasks wait until the host joins again. To start them empty: ` +
+    `${stays}: its tasks wait until the host joins again. ` +
+    `If it has a backup: swarmd volume restore ${name}. To start them empty: ` +
     `swarmd service release ${service}.${slot}`
   );
 }
