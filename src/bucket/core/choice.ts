@@ -84,12 +84,22 @@ export function doubtsAbout(chosen: Chosen, all: readonly ListedBackup[]): reado
   // An empty database is hardly smaller than a small one.
   const replaced = earlier.find(one => one.generation !== generation);
   const successor = replaced && (earlier[earlier.indexOf(replaced) - 1] ?? chosen);
-  const [before, after] = [replaced, successor].map(one => one?.record?.history?.beganAtMs);
-  if (replaced && before && after && before !== after)
+  if (replaced && isLastOfProject(replaced, successor))
     add(`${name} was removed with its project, and this backup is of a new volume`, replaced, true);
   if (all[0]?.isForeign)
     doubts.push({ text: `another cluster has made a later backup of ${name}` });
   return doubts;
+}
+
+function isLastOfProject(backup: ListedBackup, next: ListedBackup | undefined): boolean {
+  const [before, after] = [backup, next].map(one => one?.record?.history?.beganAtMs);
+  return Boolean(before && after) && before !== after && backup.generation !== next?.generation;
+}
+
+/** The backups since the volume was last removed with its project. `all` has the newest first. */
+export function ofLastProject(all: readonly ListedBackup[]): readonly ListedBackup[] {
+  const end = all.findIndex((one, i) => isLastOfProject(one, all[i - 1]));
+  return end < 0 ? all : all.slice(0, end);
 }
 
 export interface History {

@@ -41,6 +41,8 @@ export interface Backup extends RowMeta {
    * generation is kept.
    */
   readonly generation: number;
+  /** When users have removed the volume, the oldest first. Later keys do not get the backups until then. */
+  readonly removedAtMs?: readonly number[];
   /** If no node has the volume, its tasks wait for a restore. False after a user gave up the data. */
   readonly isAwaited: boolean;
   readonly last: {

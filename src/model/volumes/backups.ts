@@ -29,7 +29,7 @@ export function newGeneration(
   view: StateView,
   names: readonly string[],
   nowMs: number,
-  fields: Pick<Partial<Backup>, "isAwaited" | "last" | "order"> = {},
+  fields: Pick<Partial<Backup>, "isAwaited" | "last" | "order" | "removedAtMs"> = {},
 ): readonly Change[] {
   return names.flatMap((id): readonly Change[] => {
     const row = backupOf(view, id);
@@ -48,6 +48,23 @@ export function giveUpData(
   nowMs: number,
 ): readonly Change[] {
   return newGeneration(view, names, nowMs, { isAwaited: false });
+}
+
+/** Like `giveUpData`, when the volume is removed. Its name may go to another owner. */
+export function removeData(view: StateView, name: string, nowMs: number): readonly Change[] {
+  const needed = new Set(
+    view
+      .table("access")
+      .unordered()
+      .map(key => lastRemoval(view, name, key.createdAtMs)),
+  );
+  const earlier = backupOf(view, name)?.removedAtMs?.filter(atMs => needed.has(atMs)) ?? [];
+  return newGeneration(view, [name], nowMs, { isAwaited: false, removedAtMs: [...earlier, nowMs] });
+}
+
+/** When the volume was last removed until that time. */
+export function lastRemoval(view: StateView, name: string, untilMs: number): number | undefined {
+  return backupOf(view, name)?.removedAtMs?.findLast(atMs => atMs <= untilMs);
 }
 
 /** Whether a restore has yet to read the copy that the volume's node holds. */

@@ -1,10 +1,13 @@
 import t from "tap";
 import { GIB } from "../../../src/base/units.ts";
 import { newBackup } from "../../../src/bucket/core/bucket-view.ts";
+import { withheldUntil } from "../../../src/bucket/core/former-owners.ts";
 import { lastOrderOf, writerOf } from "../../../src/bucket/core/receipts.ts";
 import type { BucketCatalog, NodeAsker } from "../../../src/control/ports.ts";
 import type { Snapshot } from "../../../src/model/node/backup-work.ts";
+import { STACK_LABEL } from "../../../src/model/state/stack-names.ts";
 import { OWN_FEATURES } from "../../../src/model/validation/state-features.ts";
+import { removeData } from "../../../src/model/volumes/backups.ts";
 import { slotVolumeId } from "../../../src/model/volumes/slot-volumes.ts";
 import { anId, create, never, refusal } from "../../support/control-calls.ts";
 import { controlRig, SELF_ID } from "../../support/control-rig.ts";
@@ -14,6 +17,7 @@ import { aNode, aStatus, aTask } from "../../support/rows.ts";
 /** What the operations of the bucket refuse, and where a restore goes. */
 
 const ACCESS = { address: "/mnt/backups", credentials: {}, password: "p".repeat(32) };
+const ABLE = { backsUp: true, compose: true } as const;
 const RESTORE = { id: "restore", name: "data", to: "", atMs: null, force: false, isPlan: false };
 
 function aSnapshot(digit: number, bytes = 100): Snapshot {
@@ -75,7 +79,7 @@ async function world(form: DataForm = { data: "keep" }) {
   });
   for (const id of ["w1", "w2"]) {
     const { description, ...node } = aNode({ id });
-    const row = { ...node, description: description && { ...description, backsUp: true as const } };
+    const row = { ...node, description: description && { ...description, ...ABLE } };
     store.put({ op: "create", table: "nodes", row });
   }
   const serviceId = await create(rig, dataSpec("db", { volumes: ["data", "wal"], ...form }));
@@ -325,4 +329,55 @@ t.test("the list of backups is refused for a name that nobody knows", async t =>
     await refusal(rig, "volume.snapshots", { name: "dtaa" }),
     "no service has volume dtaa, and the bucket has no backup of it",
   );
+});
+
+t.test("a project's key does not get the backups of a volume that was removed before", async t => {
+  const { store } = await world();
+  const right = { role: "deploy", project: "db" } as const;
+  const row = { ...right, id: "k", name: "dev", address: "", expiresAtMs: 1e15, usedAtMs: 0 };
+  store.put({ op: "create", table: "access", row });
+  const madeMs = store.view.table("access").get("k")?.createdAtMs ?? 0;
+  const until = () => withheldUntil(store.view, { name: "dev", rights: [right] }, "data", madeMs);
+  t.equal(until(), undefined);
+  for (const ms of [-1, 1, 2]) store.put(...removeData(store.view, "data", madeMs + ms));
+  t.equal(until(), madeMs - 1, "its own removals change nothing");
+  t.equal(withheldUntil(store.view, null, "data", madeMs), undefined);
+});
+
+t.test("an earlier project of that name is no rival when the host is lost", async t => {
+  const rig = await world();
+  rig.bucket.snapshots = [aSnapshot(2), aSnapshot(1, GIB)].map(one => {
+    const history = { beganAtMs: one.atMs, release: 1, code: "", jobs: [], others: [], gaps: [] };
+    return { ...one, generation: one.atMs, record: { volumes: [], oldDumps: [], history } };
+  });
+  const plan = () => rig.client.call("volume.restore", { ...RESTORE, isPlan: true }, never);
+  t.same((await plan()).rivals, [1]);
+  rig.loseHost();
+  t.same((await plan()).rivals, []);
+});
+
+t.test("a lost volume is restored beside the other data of its project", async t => {
+  for (const nodeId of ["w2", "w3"]) {
+    const rig = await world();
+    const { store } = rig;
+    const { description, ...node } = aNode({ id: "w3" });
+    const row = { ...node, description: description && { ...description, ...ABLE } };
+    store.put({ op: "create", table: "nodes", row });
+    await create(rig, dataSpec("web", { data: "keep", volumes: ["up"] }));
+    for (const { id, spec } of [...store.view.table("services").all()]) {
+      const Labels = { ...spec.Labels, "swarmd.compose": "true", [STACK_LABEL]: "blog" };
+      store.put({ op: "patch", table: "services", id, fields: { spec: { ...spec, Labels } } });
+    }
+    const place = { id: slotVolumeId(nodeId, "up"), name: "up", nodeId, releasedTask: null };
+    store.put({
+      op: "create",
+      table: "volumes",
+      row: { ...place, serviceName: "web", slot: 1, kind: "kept" },
+    });
+    rig.loseHost();
+    t.equal(
+      (await rig.client.call("volume.restore", { ...RESTORE, isPlan: true }, never)).to,
+      nodeId,
+    );
+  }
 });

@@ -5,12 +5,16 @@ import {
   copiedTogether,
   doubtsAbout,
   type History,
+  ofLastProject,
   preferred,
 } from "../../../bucket/core/choice.ts";
+import { withheldUntil } from "../../../bucket/core/former-owners.ts";
 import { backupPolicyOf } from "../../../bucket/core/policy.ts";
 import type { ListedBackup } from "../../../model/answers/bucket-views.ts";
 import type { Snapshot } from "../../../model/node/backup-work.ts";
 import { backupOf } from "../../../model/volumes/backups.ts";
+import { homesOf } from "../../../model/volumes/homes.ts";
+import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { namesInCluster } from "../../../volumes/core/listing.ts";
 import type { OperationContext } from "../../context.ts";
 import { refuse, rpcError } from "../../core/errors.ts";
@@ -19,16 +23,20 @@ import { theBucket } from "./bucket.ts";
 
 /** Reads the bucket, and chooses the backups for a restore or an export. */
 
-/** The complete backups, the newest first. */
+/** The complete backups that the caller may have, the newest first. */
 export async function backupsOf(
   ctx: OperationContext,
   name: string,
 ): Promise<readonly ListedBackup[]> {
   checkName(name);
-  return ctx.catalog.list(theBucket(ctx.view), name, ctx.signal).catch((error: unknown) => {
-    ctx.signal.throwIfAborted();
-    return refuse(`cannot read the backups of volume ${name}: ${errorMessage(error)}`);
-  });
+  const all = await ctx.catalog
+    .list(theBucket(ctx.view), name, ctx.signal)
+    .catch((error: unknown) => {
+      ctx.signal.throwIfAborted();
+      return refuse(`cannot read the backups of volume ${name}: ${errorMessage(error)}`);
+    });
+  const untilMs = withheldUntil(ctx.view, ctx.person, name, ctx.nowMs);
+  return untilMs === undefined ? all : all.filter(({ atMs }) => atMs > untilMs);
 }
 
 /** Its fingerprints depend on the values of variables, which not every user may know. */
@@ -57,7 +65,13 @@ async function historyOf(
   return { name, policy: `${schedule} ${pauseLimitMs}`, all, candidates: preferred(all, atMs) };
 }
 
-function lackOf({ view }: OperationContext, { name, all }: History): string {
+function lackOf({ view, person, nowMs }: OperationContext, { name, all }: History): string {
+  if (withheldUntil(view, person, name, nowMs) !== undefined) {
+    return (
+      `volume ${name} has no such backup. An earlier volume of that name was removed before your key ` +
+      "was made: ask an admin for its backups"
+    );
+  }
   if (all.length > 0) {
     return (
       `the bucket has no backup of volume ${name} from that time or earlier: ` +
@@ -133,7 +147,11 @@ export async function chooseBackups(
   for (const history of all) {
     const one = chosen.find(({ name }) => name === history.name);
     if (one?.isForeign) ctx.warn(`another cluster has made this backup of ${one.name}`);
-    for (const { text, rival } of one && atMs === null ? doubtsAbout(one, history.all) : []) {
+    const homes = homesOf(ctx.view, history.name);
+    // After the loss of a host, the user wants the data that it had.
+    const isLost = homes.length > 0 && homes.every(home => isGone(nodeOf(ctx.view, home.nodeId)));
+    const compared = isLost ? ofLastProject(history.all) : history.all;
+    for (const { text, rival } of one && atMs === null ? doubtsAbout(one, compared) : []) {
       ctx.warn(`${text}: see swarmd volume backup --list ${history.name}`);
       if (rival !== undefined) rivals.add(rival.atMs);
     }
