@@ -5,8 +5,9 @@ import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { backupOf, bucketOf } from "../../model/volumes/backups.ts";
-import { homesOf, hostOfVolume } from "../../model/volumes/homes.ts";
+import { homesOf, hostOfVolume, recordOn } from "../../model/volumes/homes.ts";
 import { claimedVolumes, otherClaimant, wasOfOtherProject } from "../../model/volumes/owners.ts";
+import { isDormant } from "../../model/volumes/superseded.ts";
 import { keepsData, mountedNames } from "../../model/volumes/users.ts";
 import type { OperationContext } from "../context.ts";
 import { refusePlainly } from "../core/errors.ts";
@@ -62,7 +63,7 @@ export async function locateKeptVolumes(
     const copies = [...reports].flatMap(([id, { volumes }]) =>
       volumes
         .filter(one => one.name === name)
-        .map(one => ({ ...one, host: nodeHostname(view, id) })),
+        .map(one => ({ ...one, nodeId: id, host: nodeHostname(view, id) })),
     );
     for (const { host, containers } of copies) {
       if (containers.length === 0) continue;
@@ -70,7 +71,9 @@ export async function locateKeptVolumes(
     }
     const [home] = homesOf(view, name);
     if (home !== undefined) return hostOfVolume(view, home);
-    const unknown = view.volumesNamed(name).length === 0 ? copies : [];
+    const old = copies.find(({ nodeId }) => recordOn(view, nodeId, name)?.isSuperseded);
+    if (old !== undefined) refuseOldCopy(old.host, name);
+    const unknown = view.volumesNamed(name).every(row => isDormant(view, row)) ? copies : [];
     const local = unknown.filter(({ obstacle }) => obstacle === "").map(({ host }) => host);
     if (local.length > 1) {
       refusePlainly(
@@ -87,6 +90,13 @@ export async function locateKeptVolumes(
     return unknown[0]?.host ?? "";
   };
   return { volumes: Object.fromEntries(names.map(name => [name, hostFor(name)])), obstacles };
+}
+
+function refuseOldCopy(host: string, name: string): never {
+  return refusePlainly(
+    `${host} has returned with an old copy of volume ${name}, which was replaced or removed meanwhile. ` +
+      `To start empty: swarmd volume rm ${host}/${name}. To use that data: swarmd volume use ${host}/${name}`,
+  );
 }
 
 /** Says if there is no bucket. After `compose down -v`, a volume starts empty although one has its data. */

@@ -25,6 +25,8 @@ export interface SlotVolume extends RowMeta {
   readonly serviceId?: string;
   /** Set when the node is removed, so that the host is recognized if it joins again. */
   readonly hostname?: string;
+  /** The cluster has gone on without this copy, and removed its host. Only a user makes it a home. */
+  readonly isSuperseded?: true;
   /** Moves copy it with the data. A left volume with the lineage of the home is an older state of it. */
   readonly lineage?: string;
   /** What the leader has last had written on the node's disk, or has read there. */

@@ -66,7 +66,7 @@ const WAIT_REASONS = {
   },
   oldCopy: {
     text: "waits, because the only suitable node has the old copy {volume}",
-    meaning: "The volume was moved away from that node, and its new home is lost.",
+    meaning: "The volume was moved, restored elsewhere or removed, and has no home now.",
     remedy: "Go back to the old copy (`swarmd volume use`), or remove it: `swarmd volume rm`.",
   },
   doubt: {

@@ -7,6 +7,7 @@ import type { SlotVolume } from "../../model/state/volume-rows.ts";
 import { awaitsRestore, giveUpData } from "../../model/volumes/backups.ts";
 import { leaveChanges, tasksMounting } from "../../model/volumes/homes.ts";
 import { tiesOf } from "../../model/volumes/slot-volumes.ts";
+import { supersede } from "../../model/volumes/superseded.ts";
 import { isKept, keepsData, namesOfSlot, withCompanions } from "../../model/volumes/users.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 import { compareByAge } from "./draft.ts";
@@ -79,7 +80,7 @@ export function releaseChanges(
     ...silent.map(task => givenUp(task, "the slot was released while the node was down", nowMs)),
     ...volumes.flatMap((volume): readonly Change[] => {
       const isRemoved = nodeOf(view, volume.nodeId) === undefined;
-      if (isRemoved) return [{ op: "delete", table: "volumes", id: volume.id }];
+      if (isRemoved) return [supersede(view, volume)];
       return leaveChanges(view, volume, { releasedTask: last?.id ?? "" });
     }),
   ];

@@ -66,6 +66,8 @@ export class DataPlacement {
       home === "" ? this.#anywhere(group, task, need) : this.#on(home, group, task, need);
     if ("wait" in place) return place;
     const nodeId = place.node.id;
+    const old = need.kept.map(name => recordOn(view, nodeId, name)).find(one => one?.isSuperseded);
+    if (old !== undefined) return { wait: oldCopyWait(view, old) };
     const doubted = [...need.kept, ...need.plain]
       .flatMap(name => recordOn(view, nodeId, name) ?? [])
       .find(isInDoubt);

@@ -11,6 +11,7 @@ import { AS_HOME, AS_LEFT, readVolume } from "../../model/volumes/read-volume.ts
 import { isTie, slotVolumeId, tiesOf, volumesOfSlot } from "../../model/volumes/slot-volumes.ts";
 import { standbyView } from "../../model/volumes/standby-view.ts";
 import { standbysOf } from "../../model/volumes/standbys.ts";
+import { isDormant } from "../../model/volumes/superseded.ts";
 import { isKept, isRemote, mountedNames, usersOf } from "../../model/volumes/users.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 
@@ -38,7 +39,7 @@ function isKeptRecord(view: StateView, volume: VolumeFields): boolean {
 function viewOf(view: StateView, volume: VolumeFields): VolumeView {
   const { name, nodeId, serviceName: service, slot } = volume;
   const record = readVolume(volume);
-  const isBehind = record.state === "left" && record.owner === "plain";
+  const isBehind = record.state === "left" && record.owner === "plain" && !volume.isSuperseded;
   const state = isInUse(view, volume) ? "in use" : isBehind ? "left behind" : "left";
   const row = isHome(volume)
     ? standbysOf(view, [name]).find(one => one.homeId === nodeId)
@@ -124,7 +125,7 @@ export function allVolumes(
   });
   const rows = [...copies, ...mounted.values(), ...view.table("volumes").all()];
   return [...new Map(rows.map(row => [row.id, row])).values()]
-    .filter(({ name }) => !isRemote(view, name))
+    .filter(row => !isRemote(view, row.name) && !isDormant(view, row))
     .map(row => {
       const users = usersOf(view, row.name).map(({ service }) => service);
       const isRecorded = recordOn(view, row.nodeId, row.name) !== undefined;

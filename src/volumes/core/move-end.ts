@@ -15,6 +15,7 @@ import { isHeldBy, MOVE_KINDS } from "../../model/volumes/moves.ts";
 import { AS_HOME, AS_LEFT, ownedBy } from "../../model/volumes/read-volume.ts";
 import { slotVolumeId } from "../../model/volumes/slot-volumes.ts";
 import { hasAllWrites, standbysAfter } from "../../model/volumes/standbys.ts";
+import { supersede } from "../../model/volumes/superseded.ts";
 import { usersOf } from "../../model/volumes/users.ts";
 import { patchMove } from "../../orchestrator/core/move-planner.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
@@ -109,7 +110,7 @@ export function commitChanges(view: StateView, move: VolumeMove): readonly Chang
     .filter(({ nodeId }) => isFormer(move, nodeId));
   const left = former.flatMap((home): readonly Change[] => {
     const isRemoved = view.table("nodes").get(home.nodeId) === undefined;
-    if (isRemoved) return [{ op: "delete", table: "volumes", id: home.id }];
+    if (isRemoved) return [supersede(view, home)];
     if (isCopy) return leaveChanges(view, home, { lineage: lineageOf(view, move, home.name) });
     const standby = view.table("standbys").get(move.standbyId ?? "");
     if (!standby?.copy) return leaveChanges(view, home);

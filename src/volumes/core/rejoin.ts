@@ -1,11 +1,21 @@
+import type { FoundVolume } from "../../model/node/volume-work.ts";
 import type { Change } from "../../model/state/change.ts";
 import { hostnameOf, type Node } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { SlotVolume } from "../../model/state/volume-rows.ts";
-import { forgetRuns, isHome, recordOn } from "../../model/volumes/homes.ts";
+import {
+  forgetRuns,
+  homesOf,
+  hostOfVolume,
+  isHome,
+  recordOn,
+  tasksMounting,
+} from "../../model/volumes/homes.ts";
 import { lostWritesOf } from "../../model/volumes/lost-writes.ts";
+import { moveOf } from "../../model/volumes/moves.ts";
 import { readVolume } from "../../model/volumes/read-volume.ts";
 import { slotVolumeId } from "../../model/volumes/slot-volumes.ts";
+import { isDormant, supersede } from "../../model/volumes/superseded.ts";
 import { isKept } from "../../model/volumes/users.ts";
 
 /** A host that leaves the cluster and joins again is another node, with the same volumes. */
@@ -25,6 +35,8 @@ export function recordsAfterRemoval(view: StateView, nodeId: string): readonly C
     const stays =
       isSetAside ||
       (state === "home" && owner !== "stateful" && (owner === "kept" || isKept(view, name)));
+    const isOld = state === "left" || state === "moved";
+    if (!stays && isOld && (owner !== "plain" || row.isSuperseded)) return supersede(view, row);
     if (!stays || node === undefined) return { op: "delete", table: "volumes", id };
     return {
       op: "patch",
@@ -59,7 +71,7 @@ export function possibleRejoins(view: StateView): readonly Rejoin[] {
       const isPlain = readVolume(volume).owner === "plain" && !isKept(view, name);
       const mayFollow = isPlain || lostWritesOf(volume) !== undefined;
       const isLost = old === undefined || (old.status.state === "down" && mayFollow);
-      if (!isLost) return [];
+      if (!isLost || isDormant(view, volume)) return [];
       return view
         .nodesByHostname(old === undefined ? hostname : hostnameOf(old))
         .filter(
@@ -81,4 +93,26 @@ export function rejoinChanges(view: StateView, { volume, node }: Rejoin): readon
     { op: "delete", table: "volumes", id: volume.id, ifVersion: version },
     { op: "create", table: "volumes", row },
   ];
+}
+
+/**
+ * Records a copy that a node has reported, if it is a superseded one. Its mark shows that also on a host
+ * with a new name. A volume that docker compose has made has no mark.
+ */
+export function returnChanges(
+  view: StateView,
+  node: Node,
+  { name, mark }: FoundVolume,
+): readonly Change[] {
+  const dormant = view.volumesNamed(name).filter(row => isDormant(view, row));
+  if (dormant.length === 0 || recordOn(view, node.id, name) || moveOf(view, name)) return [];
+  const isOfHost = (row: SlotVolume): boolean => hostOfVolume(view, row) === hostnameOf(node);
+  const mayBeHome =
+    homesOf(view, name).some(isOfHost) || tasksMounting(view, node.id, [name]).length > 0;
+  if (mayBeHome) return [];
+  const volume =
+    dormant.find(
+      row => mark?.index && row.mark?.index === mark.index && row.mark.isLeft === mark.isLeft,
+    ) ?? dormant.find(row => isOfHost(row) && (mark !== undefined || row.mark === undefined));
+  return volume === undefined ? [] : rejoinChanges(view, { volume, node });
 }

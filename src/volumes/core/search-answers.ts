@@ -83,5 +83,5 @@ export function findingsOf(
 export function isReleased({ view, task, service }: Findings, { node, name }: Copy): boolean {
   const known = recordOn(view, node.id, name);
   const isOwn = known?.serviceName === service.spec.Name && known?.slot === task.slot;
-  return isOwn && !isHome(known);
+  return known?.isSuperseded === true || (isOwn && !isHome(known));
 }

@@ -11,6 +11,7 @@ import { hasSameVolumesOnAllNodes, tiesOf, volumesOn } from "../../model/volumes
 import type { Mounting } from "../../model/volumes/users.ts";
 import { elapsedMs } from "../../orchestrator/core/elapsed.ts";
 import { isUnplaced } from "../../orchestrator/core/free-places.ts";
+import { returnChanges } from "./rejoin.ts";
 import { findingsOf, type VolumeAnswers, type VolumeSearch } from "./search-answers.ts";
 import { noteOf } from "./search-note.ts";
 import { keptNamesOfSlot, searchPolicyOf } from "./search-policy.ts";
@@ -94,6 +95,10 @@ export function volumeChanges(
   if (!isAnswered) return [];
   const policy = searchPolicyOf(task);
   const findings = findingsOf(view, search, answers);
+  for (const copy of findings.copies) {
+    const returned = returnChanges(view, copy.node, copy);
+    if (returned.length > 0) return returned;
+  }
   const { changes: corrections, asksAgain } = policy.correct(findings);
   if (asksAgain) return corrections;
   const added = policy.choose(findings);

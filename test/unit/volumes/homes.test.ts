@@ -3,6 +3,7 @@ import { MS_PER_HOUR } from "../../../src/base/units.ts";
 import { nodeRemoval } from "../../../src/control/ops/nodes/nodes.ts";
 import { homesOf } from "../../../src/model/volumes/homes.ts";
 import { keptVolumes } from "../../../src/volumes/core/listing.ts";
+import { returnChanges } from "../../../src/volumes/core/rejoin.ts";
 import { DataCluster, type DataForm, dataSpec } from "../../support/data-cluster.ts";
 import { aStatus } from "../../support/rows.ts";
 
@@ -332,3 +333,45 @@ t.test("records wait for the last manager of an earlier release", async t => {
   t.ok(sim.rest().store.view.table("volumes").get("n2/data"));
   t.same(sim.wanted("db"), before);
 });
+
+for (const when of ["before", "after"]) {
+  t.test(`a copy that was replaced ${when} the removal of its host is not adopted`, async t => {
+    const sim = withDb({ data: "keep" }).remove("load").rest();
+    const { store } = sim;
+    const node = store.view.table("nodes").get("n2");
+    if (node === undefined) throw new Error("no node");
+    const replace = (): void => {
+      sim.volumes.set("n1", new Map([["data", 1]]));
+      sim.move(["data"], "", "n1").rest();
+    };
+    if (when === "before") replace();
+    if (when === "after") sim.containers.clear();
+    store.put(...nodeRemoval(store.view, "n2", sim.clock.nowMs()));
+    if (when === "after") replace();
+    sim.remove("db").rest().volumes.delete("n1");
+    store.put({ op: "delete", table: "volumes", id: "n1/data" });
+    t.same(sim.listing(), []);
+    sim.volumes.set("again", new Map([["data", 1]]));
+    store.put({ op: "create", table: "nodes", row: { ...node, id: "again" } });
+    t.match(sim.deploy("new", { data: "keep", host: "==n2" }).where("new"), /^waits.* old copy n2/);
+    t.same(sim.listing(), ["n2/data left"]);
+    t.match(sim.move(["data"], "", "again").where("new"), /^again/, "the user may choose it");
+  });
+}
+
+t.test(
+  "a superseded copy is known by its mark, and a volume of docker compose is not one",
+  async t => {
+    const { store, clock } = withDb({ data: "keep" }).move(["data"], "n2", "n1").rest();
+    const [same, renamed] = ["n2", "n3"].map(id => store.view.table("nodes").get(id));
+    if (same === undefined || renamed === undefined) throw new Error("no node");
+    const mark = { isLeft: false, index: 7 };
+    store.put({ op: "patch", table: "volumes", id: "n2/data", fields: { mark } });
+    store.put(...nodeRemoval(store.view, "n2", clock.nowMs()));
+    const found = { name: "data", changedAtMs: 1 };
+    t.same(returnChanges(store.view, { ...same, id: "again" }, found), []);
+    t.match(returnChanges(store.view, renamed, { ...found, mark }).at(-1), {
+      row: { id: "n3/data", isSuperseded: true },
+    });
+  },
+);

@@ -10,7 +10,7 @@ import type { Change } from "../../../model/state/change.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import { isTerminal } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { giveUpData } from "../../../model/volumes/backups.ts";
+import { backupOf, removeData } from "../../../model/volumes/backups.ts";
 import {
   forgetRuns,
   hostOfVolume,
@@ -20,6 +20,7 @@ import {
 } from "../../../model/volumes/homes.ts";
 import { moveOf, whyMoving } from "../../../model/volumes/moves.ts";
 import { withoutStandby } from "../../../model/volumes/standbys.ts";
+import { supersede } from "../../../model/volumes/superseded.ts";
 import { isKept, keepsData, mountedNames } from "../../../model/volumes/users.ts";
 import { holdOf, releaseChanges } from "../../../orchestrator/core/slot-release.ts";
 import { fenced } from "../../../volumes/core/guard.ts";
@@ -171,6 +172,8 @@ async function removeVolume(
       await askNode(askerOf(ctx), nodeId, { kind: "remove-volume", name: permit.name }, ctx.signal);
     await againIfStale(() => submitInParts(ctx, withoutRecord(ctx, nodeId, name)));
   });
+  if (volume !== undefined && isHome(volume) && backupOf(view, name)?.last)
+    ctx.warn(`the backups of ${name} remain in the bucket: swarmd volume backup --list ${name}`);
   return {};
 }
 
@@ -184,8 +187,10 @@ function withoutRecord(
   if (volume === undefined) return [];
   const isGivenUp = isHome(volume) && moveOf(view, name) === undefined;
   return [
-    { op: "delete", table: "volumes", id: volume.id, ifVersion: volume.version },
-    ...(isGivenUp ? [...giveUpData(view, [name], nowMs), ...withoutStandby(view, name)] : []),
+    view.table("nodes").get(nodeId) === undefined
+      ? supersede(view, volume)
+      : { op: "delete", table: "volumes", id: volume.id, ifVersion: volume.version },
+    ...(isGivenUp ? [...removeData(view, name, nowMs), ...withoutStandby(view, name)] : []),
   ];
 }
 
