@@ -7,19 +7,24 @@ const SHORT_LEVELS = ["check", "unit", "process"];
 export const LONG_FILES = [
   "test/process/access-log.test.ts",
   "test/process/commands-end.test.ts",
+  "test/process/demo.test.ts",
   "test/process/first-hour.test.ts",
   "test/process/leaks.test.ts",
+  "test/process/older-disk.test.ts",
   "test/process/page.test.ts",
   "test/process/slow-plan.test.ts",
   "test/process/wrong-clock.test.ts",
   "test/unit/compose/histories.test.ts",
   "test/unit/daemon/lifecycle.test.ts",
   "test/unit/model/linear-work.test.ts",
+  "test/unit/orchestrator/upheaval.test.ts",
+  "test/unit/standby/seeds.test.ts",
+  "test/unit/tests/sim-project.test.ts",
   "test/unit/tests/sim-seeds.test.ts",
   "test/unit/volumes/upheaval.test.ts",
 ];
 
-export const SHORT_E2E = e2e("cluster", "data", "edge", "order", "overlay-names");
+export const SHORT_E2E = e2e("cluster", "data", "order", "overlay-names");
 
 /** The levels that CI has whole. */
 const CI_LEVELS = [...SHORT_LEVELS, "integration", "chaos"];
@@ -32,7 +37,7 @@ export const CI_E2E = [
   ...SHORT_E2E,
   ...e2e("access", "attention", "clients", "companions", "containers", "databases", "disks"),
   ...e2e("moves", "overlay-encrypted", "overlay-faults", "recovery", "standby", "stateful"),
-  ...e2e("history", "judged-releases", "lost-host", "sick-hosts", "upgrade"),
+  ...e2e("edge", "history", "judged-releases", "lost-host", "sick-hosts", "upgrade"),
 ].sort();
 
 function e2e(...names: readonly string[]): readonly string[] {
