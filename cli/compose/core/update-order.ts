@@ -17,9 +17,21 @@ export interface OrderDeps {
   builtImage(service: string): string | null;
 }
 
-function takesRequests({ ports = [], expose = [], healthcheck, deploy }: ComposeService): boolean {
-  const hasCheck = healthcheck !== undefined && healthcheck.disable !== true;
-  return ports.length + expose.length > 0 || hasCheck || deploy?.labels?.[HOST_LABEL] !== undefined;
+/** Workers and schedulers have checks that look at a process or a file. A scheduler must not run twice. */
+const LOCAL_CHECK = /^(?:true|test|\[|find|stat|pgrep|pidof|ps|kill|celery)(?: |$)/;
+const NETWORK_CHECK = /curl|wget|http|localhost|127\.0\.0\.1/;
+
+function takesRequests(name: string, service: ComposeService, file: ComposeFile): boolean {
+  const { ports = [], expose = [], healthcheck, deploy } = service;
+  if (ports.length + expose.length > 0 || deploy?.labels?.[HOST_LABEL] !== undefined) return true;
+  if (healthcheck === undefined || healthcheck.disable === true) return false;
+  const check = healthcheck.test?.slice(1).join(" ") ?? "";
+  return (
+    !LOCAL_CHECK.test(check) ||
+    NETWORK_CHECK.test(check) ||
+    hasReplicas(service) ||
+    servicesOf(file).some(([, other]) => other.depends_on?.some(one => one.name === name))
+  );
 }
 
 function isLongRunning(service: ComposeService): boolean {
@@ -93,8 +105,9 @@ export function withUpdateOrders(
       const why =
         obstacle(name, service, file, deps) ??
         (writer === undefined ? null : `runs with ${writer}, which has data`);
-      if (why !== null && takesRequests(service)) stopping.push({ service: name, why });
-      order = why === null && takesRequests(service) ? "start-first" : "stop-first";
+      const isServer = takesRequests(name, service, file);
+      if (why !== null && isServer) stopping.push({ service: name, why });
+      order = why === null && isServer ? "start-first" : "stop-first";
     }
     const configs = {
       update_config: { ...update, order },

@@ -335,6 +335,20 @@ t.test("the label of a host name gets the only port", async t => {
   t.equal(spec("two").Labels?.["swarmd.host"], "d.test");
 });
 
+t.test("a check of a process does not make a scheduler run twice", async t => {
+  const { spec } = await translated(
+    t,
+    `services:
+      beat: {build: ., healthcheck: {test: pgrep -f beat}}
+      fpm: {build: ., healthcheck: {test: [CMD, pgrep, fpm]}}
+      api: {build: ., healthcheck: {test: node check.js}, depends_on: [fpm]}`,
+  );
+  t.same(
+    ["beat", "fpm", "api"].map(name => spec(name).UpdateConfig?.Order),
+    ["stop-first", "start-first", "start-first"],
+  );
+});
+
 t.test("a new task starts first only if two can run at once", async t => {
   const { spec, notes, request } = await translated(
     t,
