@@ -1,6 +1,7 @@
 import { readService } from "../../model/service/read-service.ts";
 import { mayOverlap } from "../../model/service/relocation.ts";
-import type { Task } from "../../model/state/rows.ts";
+import { circleThrough, servicesAfter } from "../../model/service/start-order.ts";
+import type { Service, Task } from "../../model/state/rows.ts";
 import { isTerminal, isWanted, wasInterrupted, withReason } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";
@@ -268,10 +269,22 @@ function isLost(draft: ServiceDraft, task: Task): boolean {
 }
 
 /** A project's job, such as a migration, may not bear being stopped half-way. Swarm mode stops others. */
-function outlastsDrain({ service }: ServiceDraft, task: Task): boolean {
+function outlastsDrain({ service, view }: ServiceDraft, task: Task): boolean {
   const { isCompose, isJob, schedule, oneOff } = readService(service.spec);
   const isStep = isCompose && isJob && schedule === null && oneOff === null;
-  return isStep && mayHaveStarted(task);
+  return (isStep && mayHaveStarted(task)) || isNeededOnNode(view, service, task);
+}
+
+/** A drain keeps the stop order, so that a worker can still tell its queue that a job is done. */
+function isNeededOnNode(view: StateView, service: Service, { nodeId, status }: Task): boolean {
+  if (status.state !== "running" || nodeOf(view, nodeId)?.spec.Availability !== "drain")
+    return false;
+  const isEndingHere = (other: Task): boolean =>
+    other.nodeId === nodeId && other.status.state === "running";
+  return (
+    servicesAfter(view, service).some(({ id }) => view.tasksOfService(id).some(isEndingHere)) &&
+    circleThrough(view, service) === null
+  );
 }
 
 function staysForFirstRun(

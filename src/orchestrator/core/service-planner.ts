@@ -21,7 +21,7 @@ import { planGlobal } from "./global.ts";
 import { heirsOf } from "./handover.ts";
 import { endEarlier, planGlobalJob, planReplicatedJob, planScheduledRun } from "./jobs.ts";
 import { explainOrder, planMembers, removableNow } from "./members.ts";
-import { mayRun } from "./nodes.ts";
+import { mayRun, nodeOf } from "./nodes.ts";
 import { preparesFirst } from "./policy.ts";
 import { cancelFailedMoves, startRelocations } from "./relocation.ts";
 import { planReplicas } from "./replicated.ts";
@@ -133,7 +133,7 @@ function keysOfTask(before: Task | null, after: Task | null, view: StateView): I
   const task = after ?? before;
   if (task === null || task.serviceId === "") return [];
   if (before !== null && mayRun(view, before) && (after === null || !mayRun(view, after))) {
-    return [...servicesOfTask(task, view), ...heirsOf(view, task)];
+    return [...servicesOfTask(task, view), ...heirsOf(view, task), ...awaitedInDrain(view, task)];
   }
   if (before === null || after === null) return servicesOfTask(task, view);
   const isAsBefore =
@@ -145,6 +145,14 @@ function keysOfTask(before: Task | null, after: Task | null, view: StateView): I
     before.relocation === after.relocation &&
     (isAsBefore || !isMilestone(after, view));
   return same ? [] : servicesOfTask(task, view);
+}
+
+/** The services whose tasks may stay on a drained node until this one has ended. */
+function awaitedInDrain(view: StateView, { nodeId }: Task): readonly string[] {
+  if (nodeOf(view, nodeId)?.spec.Availability !== "drain") return [];
+  return view
+    .tasksOfNode(nodeId)
+    .flatMap(task => (task.desiredState === "running" && task.serviceId) || []);
 }
 
 /**

@@ -14,6 +14,7 @@ import type { Service } from "../../../src/model/state/rows.ts";
 import { compareTaskStates, isWanted } from "../../../src/model/state/task-state.ts";
 import { specOfTask } from "../../../src/model/state/view.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
+import { ProjectCluster } from "../../support/project-cluster.ts";
 import { aService, aStatus, createService } from "../../support/rows.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
 
@@ -207,3 +208,16 @@ t.test(
     t.end();
   },
 );
+
+t.test("a drain stops a queue only after its worker has ended", async t => {
+  const shop = new ProjectCluster();
+  await shop.up({
+    queue: { image: "queue:1", node: "n1" },
+    worker: { image: "worker:1", node: "n1", after: "queue" },
+  });
+  shop.pass(20).busy.add("worker:1");
+  shop.setNode("n1", "ready", "drain");
+  t.match(shop.pass(60).runs().join(), "queue");
+  shop.busy.clear();
+  t.same(shop.pass(5).runs(), []);
+});
