@@ -6,8 +6,9 @@ import { isTerminal } from "../model/state/task-state.ts";
 import type { FoundContainer } from "./core/container-view.ts";
 import { planOwnership } from "./core/reconcile.ts";
 import type { Executor } from "./executor.ts";
+import { DEFAULT_STOP_GRACE_MS } from "./graceful-stop.ts";
 import type { StepSlots } from "./step-slots.ts";
-import { DEFAULT_STOP_GRACE_MS, type TaskRunner } from "./task-runner.ts";
+import type { TaskRunner } from "./task-runner.ts";
 
 /** Time between two audits. They find what a lost event would have told. */
 const AUDIT_INTERVAL_MS = 60_000;

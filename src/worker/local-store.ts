@@ -13,6 +13,8 @@ export interface TaskRecord {
   readonly goal: Goal;
   readonly status: TaskStatus;
   readonly stopReason: StopReason | null;
+  /** When the container got its stop signal, if it did not end at once. */
+  readonly signaledAtMs?: number;
 }
 
 /**

@@ -5,7 +5,6 @@ import { deepEqual } from "../base/deep-equal.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Rng } from "../base/rng.ts";
-import { NS_PER_MS } from "../base/units.ts";
 import type { AssignedTask, StatusReporter } from "../model/node/assignment.ts";
 import { LISTENING_MAX } from "../model/node/node-report.ts";
 import { readService } from "../model/service/read-service.ts";
@@ -34,6 +33,7 @@ import {
 import type { TaskWork } from "./core/task-work.ts";
 import type { ContainerEvent, ContainerRef, Executor } from "./executor.ts";
 import type { FormerWriters } from "./former-writers.ts";
+import { GracefulStop, stopGraceMs } from "./graceful-stop.ts";
 import type { LocalStore, TaskRecord } from "./local-store.ts";
 import type { TaskNetworks } from "./networks.ts";
 import type { Partner, TaskPairs } from "./pairs.ts";
@@ -46,8 +46,6 @@ import { TaskChecks } from "./task-checks.ts";
 const TROUBLE_AFTER_MS = 10_000;
 /** Pause before a failed step is tried again. */
 const STEP_BACKOFF: BackoffOptions = { baseMs: 200, maxMs: 10_000 };
-/** Docker's default between stop signal and SIGKILL. */
-export const DEFAULT_STOP_GRACE_MS = 10_000;
 
 export interface RunnerDeps {
   readonly executor: Executor;
@@ -84,6 +82,7 @@ export class TaskRunner implements Partner {
   readonly #checks: TaskChecks;
   readonly #listening: PortWatch;
   readonly #sites: SiteGate;
+  readonly #stop: GracefulStop;
   readonly #damages: ContainerDamage;
   /** The Engine's error while the container is damaged. */
   #damage: string | undefined;
@@ -125,6 +124,11 @@ export class TaskRunner implements Partner {
       rng,
       onChange: () => this.poke(),
       ask: (pid, target, signal) => executor.ask(pid, target, signal),
+    });
+    this.#stop = new GracefulStop({
+      executor,
+      clock,
+      onSignaled: signaledAtMs => void this.#keep({ ...this.#record, signaledAtMs }),
     });
     this.#sites = new SiteGate({ executor, clock, logger, onChange: () => this.poke() });
     this.#listening = new PortWatch(record.assigned.spec, {
@@ -173,6 +177,7 @@ export class TaskRunner implements Partner {
     // COMPAT(0.3): a leader of an earlier release has dropped the ports from the status.
     const lacksPorts = known.listening === undefined && Boolean(status.listening?.length);
     if (known.state !== status.state || lacksPorts) this.report();
+    this.#stop.observe(assigned);
     this.#goalChanged();
   }
 
@@ -216,12 +221,10 @@ export class TaskRunner implements Partner {
     return sinceMs < 0 ? 0 : Math.max(0, RESTART_WINDOW_MS - sinceMs);
   }
 
-  /** Waits for a change, or until nobody will restart the container any more. */
-  async #wait(restartMs: number): Promise<void> {
+  /** Waits for a change, but not longer than a limit above 0. */
+  async #wait(limitMs: number): Promise<void> {
     const timer =
-      restartMs === 0 || isTerminal(this.#record.status.state)
-        ? null
-        : this.#deps.clock.setTimer("restart", restartMs, () => this.poke());
+      limitMs === 0 ? null : this.#deps.clock.setTimer("task", limitMs, () => this.poke());
     await this.#changed.promise;
     timer?.cancel();
   }
@@ -325,7 +328,10 @@ export class TaskRunner implements Partner {
     if (step.kind === "again") return false;
     const rested = this.#rested;
     this.#rested = false;
-    if (step.kind === "wait") await this.#wait(restartMs);
+    const graceMs = step.kind === "stop" ? this.#stop.leftMs(this.#record) : 0;
+    if (step.kind === "wait")
+      await this.#wait(isTerminal(this.#record.status.state) ? 0 : restartMs);
+    else if (graceMs > 0) await this.#wait(graceMs);
     else if (step.afterBackoff && !rested) await this.#rest();
     else await this.#perform(step.kind, signal);
     return false;
@@ -493,7 +499,7 @@ export class TaskRunner implements Partner {
       stop: async () => {
         await this.#partFromClients(signal);
         await this.#deps.pairs.endCompanions(assigned.task, signal);
-        await executor.stop(id, stopGraceMs(assigned), signal);
+        await this.#stop.run(id, this.#record, signal);
         this.#unknown();
       },
       kill: () => executor.kill(id, signal).then(this.#unknown),
@@ -602,9 +608,4 @@ function failureKind(kind: StepKind, error: unknown): StepFailure["kind"] {
 function runsOnce({ spec }: AssignedTask): boolean {
   const { isJob, schedule, restart } = readService(spec);
   return isJob || schedule !== null || restart.condition !== "any";
-}
-
-function stopGraceMs(assigned: AssignedTask): number {
-  const graceNs = readService(assigned.spec).container.StopGracePeriod;
-  return graceNs === undefined ? DEFAULT_STOP_GRACE_MS : Math.ceil(graceNs / NS_PER_MS);
 }

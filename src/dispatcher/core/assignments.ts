@@ -20,6 +20,7 @@ function taskFingerprint(task: Task): string {
     task.assignedGeneric,
     task.startAfterMs,
     task.awaitedAnswers?.length,
+    task.isGraceOver,
   ]);
 }
 
@@ -34,6 +35,7 @@ export function concernsNodes(before: Task | null, after: Task | null): boolean 
     before.assignedGeneric === after.assignedGeneric &&
     before.startAfterMs === after.startAfterMs &&
     before.awaitedAnswers === after.awaitedAnswers &&
+    before.isGraceOver === after.isGraceOver &&
     concernsNode(before) === concernsNode(after) &&
     isTerminal(before.status.state) === isTerminal(after.status.state)
   );

@@ -463,6 +463,8 @@ export interface Task extends RowMeta {
   readonly awaitedPorts?: readonly number[];
   /** The task runs only when it answers these. The leader drops those that the old version failed. */
   readonly awaitedAnswers?: readonly SiteCheck[];
+  /** The task must end, and does not get the rest of its grace period. COMPAT(0.5): its nodes ignore it. */
+  readonly isGraceOver?: true;
   /** Why the task's answers fail its update. */
   readonly siteFailure?: string;
   /** Why the task gets no visitors for now. Empty or absent: it gets some. */

@@ -598,3 +598,22 @@ for (const image of ["seed:slow", "seed:bad"]) {
     },
   );
 }
+
+t.test(
+  "a busy worker does not keep its project down, and a database keeps its time to stop",
+  async t => {
+    const shop = await Shop.deployed();
+    await shop.release(2);
+    shop.busy.add("api:2").add("db:1");
+    await shop.undo();
+    const cut = () =>
+      shop.store.view
+        .table("tasks")
+        .unordered()
+        .flatMap(task => (task.isGraceOver ? task.serviceName : []));
+    shop.fill().pass(10);
+    t.same(cut(), []);
+    shop.pass(20);
+    t.same(cut(), ["shop_api"]);
+  },
+);

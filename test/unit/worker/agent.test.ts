@@ -981,3 +981,26 @@ t.test("a container is stopped if somebody starts it after the end of its task",
   t.equal(node.calls("list"), 1, "the change is noticed before the next audit");
   await node.stop();
 });
+
+t.test("a long grace period has one stop signal, and ends early only on request", async t => {
+  const node = await startedNode();
+  node.behaviours["slow"] = { stopMs: 3_600_000 };
+  const container = { Image: "slow", StopGracePeriod: 600e9 };
+  const stops = t.capture(node.executor, "stop", node.executor.stop);
+  for (const id of ["a", "b"]) await node.run(id, container);
+  for (const id of ["a", "b"]) await node.reaches(id, "running");
+  for (const id of ["a", "b"])
+    await node.want({ id, container, task: { desiredState: "shutdown" } });
+  await elapse(node.clock, 60_000);
+  await node.want({ id: "b", container, task: { desiredState: "shutdown", isGraceOver: true } });
+  await elapse(node.clock, 20_000);
+  t.same(node.running(), ["a"]);
+  stops();
+  await node.stop();
+  await node.start();
+  await elapse(node.clock, 500_000);
+  t.same([node.running(), stops().length], [["a"], 0], "the next daemon waits");
+  await elapse(node.clock, 40_000);
+  t.same(node.running(), []);
+  await node.stop();
+});

@@ -1,21 +1,21 @@
 import { MS_PER_MINUTE } from "../../../base/units.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { currentRun } from "../../../model/service/schedule-state.ts";
+import { awaitedNames, servicesAfter } from "../../../model/service/start-order.ts";
 import type { Change } from "../../../model/state/change.ts";
 import { patchOf } from "../../../model/state/change.ts";
-import type { Plan } from "../../../model/state/planner.ts";
-import { EMPTY_PLAN } from "../../../model/state/planner.ts";
+import { EMPTY_PLAN, type Plan, type PlanContext } from "../../../model/state/planner.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { duration } from "../../../model/text/durations.ts";
-import { isHolding } from "../../../model/volumes/moves.ts";
+import { isHeldBy, isHolding } from "../../../model/volumes/moves.ts";
 import type { Restore } from "../../../model/volumes/project-restores.ts";
 import { commandToRepeat, restoreMovesOf } from "../../../model/volumes/project-restores.ts";
 import { elapsedMs } from "../../../orchestrator/core/elapsed.ts";
 import { mayHaveStarted } from "../../../orchestrator/core/job-start.ts";
 import { patchMove } from "../../../orchestrator/core/move-planner.ts";
-import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
+import { isEnding, isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { visibleServices } from "../lookup.ts";
 import { servicesOfStack } from "./history.ts";
 import { runningJobs, runsOfJob } from "./running-jobs.ts";
@@ -24,6 +24,7 @@ import { runningJobs, runsOfJob } from "./running-jobs.ts";
 
 /** Runs may follow each other without a gap, and what they write is discarded anyway. */
 const SCHEDULE_PATIENCE_MS = 2 * MS_PER_MINUTE;
+const CLIENT_GRACE_MS = 30_000;
 
 /** Null if the services can stop now. */
 export function planJobWait(view: StateView, restore: Restore, nowMs: number): Plan | null {
@@ -84,4 +85,31 @@ export function endRuns(view: StateView, stack: string): readonly Change[] {
     patchOf("services", one, { pendingDelete: true }),
   );
   return [...scheduled, ...oneOffs];
+}
+
+/**
+ * Cuts long grace periods short. A queue worker would keep the project down for all of its own, to finish
+ * work that is discarded. A database keeps its time, so that the data that is set aside is whole.
+ */
+export function planShortGrace(view: StateView, stack: string, { nowMs }: PlanContext): Plan {
+  const moves = restoreMovesOf(view, stack).filter(isHolding);
+  if (moves.length === 0) return EMPTY_PLAN;
+  const ending = servicesOfStack(view, stack).flatMap(({ id, spec, updatedAtMs }) =>
+    view
+      .tasksOfService(id)
+      .filter(task => isEnding(view, task) && !task.isGraceOver)
+      .filter(
+        task => isClient(view, { id, spec }) || !moves.some(move => isHeldBy(view, task, move)),
+      )
+      .map(task => ({ task, leftMs: CLIENT_GRACE_MS - elapsedMs(nowMs, updatedAtMs) })),
+  );
+  const changes = ending.flatMap(({ task, leftMs }) =>
+    leftMs > 0 ? [] : patchOf("tasks", task, { isGraceOver: true }),
+  );
+  const later = ending.flatMap(({ leftMs }) => (leftMs > 0 ? nowMs + leftMs : []));
+  return { ...EMPTY_PLAN, changes, ...(later.length > 0 && { wakeAtMs: Math.min(...later) }) };
+}
+
+function isClient(view: StateView, service: Pick<Service, "id" | "spec">): boolean {
+  return awaitedNames(service.spec).length > 0 && servicesAfter(view, service).length === 0;
 }

@@ -10,7 +10,7 @@ import { isUnderWay } from "../../../model/volumes/moves.ts";
 import { restoreMovesOf } from "../../../model/volumes/project-restores.ts";
 import { patchMove } from "../../../orchestrator/core/move-planner.ts";
 import { commitChanges, forgetChanges } from "../../../volumes/core/move-end.ts";
-import { endRuns } from "./restore-jobs.ts";
+import { endRuns, planShortGrace } from "./restore-jobs.ts";
 import { planStarts } from "./restore-start.ts";
 import { planSwitch } from "./restore-switch.ts";
 
@@ -22,6 +22,7 @@ import { planSwitch } from "./restore-switch.ts";
 export const RESTORE_PLANNERS: readonly Planner[] = [
   plannerOf("restore-switch", planSwitch),
   plannerOf("restore-runs", (view, stack) => ({ ...EMPTY_PLAN, changes: endRuns(view, stack) })),
+  plannerOf("restore-grace", planShortGrace),
   plannerOf("restore-commit", (view, stack) => ({
     ...EMPTY_PLAN,
     changes: planCommit(view, stack),

@@ -1,6 +1,6 @@
 import { groupBy } from "../../../base/group-by.ts";
 import { NO_IDS } from "../../../base/ids.ts";
-import { MS_PER_MINUTE } from "../../../base/units.ts";
+import { MS_PER_MINUTE, NS_PER_MS } from "../../../base/units.ts";
 import type { ServiceVerdict } from "../../../model/answers/verdict.ts";
 import { lifetimeOf } from "../../../model/service/lifetime.ts";
 import { readService } from "../../../model/service/read-service.ts";
@@ -10,10 +10,11 @@ import { isStopped } from "../../../model/service/stopping.ts";
 import { conditionLabels, isUnder } from "../../../model/state/conditions.ts";
 import type { PlanContext } from "../../../model/state/planner.ts";
 import { hostnameOf, type Service, type Task } from "../../../model/state/rows.ts";
-import { isServing, isSilent } from "../../../model/state/serving.ts";
+import { isServing, isShuttingDown, isSilent } from "../../../model/state/serving.ts";
 import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
 import { updateText } from "../../../model/state/update-text.ts";
 import { type StateView, specOfTask } from "../../../model/state/view.ts";
+import { duration } from "../../../model/text/durations.ts";
 import { DirtyCheck } from "../../../orchestrator/core/dirty.ts";
 import { ServiceDraft, type Slot } from "../../../orchestrator/core/draft.ts";
 import { outcomeOfJob } from "../../../orchestrator/core/jobs.ts";
@@ -98,7 +99,7 @@ export function verdictOf(
     ...evidence,
     missing,
     ...outcome,
-    reason: outcome.reason + sickHostsText(draft, outcome),
+    reason: outcome.reason + (sickHostsText(draft, outcome) || longStopText(draft, outcome)),
   };
 }
 
@@ -114,6 +115,15 @@ function sickHostsText({ view, service }: ServiceDraft, outcome: Outcome): strin
     return works(outcome) ? [] : `, with tasks on ${host}`;
   });
   return texts.join("");
+}
+
+/** A queue worker may finish its job for a long time, and a release then seems to hang. */
+function longStopText({ view, service }: ServiceDraft, outcome: Outcome): string {
+  if (works(outcome) || outcome.state === "failed") return "";
+  const task = view.tasksOfService(service.id).find(one => isShuttingDown(view, one));
+  const { StopGracePeriod = 0 } = readService(task && specOfTask(view, task)?.spec).container;
+  const graceMs = StopGracePeriod / NS_PER_MS;
+  return graceMs < MS_PER_MINUTE ? "" : `, and an old task has ${duration(graceMs)} to stop`;
 }
 
 /** What a wrong clock has dated in the future counts as long ago, so that nothing waits for it. */

@@ -1,0 +1,68 @@
+import type { Clock } from "../base/clock.ts";
+import { SwarmError } from "../base/errors.ts";
+import { withLinked } from "../base/linked-controller.ts";
+import { NS_PER_MS } from "../base/units.ts";
+import type { AssignedTask } from "../model/node/assignment.ts";
+import { readService } from "../model/service/read-service.ts";
+import type { Executor } from "./executor.ts";
+import type { TaskRecord } from "./local-store.ts";
+
+/** Docker's default between stop signal and SIGKILL. */
+export const DEFAULT_STOP_GRACE_MS = 10_000;
+/** By then, the Engine has sent the signal. */
+const SIGNALED_AFTER_MS = 1_000;
+
+export function stopGraceMs(assigned: AssignedTask): number {
+  const graceNs = readService(assigned.spec).container.StopGracePeriod;
+  return graceNs === undefined ? DEFAULT_STOP_GRACE_MS : Math.ceil(graceNs / NS_PER_MS);
+}
+
+interface GracefulStopDeps {
+  readonly executor: Executor;
+  readonly clock: Clock;
+  /** Saves the time, for the next daemon. */
+  readonly onSignaled: (atMs: number) => void;
+}
+
+/** Gives a container one stop signal in its grace period. Queue workers abort their job at a second one. */
+export class GracefulStop {
+  readonly #deps: GracefulStopDeps;
+  readonly #cut = new AbortController();
+
+  constructor(deps: GracefulStopDeps) {
+    this.#deps = deps;
+  }
+
+  /** The rest of a grace period that has begun earlier. */
+  leftMs({ assigned, signaledAtMs }: TaskRecord): number {
+    if (signaledAtMs === undefined || assigned.task.isGraceOver) return 0;
+    const passedMs = this.#deps.clock.nowMs() - signaledAtMs;
+    return passedMs < 0 ? 0 : Math.max(0, stopGraceMs(assigned) - passedMs);
+  }
+
+  /** Cancels a running stop if the task has lost its grace period. */
+  observe({ task }: AssignedTask): void {
+    if (task.isGraceOver) this.#cut.abort(new SwarmError("canceled", "the grace period is over"));
+  }
+
+  async run(
+    containerId: string,
+    { assigned, signaledAtMs }: TaskRecord,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { executor, clock, onSignaled } = this.#deps;
+    const graceMs = stopGraceMs(assigned);
+    // The first signal may not have arrived, so the container is not killed at once.
+    if (assigned.task.isGraceOver || signaledAtMs !== undefined || graceMs <= DEFAULT_STOP_GRACE_MS)
+      return executor.stop(containerId, Math.min(graceMs, DEFAULT_STOP_GRACE_MS), signal);
+    const atMs = clock.nowMs();
+    const timer = clock.setTimer("stop signal", SIGNALED_AFTER_MS, () => onSignaled(atMs));
+    try {
+      await withLinked([signal, this.#cut.signal], both =>
+        executor.stop(containerId, graceMs, both),
+      );
+    } finally {
+      timer.cancel();
+    }
+  }
+}
