@@ -14,6 +14,7 @@ import {
   nameOnNode,
   shortDigestOf,
 } from "../model/service/options/cluster-image.ts";
+import { NO_IMAGE_ROOM_TEXT } from "../model/state/task-state.ts";
 import { ArchiveFlow } from "./archive-flow.ts";
 import { knownLayers } from "./archive-index.ts";
 import { ArchiveWriter } from "./archive-writer.ts";
@@ -245,7 +246,7 @@ export class ImageStore {
     if (bavail * bsize >= needed) return;
     const [needs, has] = [needed, bavail * bsize].map(bytes => `${Math.round(bytes / MB)} MB`);
     const room = `it needs ${needs} in ${folder}, ${has} are free`;
-    const text = `not enough disk space for the image ${givenName(image)}: ${room}`;
+    const text = `${NO_IMAGE_ROOM_TEXT} ${givenName(image)}: ${room}`;
     throw new SwarmError("resource_exhausted", text);
   }
 

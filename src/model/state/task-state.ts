@@ -89,5 +89,8 @@ export function saysNoImage(text: string): boolean {
   return text.includes("No such image");
 }
 
+/** Begins the error of a node that has no room for an image of the cluster. */
+export const NO_IMAGE_ROOM_TEXT = "not enough disk space for the image";
+
 /** The error of a task that must stop because its container is unhealthy. */
 export const UNHEALTHY_TEXT = "dockerexec: unhealthy container";

@@ -1,11 +1,26 @@
 import type { Task } from "../../model/state/rows.ts";
-import { wasInterrupted } from "../../model/state/task-state.ts";
+import { NO_IMAGE_ROOM_TEXT, wasInterrupted } from "../../model/state/task-state.ts";
 
 /** After this many failures of a spec version on a node, the node becomes a last resort. */
 const MAX_FAILURES = 5;
 
 /** Older failures do not count. */
 const FAILURE_WINDOW_MS = 5 * 60_000;
+
+/** A disk stays full for longer, and the next release must still know about it. */
+const NO_ROOM_WINDOW_MS = 60 * 60_000;
+
+/** This is the node's fault, so one rejection is enough, and it counts for all spec versions. */
+function lackedRoom({ status: { state, err } }: Task): boolean {
+  return (
+    state === "rejected" &&
+    (err.includes(NO_IMAGE_ROOM_TEXT) || err.includes("no space left on device"))
+  );
+}
+
+function countsUntilMs(task: Task): number {
+  return task.endedAtMs + (lackedRoom(task) ? NO_ROOM_WINDOW_MS : FAILURE_WINDOW_MS);
+}
 
 /** A failure counts against its node. */
 export function hasFailed({ nodeId, status }: Pick<Task, "nodeId" | "status">): boolean {
@@ -17,8 +32,9 @@ export function hasFailed({ nodeId, status }: Pick<Task, "nodeId" | "status">): 
  * Uses the leader's clock, because a worker's clock may be wrong. A time in the future comes from a
  * leader whose clock was ahead, and does not count.
  */
-function isRecent({ endedAtMs }: Task, nowMs: number): boolean {
-  return endedAtMs <= nowMs && nowMs - endedAtMs < FAILURE_WINDOW_MS;
+function isCounted(task: Task, specVersion: number, nowMs: number): boolean {
+  if (task.specVersion !== specVersion && !lackedRoom(task)) return false;
+  return task.endedAtMs <= nowMs && nowMs < countsUntilMs(task);
 }
 
 /** Nodes to use last, with the time of the last failure there. */
@@ -35,11 +51,12 @@ export function lastResorts(
 ): LastResorts {
   const counts = new Map<string, { count: number; lastMs: number }>();
   for (const task of failed) {
-    if (task.specVersion !== specVersion || !isRecent(task, nowMs)) continue;
+    if (!isCounted(task, specVersion, nowMs)) continue;
+    const count = lackedRoom(task) ? MAX_FAILURES : 1;
     const known = counts.get(task.nodeId);
-    if (known === undefined) counts.set(task.nodeId, { count: 1, lastMs: task.endedAtMs });
+    if (known === undefined) counts.set(task.nodeId, { count, lastMs: task.endedAtMs });
     else {
-      known.count += 1;
+      known.count += count;
       known.lastMs = Math.max(known.lastMs, task.endedAtMs);
     }
   }
@@ -65,14 +82,15 @@ export function countedFailures(
   { specVersion, nowMs }: { readonly specVersion: number; readonly nowMs: number },
 ): ReadonlyMap<string, number> {
   const newestFirst = tasks
-    .filter(task => task.specVersion === specVersion && hasFailed(task) && isRecent(task, nowMs))
+    .filter(task => hasFailed(task) && isCounted(task, specVersion, nowMs))
     .sort((a, b) => b.endedAtMs - a.endedAtMs || (a.id < b.id ? -1 : 1));
   const perNode = new Map<string, number>();
   const counted = new Map<string, number>();
-  for (const { id, nodeId, endedAtMs } of newestFirst) {
+  for (const task of newestFirst) {
+    const { id, nodeId } = task;
     const count = (perNode.get(nodeId) ?? 0) + 1;
     perNode.set(nodeId, count);
-    if (count <= MAX_FAILURES) counted.set(id, endedAtMs + FAILURE_WINDOW_MS);
+    if (count <= MAX_FAILURES) counted.set(id, countsUntilMs(task));
   }
   return counted;
 }

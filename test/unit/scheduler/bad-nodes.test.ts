@@ -161,3 +161,27 @@ t.test("failures from a leader whose clock was ahead do not count for ever", asy
     t.equal(countedFailures(failed, at).size > 0, counts);
   }
 });
+
+t.test(
+  "a node without room for the image is avoided at once, also by the next release",
+  async t => {
+    for (const [err, nowMs, isAvoided] of [
+      ["not enough disk space for the image app: it needs 530 MB", 600_000, true],
+      ["write /layer: no space left on device", 2, true],
+      ["write /layer: no space left on device", 7_200_000, false],
+      ["No such image: app", 2, false],
+    ] as const) {
+      const task = aTask({
+        id: "t",
+        nodeId: "full",
+        status: aStatus("rejected", { err }),
+        endedAtMs: 1,
+      });
+      const failed = [{ ...task, version: 1, createdAtMs: 0, updatedAtMs: 0 }];
+      const at = { specVersion: task.specVersion + 2, nowMs };
+      const waiting = failed;
+      t.equal(lastResorts(failed, waiting, at).has("full"), isAvoided, err);
+      t.equal(countedFailures(failed, at).has("t"), isAvoided);
+    }
+  },
+);
