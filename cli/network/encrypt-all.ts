@@ -9,8 +9,9 @@ import { settledReport } from "./settled.ts";
 /** Encryption of all networks between the hosts. */
 
 const INTERRUPTION =
-  "Connections between containers, to published ports and through the edge pause for a few seconds " +
-  "while the hosts replace their tunnels. No container restarts.\n";
+  "Traffic between containers, to published ports and through the edge stops for a few seconds " +
+  "while the hosts replace their tunnels. Open connections, such as uploads, may be reset. " +
+  "No container restarts.\n";
 const IF_BLOCKED =
   "If UDP ports 51820 and 51821 are closed between the hosts, the pause lasts about half a minute, and " +
   "the change is undone.\n";
