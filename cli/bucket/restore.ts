@@ -8,7 +8,7 @@ import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
 import { parseAt, whenText } from "../format/backup-times.ts";
-import { followMoves, isOpen, type MoveFlags } from "../volume/moves.ts";
+import { followMoves, isOpen, type MoveFlags, otherCopyAdvice } from "../volume/moves.ts";
 import { bodyOf } from "./recovery-file.ts";
 import { untilRunning } from "./restored-services.ts";
 
@@ -84,7 +84,7 @@ export async function restoreVolume(
   );
   if (kept.length > 0)
     context.out(`The replaced data stays until you run: swarmd volume rm ${kept.join(" ")}\n`);
-  await untilRunning(context, restore.services, flags);
+  await untilRunning(context, restore.services, flags, node && otherCopyAdvice(name));
 }
 
 export interface Addresses {

@@ -14,8 +14,9 @@ export function untilRunning(
   context: CliContext,
   names: readonly string[],
   { timeout }: WaitFlags,
+  wayBack = "",
 ): Promise<void> {
-  const afterwards = "The data is restored. See: swarmd status";
+  const afterwards = `The data is restored. See: swarmd status\n${wayBack}`.trimEnd();
   /** Crashes on the earlier data say nothing about this one. */
   let earlier: ReadonlySet<string> | undefined;
   return follow(context, { afterwards, timeout }, async () => {
@@ -25,7 +26,7 @@ export function untilRunning(
     if (open.length === 0) return undefined;
     const filters = JSON.stringify({ service: open.map(({ id }) => id) });
     const tasks = await client.get<ApiTask[]>("/tasks", { filters });
-    const crashed = tasks.filter(({ Status }) => Status.State === "failed");
+    const crashed = tasks.filter(hasCrashed);
     earlier ??= new Set(crashed.map(({ ID }) => ID));
     const isBroken = ({ id, state }: NamedVerdict): boolean =>
       state === "failed" ||
@@ -45,8 +46,12 @@ export function untilRunning(
   });
 }
 
+export function hasCrashed({ Status }: ApiTask): boolean {
+  return Status.State === "failed" || Status.State === "rejected";
+}
+
 /** Whether the task has no node, for a reason that does not pass by itself. */
-function needsMore({ DesiredState, Status: { State, Err = "" } }: ApiTask): boolean {
+export function needsMore({ DesiredState, Status: { State, Err = "" } }: ApiTask): boolean {
   const isPassing = Err === "" || isWaitReason("move", Err) || isWaitReason("volumes", Err);
   return ["new", "pending"].includes(State) && DesiredState !== "shutdown" && !isPassing;
 }

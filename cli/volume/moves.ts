@@ -1,4 +1,6 @@
+import { NS_PER_MS } from "../../src/base/units.ts";
 import type { MoveOffer, MoveView, PlannedMove } from "../../src/model/answers/slot-views.ts";
+import { SERVICE_DEFAULTS } from "../../src/model/service/defaults.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
@@ -6,21 +8,26 @@ import { CliError, EXIT_USAGE } from "../errors.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
 import { humanDuration } from "../format/human.ts";
 import { findVolume, noSuchVolume, placeIn } from "./lookup.ts";
+import { untilWorking, workingServices } from "./moved-services.ts";
 
 const namesOf = ({ volumes }: MoveOffer): string => volumes.join(", ");
 
 /** What a move will do, and what it costs. */
 export function offerText(move: PlannedMove): string {
-  const { from, to, bytes, services, lastCopyMs, replaced } = move;
+  const { from, to, bytes, services, lastCopyMs, replaced, stopGraceMs = 0 } = move;
   const old = replaced.map(name => `${to}/${name}`).join(", ");
   const what =
     `Moving ${namesOf(move)} (${formatBytes(bytes)}) from ${from} to ${to}.` +
     `${old && ` This replaces the old data of ${old}.`}\n`;
   if (services.length === 0) return what;
   const copy = humanDuration(Math.max(1_000, lastCopyMs)).toLowerCase();
+  const grace =
+    stopGraceMs * NS_PER_MS > SERVICE_DEFAULTS.stopGracePeriodNs
+      ? `Stopping may add up to ${Math.ceil(stopGraceMs / 1_000)} seconds (stop_grace_period).\n`
+      : "";
   return (
     `${what}The data is copied while ${services.join(", ")} ${services.length === 1 ? "runs" : "run"}. ` +
-    `Then comes a pause: a restart, and up to ${copy} for what has changed.\n`
+    `Then comes a pause: a restart, and up to ${copy} for what has changed.\n${grace}`
   );
 }
 
@@ -92,6 +99,17 @@ export async function followMoves(
   if (failures.length > 0) throw new FailedMove(failures.join("\n"));
 }
 
+function wayBack(moves: readonly MoveOffer[], ...first: readonly string[]): string {
+  const back = moves.map(
+    ({ volumes, from, to }) => `swarmd volume move ${to}/${volumes[0]} ${from}`,
+  );
+  return ["The data has moved. To move it back, run:", ...first, ...back].join("\n  ");
+}
+
+export function otherCopyAdvice(name: string): string {
+  return `To return to an earlier copy, see swarmd volume ls --all, and run: swarmd volume use NODE/${name}`;
+}
+
 export interface MoveFlags extends WaitFlags {
   readonly yes?: boolean;
   readonly detach?: boolean;
@@ -108,12 +126,15 @@ export async function moveVolume(
   const params = (await findVolume(client, ref)) ?? noSuchVolume(ref);
   const request = (to: string, plan: boolean): Promise<readonly PlannedMove[]> =>
     client.own("POST /swarmd/v1/volumes/{node}/{name}/move", { params, query: { to, plan } });
+  const working = await workingServices(context);
   const offers = await request(node, flags.yes !== true);
   if (offers.length === 0) return context.out(`${params.name} is on ${node} already.\n`);
   for (const offer of offers) context.out(offerText(offer));
   if (flags.yes !== true) await confirm(context, "Continue?");
   const moves = flags.yes === true ? offers : await request(node || (offers[0]?.to ?? ""), false);
-  if (flags.detach !== true) await followMoves(context, moves, flags);
+  if (flags.detach === true) return;
+  await followMoves(context, moves, flags);
+  await untilWorking(context, working, moves, { ...flags, afterwards: wayBack(moves) });
 }
 
 /** Moves all volumes of a node, which the cluster then drains. */
@@ -122,11 +143,14 @@ export async function moveAllVolumes(
   nodeId: string,
   flags: WaitFlags,
 ): Promise<void> {
+  const working = await workingServices(context);
   const moves = await context
     .client()
     .own("POST /swarmd/v1/nodes/{ref}/move-data", { params: { ref: nodeId } });
   for (const move of moves) context.out(offerText(move));
   await followMoves(context, moves, flags);
+  const afterwards = wayBack(moves, `swarmd node update --availability active ${moves[0]?.from}`);
+  await untilWorking(context, working, moves, { ...flags, afterwards });
 }
 
 /** `swarmd volume use`. */
@@ -140,9 +164,11 @@ export async function useVolume(
     throw new CliError(`name the copy as NODE/${ref}. See: swarmd volume ls --all`, EXIT_USAGE);
   }
   const params = (await findVolume(client, ref)) ?? noSuchVolume(ref);
-  const { id } = await client.own("POST /swarmd/v1/volumes/{node}/{name}/use", {
+  const working = await workingServices(context);
+  const move = await client.own("POST /swarmd/v1/volumes/{node}/{name}/use", {
     params,
     query: { force: flags.force },
   });
-  await followMoves(context, [{ id }]);
+  await followMoves(context, [move]);
+  await untilWorking(context, working, [move], { afterwards: otherCopyAdvice(params.name) });
 }

@@ -1,17 +1,21 @@
 import { sleep } from "../base/clock.ts";
-import { errorMessage, isSwarmError } from "../base/errors.ts";
+import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import { withLinked } from "../base/linked-controller.ts";
+import { STILL_PULLING } from "../images/core/registry-copies.ts";
 import { type Change, MAX_CHANGES_PER_TRANSACTION } from "../model/state/change.ts";
 import type { VolumeMove } from "../model/state/volume-rows.ts";
 import { failParts } from "../model/volumes/project-restores.ts";
 import { heldTasks } from "../orchestrator/core/move-planner.ts";
 import { commitChanges, forgetChanges } from "./core/move-end.ts";
+import { imageQuestions, lackText } from "./core/move-images.ts";
 import { copyInPlace, copyToTarget, download, flushSource, inRounds } from "./move-copy.ts";
 import { besidePresentData, install, overOlderState } from "./move-install.ts";
 import { endWait, type MoverDeps, OpenMove, type Step } from "./open-move.ts";
 import { PROJECT_STEPS, partsWith } from "./project-steps.ts";
 
 const RETRY_MS = 1_000;
+/** Short, because the failure of a pull reaches only those who are asking at that moment. */
+const PULL_POLL_MS = 100;
 
 interface Steps {
   /** While the tasks run. A move without such steps begins in the phase `stopping`. */
@@ -49,13 +53,30 @@ export function runMove(
   return withLinked(signals, async signal => {
     const move = new OpenMove(id, deps, signal);
     try {
-      const first = move.row.phase === "copying" ? [endWait, ...copying, stopTasks] : [];
+      // A release may bring other images during the copy.
+      const live = [endWait, fetchImages, ...copying, fetchImages, stopTasks];
+      const first = move.row.phase === "copying" ? live : [];
       const steps = project ? PROJECT_STEPS : [...first, awaitStop, ...stopped, commit];
       for (const step of steps) await step(move);
     } catch (error) {
       await fail(move, errorMessage(error));
     }
   });
+}
+
+async function fetchImages(move: OpenMove): Promise<void> {
+  const { row, jobs, deps, signal } = move;
+  for (const question of imageQuestions(deps.store.view, row)) {
+    for (;;) {
+      const { lack } = await jobs.ask(row.toId, question, signal);
+      if (lack === "") break;
+      const message = lackText(deps.store.view, row.toId, question.image, lack);
+      if (lack !== STILL_PULLING) throw new SwarmError("failed_precondition", message);
+      if (move.row.message !== message) await move.patch({ message });
+      await sleep(deps.clock, PULL_POLL_MS, signal);
+    }
+  }
+  await endWait(move);
 }
 
 async function stopTasks(move: OpenMove): Promise<void> {

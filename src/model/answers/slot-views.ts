@@ -88,6 +88,8 @@ export interface PlannedMove extends MoveOffer {
   readonly id: string;
   /** About how long the last copy takes if all files have changed. The tasks are stopped meanwhile. */
   readonly lastCopyMs: number;
+  /** The longest stop grace period that its services set, or 0. COMPAT(0.5): absent. */
+  readonly stopGraceMs?: number;
   /** The volumes of which the target has an old copy from an earlier move. It gets the new data. */
   readonly replaced: readonly string[];
 }

@@ -67,8 +67,11 @@ export function whyMoving(view: StateView, names: readonly string[]): string {
   return name === undefined ? "" : `volume ${name} is being moved: see swarmd volume moves`;
 }
 
+/** What decides which tasks a move stops. */
+export type MoveScope = Pick<VolumeMove, "kind" | "names" | "fromId" | "toId">;
+
 /** Whether the task must not run while the move holds its volumes. */
-export function isHeldBy(view: StateView, task: Task, move: VolumeMove): boolean {
+export function isHeldBy(view: StateView, task: Task, move: MoveScope): boolean {
   const spec = specOfTask(view, task)?.spec;
   if (spec === undefined) return false;
   const isOnTarget = task.nodeId === move.toId;

@@ -26,7 +26,7 @@ function aVolume(name: string, fields: Partial<MeasuredVolume> = {}): MeasuredVo
 
 interface World extends ControlRig {
   /** What the nodes answer, where it differs from an empty host with room. */
-  readonly hosts: Record<string, Partial<VolumeReport>>;
+  readonly hosts: Record<string, Partial<VolumeReport & { lack: string }>>;
   run(name: string, nodeId: string, form: DataForm): Promise<void>;
 }
 
@@ -315,4 +315,15 @@ t.test("a host with a kept volume is not removed", async t => {
   const { error } = await command(t, rig, "host rm --yes w1");
   t.match(error?.message, /w1 has volume data of db\nAdd --move-data/);
   t.equal(rig.store.view.table("nodes").get("w1")?.spec.Availability, "active");
+});
+
+t.test("a running service does not switch to a copy on a node without its image", async t => {
+  const rig = await world();
+  rig.hosts["w2"] = { volumes: [aVolume("data")], lack: "no room" };
+  const args = { node: "w2", name: "data", id: "use", force: false };
+  t.match(
+    await refused(rig.client.call("volume.use", args, never)),
+    /w2 lacks the image .*no room/,
+  );
+  t.same(movesIn(rig), []);
 });

@@ -3,6 +3,7 @@ import { sleep } from "../../../src/base/clock.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { RngIdSource } from "../../../src/base/ids.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
+import { STILL_PULLING } from "../../../src/images/core/registry-copies.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import type { StreamJob } from "../../../src/model/node/volume-work.ts";
 import { BUCKET_ID } from "../../../src/model/state/bucket-rows.ts";
@@ -19,6 +20,10 @@ const SOURCE = { name: "data", obstacle: "", labels: {} };
 
 /** A move from n1 to n2 whose tasks have stopped. The managers are n3, n4 and n5. */
 function aStoppedMove(t: Test, names = ["data"]) {
+  return aMove(t, names, { phase: "stopping" });
+}
+
+function aMove(t: Test, names: string[], fields: Partial<Pick<VolumeMove, "kind" | "phase">>) {
   const sim = new DataCluster(5)
     .deploy("db", { data: "keep", host: "==n1", volumes: names })
     .rest();
@@ -27,6 +32,7 @@ function aStoppedMove(t: Test, names = ["data"]) {
     sim.store.put({ op: "create", table: "members", row });
   }
   const id = sim.hold({ kind: "move", names, fromId: "n1", toId: "n2" });
+  sim.store.put({ op: "patch", table: "moves", id, fields });
   sim.rest();
   const move = (): VolumeMove | undefined => sim.store.view.table("moves").get(id);
 
@@ -235,3 +241,23 @@ t.test("the kept volumes of a removed service still move together", async t => {
   t.same(movingWith(sim.store.view, "n1", "data").names, ["data", "wal"], "while its task stops");
   t.same(movingWith(sim.rest().store.view, "n1", "data").names, ["data", "wal"]);
 });
+
+for (const [kind, when, lacks] of [
+  ["move", "after a slow pull", [STILL_PULLING, "no room"]],
+  ["move", "after the copy", ["", "no room"]],
+  ["restore", "at once", ["no room"]],
+] as const) {
+  t.test(`a ${kind} stops nothing if the target lacks the image ${when}`, async t => {
+    const { move, finish } = aMove(t, ["data"], { kind, phase: "copying" });
+    const phases: unknown[] = [];
+    await finish(
+      (_, question) =>
+        question.kind === "get-image" && { lack: lacks[phases.push(move()?.phase) - 1] },
+    );
+    t.match(move(), { phase: "failed", message: /n2 lacks the image .*: no room/ });
+    t.same(
+      phases,
+      lacks.map(() => "copying"),
+    );
+  });
+}

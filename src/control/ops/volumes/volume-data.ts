@@ -23,6 +23,7 @@ import { givenUp } from "../../../orchestrator/core/slot-release.ts";
 import { occupiesNode } from "../../../scheduler/core/node-info.ts";
 import { doubtAboutCopy } from "../../../standby/core/evidence.ts";
 import { fenced, type Permit } from "../../../volumes/core/guard.ts";
+import { imageQuestions, lackText } from "../../../volumes/core/move-images.ts";
 import { splitWarnings } from "../../../volumes/core/warnings.ts";
 import { CLUSTER } from "../../access/subjects.ts";
 import { ofVolume, ofVolumeGroup } from "../../access/volumes.ts";
@@ -39,6 +40,8 @@ import { reportOf } from "./volume-reports.ts";
 
 /** Docker's rule for the names of local volumes. */
 const VOLUME_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{1,254}$/;
+/** The node is asked for its images, and then for its volumes. */
+const USE_TIMEOUT_MS = 30_000;
 
 interface VolumeRef {
   readonly node: string;
@@ -173,6 +176,21 @@ function promote(
   return startSwitch(ctx, node, { id, kind: "failover", standbyId, names });
 }
 
+/** A choice of a copy stops the tasks at once, so the node gets their images before it is recorded. */
+async function fetchImages(ctx: OperationContext, node: Node, name: string): Promise<void> {
+  const { view, signal } = ctx;
+  if (isGone(node)) return;
+  const { names } = groupOf(view, [name], () => true);
+  const questions = imageQuestions(view, { kind: "use", names, fromId: "", toId: node.id });
+  const fetches = questions.map(async question => {
+    const { lack } = await askNode(askerOf(ctx), node.id, question, signal);
+    if (lack === "") return;
+    const why = lackText(view, node.id, question.image, lack);
+    refuse(`nothing was changed, because ${why}. Try again when the node has it`);
+  });
+  await Promise.all(fetches);
+}
+
 /** The other volumes of its users come along if the node has them, because they belong together. */
 async function useVolume(
   ctx: OperationContext,
@@ -189,6 +207,7 @@ async function useVolume(
         `${exportCommand(view, record)}, and import that file: see swarmd volume import --help`,
     );
   }
+  await fetchImages(ctx, node, args.name);
   let { force } = args;
   if (args.ifOff) {
     const silent = silentTasks(view, [args.name], node).map(({ nodeId }) =>
@@ -310,6 +329,7 @@ export const VOLUME_DATA_OPERATIONS = {
   "volume.use": operation({
     kind: "write",
     repeatable: false,
+    timeoutMs: USE_TIMEOUT_MS,
     access: { role: "deploy", on: ofVolumeGroup },
     run: useVolume,
   }),

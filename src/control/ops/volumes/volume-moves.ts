@@ -1,7 +1,9 @@
 import { isIn } from "../../../base/lookups.ts";
+import { NS_PER_MS } from "../../../base/units.ts";
 import type { MoveOffer, MoveView, PlannedMove } from "../../../model/answers/slot-views.ts";
 import type { DiskAmount, VolumeReport } from "../../../model/node/volume-work.ts";
 import { HOMES_FEATURE } from "../../../model/service/options/data.ts";
+import { readService } from "../../../model/service/read-service.ts";
 import { runsOlder } from "../../../model/state/abilities.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { Node } from "../../../model/state/rows.ts";
@@ -134,9 +136,14 @@ async function startMoves(ctx: OperationContext, moving: Moving): Promise<readon
     return moves.map(({ row, size }) => {
       const offer = offerOf(view, row);
       const there = answered(reports).get(row.toId)?.volumes ?? [];
+      const services = offer.services.filter(name => runsOn(view, name, from));
+      const gracesNs = services.map(
+        name => readService(view.serviceByName(name)?.spec).container.StopGracePeriod ?? 0,
+      );
       return {
         ...offer,
-        services: offer.services.filter(name => runsOn(view, name, from)),
+        services,
+        stopGraceMs: Math.ceil(Math.max(0, ...gracesNs) / NS_PER_MS),
         id: moving.isPlan ? "" : row.id,
         lastCopyMs: row.standbyId === undefined ? lastCopyMs(size) : 0,
         replaced: row.names.filter(name => there.some(one => one.name === name && !one.isEmpty)),
