@@ -80,3 +80,15 @@ export class MemoryStore implements StateStore {
     return this.#store.onRestore(listener);
   }
 }
+
+/** Gives the node the ability that came with release 0.4. */
+export function upgrade(store: MemoryStore, id: string): void {
+  const known = store.view.table("nodes").get(id)?.description;
+  if (!known) throw new Error(`node ${id} has no description`);
+  store.put({
+    op: "patch",
+    table: "nodes",
+    id,
+    fields: { description: { ...known, keepsStandbys: true } },
+  });
+}

@@ -13,6 +13,8 @@ import { heldTasks } from "../../orchestrator/core/move-planner.ts";
  * has nothing to lose, so its image must not hold up the rescue of its data.
  */
 export function imageQuestions(view: StateView, move: MoveScope): readonly Question<"get-image">[] {
+  // COMPAT(0.3): the question came with standbys.
+  if (view.table("nodes").get(move.toId)?.description?.keepsStandbys !== true) return [];
   const newestAuth = imagesToTakeOver(view, move.names);
   const images = new Map<string, string>();
   for (const task of heldTasks(view, move)) {

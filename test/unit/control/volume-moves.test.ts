@@ -15,6 +15,7 @@ import { runProgram } from "../../support/cli-rig.ts";
 import { anId, create, never, refusal, refused } from "../../support/control-calls.ts";
 import { apiRig, type ControlRig, controlRig, SELF_ID } from "../../support/control-rig.ts";
 import { type DataForm, dataSpec } from "../../support/data-cluster.ts";
+import { upgrade } from "../../support/memory-store.ts";
 import { aNode, aStatus, aTask } from "../../support/rows.ts";
 
 /** Everything that can prevent a move is found before a task stops. */
@@ -319,6 +320,7 @@ t.test("a host with a kept volume is not removed", async t => {
 
 t.test("a running service does not switch to a copy on a node without its image", async t => {
   const rig = await world();
+  upgrade(rig.store, "w2");
   rig.hosts["w2"] = { volumes: [aVolume("data")], lack: "no room" };
   const args = { node: "w2", name: "data", id: "use", force: false };
   t.match(

@@ -13,6 +13,7 @@ import { slotVolumeId } from "../../../src/model/volumes/slot-volumes.ts";
 import { movingWith } from "../../../src/volumes/core/move-plan.ts";
 import { runMoves } from "../../../src/volumes/mover.ts";
 import { DataCluster } from "../../support/data-cluster.ts";
+import { upgrade } from "../../support/memory-store.ts";
 import { advanceUntil, elapse, settle } from "../../support/virtual-run.ts";
 
 const LEADER = "n5";
@@ -31,6 +32,7 @@ function aMove(t: Test, names: string[], fields: Partial<Pick<VolumeMove, "kind"
     const row = { id: String(raftId), nodeId: `n${raftId}`, raftId, addr: `n${raftId}:2377` };
     sim.store.put({ op: "create", table: "members", row });
   }
+  upgrade(sim.store, "n2");
   const id = sim.hold({ kind: "move", names, fromId: "n1", toId: "n2" });
   sim.store.put({ op: "patch", table: "moves", id, fields });
   sim.rest();
