@@ -15,6 +15,7 @@ import {
 import { type Change, isStale } from "../model/state/change.ts";
 import { currentNumber } from "../model/state/releases.ts";
 import { backupOf, bucketOf, isCopyInUse } from "../model/volumes/backups.ts";
+import { hostOf } from "../model/volumes/standbys.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 import { resticRepository } from "../recovery/repositories.ts";
 import { whyBehindBackup } from "../volumes/core/older-disk.ts";
@@ -185,7 +186,11 @@ export class BackupRun {
     if (this.#isOutdated(id)) throw failure("a volume has moved during its backup");
     const { atMs } = result;
     if (atMs === undefined) return result;
-    return { ...result, order: await catalog.complete(bucket, { names, atMs }, record, signal) };
+    const host = nodeId === this.#deps.nodeId ? undefined : hostOf(store.view, nodeId);
+    return {
+      ...result,
+      order: await catalog.complete(bucket, { names, atMs, host }, record, signal),
+    };
   }
 
   /** A backup is due at once when a host returns, so it may come before the regular check. */

@@ -1,4 +1,4 @@
-import type { Clock } from "../base/clock.ts";
+import { type Clock, sleep } from "../base/clock.ts";
 import type { SwarmError } from "../base/errors.ts";
 import type { ListedBackup } from "../model/answers/bucket-views.ts";
 import type { Snapshot } from "../model/node/backup-work.ts";
@@ -24,6 +24,8 @@ import { BackupRepository, type Contents } from "./repository.ts";
 import { failure } from "./restic.ts";
 
 const ANSWER_LIMIT_MS = 25_000;
+/** Network file systems may show a new file late. */
+const SHARED_WAITS_MS = [0, 5_000, 15_000, 40_000];
 
 /** The row of the bucket, which may not be stored yet. */
 type Claim = Omit<Bucket, "version" | "updatedAtMs">;
@@ -35,6 +37,13 @@ export interface Expected {
   readonly name: string;
   /** The state says that it has backups. */
   readonly isRecorded: boolean;
+}
+
+interface Uploaded {
+  readonly names: readonly string[];
+  readonly atMs: number;
+  /** The host that has uploaded the backup, unless it is this one. */
+  readonly host?: string | undefined;
 }
 
 /** Who has written to a bucket last. A drill has the id of its original, but is another writer. */
@@ -51,6 +60,8 @@ export class Catalog {
   readonly #cacheDir: string;
   readonly #clock: Clock;
   readonly #lastOrder: () => number;
+  /** The hosts whose backups this one has seen in a directory, with its path. */
+  readonly #sharing = new Set<string>();
 
   /** @param lastOrder - as in `lastOrderOf`. Other backups raise it at any time, so it is read last. */
   constructor(cacheDir: string, clock: Clock, lastOrder: () => number) {
@@ -152,7 +163,7 @@ export class Catalog {
    */
   async complete(
     bucket: Bucket,
-    { names, atMs }: { readonly names: readonly string[]; readonly atMs: number },
+    { names, atMs, host }: Uploaded,
     record: (order: number) => Promise<void>,
     signal: AbortSignal,
   ): Promise<number> {
@@ -164,7 +175,28 @@ export class Catalog {
     for (const dir of dirs) last = Math.max(last, receiptsIn(await files.list(dir))[0]?.order ?? 0);
     await record(last + 1);
     await write(files, { order: last + 1, writer: writerOf(bucket), atMs }, dirs, earlier);
+    if (host !== undefined && bucket.address.startsWith("/"))
+      await this.#checkShared(bucket, { names, atMs, host }, signal);
     return last + 1;
+  }
+
+  /** A host with its own copy of the directory would take its backups with it when it is lost. */
+  async #checkShared(
+    bucket: Bucket,
+    { names: [name = ""], atMs, host }: Uploaded,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const key = `${host}:${bucket.address}`;
+    if (this.#sharing.has(key)) return;
+    for (const waitMs of SHARED_WAITS_MS) {
+      await sleep(this.#clock, waitMs, signal);
+      const { complete } = await this.#repository(bucket, name, signal).contents();
+      if (complete.some(one => one.atMs === atMs)) return void this.#sharing.add(key);
+    }
+    throw failure(
+      `the leader does not see the backup that ${host} has written to ${bucket.address}: ` +
+        "mount the same remote file system there on every host, or use an S3 or sftp bucket",
+    );
   }
 
   /**

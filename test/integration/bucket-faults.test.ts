@@ -3,6 +3,7 @@ import { randomInt } from "node:crypto";
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
+import type { Clock } from "../../src/base/clock.ts";
 import { errorMessage } from "../../src/base/errors.ts";
 import { MS_PER_HOUR } from "../../src/base/units.ts";
 import { Catalog } from "../../src/bucket/catalog.ts";
@@ -270,6 +271,34 @@ t.test("a bucket has one writer, and an upload alone is not a backup", { skip },
   await takeOver(production, true);
   await production.catalog.prepare(production.bucket, [], never);
   await t.rejects(copy.backUp("data", 29), /a copy of its servers/);
+});
+
+t.test("a backup in a host's own copy of the directory is a failure", { skip }, async t => {
+  const dir = t.testdir({ shared: {} });
+  const [leader, other] = [new Site(join(dir, "shared"), dir), new Site(join(dir, "copy"), dir)];
+  await leader.catalog.open(leader.bucket, false, never);
+  await leader.backUp("data", 1);
+  cpSync(leader.bucket.address, other.bucket.address, { recursive: true });
+  const clock: Clock = {
+    nowMs: () => realClock.nowMs(),
+    monoMs: () => realClock.monoMs(),
+    setTimer: (name, ms, fn) => realClock.setTimer(name, name === "sleep" ? 0 : ms, fn),
+  };
+  const catalog = new Catalog(join(dir, "cache"), clock, () => leader.lastOrder);
+  const backUp = async (site: Site, host: string, hour: number) => {
+    await site.upload("data", hour, never);
+    const backup = { names: ["data"], atMs: hour * MS_PER_HOUR, host };
+    await catalog.complete(
+      leader.bucket,
+      backup,
+      async order => {
+        leader.lastOrder = order;
+      },
+      never,
+    );
+  };
+  await t.resolves(backUp(leader, "m2", 2));
+  await t.rejects(backUp(other, "m3", 3), /does not see the backup that m3 has written/);
 });
 
 t.test("a check notices backups that were deleted", { skip }, async t => {
