@@ -39,16 +39,28 @@ export class HeldVersions {
   }
 }
 
-/** Only the present spec keeps its secrets, configs and networks from being removed. */
 function canRun(view: StateView, spec: ServiceSpec, present: ServiceSpec): boolean {
-  const { secrets, configs, networks, stateful } = readService(spec);
   return (
-    stateful === readService(present).stateful &&
-    secrets.every(({ SecretID = "" }) => view.table("secrets").get(SecretID) !== undefined) &&
-    configs.every(({ ConfigID = "" }) => view.table("configs").get(ConfigID) !== undefined) &&
-    networks.every(
-      ({ Target }) =>
-        predefinedName(Target) !== null || view.table("networks").get(Target) !== undefined,
-    )
+    readService(spec).stateful === readService(present).stateful &&
+    removedParts(view, spec).length === 0
   );
+}
+
+/** Names the secrets, configs and networks of an earlier spec that were removed since. */
+export function removedParts(view: StateView, spec: ServiceSpec): readonly string[] {
+  const { secrets, configs, networks } = readService(spec);
+  return [
+    ...secrets
+      .filter(({ SecretID = "" }) => view.table("secrets").get(SecretID) === undefined)
+      .map(ref => `secret ${ref.SecretName}`),
+    ...configs
+      .filter(({ ConfigID = "" }) => view.table("configs").get(ConfigID) === undefined)
+      .map(ref => `config ${ref.ConfigName}`),
+    ...networks
+      .filter(
+        ({ Target }) =>
+          predefinedName(Target) === null && view.table("networks").get(Target) === undefined,
+      )
+      .map(ref => `network ${ref.Target}`),
+  ];
 }

@@ -19,6 +19,7 @@ import { DirtyCheck } from "./dirty.ts";
 import { type ServiceDraft, type Slot, wantedOf } from "./draft.ts";
 import { elapsedMs } from "./elapsed.ts";
 import { FreePlaces, isUnplaced } from "./free-places.ts";
+import { removedParts } from "./held-versions.ts";
 import { isScalingDown, nextToUpdate } from "./members.ts";
 import { isUp } from "./nodes.ts";
 import { updatePolicyOf } from "./policy.ts";
@@ -236,6 +237,12 @@ function rollBack(draft: ServiceDraft, reason: string): void {
   const { previousSpec, spec } = draft.service;
   if (previousSpec === null) {
     setState(draft, "paused", pausedText("update", `${reason}; there is no previous spec`));
+    return;
+  }
+  const [removed] = removedParts(draft.view, previousSpec);
+  if (removed !== undefined) {
+    const why = `no rollback, because ${removed} of the previous spec was removed`;
+    setState(draft, "paused", pausedText("update", `${reason}; ${why}`));
     return;
   }
   const message = rolledBackText(reason);
