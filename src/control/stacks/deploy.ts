@@ -124,7 +124,7 @@ export async function deployProject(
   const { writes, steps, outcome: plan } = await planRelease(dryRun, deployment);
   await dryRun.submit(writes);
   const ofServices = servicesOfStack(dryRun.view, stack).flatMap(one => [
-    ...volumeWarnings(dryRun.view, one),
+    ...volumeWarnings(dryRun.view, one, ctx.view.serviceByName(one.spec.Name)?.spec),
     ...standbyNotes(dryRun.view, one, ctx.nowMs),
     ...usersWarnings(dryRun.view, one.spec),
     ...affinityWarnings(dryRun.view, one.spec),

@@ -1,6 +1,7 @@
 import { listed } from "../../base/text.ts";
 import type { VolumeDetails } from "../../model/answers/slot-views.ts";
-import { DATA_LABEL } from "../../model/service/options/data.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { DATA_LABEL, STANDBY_VALUE } from "../../model/service/options/data.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { formatBytes } from "../../model/service/resources.ts";
 import { hostnameOf, type Node, type Service } from "../../model/state/rows.ts";
@@ -21,7 +22,11 @@ import { volumesText } from "../../scheduler/core/home-wait.ts";
 
 /** What the user must know about the volumes of a service that was just written. */
 
-export function volumeWarnings(view: StateView, service: Service): readonly string[] {
+export function volumeWarnings(
+  view: StateView,
+  service: Service,
+  before: ServiceSpec = {},
+): readonly string[] {
   const { name, data, isGlobal, placement } = readService(service.spec);
   if (isGlobal) return [];
   const excluded = [...mountedNames(service).keys()].flatMap(volume => {
@@ -38,7 +43,28 @@ export function volumeWarnings(view: StateView, service: Service): readonly stri
   const hasChoice = view.table("nodes").unordered().filter(placement.meets).length > 1;
   return [
     ...excluded.slice(0, 1),
+    ...droppedLabel(view, service, before),
     ...(data === "prefer" && hasChoice ? unlabeled(view, service) : []),
+  ];
+}
+
+/** The deployment of a stack file removes a label that was set by a command. */
+function droppedLabel(view: StateView, service: Service, before: ServiceSpec): readonly string[] {
+  if (readService(before).data !== "keep") return [];
+  const hasStandby = ({ Labels }: ServiceSpec): boolean => Labels?.[DATA_LABEL] === STANDBY_VALUE;
+  const names = [...mountedNames(service).keys()].filter(name => !isRemote(view, name));
+  const unkept = names.filter(name => !isKept(view, name));
+  const uncopied = hasStandby(before)
+    ? names.filter(name => !usersOf(view, name).some(user => hasStandby(user.service.spec)))
+    : [];
+  const losses = [
+    ...(unkept.length > 0 ? [`no longer keeps or backs up ${volumesText(unkept)}`] : []),
+    ...(uncopied.length > 0 ? [`no longer has a standby of ${volumesText(uncopied)}`] : []),
+  ];
+  if (losses.length === 0) return [];
+  return [
+    `${service.spec.Name} ${losses.join(", and ")}. If that is a mistake, set the service label ` +
+      `${DATA_LABEL}=${before.Labels?.[DATA_LABEL] ?? "keep"}, in a stack file below deploy.labels`,
   ];
 }
 

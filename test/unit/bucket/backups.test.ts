@@ -15,6 +15,7 @@ import type { LocalJob } from "../../../src/model/node/volume-work.ts";
 import { BUCKET_ID } from "../../../src/model/state/bucket-rows.ts";
 import { backupOf } from "../../../src/model/volumes/backups.ts";
 import { newDueTimesReader } from "../../../src/orchestrator/due-times.ts";
+import { volumeWarnings } from "../../../src/volumes/core/warnings.ts";
 import { DataCluster, type DataForm, dataSpec } from "../../support/data-cluster.ts";
 import { elapse } from "../../support/virtual-run.ts";
 
@@ -478,4 +479,30 @@ t.test("the state's backup waits for the restore of a project, but not for ever"
   t.equal(node.states, 0);
   await pass(3);
   t.equal(node.states, 1);
+});
+
+t.test("backups do not end silently when an update drops the label", async t => {
+  const { sim, lead, pass } = world(t);
+  lead();
+  const { view } = sim.store;
+  const spec = dataSpec("db", { host: "==n1" });
+  const warnings = (value: string): string => {
+    const before = { ...spec, Labels: { "swarmd.data": value } };
+    return view
+      .table("services")
+      .unordered()
+      .flatMap(one => volumeWarnings(view, one, before))
+      .join();
+  };
+  await pass(2);
+  t.equal(warnings("keep"), "");
+  t.match(warnings("standby"), "db no longer has a standby of volume data");
+  sim.updateService("db", spec);
+  await pass(2);
+  t.match(warnings("keep"), "db no longer keeps or backs up volume data");
+  t.match(backupProblems(view, []), [{ level: "warning", text: "The backups of data have ended" }]);
+  for (const Labels of [{ "swarmd.backup": "off" }, { "swarmd.data": "disposable" }]) {
+    sim.updateService("db", { ...spec, Labels });
+    t.same(backupProblems(view, []), []);
+  }
 });

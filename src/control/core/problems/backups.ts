@@ -1,13 +1,16 @@
 import { listed } from "../../../base/text.ts";
 import { MS_PER_S } from "../../../base/units.ts";
-import { keptNames, OFF } from "../../../bucket/core/policy.ts";
+import { backupPolicyOf, keptNames, OFF } from "../../../bucket/core/policy.ts";
 import type { BackupView } from "../../../model/answers/bucket-views.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
-import { PAUSE_LABEL } from "../../../model/service/options/backup.ts";
+import { BACKUP_LABEL, PAUSE_LABEL } from "../../../model/service/options/backup.ts";
+import { DATA_LABEL } from "../../../model/service/options/data.ts";
+import { readService } from "../../../model/service/read-service.ts";
 import { CLUSTER_BACKUP } from "../../../model/state/bucket-rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { bucketOf } from "../../../model/volumes/backups.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
+import { isKept, isRemote, usersOf } from "../../../model/volumes/users.ts";
 import { nodeOf } from "../../../orchestrator/core/nodes.ts";
 
 const NOTE = {
@@ -100,6 +103,28 @@ function longPauses(backups: readonly BackupView[]): readonly Problem[] {
   });
 }
 
+/** Mounted volumes that had backups and are no longer kept, unless a label says that this is intended. */
+function endedBackups(view: StateView): readonly Problem[] {
+  return [...view.table("backups").all()].flatMap(({ id: name, last, isAwaited }): Problem | [] => {
+    if (last === null || !isAwaited || isKept(view, name) || isRemote(view, name)) return [];
+    const user = usersOf(view, name)
+      .map(({ service }) => readService(service.spec))
+      .find(({ data, isGlobal }) => data === "prefer" && !isGlobal);
+    if (user === undefined || backupPolicyOf(view, name).schedule === OFF) return [];
+    return {
+      ...NOTE,
+      key: `backup/${name}`,
+      level: "warning",
+      text: `The backups of ${name} have ended`,
+      detail:
+        `${user.name} lacks the label ${DATA_LABEL}=keep. Add it, also in its stack file. ` +
+        `If you want no backups, add ${BACKUP_LABEL}=${OFF} instead`,
+      command: `swarmd service update --label-add ${DATA_LABEL}=keep ${user.name}`,
+      owner: name,
+    };
+  });
+}
+
 function missingBucket(view: StateView): readonly Problem[] {
   if (bucketOf(view) !== undefined || keptNames(view).length === 0) return [];
   const command = "swarmd bucket set --help";
@@ -113,5 +138,10 @@ export function backupProblems(
   view: StateView,
   backups: readonly BackupView[],
 ): readonly Problem[] {
-  return [...failures(backups), ...longPauses(backups), ...missingBucket(view)];
+  return [
+    ...failures(backups),
+    ...endedBackups(view),
+    ...longPauses(backups),
+    ...missingBucket(view),
+  ];
 }

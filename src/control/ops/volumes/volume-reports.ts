@@ -114,7 +114,7 @@ export async function dataWarnings(
     service === undefined ? [] : [...mountedNames(service).keys()].slice(0, COMPARED_MAX);
   if (service === undefined || names.length === 0) return {};
   const warnings = [
-    ...volumeWarnings(ctx.view, service),
+    ...volumeWarnings(ctx.view, service, before),
     ...standbyNotes(ctx.view, service, ctx.nowMs),
   ];
   if (keepsData(service) && readService(before).data !== "keep" && ctx.asker !== null) {
