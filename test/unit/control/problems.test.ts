@@ -588,3 +588,37 @@ t.test("swarmd status", async t => {
     error: { exitCode: 1 },
   });
 });
+
+t.test("a drain that leaves a service no host is urgent at once, except for a reboot", async t => {
+  for (const form of [{ data: "keep" }, { data: "stateful" }, { host: "==n1" }] as const) {
+    const sim = new DataCluster().deploy("db", form);
+    const id = sim.where("db");
+    const nowMs = sim.clock.nowMs();
+    sim.setNode(id, "ready", "drain");
+    sim.rest();
+    const facts = { managers: managers(), sites: [], backups: [], certificates: [], nowMs };
+    const found = () => problemsOf(sim.store.view, facts).find(({ kind }) => kind === "tasks");
+    t.match(found(), { level: "urgent", cause: "drain" });
+    const spec = {
+      Role: "worker",
+      Availability: "drain",
+      Labels: { "swarmd.reboot": "1" },
+    } as const;
+    sim.store.put({ op: "patch", table: "nodes", id, fields: { spec } });
+    t.match(found(), { level: "note" });
+  }
+});
+
+t.test("a failure before the last run is not the reason of a shortage", async t => {
+  const cluster = new Cluster()
+    .addFailed()
+    .add({ desiredState: "shutdown", status: aStatus("shutdown"), runningSinceMs: 1 })
+    .add({ status: aStatus("preparing") });
+  t.same(
+    cluster
+      .after(11)
+      .lines()
+      .map(line => line.includes("exit code")),
+    [false],
+  );
+});

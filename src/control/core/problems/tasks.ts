@@ -1,9 +1,11 @@
 import { groupBy } from "../../../base/group-by.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import { isUnder } from "../../../model/state/conditions.ts";
-import type { Service, Task } from "../../../model/state/rows.ts";
+import { isRebooting } from "../../../model/state/reboot.ts";
+import type { Node, Service, Task } from "../../../model/state/rows.ts";
 import { isSilent } from "../../../model/state/serving.ts";
 import type { StateView } from "../../../model/state/view.ts";
+import { isWaitReason, waitReason } from "../../../model/state/wait-reasons.ts";
 import { plural } from "../../../model/text/amounts.ts";
 import { endedByItself } from "../../../orchestrator/core/restart-delay.ts";
 import { isJob, isStuck } from "../services/status.ts";
@@ -43,6 +45,14 @@ function failuresOf(view: StateView, { id }: Service): readonly Task[] {
   return [...groupBy(tasks, slotOrNode).values()].flatMap(withoutPastRejections).filter(hasFailed);
 }
 
+/** A failure does not explain a shortage if its replica has run again since. */
+function sinceLastRuns(tasks: readonly Task[]): readonly Task[] {
+  return [...groupBy(tasks, slotOrNode).values()].flatMap(own => {
+    const sinceMs = newest(own.filter(task => task.runningSinceMs > 0))?.createdAtMs ?? 0;
+    return withoutPastRejections(own).filter(task => task.createdAtMs >= sinceMs);
+  });
+}
+
 function hasFailed(task: Task): boolean {
   return task.status.state !== "complete" && endedByItself(task);
 }
@@ -76,12 +86,16 @@ function shortage(view: StateView, service: Service, verdict: Verdict): Finding 
   const { running, wanted, missing, lacking, isShort } = verdict;
   if (missing === 0) return null;
   const reason = lacking.find(({ status }) => status.err !== "")?.status.err ?? "";
-  const detail = service.startWait?.reason || reason || lastFailure(failuresOf(view, service));
+  const detail = service.startWait?.reason || reason || lastFailure(sinceLastRuns(tasks));
   if (!isShort && detail === "") return null;
-  const cause = causeOf(view, tasks, lacking);
+  const hosts = hostsOf(view, tasks, lacking);
+  const cause = causeOf(view, hosts);
+  // Time does not end this outage. A reboot ends its own drain.
+  const isDrainedOut =
+    running === 0 && cause === "drain" && lacking.every(findsNoHost) && !hosts.some(isRebooting);
   return {
     kind: "tasks",
-    level: isShort ? (running === 0 ? "urgent" : "warning") : "note",
+    level: isShort || isDrainedOut ? (running === 0 ? "urgent" : "warning") : "note",
     text: `${name} has ${running} of ${plural(wanted, "task")}`,
     detail: detail || (lacking[0]?.status.message ?? ""),
     command,
@@ -89,22 +103,35 @@ function shortage(view: StateView, service: Service, verdict: Verdict): Finding 
   };
 }
 
-/** Whether each lacking task waits for a host that is away, or replaces a task of such a host. */
-function causeOf(
+function findsNoHost({ status: { err } }: Task): boolean {
+  return isWaitReason("home", err) || err.includes(waitReason("unavailable", { nodes: "" }));
+}
+
+/** The host of each lacking task, or that of the task that it replaces. */
+function hostsOf(
   view: StateView,
   tasks: readonly Task[],
   lacking: readonly Task[],
-): Required<Problem>["cause"] | null {
+): readonly (Node | undefined)[] {
   // A task of a host that is down stays wanted until its replacement has a host.
   const placed = groupBy(
     tasks.filter(task => task.nodeId !== ""),
     slotOrNode,
   );
-  const causes = lacking.map(task => {
+  return lacking.map(task => {
     const nodeId = task.nodeId || (newest(placed.get(slotOrNode(task)) ?? [])?.nodeId ?? "");
-    const node = view.table("nodes").get(nodeId);
+    return view.table("nodes").get(nodeId);
+  });
+}
+
+/** Null unless all these hosts are away. */
+function causeOf(
+  view: StateView,
+  hosts: readonly (Node | undefined)[],
+): Required<Problem>["cause"] | null {
+  const causes = hosts.map(node => {
     if (node?.spec.Availability === "drain") return "drain";
-    if (isUnder(view, nodeId, "skip")) return "sick";
+    if (node !== undefined && isUnder(view, node.id, "skip")) return "sick";
     return isSilent(node?.status.state) ? "down" : null;
   });
   if (causes.length === 0 || causes.includes(null)) return null;
