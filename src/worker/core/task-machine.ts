@@ -220,14 +220,13 @@ type Handler = (input: MachineInput) => Decision;
 const ADVANCE: Readonly<Partial<Record<TaskState, Handler>>> = {
   accepted: input => reportState(input, "preparing", "preparing"),
   preparing: prepare,
-  ready: input =>
-    input.goal === "ready" ? holdReady(input) : reportState(input, "starting", "starting"),
+  ready: whenReady,
   starting: start,
   running: run,
 };
 
 function prepare(input: MachineInput): Decision {
-  const { container, failure } = input;
+  const { container } = input;
   if (container === null) return step("inspect", input);
   if (container.phase === "removing") return awaitRemoval(input);
   if (container.phase === "exited") return finish(input, container);
@@ -235,6 +234,11 @@ function prepare(input: MachineInput): Decision {
     const message = withImageNote("prepared", input);
     return report(input, { state: "ready", message, err: "", containerId: container.id });
   }
+  return create(input);
+}
+
+function create(input: MachineInput): Decision {
+  const { failure } = input;
   if (failure?.kind === "permanent") return reportError(input, failure.message);
   if (failure?.kind === "missingImage") return reportError(input, missingImage(input, failure));
   return step(input.pulled ? "create" : "pull", input);
@@ -259,10 +263,21 @@ function missingImage(input: MachineInput, failure: StepFailure): string {
   return input.pullError === "" ? failure.message : `${failure.message} (${input.pullError})`;
 }
 
-/** The container is ready but should not run yet. */
-function holdReady(input: MachineInput): Decision {
-  if (input.container === null) return step("inspect", input);
-  return input.container.phase === "absent" ? reportError(input, LOST_TEXT) : WAIT;
+/** `docker system prune` removes a container that waits for its start. It has not run, so nothing is lost. */
+function whenReady(input: MachineInput): Decision {
+  const { container, status, goal } = input;
+  if (container === null) return step("inspect", input);
+  if (container.phase === "removing") return awaitRemoval(input);
+  // Without an id, the container is found by its name, even if the answer to its creation is lost.
+  if (container.phase === "absent")
+    return status.containerId === "" ? create(input) : report(input, { containerId: "" });
+  if (goal === "ready") return WAIT;
+  return report(input, {
+    state: "starting",
+    message: "starting",
+    err: "",
+    containerId: container.id,
+  });
 }
 
 function start(input: MachineInput): Decision {

@@ -237,11 +237,8 @@ t.test("each situation has a step", async t => {
       { state: "ready", goal: "ready", container: null },
       "inspect",
     ],
-    [
-      "held, and lost",
-      { state: "ready", goal: "ready" },
-      "-> rejected:  | the task's container is gone: it was removed without swarmd",
-    ],
+    ["held, and lost", { state: "ready", goal: "ready" }, "create"],
+    ["released, and lost", { state: "ready" }, "create"],
     ["released", { state: "ready", container: CREATED }, "-> starting: starting"],
     ["starting", { state: "starting", container: CREATED }, "start"],
     [
