@@ -45,6 +45,8 @@ export interface DispatcherDeps {
 export interface DispatcherOptions {
   /** Node id of this manager. */
   readonly nodeId: string;
+  /** This manager has known no other leader since it started, as after a power cut of all hosts. */
+  readonly isColdStart?: boolean;
 }
 
 /**
@@ -90,6 +92,7 @@ export class Dispatcher {
       logger,
       signal,
       witnesses,
+      isColdStart: options.isColdStart === true,
       beatMs: () => this.#pace.beatMs(heartbeatPeriodMs(store.view)),
       onSilent: nodeId => this.#endOf(nodeId),
     });

@@ -42,6 +42,7 @@ export interface NodePresenceDeps {
   readonly witnesses: Pick<Witnesses, "recruit" | "isUnreached" | "isReached">;
   /** Time between two heartbeats of a node. */
   readonly beatMs: () => number;
+  readonly isColdStart: boolean;
 }
 
 /**
@@ -55,6 +56,8 @@ export class NodePresence {
   readonly #writes: NodeWrites;
   /** The silent nodes whose hosts are being probed, and whether one of the probes has succeeded. */
   readonly #hostsOn = new Map<string, boolean>();
+  /** After a cold start: the nodes that were ready before it, and have not been heard since. */
+  readonly #booting = new Set<string>();
   #timer: Timer | null = null;
 
   constructor(deps: NodePresenceDeps) {
@@ -67,6 +70,7 @@ export class NodePresence {
   start(): void {
     for (const node of this.#deps.store.view.table("nodes").all()) {
       this.expect(node);
+      if (this.#deps.isColdStart && node.status.state === "ready") this.#booting.add(node.id);
       this.#mendDescription(node);
       if (lacksOnlyDaemon(node)) this.#watchHost(node.id);
     }
@@ -107,6 +111,7 @@ export class NodePresence {
   }
 
   heard(nodeId: string): void {
+    this.#booting.delete(nodeId);
     this.#liveness.heard(nodeId, this.#deps.clock.monoMs());
   }
 
@@ -115,6 +120,7 @@ export class NodePresence {
   }
 
   forget(nodeId: string): void {
+    this.#booting.delete(nodeId);
     this.#liveness.forget(nodeId);
   }
 
@@ -162,7 +168,7 @@ export class NodePresence {
   async revive(nodeId: string): Promise<void> {
     const node = this.#node(nodeId);
     if (node === undefined || node.status.state === "ready") return;
-    const { downSinceMs: _, ...status } = node.status;
+    const { downSinceMs: _, mayBeBooting: _booting, ...status } = node.status;
     await this.#patch(nodeId, {
       status: { ...status, state: "ready", message: "" },
       ...this.#trouble(node),
@@ -275,8 +281,15 @@ export class NodePresence {
       await this.#patch(nodeId, { isHostOn: false });
   }
 
-  #down({ status }: Node, message: string): Node["status"] {
-    return { ...status, state: "down", message, downSinceMs: this.#deps.clock.nowMs() };
+  #down(node: Node, message: string): Node["status"] {
+    const { mayBeBooting: _, ...status } = node.status;
+    return {
+      ...status,
+      ...(this.#booting.has(node.id) && { mayBeBooting: true }),
+      state: "down",
+      message,
+      downSinceMs: this.#deps.clock.nowMs(),
+    };
   }
 
   /** If the write fails, the next check finds the node silent again. */

@@ -82,7 +82,7 @@ export class LeaderDuties {
     const audit = new CertificateAudit();
     const needsRenewal = (node: Node, cluster: Cluster): boolean =>
       audit.needsRenewal(node, cluster);
-    const options = { nodeId: this.#nodeId };
+    const options = { nodeId: this.#nodeId, isColdStart: !Number.isFinite(this.#leaderlessMs) };
     const dispatcher = new Dispatcher(options, { store, clock, ids, logger, needsRenewal });
     group.start("dispatcher", inner => dispatcher.run(inner));
     const fullNodeId = raft.readOnly ? this.#nodeId : "";

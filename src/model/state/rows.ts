@@ -154,6 +154,8 @@ export interface Node extends RowMeta {
     readonly detour?: { readonly leaderId: string; readonly viaId: string };
     /** When the node went down. Read it with `downSinceMs`. */
     readonly downSinceMs?: number;
+    /** While it is down: it has been missing since the cluster started, a few minutes ago at most. */
+    readonly mayBeBooting?: true;
   };
   /** While it is down: other nodes reach its host. Read it with `lacksOnlyDaemon`. */
   readonly isHostOn?: boolean;

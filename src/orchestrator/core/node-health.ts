@@ -1,4 +1,5 @@
-import type { Change, RowEvent } from "../../model/state/change.ts";
+import { MS_PER_MINUTE } from "../../base/units.ts";
+import { type Change, patchOf, type RowEvent } from "../../model/state/change.ts";
 import { earliest, type Plan, type PlanContext, type Planner } from "../../model/state/planner.ts";
 import type { Node, Task } from "../../model/state/rows.ts";
 import { isTerminal, isWanted } from "../../model/state/task-state.ts";
@@ -7,18 +8,20 @@ import { awaitsEnds, downSinceMs, isGone, nodeOf } from "./nodes.ts";
 
 /** Tasks of a node that is down are given up after this time (SwarmKit dispatcher: 24 h). */
 const ORPHAN_AFTER_MS = 24 * 3_600_000;
+/** After a cold start, tasks wait this long for the host of their volumes. It may check its disks. */
+const BOOT_WAIT_MS = 10 * MS_PER_MINUTE;
 
 /**
  * Gives up tasks of lost nodes: at once if the node was removed, after a day if it is down. The day
  * starts at the last change of the task. For a task that should be alive, it starts when its node
- * went down if that is later. Keys are node ids.
+ * went down if that is later. It also ends the wait for a host that may be booting. Keys are node ids.
  */
 export const nodeHealthPlanner: Planner = {
   name: "node-health",
   keysAreIndependent: true,
   keysOf,
   allKeys,
-  plan: planOrphans,
+  plan: planNode,
 };
 
 function allKeys(view: StateView): Iterable<string> {
@@ -36,6 +39,18 @@ function keysOf(event: RowEvent, view: StateView): Iterable<string> {
   }
   if (event.table !== "tasks" || event.after === null || event.after.nodeId === "") return [];
   return isGone(nodeOf(view, event.after.nodeId)) ? [event.after.nodeId] : [];
+}
+
+function planNode(view: StateView, nodeId: string, ctx: PlanContext): Plan {
+  const plan = planOrphans(view, nodeId, ctx);
+  const node = nodeOf(view, nodeId);
+  if (node?.status.mayBeBooting !== true) return plan;
+  const sinceMs = downSinceMs(node);
+  // A clock that was far ahead must not prolong the wait.
+  if (Math.abs(ctx.nowMs - sinceMs) < BOOT_WAIT_MS)
+    return { ...plan, wakeAtMs: earliest(plan.wakeAtMs, sinceMs + BOOT_WAIT_MS) };
+  const { mayBeBooting: _, ...status } = node.status;
+  return { ...plan, changes: [...plan.changes, patchOf("nodes", node, { status })] };
 }
 
 function planOrphans(view: StateView, nodeId: string, ctx: PlanContext): Plan {

@@ -204,13 +204,14 @@ function rejectsTasks(view: StateView, { serviceId, slot }: Task, nodeId: string
 }
 
 /**
- * Whether the node may take the task in a moment: it reboots, waits for the switch from swarm mode,
+ * Whether the node may take the task in a moment: it boots or reboots, waits for the switch from swarm mode,
  * is connecting to the leader or to its Engine, or an earlier task of the service is ending there and
  * still has its reservation or port.
  */
 function isBusyForAMoment(view: StateView, { node }: NodeInfo, { serviceName }: Task): boolean {
   if (isRebooting(node) || node.spec.Labels?.[AVAILABILITY_LABEL] === "active") return true;
-  if (node.status.state === "down" || node.spec.Availability !== "active") return false;
+  if (node.spec.Availability !== "active") return false;
+  if (node.status.state === "down") return node.status.mayBeBooting === true;
   if (node.status.state !== "ready" || isInterrupted(node)) return true;
   return view.tasksOfNode(node.id).some(task => {
     const isOwn = task.serviceName === serviceName;

@@ -206,6 +206,7 @@ function nodeMatters(before: Node | null, after: Node | null): boolean {
   return (
     before.status.state !== after.status.state ||
     before.status.restarts !== after.status.restarts ||
+    before.status.mayBeBooting !== after.status.mayBeBooting ||
     before.status.addr !== after.status.addr ||
     before.certRole !== after.certRole ||
     !deepEqual(before.spec, after.spec) ||

@@ -8,6 +8,7 @@ import { chunkChanges, concernsNodes } from "../../../src/dispatcher/core/assign
 import { BeatPace } from "../../../src/dispatcher/core/beat-pace.ts";
 import { Liveness } from "../../../src/dispatcher/core/liveness.ts";
 import { Dispatcher } from "../../../src/dispatcher/dispatcher.ts";
+import { NodePresence } from "../../../src/dispatcher/node-presence.ts";
 import { Witnesses } from "../../../src/dispatcher/witnesses.ts";
 import type { GenericResourceSpec } from "../../../src/model/api/service-spec.ts";
 import type { AssignmentChange, LogSubscription } from "../../../src/model/node/assignment.ts";
@@ -1046,4 +1047,43 @@ t.test("a node that leaves while its arrival waits for the log is down in the en
   peer.say({ $case: "leaving", value: {} });
   await eventually(() => isWelcome(peer), { what: "welcome" });
   await eventually(() => world.state("n1") === "down", { what: "down" });
+});
+
+t.test("only a node that was never heard after a cold start may be booting", async t => {
+  for (const isColdStart of [true, false]) {
+    const clock = new VirtualClock();
+    const store = new MemoryStore(clock);
+    store.put({ op: "create", table: "cluster", row: aCluster() });
+    for (const id of ["n1", "n2"]) store.put({ op: "create", table: "nodes", row: aNode({ id }) });
+    const witnesses = {
+      recruit: async () => undefined,
+      isUnreached: async () => true,
+      isReached: async () => false,
+    };
+    const { signal } = new AbortController();
+    const presence = new NodePresence({
+      store,
+      clock,
+      signal,
+      witnesses,
+      isColdStart,
+      logger: silentLogger,
+      onSilent: () => undefined,
+      beatMs: () => 1_000,
+    });
+    presence.start();
+    presence.heard("n1");
+    await elapse(clock, 25_000);
+    presence.stop();
+    t.same(
+      [...store.view.table("nodes").all()].map(({ status }) => [
+        status.state,
+        status.mayBeBooting === true,
+      ]),
+      [
+        ["down", false],
+        ["down", isColdStart],
+      ],
+    );
+  }
 });

@@ -375,3 +375,25 @@ t.test(
     });
   },
 );
+
+t.test("after a cold start, a task without a label waits a while for its host", async t => {
+  const late = (): DataCluster => {
+    const sim = withDb();
+    const status = {
+      state: "down",
+      message: "",
+      addr: "",
+      downSinceMs: sim.clock.nowMs(),
+      mayBeBooting: true,
+    } as const;
+    sim.store.put({ op: "patch", table: "nodes", id: "n2", fields: { status } });
+    t.match(sim.where("db"), "waits for node n2 (down)");
+    return sim;
+  };
+  const [back, drained, dead] = [late(), late(), late()];
+  back.setNode("n2", "ready", "active");
+  t.equal(back.where("db"), "n2");
+  drained.setNode("n2", "down", "drain");
+  dead.clock.advance(MS_PER_HOUR / 6);
+  for (const sim of [drained, dead]) t.match(sim.where("db"), "starts with a new, empty volume");
+});
