@@ -241,3 +241,25 @@ export function withLabel<S extends ServiceSpec>(
   const { [key]: _old, ...labels } = spec.Labels ?? {};
   return { ...spec, Labels: value === undefined ? labels : { ...labels, [key]: value } };
 }
+
+/** In place of each secret or config that is gone, it has the one that `present` mounts at the same path. */
+export function withSuccessors<S extends ServiceSpec>(
+  spec: S,
+  present: ServiceSpec,
+  isGone: (id: string) => boolean,
+): S {
+  const [old = {}, next = {}] = [spec, present].map(one => one.TaskTemplate?.ContainerSpec);
+  const Secrets = old.Secrets?.map(
+    ref =>
+      (isGone(ref.SecretID ?? "") &&
+        next.Secrets?.find(({ File }) => File?.Name === ref.File?.Name)) ||
+      ref,
+  );
+  const Configs = old.Configs?.map(
+    ref =>
+      (isGone(ref.ConfigID ?? "") &&
+        next.Configs?.find(({ File }) => File?.Name === ref.File?.Name)) ||
+      ref,
+  );
+  return withContainer(spec, { ...(Secrets && { Secrets }), ...(Configs && { Configs }) });
+}

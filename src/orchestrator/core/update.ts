@@ -1,9 +1,11 @@
 import { MS_PER_S, NS_PER_MS } from "../../base/units.ts";
-import { withNewestAuth } from "../../model/service/edit-spec.ts";
+import type { NamedSpec } from "../../model/api/service-spec.ts";
+import { withNewestAuth, withSuccessors } from "../../model/service/edit-spec.ts";
 import { imagesOf } from "../../model/service/images.ts";
 import { readService, type UpdatePolicy } from "../../model/service/read-service.ts";
 import { sameAddresses } from "../../model/service/spec-equality.ts";
 import type { Service, Task, UpdateState } from "../../model/state/rows.ts";
+import { isServing } from "../../model/state/serving.ts";
 import { compareTaskStates, isTerminal } from "../../model/state/task-state.ts";
 import {
   canaryText,
@@ -232,9 +234,26 @@ function reasonOf(view: StateView, { task, failure }: SlotResult, policy: Update
   return `${what}: ${taskProblemText(view, task)}`;
 }
 
+/**
+ * Scripts remove an old secret directly after the deployment that replaces it. The new one may be what has
+ * failed, so the earlier version gets it only if no task is left to lose.
+ */
+function specToReturnTo({ view, service }: ServiceDraft): NamedSpec | null {
+  const { id, previousSpec, spec } = service;
+  if (previousSpec === null || removedParts(view, previousSpec).length === 0) return previousSpec;
+  const isEarlier = (task: Task): boolean =>
+    task.specVersion !== service.specVersion && isServing(view, task);
+  if (view.tasksOfService(id).some(isEarlier)) return previousSpec;
+  return withSuccessors(
+    previousSpec,
+    spec,
+    one => !view.table("secrets").get(one) && !view.table("configs").get(one),
+  );
+}
+
 /** Returns to the previous spec. This happens once, because a rollback has no previous spec. */
 function rollBack(draft: ServiceDraft, reason: string): void {
-  const { previousSpec, spec } = draft.service;
+  const [previousSpec, { spec }] = [specToReturnTo(draft), draft.service];
   if (previousSpec === null) {
     setState(draft, "paused", pausedText("update", `${reason}; there is no previous spec`));
     return;

@@ -1,6 +1,5 @@
 import fc from "fast-check";
 import t from "tap";
-import { refuseNeededForRollback } from "../../../src/control/core/conflicts/references.ts";
 import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
@@ -72,46 +71,38 @@ t.test("updates that follow each other stop no more tasks at once than one of th
   t.end();
 });
 
-/** An update that drops a secret has just been stored. */
-function droppingSecret(Replicas: number, Order: "stop-first" | "start-first"): DataCluster {
+/** An update replaces a secret and fails, after a script has removed the old secret. */
+function failedRotation(Replicas: number) {
   const sim = new DataCluster();
-  const UpdateConfig = {
-    FailureAction: "rollback",
-    Parallelism: 1,
-    Monitor: 200e9,
-    Order,
-  } as const;
-  const base = { Name: "web", Mode: { Replicated: { Replicas } }, UpdateConfig };
-  const Secrets = [{ SecretID: "k", SecretName: "key" }];
-  sim.store.put({
-    op: "create",
-    table: "secrets",
-    row: { id: "k", spec: { Name: "key", Data: "eA==" } },
-  });
-  sim.addService("web", { ...base, TaskTemplate: { ContainerSpec: { Image: "a:1", Secrets } } });
-  sim.rest().updateService("web", { ...base, TaskTemplate: { ContainerSpec: { Image: "a:2" } } });
-  return sim;
+  const version = (n: number) => {
+    const id = `key${n}`;
+    sim.store.put({
+      op: "create",
+      table: "secrets",
+      row: { id, spec: { Name: id, Data: "eA==" } },
+    });
+    const Secrets = [{ SecretID: id, SecretName: id, File: { Name: "key" } }];
+    return {
+      Name: "web",
+      Mode: { Replicated: { Replicas } },
+      UpdateConfig: { FailureAction: "rollback", Parallelism: 1, Monitor: 200e9, Delay: 600e9 },
+      TaskTemplate: { ContainerSpec: { Image: `a:${n}`, Secrets } },
+    } as const;
+  };
+  sim.addService("web", version(1));
+  sim.rest().updateService("web", version(2));
+  sim.store.put({ op: "delete", table: "secrets", id: "key1" });
+  sim.rest().failAll("a:2");
+  return sim.rest().store.view.serviceByName("web");
 }
 
-t.test("an update pauses instead of rolling back to a removed secret", async t => {
-  const sim = droppingSecret(2, "stop-first");
-  sim.store.put({ op: "delete", table: "secrets", id: "k" });
-  sim.rest().failAll("a:2");
-  t.match(sim.rest().store.view.serviceByName("web")?.updateStatus, {
+t.test("a failed update never returns to a removed secret", async t => {
+  t.match(failedRotation(2)?.updateStatus, {
     state: /^paused/,
-    message: "no rollback, because secret key",
+    message: "no rollback, because secret key1",
   });
-});
-
-t.test("a secret stays only while an update that stops all tasks may roll back", async t => {
-  const removal =
-    ({ store }: DataCluster) =>
-    () =>
-      refuseNeededForRollback(store.view, "key", () => true);
-  t.doesNotThrow(removal(droppingSecret(2, "stop-first")));
-  t.doesNotThrow(removal(droppingSecret(1, "start-first")));
-  const sim = droppingSecret(1, "stop-first");
-  t.throws(removal(sim), /in use/);
-  t.throws(removal(sim.rest()), /in use/);
-  t.doesNotThrow(removal(sim.rest().rest()));
+  t.match(failedRotation(1)?.spec.TaskTemplate?.ContainerSpec, {
+    Image: "a:1",
+    Secrets: [{ SecretID: "key2" }],
+  });
 });

@@ -6,10 +6,7 @@ import { usesIngressIn } from "../../../model/service/host-routes.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { predefinedName } from "../../../model/state/predefined-networks.ts";
 import type { Network, Service, Task } from "../../../model/state/rows.ts";
-import { isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { DirtyCheck } from "../../../orchestrator/core/dirty.ts";
-import { updatePolicyOf } from "../../../orchestrator/core/policy.ts";
 import { rpcError } from "../errors.ts";
 import { findNetwork, visibleServices } from "../lookup.ts";
 
@@ -93,38 +90,6 @@ export function refuseInUse(noun: string, name: string, users: readonly Service[
   );
 }
 
-/**
- * Refuses a removal that would leave a service without any task if its update fails. Scripts remove old
- * secrets directly after a deployment, so all other updates allow that, and pause instead of rolling back.
- */
-export function refuseNeededForRollback(
-  view: StateView,
-  what: string,
-  uses: (spec: ServiceSpec) => boolean,
-): void {
-  const user = [...visibleServices(view)].find(
-    one => one.previousSpec !== null && uses(one.previousSpec) && reliesOnRollback(view, one),
-  );
-  if (user === undefined) return;
-  throw rpcError(
-    "invalid_argument",
-    `${what} is in use by the following service: ${user.spec.Name}. Its automatic rollback ` +
-      "needs it until the update has completed",
-  );
-}
-
-function reliesOnRollback(view: StateView, service: Service): boolean {
-  const { failureAction, order, parallelism } = updatePolicyOf(service);
-  if (failureAction !== "rollback" || order === "start-first" || readService(service.spec).isJob)
-    return false;
-  const tasks = view.tasksOfService(service.id).filter(task => isWanted(task.desiredState));
-  if (new Set(tasks.map(task => task.slot || task.nodeId)).size > parallelism) return false;
-  if (service.updateStatus !== null) return service.updateStatus.state === "updating";
-  // The planner may not have begun the update yet.
-  const check = new DirtyCheck(view, service);
-  return tasks.some(task => check.isDirty(task));
-}
-
 /** Refuses the removal of a network that a service or a live task is on. */
 export function refuseNetworkInUse(view: StateView, network: Network): void {
   const { id } = network;
@@ -136,9 +101,9 @@ export function refuseNetworkInUse(view: StateView, network: Network): void {
       `ingress network cannot be removed because service ${user.id} depends on it`,
     );
   }
-  const uses = (spec: ServiceSpec): boolean =>
-    readService(spec).networks.some(ref => ref.Target === id);
-  const user = servicesUsing(view, uses)[0];
+  const user = servicesUsing(view, spec =>
+    readService(spec).networks.some(ref => ref.Target === id),
+  )[0];
   if (user !== undefined) {
     throw rpcError("failed_precondition", `network ${id} is in use by service ${user.id}`);
   }
@@ -146,7 +111,6 @@ export function refuseNetworkInUse(view: StateView, network: Network): void {
   if (task !== undefined) {
     throw rpcError("failed_precondition", `network ${id} is in use by task ${task}`);
   }
-  refuseNeededForRollback(view, `network ${id}`, uses);
 }
 
 const LIVE_DESIRED = ["ready", "running"];

@@ -15,11 +15,7 @@ import {
   only,
 } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
-import {
-  refuseInUse,
-  refuseNeededForRollback,
-  servicesUsing,
-} from "../../core/conflicts/references.ts";
+import { refuseInUse, servicesUsing } from "../../core/conflicts/references.ts";
 import { outOfSequence, rpcError } from "../../core/errors.ts";
 import { configTest, secretTest } from "../../core/filters.ts";
 import { findConfig, findSecret } from "../../core/lookup.ts";
@@ -141,9 +137,6 @@ function removal(table: ObjectTable) {
       await ctx.exclusive([`${noun}/${id}`], async () => {
         const users = servicesUsing(ctx.view, of => objectIdsOf(of).includes(id));
         refuseInUse(noun, spec.Name, users);
-        refuseNeededForRollback(ctx.view, `${noun} '${spec.Name}'`, of =>
-          objectIdsOf(of).includes(id),
-        );
         await ctx.submit([
           { op: "delete", table, id },
           ...pruneVersions(ctx.view, table, spec.Name),
