@@ -1,4 +1,6 @@
 import type { Command } from "commander";
+import { readService } from "../../src/model/service/read-service.ts";
+import { isStopped } from "../../src/model/service/stopping.ts";
 import { collect } from "../argv.ts";
 import { changeEach } from "../changes.ts";
 import { ApiError, filtersQuery } from "../client.ts";
@@ -11,6 +13,7 @@ import { inspectObjects } from "../format/inspect.ts";
 import { type Column, printList } from "../format/list.ts";
 import { prettyNode } from "../format/pretty-node.ts";
 import { replicasOn, untilEmpty } from "../node/drain.ts";
+import { refuseTies, servicesTiedTo } from "../node/tied-services.ts";
 import { readNode, resolveSelf, setRole, updateNode } from "../node/update.ts";
 import { printTasks } from "../tasks.ts";
 import type { ApiInfo, ApiNode, ApiTask } from "../types.ts";
@@ -112,7 +115,14 @@ async function drain(context: CliContext, ref: string, flags: DrainFlags): Promi
   const client = context.client();
   const node = await readNode(client, ref);
   const replicas = await replicasOn(context, node);
-  if (flags.moveData === true) await moveAllVolumes(context, node.ID, flags);
+  if (flags.moveData === true) {
+    const tied = await servicesTiedTo(context, node.ID);
+    refuseTies(
+      tied.filter(spec => !isStopped(spec) && !readService(spec).isJob),
+      "Nothing was changed. To drain the node anyway, stop these services first: swarmd compose stop",
+    );
+    await moveAllVolumes(context, node.ID, flags);
+  }
   await confirmDrain(context, node.ID, flags.yes === true);
   await updateNode(client, node.ID, spec => ({ ...spec, Availability: "drain" }));
   context.out(`${ref}\n`);

@@ -1,8 +1,10 @@
+import { tiedPaths } from "../../src/model/service/host-tie.ts";
 import { type ApiClient, ApiError } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { sshContextsOf } from "../docker-contexts.ts";
 import { CliError } from "../errors.ts";
 import { replicasOn, untilEmpty } from "../node/drain.ts";
+import { refuseTies, servicesTiedTo } from "../node/tied-services.ts";
 import { setRole, updateNode } from "../node/update.ts";
 import type { ApiInfo, ApiNode } from "../types.ts";
 import { moveAllVolumes } from "../volume/moves.ts";
@@ -36,6 +38,13 @@ export async function removeHost(
   const cluster = await seeCluster(context.client());
   const successor = successorOf(node, cluster, flags.promote === true);
   if (successor === null) checkQuorumWithout(node, await context.client().get<ApiNode[]>("/nodes"));
+  if (flags.force !== true) {
+    const tied = await servicesTiedTo(context, node.ID);
+    refuseTies(
+      tied.filter(spec => flags.moveData === true || tiedPaths(spec).length > 0),
+      "Add --force to remove the host anyway",
+    );
+  }
   if (flags.moveData !== true && flags.force !== true) await refuseKeptData(context, node.ID);
   const remove = async (host: RemoteHost | null): Promise<void> => {
     // A successor is only restarted while all managers work, so a dead one goes first.

@@ -2,6 +2,7 @@ import { canBeLeftBehind } from "../../src/model/answers/slot-views.ts";
 import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
+import { servicesTiedTo, tellTies } from "../node/tied-services.ts";
 import { tiesTasks, usersText, type Volume, volumesOn } from "./lookup.ts";
 
 /** What the commands for nodes say about their volumes. */
@@ -22,6 +23,7 @@ export async function tellDrain(context: CliContext, node: string): Promise<read
   for (const volume of volumes.filter(tiesTasks)) {
     context.warn(`${usersText(volume)} will wait for this node, which has volume ${volume.name}`);
   }
+  tellTies(context, await servicesTiedTo(context, node));
   const behind = volumes.filter(canBeLeftBehind);
   for (const volume of behind) context.warn(leftBehindText(volume));
   return behind;
@@ -68,6 +70,8 @@ function removalText(volume: Volume): string {
 export async function deleteNode(context: CliContext, ref: string, force: boolean): Promise<void> {
   const client = context.client();
   const volumes = await volumesOn(client, ref);
+  const tied = await servicesTiedTo(context, ref);
   await client.call("DELETE", `/nodes/${encodeURIComponent(ref)}`, { query: { force } });
   for (const volume of volumes) if (volume.data !== "disposable") context.warn(removalText(volume));
+  tellTies(context, tied);
 }

@@ -1,4 +1,5 @@
 import { isEngineSocket } from "../../../src/model/service/host-power.ts";
+import { isOnAllHosts } from "../../../src/model/service/host-tie.ts";
 import { mainServiceOf } from "../../compose-file/core/companions.ts";
 import { dictOf } from "../../compose-file/core/dict.ts";
 import {
@@ -7,25 +8,12 @@ import {
   type ServiceVolume,
   serviceOf,
 } from "../../compose-file/core/model.ts";
-import { isWithin } from "../../compose-file/core/paths.ts";
 import { boundDirectory } from "../../compose-file/core/project/long-forms.ts";
 import type { Differ, ServiceNote } from "./notes.ts";
 import { isGlobal, servicesOf, withServices } from "./services.ts";
 
 /** Finds the services that mean "this host". The remaining bind mounts are all of the hosts' paths. */
 
-/** The time zone, certificates and kernel modules. Those of any host will do. */
-const ON_ALL_HOSTS = [
-  "/etc/localtime",
-  "/etc/timezone",
-  "/usr/share/zoneinfo",
-  "/etc/ssl/certs",
-  "/etc/ca-certificates",
-  "/etc/pki/ca-trust",
-  "/usr/share/ca-certificates",
-  "/lib/modules",
-  "/usr/lib/modules",
-];
 /** Parts of the system. They tell nothing about which host has a project's data. */
 const OF_THE_SYSTEM = [
   /^\/(?:proc|sys|dev|run|boot|bin|sbin|lib|lib64|var\/run|var\/lib\/(?:docker|containerd|dbus))(?:\/|$)/,
@@ -34,10 +22,6 @@ const OF_THE_SYSTEM = [
   /^\/etc\/(?:passwd|group|shadow|hosts|hostname|machine-id|os-release|resolv\.conf|ssl)$/,
   /\.sock(?:et)?$|^\/tmp\/\.X11-unix$/,
 ];
-
-function isOnAllHosts(path: string): boolean {
-  return ON_ALL_HOSTS.some(one => isWithin(one, path));
-}
 
 /** The paths that only one host has with this content. */
 export function hostPathsOf(

@@ -55,7 +55,7 @@ import { backupNotes, checkOwners } from "./data-places.ts";
 import { watcherNotes } from "./engine-watchers.ts";
 import { putObjects, withNewestObjects } from "./objects.ts";
 import { locateData, refuseEmptyVolumes } from "./old-directories.ts";
-import { chooseHost, createPaths, onHost } from "./one-host.ts";
+import { chooseHost, createPaths, onHost, pathNotes } from "./one-host.ts";
 import { provenanceFields } from "./provenance.ts";
 
 export interface DeployArgs extends Provenance {
@@ -142,6 +142,7 @@ export async function deployProject(
       ...ofServices,
       ...(await roomWarnings(ctx, dryRun.view, servicesOfStack(dryRun.view, stack))),
       ...backupNotes(ctx.view, volumes),
+      ...pathNotes(ctx, sent, place),
       ...watcherNotes(dryRun.view, stack),
     ],
   };

@@ -4,6 +4,7 @@ import type { NamedRequest } from "../../model/answers/stack-request.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { askAll, askNode } from "../../model/node/ask.ts";
 import { withConstraint } from "../../model/service/edit-spec.ts";
+import { HOST_KEY } from "../../model/service/host-tie.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { hostnameOf, type Node } from "../../model/state/rows.ts";
 import { takesTasks } from "../../scheduler/core/filters.ts";
@@ -16,8 +17,6 @@ import { keptVolumesOf } from "./data-places.ts";
  * constraint on that host's name. After `compose down`, the data on the hosts shows which one it was.
  */
 
-const KEY = "node.hostname";
-
 export interface OneHost {
   /** Empty if no service needs one. */
   readonly host: string;
@@ -25,7 +24,7 @@ export interface OneHost {
 }
 
 export function onHost(spec: NamedSpec, host: string): NamedSpec {
-  return withConstraint(spec, `${KEY}==${host}`);
+  return withConstraint(spec, `${HOST_KEY}==${host}`);
 }
 
 function boundPaths(specs: readonly NamedSpec[], isWritten = false): readonly string[] {
@@ -53,8 +52,10 @@ export async function chooseHost(
   // Only admins may mount paths of hosts, and learn which exist.
   const paths = isLimited(ctx.person) ? [] : HostPaths.filter(one => isIn(bound, one));
   const earlier = earlierHost(present);
-  // A host that was removed may join again, with the data.
-  const stays = earlier !== undefined && view.nodesByHostname(earlier).every(fits);
+  const namesakes = view.nodesByHostname(earlier ?? "");
+  const stays =
+    earlier !== undefined &&
+    (namesakes.length > 0 ? namesakes.every(fits) : awaitsRemoved(earlier, specs, present));
   const homes = new Set(specs.flatMap(keptVolumesOf).flatMap(name => volumes[name] || []));
   if (!stays && homes.size > 1) {
     refusePlainly(
@@ -66,15 +67,62 @@ export async function chooseHost(
   const choices = nodes.filter(node => known === undefined || hostnameOf(node) === known);
   const asked = stays ? paths.filter(path => !isIn(wasBound, path)) : paths;
   if (stays && asked.length === 0) return { host: earlier, newPaths: [] };
+  if (choices.length === 0 && nodes.length > 0 && !stays && earlier !== undefined) {
+    refusePlainly(
+      `${names} cannot leave ${known} without their volumes. First untie each service that has one: ` +
+        `swarmd service update --constraint-rm ${HOST_KEY}==${earlier} SERVICE. Then: swarmd volume move`,
+    );
+  }
   if (choices.length === 0)
     refusePlainly(`${names} must run on one host, but none meets all their needs`);
   return byPaths(ctx, choices, asked, boundPaths(specs, true));
 }
 
+/**
+ * A host that was removed may join again, with the data. Only its name is known, so the file gives it up
+ * with a constraint that excludes this name, or with any other constraint that is new.
+ */
+function awaitsRemoved(
+  host: string,
+  specs: readonly NamedSpec[],
+  present: readonly NamedSpec[],
+): boolean {
+  const constraintsOf = (spec: NamedSpec) => readService(spec).placement.constraints ?? [];
+  const deployed = new Set(present.flatMap(constraintsOf).map(one => JSON.stringify(one)));
+  return specs
+    .flatMap(constraintsOf)
+    .every(one =>
+      one.key.toLowerCase() === HOST_KEY
+        ? (one.value.toLowerCase() === host.toLowerCase()) === (one.operator === "==")
+        : deployed.has(JSON.stringify(one)),
+    );
+}
+
+/** What the cluster does not do for the data in paths of a host. */
+export function pathNotes(
+  { view }: OperationContext,
+  { Services, OnOneHost = [], HostPaths = [] }: NamedRequest,
+  { host, newPaths }: OneHost,
+): readonly string[] {
+  const present = OnOneHost.flatMap(name => view.serviceByName(name)?.spec ?? []);
+  const earlier = earlierHost(present) ?? host;
+  const [wasBound, written] = [boundPaths(present), boundPaths(Services, true)];
+  const left = newPaths.filter(path => earlier !== host && isIn(wasBound, path));
+  const added = HostPaths.filter(path => isIn(written, path) && !isIn(wasBound, path));
+  return [
+    ...left.map(
+      path => `${path} starts EMPTY on ${host}: its data stays on ${earlier}, unless you copy it`,
+    ),
+    ...added.map(
+      path => `${path} gets no backup, because it is a path of the host and not a volume`,
+    ),
+  ];
+}
+
 function earlierHost(present: readonly NamedSpec[]): string | undefined {
   return present
     .flatMap(spec => readService(spec).placement.constraints ?? [])
-    .findLast(({ key, operator }) => key === KEY && operator === "==")?.value;
+    .findLast(({ key, operator }) => key === HOST_KEY && operator === "==")?.value;
 }
 
 /** Chooses the host with most of the data, and the first by name among equals. */
@@ -91,7 +139,7 @@ async function byPaths(
     const { present = [], filled = [] } = answers.get(node.id) ?? {};
     return { name: hostnameOf(node), id: node.id, present, filled, isUsable: takesTasks(node) };
   });
-  const remedy = `Name the host in the file: deploy: {placement: {constraints: [${KEY}==HOST]}}`;
+  const remedy = `Name the host in the file: deploy: {placement: {constraints: [${HOST_KEY}==HOST]}}`;
   for (const path of paths.filter(one => isIn(written, one))) {
     const having = hosts.filter(({ filled }) => isIn(filled, path)).map(({ name }) => name);
     if (having.length > 1)

@@ -2,6 +2,7 @@ import { SwarmError } from "../../base/errors.ts";
 import { isLimited } from "../../model/access/projects.ts";
 import type { RollbackOutcome } from "../../model/answers/stack-views.ts";
 import { isLaterCode, releaseCode } from "../../model/service/code.ts";
+import { keptHostNotes } from "../../model/service/host-tie.ts";
 import { sameService } from "../../model/service/spec-equality.ts";
 import type { Provenance, Release } from "../../model/state/release-rows.ts";
 import { currentOf, releasesOf } from "../../model/state/releases.ts";
@@ -87,7 +88,11 @@ export async function rollBackStack(
   const { name: stack, isPlan } = args;
   const target = targetOf(ctx, args);
   const returnsTo = target.number;
-  const warnings = dataWarnings(ctx, target);
+  const specs = specsToRestore(view, target);
+  const warnings = [
+    ...dataWarnings(ctx, target),
+    ...specs.flatMap((spec, i) => keptHostNotes(target.services[i], spec)),
+  ];
   const warned = warnings.length > 0 && { warnings };
   const attempt = async (): Promise<RollbackOutcome> => {
     checkDataIsWhole(view, stack);
@@ -120,7 +125,6 @@ export async function rollBackStack(
     await ctx.submit(args.interruptsJobs === true ? all : sparingJobs(view, stack, all));
     return { release: history.number, returnsTo, changes, ...warned };
   };
-  const specs = specsToRestore(view, target);
   if (!isPlan) await Promise.all(specs.map(spec => fetchEarlierImage(ctx, spec)));
   return withLocks(ctx, stack, specs, () => againIfStale(attempt));
 }

@@ -78,6 +78,11 @@ export function withConstraint<S extends ServiceSpec>(spec: S, constraint: strin
   return withTask(spec, { Placement: { ...Placement, Constraints } });
 }
 
+export function withConstraintsOf<S extends ServiceSpec>(spec: S, other: ServiceSpec): S {
+  const { Constraints = [] } = other.TaskTemplate?.Placement ?? {};
+  return withTask(spec, { Placement: { ...spec.TaskTemplate?.Placement, Constraints } });
+}
+
 export function withoutConstraint<S extends ServiceSpec>(spec: S, constraint: string): S {
   const { Placement = {} } = spec.TaskTemplate ?? {};
   if (!Placement.Constraints?.includes(constraint)) return spec;

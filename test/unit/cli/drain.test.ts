@@ -1,6 +1,8 @@
 import t, { type Test } from "tap";
 import { addNodeCommands } from "../../../cli/commands/node.ts";
+import { withConstraint } from "../../../src/model/service/edit-spec.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
+import { projectSpec } from "../../support/project-cluster.ts";
 
 interface Task {
   readonly Slot: number;
@@ -86,4 +88,24 @@ t.test("drain --wait ends with an error if it takes too long, or the node is dow
   t.match(slow.error?.message, /^w1 is not empty within 1m:\nweb\.1 has not stopped on w1\nweb\.2/);
   const down = await drain(t, [here], "down");
   t.match(down.error?.message, /^w1 is down: /);
+});
+
+t.test("a drain and a removal name the services that are tied to the host", async t => {
+  const node = { ID: "n1", Version: { Index: 7 }, Description: { Hostname: "w1" }, Spec: {} };
+  const Spec = withConstraint(projectSpec("web", { bind: "/srv/web" }), "node.hostname==w1");
+  const daemon = await fakeDaemon(t, {
+    "GET /nodes/n1": node,
+    "GET /nodes": [node],
+    "POST /nodes/n1/update": {},
+    "DELETE /nodes/n1": {},
+    "GET /services": [{ ID: "s1", Spec }],
+    "GET /tasks": [],
+  });
+  const run = (...words: string[]) =>
+    runProgram(daemon.socket, ["node", ...words, "n1"], addNodeCommands);
+  const text = "shop_web cannot run without w1, which keeps /srv/web";
+  t.match((await run("drain", "--move-data", "--yes")).error?.message, text);
+  t.ok(daemon.seen.every(({ method }) => method === "GET"));
+  t.match((await run("drain")).err, text);
+  t.match((await run("rm")).err, text);
 });

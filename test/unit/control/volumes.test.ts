@@ -228,6 +228,7 @@ t.test("the command line names remaining volumes and waiting replicas", async t 
     "GET /nodes/w1": node,
     "POST /nodes/id1/update": {},
     "DELETE /nodes/w1": {},
+    "GET /services": [],
   });
   const run = (...words: string[]) => runProgram(daemon.socket, words, addCommands);
   const listed = await run("volume", "ls");

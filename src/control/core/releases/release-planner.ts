@@ -165,7 +165,7 @@ function planFailure(
   // A pull that does not end may be the reason of the failure.
   const runs = stepsOf(view, last).flatMap(step => runsOfJob(view, step));
   if (runs.some(({ status }) => status.state !== "preparing")) return EMPTY_PLAN;
-  const all = stepsBackTo(view, withOutsideChanges(releases, target), nowMs);
+  const all = stepsBackTo(view, withOutsideChanges(releases, target), nowMs, last);
   try {
     for (const { after } of all) if (after !== undefined) checkReferences(view, after);
   } catch (error) {

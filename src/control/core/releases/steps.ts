@@ -1,13 +1,19 @@
 import type { IdSource } from "../../../base/ids.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { changeLine } from "../../../model/service/change-words.ts";
-import { withNewestAuth, withObjectIds } from "../../../model/service/edit-spec.ts";
+import {
+  withConstraintsOf,
+  withNewestAuth,
+  withObjectIds,
+} from "../../../model/service/edit-spec.ts";
+import { onNewestHosts, tiedHost } from "../../../model/service/host-tie.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { publishedKey } from "../../../model/service/service-port.ts";
 import { sameService } from "../../../model/service/spec-equality.ts";
 import { withStateOf } from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { Release } from "../../../model/state/release-rows.ts";
+import { releasesOf } from "../../../model/state/releases.ts";
 import type { Service, UpdateStatus } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
@@ -70,16 +76,40 @@ export function stepChanges(step: Step, moment: Moment, options: StepOptions): r
   ];
 }
 
+/** A rollback undoes only the move that the `failed` release has tried, and only if the host exists. */
+function onPresentHosts(
+  view: StateView,
+  { stack, services }: Release,
+  present: readonly NamedSpec[],
+  failed: Release | undefined,
+): readonly NamedSpec[] {
+  const tried = new Map(failed?.services.map(spec => [spec.Name, tiedHost(spec)]));
+  const settled = present.filter(spec => tried.get(spec.Name) !== tiedHost(spec));
+  const past = releasesOf(view, stack)
+    .filter(({ id, state }) => id !== failed?.id && state !== "rolled back")
+    .map(release => release.services);
+  const hasHost = (spec: NamedSpec): boolean => view.nodesByHostname(tiedHost(spec)).length > 0;
+  return onNewestHosts(services, [settled, ...past.toReversed()]).map(spec => {
+    if (tiedHost(spec) === "" || hasHost(spec)) return spec;
+    const own = present.find(one => one.Name === spec.Name);
+    return own !== undefined && tiedHost(own) !== "" && hasHost(own)
+      ? withConstraintsOf(spec, own)
+      : spec;
+  });
+}
+
 /**
  * The services of a release with today's credentials. A secret or config from outside the stack may have
  * been replaced because it has leaked, so it stays at its newest version.
  */
 export function specsToRestore(
   view: StateView,
-  { stack, services }: Release,
+  target: Release,
+  failed?: Release,
 ): readonly NamedSpec[] {
+  const { stack } = target;
   const present = servicesOfStack(view, stack).map(({ spec }) => spec);
-  return services.map(spec => {
+  return onPresentHosts(view, target, present, failed).map(spec => {
     const newest = withObjectIds(spec, (table, { id, name }) => {
       const row = objectNamed(view, table, name);
       return row === undefined || stackOf(row.spec.Labels) === stack ? id : row.id;
@@ -92,12 +122,18 @@ export function specsToRestore(
 /**
  * The steps that give a stack the services of a release again. No job runs again: one that has completed
  * stays as it is, and any other gets nothing to do.
+ * @param failed - the release whose failure causes an automatic rollback.
  */
-export function stepsBackTo(view: StateView, target: Release, nowMs: number): readonly Step[] {
+export function stepsBackTo(
+  view: StateView,
+  target: Release,
+  nowMs: number,
+  failed?: Release,
+): readonly Step[] {
   const present = new Map(servicesOfStack(view, target.stack).map(one => [one.spec.Name, one]));
   const wanted = new Set(target.services.map(spec => spec.Name));
   const removals = [...present].flatMap(([name, before]) => (wanted.has(name) ? [] : { before }));
-  const returns = specsToRestore(view, target).flatMap((spec): Step | [] => {
+  const returns = specsToRestore(view, target, failed).flatMap((spec): Step | [] => {
     const before = present.get(spec.Name);
     const { mode, isJob, schedule } = readService(spec);
     const isSameMode = before !== undefined && isUpdate({ before, after: spec });

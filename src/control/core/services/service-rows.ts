@@ -1,6 +1,7 @@
 import { SERVICE_SPEC_SHAPE } from "../../../model/api/api-shapes.ts";
 import type { NamedSpec, PortConfig } from "../../../model/api/service-spec.ts";
 import { withNewestAuth } from "../../../model/service/edit-spec.ts";
+import { onNewestHosts } from "../../../model/service/host-tie.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { scaledAfter } from "../../../model/service/replicas.ts";
 import { isScheduled, nextScheduleState } from "../../../model/service/schedule-state.ts";
@@ -113,8 +114,9 @@ export function rollbackOf(service: Service, nowMs: number): ServiceUpdate {
   if (service.previousSpec === null) {
     throw rpcError("failed_precondition", `service ${service.id} does not have a previous spec`);
   }
+  const [earlier = service.previousSpec] = onNewestHosts([service.previousSpec], [[service.spec]]);
   return {
-    spec: withNewestAuth(service.previousSpec, [service.spec]),
+    spec: withNewestAuth(earlier, [service.spec]),
     updateStatus: {
       state: "rollback_started",
       startedAtMs: nowMs,

@@ -4,6 +4,7 @@ import type { NamedVerdict } from "../../../model/answers/verdict.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { affinityWarnings } from "../../../model/service/affinity.ts";
 import { authOf, withRegistryAuth } from "../../../model/service/edit-spec.ts";
+import { keptHostNotes } from "../../../model/service/host-tie.ts";
 import { replicasWarnings } from "../../../model/service/replicas.ts";
 import { scheduleIn } from "../../../model/service/schedule.ts";
 import { usersWarnings } from "../../../model/service/site-users.ts";
@@ -157,6 +158,7 @@ async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Pr
   });
   const { warnings: ofData = [] } = await dataWarnings(ctx, before.id, before.spec);
   const warnings = [
+    ...(previous === null ? [] : keptHostNotes(previous, rollbackOf(before, ctx.nowMs).spec)),
     ...ofData,
     ...usersWarnings(ctx.view, previous ?? given),
     ...(isBack ? [] : replicasWarnings(before, given)),
