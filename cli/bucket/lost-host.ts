@@ -11,7 +11,7 @@ import { parseAt, whenText } from "../format/backup-times.ts";
 import { formatTable } from "../format/table.ts";
 import type { ApiNode, ApiService } from "../types.ts";
 import { followMoves, isOpen, type MoveFlags } from "../volume/moves.ts";
-import { untilRunning } from "./restored-services.ts";
+import { untilRunning } from "../volume/restored-services.ts";
 
 /** `swarmd volume restore NODE`. Each volume goes through a single restore, with its guards. */
 

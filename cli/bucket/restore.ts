@@ -9,8 +9,8 @@ import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
 import { parseAt, whenText } from "../format/backup-times.ts";
 import { followMoves, isOpen, type MoveFlags, otherCopyAdvice } from "../volume/moves.ts";
+import { untilRunning } from "../volume/restored-services.ts";
 import { bodyOf } from "./recovery-file.ts";
-import { untilRunning } from "./restored-services.ts";
 
 const RESTORE = "POST /swarmd/v1/bucket/volumes/{name}/restore";
 

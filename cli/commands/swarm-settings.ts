@@ -206,6 +206,12 @@ async function showUnlockKey(context: CliContext, flags: QuietFlags): Promise<vo
     }
     await updateSwarm(context, swarm, swarm.Spec, "unlock key");
     if (flags.quiet !== true) context.out("Successfully rotated manager unlock key.\n\n");
+    for (const { ManagerStatus, Description } of await context.client().get<ApiNode[]>("/nodes")) {
+      if (ManagerStatus?.Reachability !== "unreachable") continue;
+      context.warn(
+        `warning: ${Description?.Hostname} is unreachable. Keep the old key to unlock it once more`,
+      );
+    }
   }
   if (flags.quiet !== true) return printUnlockKey(context);
   const key = await unlockKey(context);

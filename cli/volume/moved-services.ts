@@ -1,10 +1,10 @@
 import type { NamedVerdict } from "../../src/model/answers/verdict.ts";
-import { hasCrashed, needsMore } from "../bucket/restored-services.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { follow, Pending, type Wait } from "../follow.ts";
 import { verdictsOf } from "../service/verdicts.ts";
 import type { ApiTask } from "../types.ts";
+import { hasCrashed, needsMore } from "./restored-services.ts";
 
 /** Programs often crash once or twice while their database starts. */
 const CRASHES_MAX = 2;

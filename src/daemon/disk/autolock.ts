@@ -1,12 +1,17 @@
 import type { Clock } from "../../base/clock.ts";
+import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { RaftNode } from "../../raft/ports.ts";
 import type { AesGcmSealer } from "../../raft/storage/sealer.ts";
 import { type Duty, onChanges } from "../../state/on-changes.ts";
 import type { StateStore } from "../../state/ports.ts";
 import type { IdentityStore } from "../../tls/identity-store.ts";
 import { isBetweenKeys, loadDek, nextDek, wrapDek } from "./dek-file.ts";
 
+const RETRY_MS = 500;
+
 export interface KeyGuardDeps {
+  readonly raft: Pick<RaftNode, "readBarrier">;
   readonly store: StateStore;
   readonly identity: Pick<IdentityStore, "unlockKey" | "protect">;
   /** Encrypts the running log. */
@@ -38,9 +43,25 @@ export class KeyGuard {
       tables: ["cluster"],
       failure: "cannot encrypt the keys on disk",
       level: "error",
-      step: () => this.#follow().then(() => null),
+      step: async () =>
+        (await this.#isCurrent(signal)) ? this.#follow().then(() => null) : RETRY_MS,
     };
     return onChanges(duty, this.#deps, signal);
+  }
+
+  /** A manager that replays its log passes states with an earlier unlock key, or without one. */
+  async #isCurrent(signal: AbortSignal): Promise<boolean> {
+    const { store, raft, identity, logger } = this.#deps;
+    const [cluster] = store.view.table("cluster").all();
+    if (identity.unlockKey === null || identity.unlockKey === cluster?.unlockKey) return true;
+    try {
+      await raft.readBarrier(signal);
+      return true;
+    } catch (error) {
+      signal.throwIfAborted();
+      logger.debug("the unlock key stays until there is a leader", { error: errorMessage(error) });
+      return false;
+    }
   }
 
   /** The order matters: after a crash at any point, the same unlock key must open both keys. */

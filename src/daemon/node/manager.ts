@@ -354,7 +354,7 @@ export class Manager {
     const raftDir = raftDirOf(this.#options.dataDir);
     const guard = new KeyGuard(
       { raftDir },
-      { ...this.#deps, store: this.store, sealer: this.#sealer },
+      { ...this.#deps, raft: this.raft, store: this.store, sealer: this.#sealer },
     );
     const quorum = {
       ...this.#notify,

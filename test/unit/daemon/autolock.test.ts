@@ -22,6 +22,8 @@ const WRONG = {
   message: "swarm could not be unlocked: invalid key provided",
 };
 
+const raft = { readBarrier: () => Promise.resolve() };
+
 t.test("an unlock key can be printed and read again", async t => {
   const key = newUnlockKey();
   t.match(key, /^SWMKEY-1-[A-Za-z0-9+/]{43}$/);
@@ -116,7 +118,10 @@ t.test("a manager follows the cluster's unlock key", async t => {
     }
   };
   const before = seal("old");
-  const guard = new KeyGuard({ raftDir }, { store, identity, sealer, clock, logger: silentLogger });
+  const guard = new KeyGuard(
+    { raftDir },
+    { raft, store, identity, sealer, clock, logger: silentLogger },
+  );
   const stop = new AbortController();
   const running = guard.run(stop.signal).catch(() => undefined);
   t.teardown(async () => {
@@ -171,7 +176,10 @@ t.test("a manager that was away learns the unlock key from a snapshot", async t 
   const unlockKey = newUnlockKey();
   store.put({ op: "create", table: "cluster", row: aCluster() });
   leader.put({ op: "create", table: "cluster", row: { ...aCluster(), unlockKey } });
-  const guard = new KeyGuard({ raftDir }, { store, identity, sealer, clock, logger: silentLogger });
+  const guard = new KeyGuard(
+    { raftDir },
+    { raft, store, identity, sealer, clock, logger: silentLogger },
+  );
   const stop = new AbortController();
   const running = guard.run(stop.signal).catch(() => undefined);
   await store.restore(leader);
@@ -195,7 +203,10 @@ t.test("after a crash during a change of the unlock key, the log gets a new key"
   store.put({ op: "create", table: "cluster", row: { ...aCluster(), unlockKey } });
   const keys: Uint8Array[] = [];
   const sealer = { rekey: (key: Uint8Array): void => void keys.push(key) };
-  const guard = new KeyGuard({ raftDir }, { store, identity, sealer, clock, logger: silentLogger });
+  const guard = new KeyGuard(
+    { raftDir },
+    { raft, store, identity, sealer, clock, logger: silentLogger },
+  );
   const stop = new AbortController();
   const running = guard.run(stop.signal).catch(() => undefined);
   await eventually(() => keys.length === 1, { what: "a new key" });
@@ -230,4 +241,30 @@ t.test("a locked manager that leaves removes its containers", async t => {
   t.same(removed.sort(), ["DELETE /containers/c1", "DELETE /containers/gone"]);
   await removeLeftContainers(node, "/nonexistent.sock", never, parts);
   t.pass("a node can leave without an Engine");
+});
+
+t.test("a state from before the lock does not decrypt the keys", async t => {
+  const dataDir = t.testdir();
+  const raftDir = join(dataDir, "raft");
+  const identity = await IdentityStore.open({ dataDir }, deps);
+  await identity.replace(await (await TestCa.create()).identity("manager"));
+  const [clock, unlockKey] = [realClock, newUnlockKey()];
+  const sealer = new AesGcmSealer({ dek: await loadDek(raftDir, unlockKey) });
+  await identity.protect(unlockKey);
+  const [store, cluster] = [new MemoryStore(clock), aCluster()];
+  store.put({ op: "create", table: "cluster", row: cluster });
+  const readBarrier = async () => {
+    store.put({ op: "patch", table: "cluster", id: cluster.id, fields: { unlockKey } });
+  };
+  const protections = t.capture(identity, "protect", identity.protect);
+  const guard = new KeyGuard(
+    { raftDir },
+    { raft: { readBarrier }, store, identity, sealer, clock, logger: silentLogger },
+  );
+  const stop = new AbortController();
+  const running = guard.run(stop.signal);
+  const first = await eventually(() => protections()[0], { what: "the guard's first step" });
+  stop.abort();
+  await running;
+  t.same(first.args, [unlockKey]);
 });
