@@ -109,6 +109,7 @@ function dueOf(
 function hasChanged(view: StateView, sinceMs: number, past: (atMs: number) => number): boolean {
   const tables = [
     "bucket",
+    "cluster",
     "serviceSpecs",
     "secrets",
     "configs",

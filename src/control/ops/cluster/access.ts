@@ -109,9 +109,8 @@ async function removeAccess(
     const isLast = removed.length === entries.length;
     await ctx.submit([
       ...removed.map(entry => ({ op: "delete" as const, table: "access" as const, id: entry.id })),
-      ...(isLast
-        ? [{ op: "patch" as const, table: "cluster" as const, id, fields: { accessRoot: null } }]
-        : []),
+      // In any case, so that the state is soon backed up without this user.
+      { op: "patch", table: "cluster", id, fields: isLast ? { accessRoot: null } : {} },
     ]);
   });
   return {};
