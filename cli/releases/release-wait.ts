@@ -1,5 +1,6 @@
 import { text } from "node:stream/consumers";
 import type { ReleaseView, ServiceProgress } from "../../src/model/answers/stack-views.ts";
+import { saysNoAnswer } from "../../src/model/state/site-check.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import { composeCommand, undoCommand } from "../../src/model/text/compose-commands.ts";
 import { ApiError } from "../client.ts";
@@ -50,6 +51,11 @@ export function waitForRelease(
     const failed = services.filter(({ state }) => state === "failed");
     if (release?.state !== "deploying" && (open.length === 0 || failed.length > 0)) {
       if (failed.length > 0 || isTold) throw new CliError(endText(stack, release, failed));
+      const silent = made > 0 && release?.returnsTo ? siteNotes.filter(saysNoAnswer) : [];
+      if (silent.length > 0)
+        throw new CliError(
+          `${stack} has started, but ${silent.join(", and ")}. See the logs of its services`,
+        );
       for (const note of siteNotes) context.warn(`warning: ${note}`);
       return siteNotes;
     }

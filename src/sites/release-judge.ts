@@ -27,6 +27,8 @@ const POLL_MS = 200;
 const RETRY_MS = 2_000;
 /** A host that does not answer for this long is down, or too sick to be waited for. */
 const UNTOLD_MS = 30_000;
+/** After a rollback or a restore, a site has this long to accept connections. */
+const RETURN_MS = 60_000;
 
 /** Whether the release still needs `judgeRelease`. */
 export function awaitsJudgement(view: StateView, { stack, state, sites }: Release): boolean {
@@ -62,7 +64,7 @@ export async function judgeRelease(
       continue;
     }
     const sites = await (before
-      ? ending.judge(stack, before, signal)
+      ? ending.judge(release, before, signal)
       : atStart(deps, release, signal));
     if (sites !== null && store.view.table("releases").get(id)?.state === "deploying")
       await store.submit([{ op: "patch", table: "releases", id, fields: { sites } }], signal);
@@ -90,15 +92,18 @@ async function askStack(
     : services.map((service, i) => ({ service, answers: all[i] ?? [] }));
 }
 
+function isReturn({ origin }: Release): boolean {
+  return origin === "rollback" || origin === "restore";
+}
+
 async function atStart(
   deps: JudgeDeps,
-  { stack, origin }: Release,
+  release: Release,
   signal: AbortSignal,
 ): Promise<ReleaseSites | null> {
   // The way back must not fail, so its sites count as new, and their errors are only warnings.
-  if (origin === "rollback" || origin === "restore")
-    return { answered: [], errorShares: {}, isOpen: true };
-  const all = await askStack(deps, stack, signal);
+  if (isReturn(release)) return { answered: [], errorShares: {}, isOpen: true };
+  const all = await askStack(deps, release.stack, signal);
   if (all === null) return null;
   const shares = all.map(({ service: { id, spec } }) => {
     const seen = deps.traffic.of(id);
@@ -123,7 +128,7 @@ class Ending {
 
   /** Null while a site may still recover. */
   async judge(
-    stack: string,
+    release: Release,
     before: ReleaseSites,
     signal: AbortSignal,
   ): Promise<ReleaseSites | null> {
@@ -131,7 +136,7 @@ class Ending {
     this.#sinceMs ??= clock.monoMs();
     // A site that has only become slower must not fail the release.
     const patient = before.notes?.length ? { limitMs: SLOW_ANSWER_MS } : {};
-    const all = await askStack({ ...this.#deps, ...patient }, stack, signal);
+    const all = await askStack({ ...this.#deps, ...patient }, release.stack, signal);
     const waitedMs = clock.monoMs() - this.#sinceMs;
     if (all === null && waitedMs < UNTOLD_MS) return null;
     const warnings = all === null ? ["a host has not told whether the sites answer"] : [];
@@ -143,10 +148,12 @@ class Ending {
         const patience = remembered(this.#patience, check.site, () => new Patience());
         const hasLasted = patience.hasEnded(status, isExcused, clock.monoMs());
         const isNew = !before.answered.includes(check.site);
-        // The command itself waits until a new site listens.
-        if (isAnswer(status) || (isNew && status === NO_ANSWER)) continue;
+        const isSilent = isNew && status === NO_ANSWER;
+        // `compose up` itself waits until a new site listens.
+        if (isAnswer(status) || (isSilent && !isReturn(release))) continue;
         const text = answerText(check, status);
-        if (isNew || (isLate && isExcused)) warnings.push(text);
+        if (isSilent && waitedMs < RETURN_MS) waitsFor = text;
+        else if (isNew || (isLate && isExcused)) warnings.push(text);
         else if (!hasLasted && !isLate) waitsFor = text;
         else {
           const failure = {

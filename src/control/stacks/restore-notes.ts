@@ -6,6 +6,7 @@ import { readService } from "../../model/service/read-service.ts";
 import type { DataHistory } from "../../model/state/data-history.ts";
 import { otherCodeText } from "../../model/state/data-history.ts";
 import { releasesOf } from "../../model/state/releases.ts";
+import { stackOf } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { backupOf } from "../../model/volumes/backups.ts";
 import { homesOf, hostOfVolume } from "../../model/volumes/homes.ts";
@@ -60,6 +61,10 @@ export function describeRestore(
     ...staying.map(place => `${place} is not in this backup, and keeps its present data.`),
     ...added.flatMap(place => addedNote(view, place)),
     ...steps.flatMap(passwordNote),
+    ...earlierSecretNotes(
+      view,
+      steps.flatMap(({ after }) => after ?? []),
+    ),
   ];
   return {
     notes,
@@ -125,4 +130,27 @@ function passwordNote({ before, after }: Step): readonly string[] {
     `${after.Name} gets an earlier password. ` +
       "If you had changed it in the database before the backup, change it back there.",
   ];
+}
+
+/** A secret may have been changed because it has leaked, or together with the password in a database. */
+export function earlierSecretNotes(
+  view: StateView,
+  specs: readonly NamedSpec[],
+): readonly string[] {
+  const names = specs.flatMap(spec => {
+    const { secrets } = readService(view.serviceByName(spec.Name)?.spec);
+    const present = new Map(secrets.map(({ SecretName, SecretID }) => [SecretName, SecretID]));
+    return readService(spec)
+      .secrets.filter(
+        ({ SecretName, SecretID }) => (present.get(SecretName) ?? SecretID) !== SecretID,
+      )
+      .filter(
+        ({ SecretID = "" }) => stackOf(view.table("secrets").get(SecretID)?.spec.Labels) !== "",
+      )
+      .map(({ SecretName }) => SecretName);
+  });
+  return [...new Set(names)].map(
+    name =>
+      `secret ${name} gets its earlier content. If you have revoked that, deploy the earlier code instead`,
+  );
 }

@@ -16,7 +16,7 @@ import { idsFrom } from "../derived-ids.ts";
 import { fetchEarlierImage } from "../ops/services/earlier-images.ts";
 import { checkDataIsWhole, checkedChanges, withLocks } from "./apply-steps.ts";
 import { provenanceFields } from "./provenance.ts";
-import { jobsLacking } from "./restore-notes.ts";
+import { earlierSecretNotes, jobsLacking } from "./restore-notes.ts";
 
 export interface RollbackArgs extends Pick<Provenance, "user"> {
   readonly name: string;
@@ -91,6 +91,7 @@ export async function rollBackStack(
   const specs = specsToRestore(view, target);
   const warnings = [
     ...dataWarnings(ctx, target),
+    ...earlierSecretNotes(view, specs),
     ...specs.flatMap((spec, i) => keptHostNotes(target.services[i], spec)),
   ];
   const warned = warnings.length > 0 && { warnings };

@@ -13,6 +13,8 @@ export interface SiteCheck {
   readonly otherPaths?: readonly string[];
 }
 
+const SILENCE = "gives no answer";
+
 /** A service can have many paths, and each check is a request to each of its tasks. */
 export const SITE_CHECKS_MAX = 4;
 
@@ -38,7 +40,11 @@ export function mayBeStarting(status: number): boolean {
 
 /** Without the path of the label, which can have a token. */
 export function answerText({ site }: SiteCheck, status: number): string {
-  return `${site} ${status === NO_ANSWER ? "gives no answer" : `answers with ${status}`}`;
+  return `${site} ${status === NO_ANSWER ? SILENCE : `answers with ${status}`}`;
+}
+
+export function saysNoAnswer(text: string): boolean {
+  return text.endsWith(SILENCE);
 }
 
 /** What the sites of a project have answered around a release. */

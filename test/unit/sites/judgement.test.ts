@@ -97,6 +97,16 @@ t.test("a first release, an attempt at a fix and a rollback are not judged", asy
   t.same(world.release?.sites?.notes, ["shop.example.com answers with 500"], "the rollback warns");
 });
 
+t.test("a rollback says so if its site never accepts a connection", async t => {
+  const world = await shop();
+  await world.deploy({ image: "app:search" });
+  await world.finish();
+  world.programs.set("app:1", () => NO_ANSWER);
+  await world.rollBack(1);
+  await world.finish();
+  t.same(world.release?.sites?.notes, ["shop.example.com gives no answer"]);
+});
+
 t.test("the label gives another path, or none", async t => {
   const world = await shop();
   await world.deploy({ image: "app:search", labels: { "swarmd.host.check": "/search" } });
