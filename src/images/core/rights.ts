@@ -10,6 +10,7 @@ import type { Service, Task } from "../../model/state/rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { managerWithout } from "../../model/validation/state-features.ts";
+import { isUnderWay } from "../../model/volumes/moves.ts";
 import { imagesToTakeOver } from "../../model/volumes/standbys.ts";
 import { copyNameOf, mayHaveCopy } from "./registry-copies.ts";
 
@@ -21,7 +22,7 @@ export function clusterImagesOf(spec: ServiceSpec | undefined): readonly string[
   return imagesOf(readService(spec)).filter(isClusterImage);
 }
 
-/** Whether managers may give the image to the node: for its own tasks, as their standby, or as a manager. */
+/** Whether managers may give the image to the node: for its tasks, for data that it gets, or as a manager. */
 export function mayTake(view: StateView, image: string, nodeId: string): boolean {
   for (const member of view.table("members").all()) if (member.nodeId === nodeId) return true;
   if (!image.includes("@")) return false;
@@ -30,13 +31,17 @@ export function mayTake(view: StateView, image: string, nodeId: string): boolean
   const tasks = view.tasksOfNode(nodeId);
   if (tasks.some(task => imagesOf(readService(specOfTask(view, task)?.spec)).some(isIt)))
     return true;
-  return view
-    .table("standbys")
-    .unordered()
-    .some(
-      row =>
-        row.nodeIds.includes(nodeId) && [...imagesToTakeOver(view, row.names).keys()].some(isIt),
-    );
+  const arriving = [
+    ...view
+      .table("standbys")
+      .unordered()
+      .filter(({ nodeIds }) => nodeIds.includes(nodeId)),
+    ...view
+      .table("moves")
+      .unordered()
+      .filter(move => move.toId === nodeId && isUnderWay(move)),
+  ];
+  return arriving.some(({ names }) => [...imagesToTakeOver(view, names).keys()].some(isIt));
 }
 
 /**

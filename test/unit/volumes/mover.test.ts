@@ -4,6 +4,7 @@ import { SwarmError } from "../../../src/base/errors.ts";
 import { RngIdSource } from "../../../src/base/ids.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { STILL_PULLING } from "../../../src/images/core/registry-copies.ts";
+import { mayTake } from "../../../src/images/core/rights.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import type { StreamJob } from "../../../src/model/node/volume-work.ts";
 import { BUCKET_ID } from "../../../src/model/state/bucket-rows.ts";
@@ -263,3 +264,15 @@ for (const [kind, when, lacks] of [
     );
   });
 }
+
+t.test("a worker gets the images of a move to it from the managers", async t => {
+  const image = `db:1@sha384:${"a".repeat(96)}`;
+  const sim = new DataCluster(3)
+    .deploy("db", { data: "keep", host: "==n1", volumes: ["data"], image })
+    .rest();
+  sim.hold({ kind: "move", names: ["data"], fromId: "n1", toId: "n2" });
+  t.same(
+    ["n2", "n3"].map(id => mayTake(sim.store.view, image, id)),
+    [true, false],
+  );
+});

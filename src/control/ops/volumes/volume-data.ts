@@ -1,3 +1,4 @@
+import { mayTake } from "../../../images/core/rights.ts";
 import type { MoveOffer } from "../../../model/answers/slot-views.ts";
 import { askNode } from "../../../model/node/ask.ts";
 import type { DirectoryCopy } from "../../../model/node/compose-mounts.ts";
@@ -183,6 +184,8 @@ async function fetchImages(ctx: OperationContext, node: Node, name: string): Pro
   const { names } = groupOf(view, [name], () => true);
   const questions = imageQuestions(view, { kind: "use", names, fromId: "", toId: node.id });
   const fetches = questions.map(async question => {
+    // Managers give a worker their copy only when the move is recorded.
+    if (question.image.includes("@") && !mayTake(view, question.image, node.id)) return;
     const { lack } = await askNode(askerOf(ctx), node.id, question, signal);
     if (lack === "") return;
     const why = lackText(view, node.id, question.image, lack);
