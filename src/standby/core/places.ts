@@ -1,4 +1,6 @@
 import { MS_PER_MINUTE } from "../../base/units.ts";
+import { labelReader } from "../../model/service/constraint.ts";
+import { readService } from "../../model/service/read-service.ts";
 import { runsOlder } from "../../model/state/abilities.ts";
 import { isRebooting } from "../../model/state/reboot.ts";
 import { hostnameOf, type Node } from "../../model/state/rows.ts";
@@ -33,11 +35,17 @@ export function lackOf(node: Node): string {
 export class Places {
   readonly #view: StateView;
   readonly #demand: Demand;
+  /** The labels over which the services are spread, such as a zone. */
+  readonly #spread: readonly string[];
   readonly #cluster = new ClusterTracker();
 
   constructor(view: StateView, names: readonly string[]) {
     this.#view = view;
-    this.#demand = demandOfUsers(groupOf(view, names, () => false));
+    const group = groupOf(view, names, () => false);
+    this.#demand = demandOfUsers(group);
+    this.#spread = group.users.flatMap(({ service }) =>
+      readService(service.spec).placement.spread.slice(0, 1),
+    );
     this.#cluster.reset();
     this.#cluster.read(view, Number.POSITIVE_INFINITY);
     const [own] = standbysOf(view, names);
@@ -70,7 +78,15 @@ export class Places {
       2 * Number(id === failover?.fromId) + Number(id === copy?.nodeId);
     const freeOf = ({ description }: Node): number => description?.disk?.freeBytes ?? 0;
     const others = [...this.#view.table("nodes").all()].filter(({ id }) => id !== homeId);
-    return others.sort((a, b) => rankOf(b) - rankOf(a) || freeOf(b) - freeOf(a));
+    const [home, readers] = [
+      nodeOf(this.#view, homeId),
+      this.#spread.flatMap(key => labelReader(key) ?? []),
+    ];
+    const distanceOf = (node: Node): number =>
+      readers.filter(read => home && read(node) !== read(home)).length;
+    return others.sort(
+      (a, b) => rankOf(b) - rankOf(a) || distanceOf(b) - distanceOf(a) || freeOf(b) - freeOf(a),
+    );
   }
 
   /** Whether the copy's host is down or rebooting, and a whole copy to another host would be premature. */

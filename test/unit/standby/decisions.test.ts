@@ -10,6 +10,7 @@ import {
 } from "../../../src/model/validation/service.ts";
 import { isInQuestion } from "../../../src/standby/core/arming.ts";
 import { roundInterval } from "../../../src/standby/core/interval.ts";
+import { Places } from "../../../src/standby/core/places.ts";
 import { standbyNotes } from "../../../src/standby/core/plan-notes.ts";
 import { missingStandbys, purposeOf } from "../../../src/standby/core/purpose.ts";
 import { DataCluster, type DataForm, dataSpec } from "../../support/data-cluster.ts";
@@ -229,4 +230,22 @@ t.test("no newer data is promised on a home that had lost its data", async t => 
   t.ok(scene.rest().finish("m"));
   t.match(scene.problems, /failed over to n2 .*: n1 had lost the data before/);
   t.notMatch(scene.problems, /newer data/);
+});
+
+t.test("a new standby goes to another zone than its home", async t => {
+  const scene = new Scene();
+  for (const [id, zone] of Object.entries({ n1: "a", n2: "a", n3: "b" })) {
+    const spec = { ...aNode({ id }).spec, Labels: { zone } };
+    scene.store.put({ op: "patch", table: "nodes", id, fields: { spec } });
+  }
+  const best = () =>
+    new Places(scene.store.view, ["data"]).ranked({ homeId: "n1", copy: null })[0]?.id;
+  t.equal(best(), "n2");
+  const spec = dataSpec("db", DB);
+  const Placement = { Preferences: [{ Spread: { SpreadDescriptor: "node.labels.zone" } }] };
+  scene.updateService(scene.store.view.serviceByName("db")?.id ?? "", {
+    ...spec,
+    TaskTemplate: { ...spec.TaskTemplate, Placement },
+  });
+  t.equal(best(), "n3");
 });
