@@ -106,6 +106,8 @@ async function init(context: CliContext, flags: InitFlags): Promise<void> {
     "To add a manager to this swarm, run 'swarmd join-token manager' and follow the instructions.\n\n",
   );
   if (flags.autolock === true) await printUnlockKey(context);
+  // The advice to leave would destroy the state that was just recovered.
+  if (flags.forceNewCluster === true) return;
   const { Swarm: local } = await client.get<{ readonly Swarm: SwarmInfo }>("/info");
   tellForeignAddress(context, local);
 }
