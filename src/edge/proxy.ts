@@ -20,6 +20,7 @@ import {
 } from "../model/state/edge.ts";
 import type { SiteFault } from "../model/state/rows.ts";
 import { startProblem } from "./core/haproxy-errors.ts";
+import { Isolation } from "./core/isolation.ts";
 import { readRequests } from "./core/request-log.ts";
 import { readTraffic } from "./core/traffic.ts";
 import { Haproxy, type HaproxyDeps } from "./haproxy.ts";
@@ -70,6 +71,8 @@ export class EdgeProxy {
   #vouchTimer: Timer | null = null;
   readonly #ports: PortCheck;
   readonly #meter: TrafficMeter;
+  readonly #isolation = new Isolation();
+  #failsVisitors = false;
   #siteFaults: Readonly<Record<string, SiteFault>> = {};
 
   constructor(
@@ -142,6 +145,7 @@ export class EdgeProxy {
       if (this.#settings === null) await this.#inspect();
       else await this.#keepCurrent();
       await this.#findFaults();
+      await this.#checkIsolation();
       await this.#vouch();
     }
     this.#vouchTimer?.cancel();
@@ -205,7 +209,13 @@ export class EdgeProxy {
       try {
         if (this.#isHung) await this.#killHung();
         if (this.#settings === null) await this.#haproxy.stop();
-        else await this.#haproxy.serve(this.#settings, [...this.#sites.values()]);
+        else {
+          const settings = {
+            ...this.#settings,
+            ...(this.#failsVisitors && { isDrained: true as const }),
+          };
+          await this.#haproxy.serve(settings, [...this.#sites.values()]);
+        }
         this.#silentSinceMs = null;
         this.#say("");
       } catch (error) {
@@ -264,6 +274,22 @@ export class EdgeProxy {
         logger.info("cannot renew the proxy's health path", { error: errorMessage(error) });
       }
     });
+  }
+
+  async #checkIsolation(): Promise<void> {
+    const { isConnected, clock, logger } = this.#deps;
+    if (this.#settings === null || this.#silentSinceMs !== null) return;
+    try {
+      const reports = isConnected() ? null : await this.#meter.recent();
+      const failsVisitors = this.#isolation.failsVisitors(reports, clock.monoMs());
+      if (failsVisitors === this.#failsVisitors) return;
+      if (failsVisitors)
+        logger.warn("all sites fail without a leader, so the health path fails too");
+      this.#failsVisitors = failsVisitors;
+      this.#sync();
+    } catch (error) {
+      logger.warn("cannot count requests", { error: errorMessage(error) });
+    }
   }
 
   #withTasks(): readonly Target[] {
