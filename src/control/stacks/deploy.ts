@@ -56,6 +56,7 @@ import { watcherNotes } from "./engine-watchers.ts";
 import { putObjects, withNewestObjects } from "./objects.ts";
 import { locateData, refuseEmptyVolumes } from "./old-directories.ts";
 import { chooseHost, createPaths, onHost, pathNotes } from "./one-host.ts";
+import { partedDataNotes } from "./parted-data.ts";
 import { provenanceFields } from "./provenance.ts";
 
 export interface DeployArgs extends Provenance {
@@ -142,6 +143,7 @@ export async function deployProject(
       ...ofServices,
       ...(await roomWarnings(ctx, dryRun.view, servicesOfStack(dryRun.view, stack))),
       ...backupNotes(ctx.view, volumes),
+      ...partedDataNotes(ctx.view, dryRun.view, stack),
       ...pathNotes(ctx, sent, place),
       ...watcherNotes(dryRun.view, stack),
     ],

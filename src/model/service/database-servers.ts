@@ -116,13 +116,30 @@ function placeOf({ Type = "volume", Source = "", ReadOnly, VolumeOptions }: Moun
   return `${remote || device || Source}/${VolumeOptions?.Subpath ?? ""}`.replace(/\/+$/, "");
 }
 
+/** The directory that the command or a variable gives the server. */
+function chosenDirectory(
+  service: ServiceSettings,
+  kind: ServerKind | undefined,
+): string | undefined {
+  const variables = new Map(service.env.map(keyValue));
+  return [kind?.flag.exec(commandOf(service))?.[1], variables.get(kind?.variable ?? "")].find(
+    path => path?.startsWith("/"),
+  );
+}
+
+/** The server's directory if the service has mounts, and none of them contains it. */
+export function unmountedDirectory(spec: ServiceSpec): string | undefined {
+  if (!hasMounts(spec)) return undefined;
+  const service = readService(spec);
+  const path = chosenDirectory(service, kindOf(service));
+  return path && service.mounts.every(({ Target = "" }) => !contains(Target, path))
+    ? path
+    : undefined;
+}
+
 function readDirectories(service: ServiceSettings): readonly DatabaseDirectory[] {
   const kind = kindOf(service);
-  const variables = new Map(service.env.map(keyValue));
-  const chosen = [
-    kind?.flag.exec(commandOf(service))?.[1],
-    variables.get(kind?.variable ?? ""),
-  ].find(path => path?.startsWith("/"));
+  const chosen = chosenDirectory(service, kind);
   const directories = chosen === undefined ? (kind?.directories ?? []) : [chosen];
   const deepestFirst = service.mounts.toSorted(
     (a, b) => (b.Target?.length ?? 0) - (a.Target?.length ?? 0),

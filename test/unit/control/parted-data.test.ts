@@ -1,0 +1,29 @@
+import t from "tap";
+import { unmountedDirectory } from "../../../src/model/service/database-servers.ts";
+import { ProjectCluster, type ServiceForm } from "../../support/project-cluster.ts";
+
+t.test("the plan names the data that a renamed volume leaves behind", async t => {
+  const shop = new ProjectCluster();
+  const db = { image: "redis:7", volume: "shop_db" };
+  await shop.up({ db });
+  const warnings = async (form: ServiceForm) =>
+    (await shop.pass(20).up({ db: form }, { isPlan: true })).warnings?.join("\n");
+  t.notMatch(
+    await warnings({ ...db, image: "redis:8" }),
+    /no longer mounted|another data directory/,
+  );
+  t.match(
+    await warnings({ ...db, volume: "shop_new" }),
+    /shop_db keeps its data.*another data directory, shop_new/s,
+  );
+});
+
+t.test("a data directory beside the volume is found", async t => {
+  const Mounts = [{ Type: "volume", Source: "db", Target: "/var/lib/postgresql/data" } as const];
+  const found = (...Env: string[]) =>
+    unmountedDirectory({ TaskTemplate: { ContainerSpec: { Image: "postgres:16", Env, Mounts } } });
+  t.strictSame(
+    [found(), found("PGDATA=/var/lib/postgresql/data/16"), found("PGDATA=/var/lib/postgresql/16")],
+    [undefined, undefined, "/var/lib/postgresql/16"],
+  );
+});
