@@ -2,7 +2,7 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import t from "tap";
 import type { LabHost } from "../lab/lab.ts";
-import { census, labUnavailable, must, nodeOf, startLab, until } from "../support/e2e.ts";
+import { census, labUnavailable, must, nodeOf, startLab, swarmd, until } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
 import { buildRelease, RELEASES, releaseUnavailable } from "../support/releases.ts";
 
@@ -47,7 +47,13 @@ for (const release of RELEASES.slice(-1)) {
         await restartAs(leader, m1);
         await inVolume(w1, "db", `printf ${word} >word`);
         for (const to of [w2, w1]) {
-          await must(m1, "volume", "move", "--yes", "db", to.name);
+          // A node is still `ready` while it connects to the restarted leader.
+          await until("the sessions", async () => {
+            const { code, stderr } = await swarmd(m1, ["volume", "move", "--yes", "db", to.name]);
+            if (stderr.includes("has no session")) return false;
+            t.equal(code, 0, stderr);
+            return true;
+          });
           await runsOn(to);
           t.equal(await inVolume(to, "db", "cat word"), word, `on ${to.name}`);
         }
