@@ -119,7 +119,8 @@ async function drain(context: CliContext, ref: string, flags: DrainFlags): Promi
     const tied = await servicesTiedTo(context, node.ID);
     refuseTies(
       tied.filter(spec => !isStopped(spec) && !readService(spec).isJob),
-      "Nothing was changed. To drain the node anyway, stop these services first: swarmd compose stop",
+      "Nothing was changed. To drain the node anyway, stop each of these services first: " +
+        "swarmd compose -p PROJECT stop SERVICE",
     );
     await moveAllVolumes(context, node.ID, flags);
   }

@@ -65,7 +65,8 @@ export function hostProblems(
       continue;
     }
     if (lacksOnlyDaemon(node)) {
-      const advice = "its host answers, so its containers may still run: start swarmd there";
+      const advice =
+        "its host answers, so its containers may still run, but cannot look up names: start swarmd there";
       const command = `swarmd host ssh ${nodeHostname(view, node.id)} systemctl restart swarmd`;
       problems.push({ ...absence(view, node, [advice, ...effects]), command });
       continue;
