@@ -204,9 +204,11 @@ async function showUnlockKey(context: CliContext, flags: QuietFlags): Promise<vo
     if (swarm.Spec.EncryptionConfig?.AutoLockManagers !== true) {
       throw new CliError("cannot rotate because autolock is not turned on");
     }
+    // Not afterwards, where a failure would keep the new key from the user.
+    const nodes = await context.client().get<ApiNode[]>("/nodes");
     await updateSwarm(context, swarm, swarm.Spec, "unlock key");
     if (flags.quiet !== true) context.out("Successfully rotated manager unlock key.\n\n");
-    for (const { ManagerStatus, Description } of await context.client().get<ApiNode[]>("/nodes")) {
+    for (const { ManagerStatus, Description } of nodes) {
       if (ManagerStatus?.Reachability !== "unreachable") continue;
       context.warn(
         `warning: ${Description?.Hostname} is unreachable. Keep the old key to unlock it once more`,

@@ -148,7 +148,10 @@ t.test("the keys of locked managers", async t => {
   const rotate = ["unlock-key", "--rotate", "-q"];
   t.match((await run(rotate)).error, { message: /autolock is not turned on/ });
   answers["GET /swarm"] = swarm({ Spec: { EncryptionConfig: { AutoLockManagers: true } } });
-  t.match(await run(rotate), { error: null, out: `${KEY}\n` });
+  answers["GET /nodes"] = [
+    { Description: { Hostname: "m3" }, ManagerStatus: { Reachability: "unreachable" } },
+  ];
+  t.match(await run(rotate), { error: null, out: `${KEY}\n`, err: /m3 is unreachable/ });
   t.match(daemon.seen.at(-2)?.url, /rotateManagerUnlockKey=true/);
   answers["GET /swarm/unlockkey"] = { UnlockKey: "" };
   t.match((await run(["unlock-key"])).error, { message: "no unlock key is set" });
