@@ -252,6 +252,8 @@ export class Mesh {
     if (await this.#works(["ip", "link", "add", device, "type", "wireguard"])) return;
     // It moves to the background and keeps running after this daemon's end.
     await this.#deps.commands.run(["wireguard-go", device]);
+    // Its background process sets the default MTU before it answers, which must not replace ours.
+    await this.#works(["wg", "show", device, "listen-port"]);
     this.#deps.logger.info("encrypted networks use wireguard-go: the kernel has no WireGuard");
   }
 
