@@ -28,6 +28,7 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
   "GET /_ping": "OK",
   "GET /info": { Swarm: { NodeID: "m1" } },
   "GET /swarm": { ID: "c", Spec: {} },
+  "GET /services": [],
   "GET /nodes": [node("m1", "manager")],
   "GET /nodes/m1": node("m1", "manager"),
   "GET /nodes/w1": node("w1", "worker"),
@@ -103,6 +104,6 @@ t.test("commands end after a failure", { skip: WITHOUT_SSH }, async t => {
   for (const [command, stderr] of FAILURES) {
     t.match(await run(`unix://${socket}`, command), { code: 1, stderr }, command);
   }
-  t.match(await run(`ssh://m1${socket}`, "service ls"), { code: 1, stderr: /refused: GET/ });
+  t.match(await run(`ssh://m1${socket}`, "secret ls"), { code: 1, stderr: /refused: GET/ });
   t.match(await run("ssh://m1/no.sock", "service ls"), { code: 1, stderr: /nothing answers/ });
 });
