@@ -83,7 +83,8 @@ export class ProxyProcess {
 
   /** Frees the ports. Open connections are served to their end. */
   async stop(): Promise<void> {
-    for (const pid of mastersIn(await this.#parents())) tell(pid, "SIGUSR1");
+    // A master may miss the signal just after a reload. It also ends when its workers have.
+    for (const pid of (await this.#parents()).keys()) tell(pid, "SIGUSR1");
   }
 
   /** Resolves when the processes have ended, so that the ports are free. */
