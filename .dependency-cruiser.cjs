@@ -63,10 +63,14 @@ module.exports = {
     },
     {
       name: "data-path-behind-its-interface",
-      comment: "Other parts know overlay/data-path.ts; the daemon also builds the two classes.",
+      comment:
+        "Other parts know overlay/data-path.ts; the daemon also builds its classes and the stand-in.",
       severity: "error",
       from: { path: "^src/", pathNot: "^src/overlay/" },
-      to: { path: "^src/overlay/", pathNot: "^src/overlay/(data-path|host-probe|overlay)\\.ts$" },
+      to: {
+        path: "^src/overlay/",
+        pathNot: ["^src/overlay/(data-path|host-probe|overlay)\\.ts$", "^src/overlay/stand-in/"],
+      },
     },
     {
       name: "manager-knows-no-worker",

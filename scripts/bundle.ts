@@ -46,6 +46,8 @@ const requiredModules: Plugin = {
   },
 };
 
+const STAND_IN = "./src/daemon/stand-in.ts";
+
 /**
  * A short command spends 1 ms of CPU on each file that it loads. So all modules that every command
  * needs go into one file: esbuild does this for modules that all files loaded later import, too.
@@ -55,7 +57,9 @@ const oneFileForAll: Plugin = {
   setup(context) {
     const program = resolve("cli/program.ts");
     context.onResolve({ filter: /^\./ }, ({ kind, path, resolveDir }) =>
-      kind === "dynamic-import" ? { path: join(resolveDir, path), namespace: "later" } : undefined,
+      kind === "dynamic-import" || path === STAND_IN
+        ? { path: join(resolveDir, path), namespace: "later" }
+        : undefined,
     );
     context.onLoad({ filter: /.*/, namespace: "later" }, ({ path }) => ({
       contents: `import "${program}"; export * from "${path}";`,
@@ -71,7 +75,7 @@ const require = __createRequire(__filename);`;
 
 /** How esbuild bundles the program. */
 export const PROGRAM: BuildOptions = {
-  entryPoints: { swarmd: "cli/main.ts" },
+  entryPoints: { swarmd: "cli/main.ts", "stand-in": STAND_IN },
   bundle: true,
   splitting: true,
   platform: "node",

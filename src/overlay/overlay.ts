@@ -49,6 +49,7 @@ import { ipamMethods, networkDriverMethods } from "./plugin/network-driver.ts";
 import { PluginServer } from "./plugin/plugin-server.ts";
 import { Prober } from "./reports/prober.ts";
 import { Reports } from "./reports/reports.ts";
+import type { StandInLink } from "./stand-in/link.ts";
 import { TaskNetworkAttachments } from "./task-attachments.ts";
 import { DataPathAuditor } from "./upkeep/data-path-auditor.ts";
 
@@ -85,6 +86,7 @@ export interface OverlayDeps extends Pick<ChangeMonitorsDeps, "subscribe"> {
   readonly engine: EngineSide;
   readonly commands: Commands & LinePrograms;
   readonly probe: Pick<HostProbe, "facts">;
+  readonly standIn?: StandInLink;
   /** For tests. Absent: the real one. */
   readonly underlayOf?: (addr: string) => Promise<Underlay>;
   readonly clock: Clock;
@@ -181,7 +183,10 @@ export class Overlay implements DataPath {
       host: this.#host,
       guard: this.#guard,
       inUse: networkId => state.usesNetwork(networkId),
-      openDns: (networkId, gateway) => this.#naming.open(networkId, gateway),
+      openDns: async (networkId, gateway) => {
+        await deps.standIn?.takeNames();
+        return this.#naming.open(networkId, gateway);
+      },
     });
     const parts = {
       ...deps,
@@ -388,6 +393,7 @@ export class Overlay implements DataPath {
       await this.#server.close();
       await this.#saveTables();
     }
+    this.#deps.standIn?.close();
     await group.close();
   }
 
@@ -474,8 +480,10 @@ export class Overlay implements DataPath {
 
   async programmed(): Promise<void> {
     if (this.problem !== "") return;
+    const isConfirmed = this.#confirmed;
     await this.#meshSettled();
     await this.#programs.settled();
+    if (isConfirmed) this.#deps.standIn?.release();
     await this.#host.tried();
   }
 

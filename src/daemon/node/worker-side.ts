@@ -27,6 +27,7 @@ import type { NodeRole } from "../../model/state/rows.ts";
 import { type DataPath, NoDataPath } from "../../overlay/data-path.ts";
 import type { HostProbe } from "../../overlay/host-probe.ts";
 import { Overlay } from "../../overlay/overlay.ts";
+import { StandInLink } from "../../overlay/stand-in/link.ts";
 import type { RpcClients } from "../../rpc/clients.ts";
 import { DispatcherClient } from "../../rpc/gen/swarmd/v1/dispatcher.ts";
 import { fromGrpcError } from "../../rpc/status.ts";
@@ -494,9 +495,13 @@ async function openDataPath(options: WorkerSideOptions, deps: WorkerSideDeps): P
   const logger = deps.logger.child({ part: "overlay" });
   const dir = join(workerDirOf(options.dataDir), "overlay");
   const memoryDir = await overlayMemoryDir(options.runDir, { ...deps, logger });
+  const socketPath = join(options.runDir, "names.sock");
+  const script = join(import.meta.dirname, "stand-in.js");
+  const args = [nodeId, dir, pluginSocket, socketPath];
+  const standIn = new StandInLink({ script, args, socketPath }, { logger });
   return Overlay.open(
     { nodeId, dir, memoryDir, pluginSocket, addr, allowedSources: options.dataPathSources },
-    { engine: networks, commands, probe, clock, rng, logger },
+    { engine: networks, commands, probe, standIn, clock, rng, logger },
   );
 }
 

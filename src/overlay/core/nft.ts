@@ -15,6 +15,8 @@ import { hostGateway, hostMac, hostMark, NO_HOST, UPLINK } from "./names.ts";
 export const VIP_TABLE = "sw";
 /** Table for published ports, in the ingress namespace. */
 export const INGRESS_TABLE = "swin";
+/** Table of the stand-in, in a network's namespace. */
+export const RETURN_TABLE = "swback";
 /** Table in the host's own namespace. */
 export const HOST_TABLE = "swarmd";
 
@@ -111,6 +113,22 @@ export function vipTable(gateway: string): string {
   ]);
 }
 
+const HOSTS_MAP = "map hosts { type ether_addr : mark; }";
+const MARK_ENTRY = [
+  "chain entry {",
+  "  type filter hook prerouting priority mangle;",
+  `  iifname "vx0" ct state new ct mark set ether saddr map @hosts`,
+  `  iifname != "vx0" ct direction reply meta mark set ct mark`,
+  "}",
+];
+
+/** Marks the connections from these hosts, like the ingress network. */
+export function returnTable(hosts: readonly number[], family: IpFamily): string {
+  const changes = new NftChanges(RETURN_TABLE, family);
+  for (const index of hosts) changes.add("hosts", hostElement(index));
+  return fresh(family, RETURN_TABLE, [HOSTS_MAP, ...MARK_ENTRY]) + changes.script();
+}
+
 /**
  * Connections are marked with the host through which they entered, recognised by its MAC address.
  * Answers return through that host, so the client's address can stay. A conntrack zone for each
@@ -120,7 +138,7 @@ export function ingressTable(family: IpFamily): string {
   const { ip, addr, innerAddr } = WORDS[family];
   const { innerDevice } = UPLINK;
   return fresh(family, INGRESS_TABLE, [
-    "map hosts { type ether_addr : mark; }",
+    HOSTS_MAP,
     "map zones { typeof ether saddr : ct zone; }",
     `map be { type inet_proto . inet_service . mark : ${addr}; }`,
     "map target { type inet_proto . inet_service : inet_service; }",
@@ -129,11 +147,7 @@ export function ingressTable(family: IpFamily): string {
     "  type filter hook prerouting priority raw;",
     `  iifname "vx0" ct original zone set ether saddr map @zones`,
     "}",
-    "chain entry {",
-    "  type filter hook prerouting priority mangle;",
-    `  iifname "vx0" ct state new ct mark set ether saddr map @hosts`,
-    `  iifname != "vx0" ct direction reply meta mark set ct mark`,
-    "}",
+    ...MARK_ENTRY,
     "chain pre {",
     "  type nat hook prerouting priority dstnat;",
     `  iifname "${innerDevice}" ${ip} daddr ${innerAddr} meta l4proto . th dport vmap @svc`,

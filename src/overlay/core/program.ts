@@ -13,6 +13,9 @@ import {
   INGRESS_TABLE,
   ingressTable,
   NftChanges,
+  RETURN_TABLE,
+  returnTable,
+  tableFamily,
   VIP_TABLE,
   vipTable,
   zoneElement,
@@ -169,10 +172,7 @@ function diffPeers(now: Programmed, plan: NetworkPlan, lines: Lines): void {
       lines.ipDelete.push(`neigh del ${hostGateway(index, family)} dev ${TUNNEL_DEVICE}`);
     }
     lines.bridgeDelete.push(`fdb del ${mac} dev ${TUNNEL_DEVICE} dst ${vtep} self`);
-    if (plan.ingress) {
-      lines.ipForget.push(`rule del pref ${hostRoutingTable(index)}`);
-      lines.ipForget.push(`route del default table ${hostRoutingTable(index)}`);
-    }
+    if (plan.ingress) lines.ipForget.push(...noWayBack(index));
   }
 }
 
@@ -182,6 +182,25 @@ function wayBack(index: number, families: readonly IpFamily[], lines: Lines): vo
   const mark = `0x${hostMark(index).toString(16)}`;
   lines.ipEnsure.push(`rule add pref ${table} fwmark ${mark} lookup ${table}`);
   lines.ipAdd.push(...families.map(family => `${defaultRoute(index, family)} table ${table}`));
+}
+
+function noWayBack(index: number): readonly string[] {
+  const table = hostRoutingTable(index);
+  return [`rule del pref ${table}`, `route del default table ${table}`];
+}
+
+/** Lets containers answer tasks on these hosts, to which the namespace has no routes. */
+export function returnRoutes(
+  hosts: readonly number[],
+  family: IpFamily,
+): { readonly add: Batch; readonly remove: Batch } {
+  const [lines, families] = [noLines(), [family]];
+  for (const index of hosts) wayBack(index, families, lines);
+  const nft = `delete table ${tableFamily(family)} ${RETURN_TABLE}\n`;
+  return {
+    add: { ...lines, families, nft: returnTable(hosts, family) },
+    remove: { ...noLines(), families, nft, ipForget: hosts.flatMap(noWayBack) },
+  };
 }
 
 function defaultRoute(index: number, family: IpFamily): string {

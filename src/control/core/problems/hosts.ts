@@ -66,7 +66,7 @@ export function hostProblems(
     }
     if (lacksOnlyDaemon(node)) {
       const advice =
-        "its host answers, so its containers may still run, but cannot look up names: start swarmd there";
+        "its host answers, so its containers may still run, but nothing restarts them: start swarmd there";
       const command = `swarmd host ssh ${nodeHostname(view, node.id)} systemctl restart swarmd`;
       problems.push({ ...absence(view, node, [advice, ...effects]), command });
       continue;
@@ -133,6 +133,8 @@ function fewManagers(view: StateView, managers: number): Problem | null {
   if (managers >= SAFE_MANAGERS || nodes.size <= 1) return null;
   const workers = [...nodes.all()]
     .filter(({ spec, status }) => spec.Role === "worker" && status.state === "ready")
+    // A drained host may be about to leave.
+    .filter(({ spec }) => spec.Availability !== "drain")
     .slice(0, SAFE_MANAGERS - managers)
     .map(({ id }) => nodeHostname(view, id));
   const canPromote = managers + workers.length === SAFE_MANAGERS;

@@ -1,0 +1,19 @@
+import { StandIn } from "../overlay/stand-in/stand-in.ts";
+import { HostCommands } from "../system/host-commands.ts";
+import { KernelRng } from "../system/kernel-rng.ts";
+import { newLogger, standardError } from "../system/logger.ts";
+import { realClock } from "../system/real.ts";
+
+/** The program `stand-in.js`. The daemon prepares its start, and may be of an earlier release. */
+
+const [script = "", nodeId = "", dir = "", pluginSocket = "", socketPath = ""] =
+  process.argv.slice(1);
+const log = standardError();
+const logger = newLogger({ level: () => "info" }, log).child({ part: "stand-in" });
+const commands = new HostCommands({ clock: realClock });
+const deps = { commands, clock: realClock, rng: new KernelRng(), logger };
+const standIn = new StandIn({ script, nodeId, dir, pluginSocket, socketPath }, deps);
+process.on("SIGTERM", () => standIn.stop());
+await standIn.run();
+await log.flushed();
+process.exit();
