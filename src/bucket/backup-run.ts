@@ -152,7 +152,12 @@ export class BackupRun {
     await this.#checkDisk(signal);
     const expected = this.#rows.map(row => ({ name: row.id, isRecorded: row.last !== null }));
     await catalog.prepare(bucket, expected, signal);
-    const record = (order: number): Promise<void> => this.#write(() => ({ order }), signal);
+    const record = async (order: number): Promise<void> => {
+      // An overdue backup begins before a new leader knows this.
+      if (bucketOf(this.#deps.store.view)?.replacedAtMs)
+        throw failure("another cluster has replaced this one");
+      await this.#write(() => ({ order }), signal);
+    };
     if (first?.id === CLUSTER_BACKUP) {
       const { atMs, bytes, fault } = await cluster.backUp(bucket, first.generation, signal);
       const order = await catalog.complete(bucket, { names, atMs }, record, signal);

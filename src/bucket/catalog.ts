@@ -8,10 +8,12 @@ import { resticRepository } from "../recovery/repositories.ts";
 import { projectBackups } from "./core/project-backups.ts";
 import {
   isForeign,
+  lastFoundingIn,
   RECEIPTS_DIR,
   type Receipt,
   receiptName,
   receiptsIn,
+  recoveryName,
   WRITER_DIR,
   writerOf,
 } from "./core/receipts.ts";
@@ -146,7 +148,23 @@ export class Catalog {
       }
       const order = Math.max(last?.order ?? 0, this.#lastOrder()) + 1;
       await write(files, { order, writer, atMs: this.#clock.nowMs() }, [], receipts);
+      // The cluster that is given up must learn of it in turn.
+      if (bucket.replacedAtMs)
+        await files.put([`${WRITER_DIR}/${recoveryName(this.#clock.nowMs())}`]);
       return order;
+    });
+  }
+
+  /** Records this cluster's recovery, if it had one. Returns when the bucket's newest cluster began. */
+  compareFoundings(bucket: Claim, outer: AbortSignal): Promise<number> {
+    return this.#quickly(bucket, outer, async signal => {
+      const files = openFiles(bucket, this.#clock, signal);
+      const names = await files.list(WRITER_DIR);
+      const [lastMs, { recoveredAtMs = 0 }] = [lastFoundingIn(names), bucket];
+      if (lastMs === 0 && this.#lastOrder() > 0) throw failure("it is empty, or not mounted");
+      if (lastMs > 0 && recoveredAtMs > lastMs)
+        await files.put([`${WRITER_DIR}/${recoveryName(recoveredAtMs)}`]);
+      return lastMs;
     });
   }
 
@@ -270,6 +288,8 @@ export class Catalog {
   }
 
   async #ownReceipts(files: BucketFiles, bucket: Claim): Promise<readonly Receipt[]> {
+    // A backup of the outdated data would become the newest one.
+    if (bucket.replacedAtMs) throw otherWriter(bucket.replacedAtMs);
     const receipts = receiptsIn(await files.list(WRITER_DIR));
     const [last] = receipts;
     if (last === undefined) return receipts;

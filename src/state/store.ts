@@ -85,6 +85,10 @@ class LiveView implements StateView {
     return this.tables.index;
   }
 
+  get nowMs(): number {
+    return this.tables.nowMs;
+  }
+
   table<T extends TableName>(name: T): TableView<Tables[T]> {
     return this.tables.table(name);
   }

@@ -1,16 +1,18 @@
 import type { BackupRunDeps } from "../../src/bucket/backup-run.ts";
 import type { BucketCatalog } from "../../src/control/ports.ts";
+import type { LeaderDeps } from "../../src/daemon/leader/duties.ts";
 
 const fail = (): Promise<never> => Promise.reject(new Error("this test sets no bucket"));
 
 /** For leaders of clusters without a bucket. */
 export const NO_CLUSTER_BACKUP: BackupRunDeps["cluster"] = { backUp: fail, verify: fail };
 
-export const NO_CATALOG: BackupRunDeps["catalog"] & BucketCatalog = {
+export const NO_CATALOG: LeaderDeps["catalog"] & BucketCatalog = {
   open: fail,
   list: fail,
   isPartial: fail,
   takeOver: fail,
+  compareFoundings: fail,
   prepare: fail,
   complete: fail,
   expire: fail,

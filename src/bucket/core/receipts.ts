@@ -49,3 +49,14 @@ export function isForeign(receipt: Receipt, writer: number, lastOrder: number): 
   if (receipt.writer === writer) return lastOrder > 0 && receipt.order > lastOrder;
   return Math.max(receipt.atMs, receipt.writer) > writer;
 }
+
+/** The file beside the last receipt with which a forced new cluster tells its old managers about itself. */
+export function recoveryName(atMs: number): string {
+  return `recovered-${Math.floor(atMs)}`;
+}
+
+/** When the newest cluster that these files show was created, restored or forced. */
+export function lastFoundingIn(names: readonly string[]): number {
+  const forced = names.map(name => Number(/^recovered-(\d{1,15})$/.exec(name)?.[1] ?? 0));
+  return Math.max(receiptsIn(names)[0]?.writer ?? 0, ...forced);
+}

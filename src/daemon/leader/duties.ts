@@ -4,6 +4,7 @@ import type { IdSource } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { BackupRunDeps } from "../../bucket/backup-run.ts";
 import { Backups } from "../../bucket/backups.ts";
+import { type SuccessionDeps, watchSuccession } from "../../bucket/succession.ts";
 import { Dispatcher } from "../../dispatcher/dispatcher.ts";
 import { nameLeases } from "../../dispatcher/lease-names.ts";
 import { CertificateOrders } from "../../edge/acme/certificate-orders.ts";
@@ -45,7 +46,7 @@ export interface LeaderDeps extends Pick<NotifyDeps, "managers" | "call"> {
   /** Carries the questions about volumes. If absent, the sessions of the nodes do. */
   readonly carrier?: (sessions: QuestionCarrier) => QuestionCarrier;
   readonly cluster: BackupRunDeps["cluster"];
-  readonly catalog: BackupRunDeps["catalog"];
+  readonly catalog: BackupRunDeps["catalog"] & SuccessionDeps["catalog"];
   readonly engine: OldSwarmDeps["engine"];
   /** Absent in simulations, whose nodes have no tunnels. */
   readonly probeNetwork?: ProbeNetwork;
@@ -117,6 +118,8 @@ export class LeaderDuties {
     const certificates = new CertificateOrders({ store, clock, logger, selfCheck: checkReachable });
     const notifier = new Notifier({ ...this.#deps, ...options, carrier: dispatcher });
     const roles = new RoleManager({ store, raft, clock, logger });
+    const succession = { ...this.#deps, leaderlessMs: this.#leaderlessMs };
+    group.start("succession", inner => watchSuccession(succession, inner));
     group.start("planners", inner => loop.run(inner));
     group.start("volume search", inner => new VolumeFinder(volumes).run(inner));
     group.start("volumes of returning hosts", inner => followRejoins(volumes, inner));

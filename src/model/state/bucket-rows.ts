@@ -21,6 +21,18 @@ export interface Bucket extends RowMeta, BucketAccess {
   readonly writer?: number;
   /** A user has accepted that backups with receipts before this order may be gone. */
   readonly acceptedOrder?: number;
+  /** The time of the last forced new cluster, or of a replacement that a user has overruled. */
+  readonly recoveredAtMs?: number;
+  /** When another cluster has taken the place of this one, which was off. Its kept volumes are outdated. */
+  readonly replacedAtMs?: number | null;
+  /** The bucket has not yet told whether that has happened in this time. */
+  readonly openOutage?: Outage | null;
+}
+
+/** A time in which the cluster had no leader. */
+export interface Outage {
+  readonly fromMs: number;
+  readonly toMs: number;
 }
 
 /** All backups of the last `hours`, and the last one of so many days and weeks. */

@@ -21,6 +21,8 @@ export interface TableView<Row> {
 export interface StateView {
   /** Raft index of the last applied entry. */
   readonly index: number;
+  /** The leader's time in the last applied transaction. */
+  readonly nowMs: number;
   table<T extends TableName>(name: T): TableView<Tables[T]>;
   /** Tasks of a service in order of id; by index. */
   tasksOfService(serviceId: string): readonly Task[];

@@ -75,6 +75,12 @@ const WAIT_REASONS = {
       "The cluster's state or a host's disk was restored, and another node may have newer data.",
     remedy: "Let all nodes connect, or choose a copy: `swarmd volume use`.",
   },
+  replaced: {
+    text: "waits because another cluster has replaced this one",
+    meaning:
+      "The cluster was recovered on other hosts while these were off, so their data is outdated.",
+    remedy: "Follow the advice of `swarmd status`.",
+  },
   restore: {
     text: "waits for swarmd volume restore {volume}, because no node has that volume",
     meaning: "The volume is lost, and the bucket has a backup of it.",

@@ -62,10 +62,17 @@ export function imageOfNewGroup(
     moves: row => restored.move(row as VolumeMove),
     // The old group may have opened the gate since.
     standbys: row => ({ ...row, isArmed: false }),
+    bucket: row => ({ ...row, recoveredAtMs: Math.floor(nowMs), replacedAtMs: null }),
     ...(group.isRestored && {
       tasks: row => restored.task(row as Task),
       cluster: row => ({ ...row, bucketWriter: nowMs }),
-      bucket: row => ({ ...row, ...group.access, isPaused: true, writer: nowMs }),
+      bucket: row => ({
+        ...row,
+        ...group.access,
+        isPaused: true,
+        writer: nowMs,
+        replacedAtMs: null,
+      }),
       backups: row => ({ ...row, run: null, isRequested: false, isCheckRequested: false }),
     }),
   };

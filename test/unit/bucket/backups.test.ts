@@ -8,11 +8,13 @@ import { dueWorkItems } from "../../../src/bucket/core/agenda.ts";
 import { bucketView, newBackup } from "../../../src/bucket/core/bucket-view.ts";
 import { sampleBytes } from "../../../src/bucket/core/policy.ts";
 import { lastOrderOf } from "../../../src/bucket/core/receipts.ts";
+import { clusterOf } from "../../../src/control/core/lookup.ts";
 import { backupProblems } from "../../../src/control/core/problems/backups.ts";
 import { bucketFamilies } from "../../../src/metrics/core/bucket-families.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import type { LocalJob } from "../../../src/model/node/volume-work.ts";
 import { BUCKET_ID } from "../../../src/model/state/bucket-rows.ts";
+import { patchOf } from "../../../src/model/state/change.ts";
 import { backupOf } from "../../../src/model/volumes/backups.ts";
 import { newDueTimesReader } from "../../../src/orchestrator/due-times.ts";
 import { volumeWarnings } from "../../../src/volumes/core/warnings.ts";
@@ -162,6 +164,10 @@ t.test("a deployment reaches the bucket within minutes", async t => {
   sim.deploy("web");
   await pass(2);
   t.equal(node.states, 2);
+  await pass(10);
+  sim.store.put(patchOf("cluster", clusterOf(sim.store.view), {}));
+  await pass(2);
+  t.equal(node.states, 3, "so does a change of the cluster's row, as by a revocation");
 });
 
 t.test("labels choose the schedule, the pause and the volumes", async t => {

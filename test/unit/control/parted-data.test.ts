@@ -1,5 +1,7 @@
 import t from "tap";
+import { problemsOf } from "../../../src/control/core/problems/problems.ts";
 import { unmountedDirectory } from "../../../src/model/service/database-servers.ts";
+import { DataCluster, dataSpec } from "../../support/data-cluster.ts";
 import { ProjectCluster, type ServiceForm } from "../../support/project-cluster.ts";
 
 t.test("the plan names the data that a renamed volume leaves behind", async t => {
@@ -26,4 +28,22 @@ t.test("a data directory beside the volume is found", async t => {
     [found(), found("PGDATA=/var/lib/postgresql/data/16"), found("PGDATA=/var/lib/postgresql/16")],
     [undefined, undefined, "/var/lib/postgresql/16"],
   );
+});
+
+t.test("status names a database whose kept volume is beside its directory", async t => {
+  const problems = (directory: string) => {
+    const [sim, spec] = [new DataCluster(), dataSpec("db", { data: "keep", image: "postgres:16" })];
+    const ContainerSpec = { ...spec.TaskTemplate?.ContainerSpec, Env: [`PGDATA=${directory}`] };
+    sim.addService("db", { ...spec, TaskTemplate: { ContainerSpec } });
+    const facts = {
+      managers: [],
+      sites: [],
+      backups: [],
+      certificates: [],
+      nowMs: sim.clock.nowMs(),
+    };
+    return problemsOf(sim.store.view, facts).filter(({ kind }) => kind === "data");
+  };
+  t.same(problems("/data/16"), []);
+  t.match(problems("/other"), [{ level: "urgent", text: "db loses its database" }]);
 });

@@ -91,6 +91,16 @@ export function unrestoredProblems(
   ];
 }
 
+export function replacedProblems(view: StateView): readonly Problem[] {
+  if (!bucketOf(view)?.replacedAtMs) return [];
+  const text = "Another cluster has replaced this one";
+  const detail =
+    "it was recovered while these hosts were off, so services with kept volumes wait here. Let these hosts " +
+    "reach the new manager, or switch them off. To continue with their older data instead, switch the " +
+    "other cluster off, and run: swarmd bucket resume --force";
+  return [{ ...NOTE, key: "replaced", level: "urgent", text, detail, owner: "" }];
+}
+
 /** A database grows, and so does its pause. At the limit, its backups fail. */
 function longPauses(backups: readonly BackupView[]): readonly Problem[] {
   return backups.flatMap(({ name, last, pauseLimitMs, schedule, problem }): readonly Problem[] => {

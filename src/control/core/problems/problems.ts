@@ -6,7 +6,7 @@ import type { StateView } from "../../../model/state/view.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
 import { usersOf } from "../../../model/volumes/users.ts";
 import type { TrafficBySite } from "../edge/site-traffic.ts";
-import { backupProblems, unrestoredProblems, withRestore } from "./backups.ts";
+import { backupProblems, replacedProblems, unrestoredProblems, withRestore } from "./backups.ts";
 import { cloneProblems } from "./conditions.ts";
 import { type CertificateSpan, expiryProblems } from "./expiry.ts";
 import { failoverProblems } from "./failovers.ts";
@@ -19,7 +19,12 @@ import { releaseProblems, restoreProblems } from "./releases.ts";
 import { serviceProblems } from "./services.ts";
 import { siteProblems } from "./sites.ts";
 import { standbyProblems, withLiveStandby } from "./standbys.ts";
-import { oldCopyProblems, olderDiskProblems, sharedDataProblems } from "./volumes.ts";
+import {
+  oldCopyProblems,
+  olderDiskProblems,
+  sharedDataProblems,
+  unmountedDataProblems,
+} from "./volumes.ts";
 
 /** What the replicated state does not contain. */
 export interface ProblemFacts {
@@ -49,6 +54,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
     return problem.kind === "tasks" ? withRestore(problem, restorable, isOwn) : problem;
   });
   return [
+    ...replacedProblems(view),
     ...unrestoredProblems(view, restorable),
     ...hostProblems(view, { ...facts, backups: restorable }, ofServices),
     ...linkProblems(view),
@@ -59,6 +65,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
     ...oldCopyProblems(view),
     ...olderDiskProblems(view),
     ...sharedDataProblems(view),
+    ...unmountedDataProblems(view),
     ...standbyProblems(view, nowMs, hasLeader),
     ...failoverProblems(view, nowMs),
     ...restoreProblems(view),

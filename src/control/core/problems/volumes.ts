@@ -1,6 +1,7 @@
 import { groupBy } from "../../../base/group-by.ts";
 import { listed } from "../../../base/text.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
+import { unmountedDirectory } from "../../../model/service/database-servers.ts";
 import { hasMounts } from "../../../model/service/local-volumes.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
@@ -11,7 +12,7 @@ import { claimedVolumes, otherClaimant } from "../../../model/volumes/owners.ts"
 import { readVolume } from "../../../model/volumes/read-volume.ts";
 import { standbysOf } from "../../../model/volumes/standbys.ts";
 import { doubtText, hostOfNewer, isOldEntry } from "../../../model/volumes/trust.ts";
-import { usersOf } from "../../../model/volumes/users.ts";
+import { isKept, namesOfSlot, usersOf } from "../../../model/volumes/users.ts";
 import { isUp } from "../../../orchestrator/core/nodes.ts";
 import { databaseServices, secondServers } from "../conflicts/second-servers.ts";
 import { visibleServices } from "../lookup.ts";
@@ -110,5 +111,24 @@ export function sharedDataProblems(view: StateView): readonly Problem[] {
       };
     }
     return [];
+  });
+}
+
+/** The volume of such a database stays empty, so its backups succeed without the data. */
+export function unmountedDataProblems(view: StateView): readonly Problem[] {
+  return [...visibleServices(view)].flatMap(({ id, spec }): Problem | [] => {
+    const directory = unmountedDirectory(spec);
+    if (directory === undefined || !namesOfSlot({ id, spec }, 1).some(name => isKept(view, name)))
+      return [];
+    return {
+      key: `unmounted-data/${id}`,
+      kind: "data",
+      level: "urgent",
+      text: `${spec.Name} loses its database with each restart`,
+      detail: `no volume contains ${directory}: dump the database, and then mount a volume there`,
+      command: `swarmd service inspect --pretty ${spec.Name}`,
+      link: "#/storage",
+      owner: spec.Name,
+    };
   });
 }

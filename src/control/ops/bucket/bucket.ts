@@ -141,13 +141,19 @@ async function resume(
 ): Promise<None> {
   const { view, nowMs, signal } = ctx;
   const bucket = theBucket(view);
+  const { replacedAtMs } = bucket;
+  if (replacedAtMs && !force) refuse("another cluster has replaced this one: see swarmd status");
   const order = await ctx.catalog.takeOver(bucket, force, signal).catch((error: unknown) => {
     signal.throwIfAborted();
     return refuse(`backups are not resumed: ${errorMessage(error)}`);
   });
   if (!bucket.isPaused && !force) return {};
   const names = [...view.table("backups").all()].map(({ id }) => id);
-  const fields = { isPaused: false, ...(force && { acceptedOrder: order }) };
+  const fields = {
+    isPaused: false,
+    ...(force && { acceptedOrder: order }),
+    ...(replacedAtMs && { replacedAtMs: null, recoveredAtMs: replacedAtMs }),
+  };
   await submitInParts(ctx, [
     ...newGeneration(view, names, nowMs, { order, ...(force && { last: null }) }),
     { op: "patch", table: "bucket", id: BUCKET_ID, fields },
