@@ -17,8 +17,9 @@ export function answersToAwait(
   const { spec, specVersion } = service;
   if (version !== specVersion || siteChecks(view, spec).length === 0 || isReturning(view, service))
     return [];
-  // A replica that the update adds has no past of its own.
-  const { tasks = [] } = draft.slot(key) ?? draft.slot("1") ?? {};
+  // An added replica has no past of its own.
+  const hasPast = draft.slot(key)?.tasks.some(task => task.runningSinceMs > 0);
+  const { tasks = [] } = draft.slot(hasPast ? key : "1") ?? {};
   const ran = tasks.flatMap(
     task => (task.runningSinceMs > 0 && draft.specOf(task.specVersion)) || [],
   );

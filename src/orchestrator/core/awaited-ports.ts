@@ -27,9 +27,18 @@ function servingSlot(draft: ServiceDraft): Slot | undefined {
   return draft.slots().find(({ wanted }) => wanted.some(task => isUp(draft.view, task)));
 }
 
+/** Whether no task of the slot is up, because its last one was still waiting for its ports. */
+function isOpening({ view }: ServiceDraft, { tasks, wanted }: Slot): boolean {
+  const last = tasks.at(-1);
+  const waits = last?.awaitedPorts !== undefined && last.runningSinceMs === 0;
+  return waits && !wanted.some(task => isUp(view, task));
+}
+
 /** The ports on which a new task must listen before it replaces the one that runs in the slot. */
 export function portsToAwait(draft: ServiceDraft, key: string, version: number): readonly number[] {
-  const { tasks = [], wanted = [] } = draft.slot(key) ?? servingSlot(draft) ?? {};
+  const own = draft.slot(key);
+  const model = own === undefined || isOpening(draft, own) ? servingSlot(draft) : own;
+  const { tasks = [], wanted = [] } = model ?? {};
   const listening = wanted.find(task => isUp(draft.view, task))?.status.listening;
   if (listening === undefined || updatePolicyOf(draft.service).order !== "start-first") return [];
   const spec = draft.specOf(version);

@@ -101,3 +101,24 @@ t.test("an added replica awaits the ports of the others", async t => {
   t.match(newest(cluster), { slot: 2, awaitedPorts: [80] });
   t.same(cluster.pass(10).runs(), ["web app:1", "web app:1"]);
 });
+
+t.test("so does its successor, if an update comes before it listens", async t => {
+  const cluster = await deployed();
+  const site = { ...NEXT, labels: { "swarmd.host": "a.test:80" } };
+  cluster.listening.set("app:2", [80]);
+  await cluster.call("edge.on", { front: { noCertificates: true } });
+  await cluster.up({ web: site });
+  cluster.pass(15);
+  const two = (web: ServiceForm) => ({
+    Services: [{ ...projectSpec("web", web), Mode: { Replicated: { Replicas: 2 } } }],
+  });
+  cluster.listening.set("app:2", []);
+  await cluster.up({}, two(site));
+  await cluster.pass(2).up({}, two({ ...site, image: "app:3" }));
+  const tasks = cluster.pass(2).store.view.table("tasks").unordered();
+  t.strictSame(
+    tasks.filter(({ slot }) => slot === 2).map(task => task.awaitedPorts),
+    [[80], [80]],
+  );
+  t.match(newest(cluster), { slot: 2, awaitedAnswers: [{ host: "a.test" }] });
+});
