@@ -83,6 +83,6 @@ export function keptHostNotes(
   if (old === "" || host === "" || old === host) return [];
   return [
     `${restored.Name} stays on ${host}, because ${old} lacks what was written since the move. ` +
-      `To move it back, deploy it with the constraint ${HOST_KEY}==${old}`,
+      `If its data is still there, deploy it with the constraint ${HOST_KEY}==${old}`,
   ];
 }
