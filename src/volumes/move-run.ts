@@ -3,7 +3,9 @@ import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import { withLinked } from "../base/linked-controller.ts";
 import { STILL_PULLING } from "../images/core/registry-copies.ts";
 import { type Change, MAX_CHANGES_PER_TRANSACTION } from "../model/state/change.ts";
+import type { Task } from "../model/state/rows.ts";
 import type { VolumeMove } from "../model/state/volume-rows.ts";
+import { holdsWorkers, isRoutine, isSlowWorker } from "../model/volumes/moves.ts";
 import { failParts } from "../model/volumes/project-restores.ts";
 import { heldTasks } from "../orchestrator/core/move-planner.ts";
 import { commitChanges, forgetChanges } from "./core/move-end.ts";
@@ -54,7 +56,15 @@ export function runMove(
     const move = new OpenMove(id, deps, signal);
     try {
       // A release may bring other images during the copy.
-      const live = [endWait, fetchImages, ...copying, fetchImages, stopTasks];
+      const live = [
+        endWait,
+        fetchImages,
+        ...copying,
+        fetchImages,
+        awaitJobs,
+        stopWorkers,
+        stopTasks,
+      ];
       const first = move.row.phase === "copying" ? live : [];
       const steps = project ? PROJECT_STEPS : [...first, awaitStop, ...stopped, commit];
       for (const step of steps) await step(move);
@@ -79,16 +89,33 @@ async function fetchImages(move: OpenMove): Promise<void> {
   await endWait(move);
 }
 
-async function stopTasks(move: OpenMove): Promise<void> {
-  const { view } = move.deps.store;
-  // A job that is stopped runs again from its start, which it may not bear.
+/** A job that is stopped runs again from its start, which it may not bear. */
+async function awaitJobs(move: OpenMove): Promise<void> {
   const jobOf = (row: VolumeMove): string | undefined =>
-    heldTasks(view, row).find(task => task.desiredState === "complete")?.serviceName;
+    heldTasks(move.deps.store.view, row).find(task => task.desiredState === "complete")
+      ?.serviceName;
   const job = jobOf(move.row);
-  if (job !== undefined)
-    await move.patch({ waitsFor: "job", message: `waits for the end of job ${job}` });
+  // Workers that have stopped stay stopped.
+  const waitsFor = holdsWorkers(move.row) ? "workers" : "job";
+  if (job !== undefined) await move.patch({ waitsFor, message: `waits for the end of job ${job}` });
   await move.until(row => jobOf(row) === undefined);
-  await move.patch({ phase: "stopping", waitsFor: null, message: "" });
+}
+
+async function stopWorkers(move: OpenMove): Promise<void> {
+  const { view } = move.deps.store;
+  const isSlow = (task: Task): boolean => isSlowWorker(view, task);
+  const tasks = heldTasks(view, move.row);
+  const worker = tasks.find(isSlow)?.serviceName;
+  if (worker === undefined || tasks.every(isSlow)) return;
+  await move.patch({ waitsFor: "workers", message: `lets ${worker} finish its work first` });
+  await move.until(row => !heldTasks(view, row).some(isSlow));
+  // What has changed meanwhile must not lengthen the pause.
+  const copying = isRoutine(move.row) ? STEPS[move.row.kind].copying : [];
+  for (const step of [...copying, fetchImages, awaitJobs]) await step(move);
+}
+
+function stopTasks(move: OpenMove): Promise<void> {
+  return move.patch({ phase: "stopping", waitsFor: null, message: "" });
 }
 
 function awaitStop(move: OpenMove): Promise<void> {

@@ -1,7 +1,7 @@
 import { TaskGroup } from "../base/async.ts";
 import { inParts } from "../model/state/change.ts";
 import type { VolumeMove } from "../model/state/volume-rows.ts";
-import { isHolding, isRoutine, isUnderWay } from "../model/volumes/moves.ts";
+import { holdsWorkers, isHolding, isRoutine, isUnderWay } from "../model/volumes/moves.ts";
 import { patchMove } from "../orchestrator/core/move-planner.ts";
 import { onChanges } from "../state/on-changes.ts";
 import { runMove } from "./move-run.ts";
@@ -31,9 +31,9 @@ export async function runMoves(deps: MoverDeps, signal: AbortSignal): Promise<vo
       await discardStage(move, deps, leading);
     });
   };
-  // A move gives its place to the next one while it waits for a job, or for the rest of its project.
+  // A move gives its place to the next one while it waits for tasks, or for the rest of its project.
   const isAtWork = ({ id, step, waitsFor }: VolumeMove): boolean =>
-    runs.has(id) && step === undefined && waitsFor !== "job";
+    runs.has(id) && step === undefined && waitsFor !== "job" && waitsFor !== "workers";
   const step = async (inner: AbortSignal): Promise<null> => {
     const moves = store.view.table("moves").unordered().filter(isUnderWay);
     for (const [id, ended] of runs) {
@@ -45,7 +45,8 @@ export async function runMoves(deps: MoverDeps, signal: AbortSignal): Promise<vo
       if (runs.has(move.id)) continue;
       const rivals = moves.filter(one => isAtWork(one) && isRoutine(one) === isRoutine(move));
       // Tasks that have stopped must not wait for other moves.
-      if (rivals.length < AT_ONCE || isHolding(move) || move.step !== undefined) start(move);
+      const hasStopped = isHolding(move) || holdsWorkers(move);
+      if (rivals.length < AT_ONCE || hasStopped || move.step !== undefined) start(move);
     }
     const queued = moves.filter(({ id, waitsFor }) => !runs.has(id) && waitsFor !== "turn");
     for (const part of inParts(queued.map(move => patchMove(move, QUEUED))))

@@ -46,7 +46,7 @@ const MUTANTS: Readonly<Record<string, readonly [Rule, ...Edit[]]>> = {
     },
   ],
   "a stopped service has one slot": [
-    "advice works",
+    "code and data fit",
     {
       file: "src/model/service/read-service.ts",
       from: "docker.labels[STOPPED_LABEL] ?? 0",

@@ -146,6 +146,7 @@ export class WorkerHost {
     if (question.kind === "find-volumes") {
       return { volumes: this.#deps.volumes.find(this.nodeId, question.names) };
     }
+    if (question.kind === "get-image") return { lack: "" };
     if (question.kind === "mark-volumes") return {};
     if (question.kind === "stamp-disk") return { stampMs: question.nextMs };
     if (question.kind === "measure-volumes") return jobs.measure(question.names);

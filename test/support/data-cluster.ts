@@ -25,6 +25,7 @@ export interface DataForm {
   readonly restart?: "none";
   readonly isJob?: true;
   readonly isGlobal?: true;
+  readonly graceS?: number;
   readonly companionOf?: string;
 }
 
@@ -45,7 +46,11 @@ export function dataSpec(Name: string, form: DataForm = {}): NamedSpec {
         : { Replicated: { Replicas: replicas } },
     UpdateConfig: { Parallelism: 1, Order: form.order ?? "stop-first", FailureAction: "continue" },
     TaskTemplate: {
-      ContainerSpec: { Image: image, Mounts },
+      ContainerSpec: {
+        Image: image,
+        Mounts,
+        ...(form.graceS && { StopGracePeriod: form.graceS * 1e9 }),
+      },
       Placement: { Constraints: host === undefined ? [] : [`node.hostname${host}`] },
       Resources: { Reservations: { NanoCPUs: cpus * 1e9 } },
       RestartPolicy: { Condition: form.restart ?? "any" },

@@ -30,7 +30,7 @@ const NO_CHECKS = { isReady: true, isLive: true, why: "" };
 
 export interface ServiceForm {
   readonly image?: string;
-  readonly isJob?: true;
+  readonly isJob?: true | "global";
   readonly after?: string;
   readonly port?: number;
   readonly secret?: string;
@@ -56,7 +56,7 @@ export function projectSpec(name: string, form: ServiceForm = {}): ServiceSpec {
       ...(volume && { "swarmd.data": "keep" }),
       ...form.labels,
     },
-    Mode: isJob ? { ReplicatedJob: {} } : { Replicated: {} },
+    Mode: isJob ? { [isJob === "global" ? "GlobalJob" : "ReplicatedJob"]: {} } : { Replicated: {} },
     ...(form.startsFirst && {
       UpdateConfig: { Order: "start-first" },
       RollbackConfig: { Order: "start-first" },

@@ -18,6 +18,14 @@ import { sameService } from "./spec-equality.ts";
 /** A global service has no number of replicas to take away. No node has this id. */
 const NOWHERE = "node.id==stopped";
 
+export function placedNowhere<S extends ServiceSpec>(spec: S): S {
+  return withConstraint(spec, NOWHERE);
+}
+
+export function isPlacedNowhere(spec: ServiceSpec): boolean {
+  return spec.TaskTemplate?.Placement?.Constraints?.includes(NOWHERE) === true;
+}
+
 /** A service that somebody has scaled up since then runs, whatever its label says. */
 export function isStopped(spec: ServiceSpec): boolean {
   if (spec.Labels?.[STOPPED_LABEL] === undefined) return false;
@@ -31,7 +39,7 @@ export function stopped<S extends ServiceSpec>(spec: S): S {
   const { mode, replicas } = readService(spec);
   const marked = withLabel(spec, STOPPED_LABEL, String(mode === "replicated" ? replicas : 0));
   if (mode === "replicated") return withReplicas(marked, 0);
-  return mode === "global" ? withConstraint(marked, NOWHERE) : marked;
+  return mode === "global" ? placedNowhere(marked) : marked;
 }
 
 export function started<S extends ServiceSpec>(spec: S): S {

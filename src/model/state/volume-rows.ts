@@ -108,8 +108,8 @@ export interface VolumeMove extends RowMeta {
   readonly isTorn?: boolean;
   /** Who has accepted the data that it left when it failed half-way. */
   readonly acceptedBy?: string;
-  /** While it is `copying`: other moves, the end of a job, or that of a scheduled run. */
-  readonly waitsFor?: "turn" | "job" | "schedule" | null;
+  /** While it is `copying`: other moves, or the end of a job, of a scheduled run or of slow workers. */
+  readonly waitsFor?: "turn" | "job" | "schedule" | "workers" | null;
   readonly names: readonly string[];
   /** Empty unless the kind is `move`. */
   readonly fromId: string;

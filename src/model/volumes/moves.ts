@@ -1,9 +1,14 @@
 import { isIn } from "../../base/lookups.ts";
+import type { NamedSpec } from "../api/service-spec.ts";
 import type { DiskAmount } from "../node/volume-work.ts";
 import { readService } from "../service/read-service.ts";
+import { mayHaveStarted } from "../state/job-start.ts";
 import type { Task } from "../state/rows.ts";
+import { stackOf } from "../state/stack-names.ts";
+import { compareTaskStates } from "../state/task-state.ts";
 import { type StateView, specOfTask } from "../state/view.ts";
 import type { MovePhase, VolumeMove } from "../state/volume-rows.ts";
+import { stopsSlowly } from "./slow-workers.ts";
 import { namesOfSlot, withCompanions } from "./users.ts";
 
 /** The records of one move change in one transaction. */
@@ -89,7 +94,57 @@ export function isHeldBy(view: StateView, task: Task, move: MoveScope): boolean 
 export function holdOn(view: StateView, task: Task): VolumeMove | undefined {
   const moves = view.table("moves");
   if (moves.size === 0) return undefined;
-  return moves.unordered().find(move => isHolding(move) && isHeldBy(view, task, move));
+  // The move would wait for a new job, which may need the workers.
+  const isJob = task.desiredState === "complete" || readService(specOfTask(view, task)?.spec).isJob;
+  const isNewJob = isJob && compareTaskStates(task.status.state, "assigned") < 0;
+  const holds = (move: VolumeMove): boolean =>
+    isHolding(move) || (holdsWorkers(move) && (isNewJob || isSlowWorker(view, task)));
+  const own = moves.unordered().find(move => holds(move) && isHeldBy(view, task, move));
+  const isNextRun = isJob && !mayHaveStarted(task);
+  return own ?? (isNextRun ? restoreBefore(view, specOfTask(view, task)?.spec) : undefined);
+}
+
+/**
+ * The restore of a project that must end before this job starts. Even without a volume, a migration
+ * would lose its database half-way.
+ */
+export function restoreBefore(
+  view: StateView,
+  spec: NamedSpec | undefined,
+): VolumeMove | undefined {
+  if (!outlastsRestore(spec)) return undefined;
+  return view
+    .table("moves")
+    .unordered()
+    .find(
+      move => (isHolding(move) || move.isTorn) && move.project?.stack === stackOf(spec?.Labels),
+    );
+}
+
+/** Whether this is a job that a restore only delays. It ends scheduled runs and those of `compose run`. */
+export function outlastsRestore(spec: NamedSpec | undefined): boolean {
+  const { isJob, schedule, oneOff } = readService(spec);
+  return isJob && schedule === null && oneOff === null;
+}
+
+/** Whether the slow workers must not run, while the other tasks still do. */
+export function holdsWorkers(move: VolumeMove | null): boolean {
+  return move?.phase === "copying" && move.waitsFor === "workers";
+}
+
+/** Whether the task stops before the others of a move, which would otherwise be down while it finishes. */
+export function isSlowWorker(view: StateView, task: Task): boolean {
+  const spec = specOfTask(view, task)?.spec;
+  return spec !== undefined && stopsSlowly(view, { id: task.serviceId, spec });
+}
+
+/** Whether `holdOn` may give another answer after this change of a move. */
+export function changesHold(before: VolumeMove | null, after: VolumeMove | null): boolean {
+  return (
+    before?.phase !== after?.phase ||
+    before?.isTorn !== after?.isTorn ||
+    holdsWorkers(before) !== holdsWorkers(after)
+  );
 }
 
 /** What rsync needs to compare changed files (docs/design/volumes.md has a measured pause). */

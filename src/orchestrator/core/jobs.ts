@@ -1,6 +1,7 @@
 import { NO_IDS } from "../../base/ids.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { currentRun, endRun, isScheduled } from "../../model/service/schedule-state.ts";
+import { isPlacedNowhere } from "../../model/service/stopping.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -154,6 +155,8 @@ export function outcomeOfJob(view: StateView, service: Service, nowMs: number): 
   const draft = new ServiceDraft(view, service, { nowMs, ids: NO_IDS });
   const states = draft.slots().map(slot => stateOf(draft, slot));
   if (states.includes("live")) return "running";
+  // An undo has left this global job nothing to do.
+  if (isPlacedNowhere(service.spec)) return "complete";
   const isWhole =
     draft.kind === "number"
       ? states.filter(state => state !== "free").length >= jobSize(service).total

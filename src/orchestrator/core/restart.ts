@@ -1,19 +1,20 @@
 import { readService } from "../../model/service/read-service.ts";
 import { mayOverlap } from "../../model/service/relocation.ts";
 import { circleThrough, servicesAfter } from "../../model/service/start-order.ts";
+import { mayHaveStarted } from "../../model/state/job-start.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
 import { isTerminal, isWanted, wasInterrupted, withReason } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";
 import { holdOn } from "../../model/volumes/moves.ts";
 import { olderVolumeOf } from "../../model/volumes/older-home.ts";
+import { hasReplacedData } from "../../model/volumes/replaced-cluster.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 import { answersToAwait } from "./awaited-answers.ts";
 import { portsToAwait } from "./awaited-ports.ts";
 import { compareByAge, type ServiceDraft, type Slot, slotKey, wantedOf } from "./draft.ts";
 import { FreePlaces, isUnplaced } from "./free-places.ts";
 import { hostLosses, pauseAfterLoss } from "./host-loss.ts";
-import { mayHaveStarted } from "./job-start.ts";
 import { isGone, isUp, keepsTasks, mayComeBack, nodeOf } from "./nodes.ts";
 import { updatePolicyOf } from "./policy.ts";
 import {
@@ -250,6 +251,7 @@ function followsData(draft: ServiceDraft, task: Task): boolean {
   // A companion ends with its main task.
   if (draft.kind !== "main" && occupiesNode(task)) {
     if (holdOn(draft.view, task) || olderVolumeOf(draft.view, task, task.nodeId)) return true;
+    if (hasReplacedData(draft.view, task)) return true;
   }
   if (!draft.isStateful) return false;
   const home = homeOf(draft, task.slot);
@@ -269,7 +271,9 @@ function isLost(draft: ServiceDraft, task: Task): boolean {
 }
 
 /** A project's job, such as a migration, may not bear being stopped half-way. Swarm mode stops others. */
-function outlastsDrain({ service, view }: ServiceDraft, task: Task): boolean {
+function outlastsDrain({ service, view, kind }: ServiceDraft, task: Task): boolean {
+  // A companion ends with its main task.
+  if (kind === "main") return true;
   const { isCompose, isJob, schedule, oneOff } = readService(service.spec);
   const isStep = isCompose && isJob && schedule === null && oneOff === null;
   return (isStep && mayHaveStarted(task)) || isNeededOnNode(view, service, task);
@@ -280,7 +284,7 @@ function isNeededOnNode(view: StateView, service: Service, { nodeId, status }: T
   if (status.state !== "running" || nodeOf(view, nodeId)?.spec.Availability !== "drain")
     return false;
   const isEndingHere = (other: Task): boolean =>
-    other.nodeId === nodeId && other.status.state === "running";
+    other.nodeId === nodeId && other.status.state === "running" && !other.mainTaskId;
   return (
     servicesAfter(view, service).some(({ id }) => view.tasksOfService(id).some(isEndingHere)) &&
     circleThrough(view, service) === null

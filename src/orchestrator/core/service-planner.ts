@@ -13,6 +13,7 @@ import {
 import type { Node, Service, Task } from "../../model/state/rows.ts";
 import { isTerminal, type TaskState } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { changesHold, restoreBefore } from "../../model/volumes/moves.ts";
 import { awaitsChoice } from "../../model/volumes/older-home.ts";
 import { mountedNames, servicesOfVolumes } from "../../model/volumes/users.ts";
 import { holdBackUnproven } from "./canary.ts";
@@ -108,8 +109,15 @@ function keysOf(event: RowEvent, view: StateView): Iterable<string> {
   }
   if (event.table === "standbys" && awaitsChoice(event.after) && !awaitsChoice(event.before))
     return servicesOfVolumes(view, event.after?.names ?? []);
-  if (event.table === "moves" && event.before?.phase !== event.after?.phase) {
-    return servicesOfVolumes(view, event.after?.names ?? []);
+  if (event.table === "bucket" && event.after?.replacedAtMs)
+    return view
+      .table("services")
+      .unordered()
+      .map(({ id }) => id);
+  if (event.table === "moves" && changesHold(event.before, event.after)) {
+    const services = event.after?.project ? view.table("services").unordered() : [];
+    const jobs = services.flatMap(({ id, spec }) => (restoreBefore(view, spec) ? id : []));
+    return [...servicesOfVolumes(view, event.after?.names ?? []), ...jobs];
   }
   return [];
 }

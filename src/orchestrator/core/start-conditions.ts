@@ -5,9 +5,12 @@ import { findDependency, fullNames, neverMeets } from "../../model/service/start
 import { isStopped } from "../../model/service/stopping.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
 import { isServing } from "../../model/state/serving.ts";
+import { stackOf } from "../../model/state/stack-names.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";
+import { outlastsRestore } from "../../model/volumes/moves.ts";
+import { restoreMovesOf } from "../../model/volumes/project-restores.ts";
 import { DirtyCheck } from "./dirty.ts";
 import { outcomeOfJob } from "./jobs.ts";
 
@@ -59,11 +62,20 @@ function reasonToWait(
   if (never !== null) {
     return optional ? null : { text: `service ${shown}, which ${never}`, isInVain: true };
   }
+  if (awaitsRestore(view, spec, service))
+    return { text: `${shown} ${WANTED[condition]}`, isInVain: false };
   if (isIdle(service) || meets(view, service, condition, nowMs)) return null;
   const failure = failureOf(view, service, nowMs);
   if (failure !== null && optional) return null;
   const text = `${shown} ${WANTED[condition]}${failure === null ? "" : `, but ${failure}`}`;
   return { text, isInVain: failure !== null };
+}
+
+/** A database that a restore has stopped starts again, so its migration keeps waiting. */
+function awaitsRestore(view: StateView, waiting: Service["spec"], { spec }: Service): boolean {
+  if (!outlastsRestore(waiting) || !isStopped(spec)) return false;
+  const moves = restoreMovesOf(view, stackOf(spec.Labels));
+  return moves.some(({ stopped }) => stopped?.includes(spec.Name));
 }
 
 /** Whether the service needs no task now. */

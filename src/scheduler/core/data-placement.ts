@@ -11,12 +11,14 @@ import { isHome, recordOn } from "../../model/volumes/homes.ts";
 import { holdOn, MOVED_AT_ONCE_MAX } from "../../model/volumes/moves.ts";
 import { olderVolumeOf } from "../../model/volumes/older-home.ts";
 import { readVolume } from "../../model/volumes/read-volume.ts";
+import { hasReplacedData } from "../../model/volumes/replaced-cluster.ts";
 import { standbyGroups } from "../../model/volumes/standbys.ts";
 import { doubtText, isInDoubt } from "../../model/volumes/trust.ts";
 import type { VolumeGroup } from "../../model/volumes/users.ts";
 import type { ClusterTracker } from "./cluster-info.ts";
 import { type DataNeed, DataNeeds } from "./data-need.ts";
 import { type Explanation, explain, nodeUnsuitable, noSuitableNode } from "./explain.ts";
+import { lackedRoom } from "./failures.ts";
 import { isInterrupted, refusedBy } from "./filters.ts";
 import { homeWait, moveWait, oldCopyWait, splitWait, volumeNoteOn } from "./home-wait.ts";
 import { type NodeInfo, occupiesNode, serviceTasks } from "./node-info.ts";
@@ -55,6 +57,7 @@ export class DataPlacement {
   /** The caller assigns the task if the decision has a node. */
   decide(group: TaskGroup, task: Task, spec: NamedSpec): DataDecision {
     const { view } = this.#deps;
+    if (hasReplacedData(view, task)) return { wait: waitReason("replaced", {}) };
     const move = holdOn(view, task);
     if (move !== undefined) return { wait: moveWait(view, move) };
     const need = this.#needs.of(task, spec);
@@ -194,13 +197,14 @@ export function dataRefusal(
 
 /**
  * Whether the node could not even prepare the slot's last task. A program that crashes stays with its
- * data, because it might well run with an empty volume.
+ * data, because it might well run with an empty volume. So does one that waits for room on the disk.
  */
 function rejectsTasks(view: StateView, { serviceId, slot }: Task, nodeId: string): boolean {
   const ended = view.tasksOfNode(nodeId).filter(task => {
     return task.serviceId === serviceId && task.slot === slot && task.endedAtMs > 0;
   });
-  return ended.sort((a, b) => a.endedAtMs - b.endedAtMs).at(-1)?.status.state === "rejected";
+  const last = ended.sort((a, b) => a.endedAtMs - b.endedAtMs).at(-1);
+  return last?.status.state === "rejected" && !lackedRoom(last);
 }
 
 /**

@@ -6,6 +6,7 @@ import type { RowEvent } from "../../model/state/change.ts";
 import type { Node, Service, Task } from "../../model/state/rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { changesHold } from "../../model/volumes/moves.ts";
 import { awaitsChoice } from "../../model/volumes/older-home.ts";
 import { mayHaveLocalVolumes } from "../../model/volumes/slot-volumes.ts";
 import { occupiesNode } from "./node-info.ts";
@@ -86,10 +87,10 @@ export class PendingServices {
       const isChosen = awaitsChoice(event.before) && !awaitsChoice(event.after);
       return (isDisarmed || isChosen) && this.#markAll();
     }
+    if (event.table === "bucket") return Boolean(event.before?.replacedAtMs) && this.#markAll();
     if (event.table === "backups")
       return event.before?.isAwaited === true && !event.after?.isAwaited && this.#markAll();
-    if (event.table === "moves")
-      return event.before?.phase !== event.after?.phase && this.#markAll();
+    if (event.table === "moves") return changesHold(event.before, event.after) && this.#markAll();
     if (event.table !== "serviceSpecs" || event.after === null) return false;
     const known = this.#entries.has(event.after.serviceId);
     if (known) this.#mark(event.after.serviceId, isCompanion(event.after.spec));

@@ -15,6 +15,7 @@ import type {
 import { EMPTY_PLAN, earliest } from "../../model/state/planner.ts";
 import type { Task, TaskStatus } from "../../model/state/rows.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
+import { restoreBefore } from "../../model/volumes/moves.ts";
 import { Affinity, neededFirst } from "./affinity.ts";
 import { ClusterTracker } from "./cluster-info.ts";
 import { dependsOnData } from "./data-need.ts";
@@ -300,7 +301,11 @@ class Pass {
     this.#hasAffinity = affinity !== null;
     const avoided = this.#tools.cluster.avoided(this.#view);
     const group: TaskGroup = { serviceId, demand, lastResorts: last, avoided, affinity };
-    if (first.stateful === true || dependsOnData(this.#view, spec)) {
+    if (
+      first.stateful === true ||
+      dependsOnData(this.#view, spec) ||
+      restoreBefore(this.#view, spec)
+    ) {
       this.#planByData(group, spec, [...bound, ...free]);
       return;
     }

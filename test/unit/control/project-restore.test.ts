@@ -17,7 +17,7 @@ import { currentNumber, releasesOf } from "../../../src/model/state/releases.ts"
 import type { ProjectRestore, VolumeMove } from "../../../src/model/state/volume-rows.ts";
 import { homesOf } from "../../../src/model/volumes/homes.ts";
 import { isUnderWay } from "../../../src/model/volumes/moves.ts";
-import { commandToRepeat } from "../../../src/model/volumes/project-restores.ts";
+import { acceptTorn, commandToRepeat } from "../../../src/model/volumes/project-restores.ts";
 import { type MoveStep, patchMove } from "../../../src/orchestrator/core/move-planner.ts";
 import { mayDestroy } from "../../../src/volumes/core/guard.ts";
 import { refused } from "../../support/control-calls.ts";
@@ -36,11 +36,11 @@ const version = (n: number | string): Record<string, ServiceForm> => ({
 });
 
 class Shop extends ProjectCluster {
-  static async deployed(): Promise<Shop> {
+  static async deployed(more = {}): Promise<Shop> {
     const shop = new Shop();
     const row = { id: BUCKET_ID, address: "/b", credentials: {}, password: "", isPaused: false };
     shop.store.put({ op: "create", table: "bucket", row });
-    await shop.up(version(1));
+    await shop.up({ ...version(1), ...more });
     for (const { nodeId, name } of shop.pass(20).store.view.table("volumes").unordered()) {
       shop.volumes.set(nodeId, new Map(shop.volumes.get(nodeId)).set(name, 1));
       shop.store.put({ op: "create", table: "backups", row: newBackup(name, 0) });
@@ -68,8 +68,14 @@ class Shop extends ProjectCluster {
     return atMs;
   }
 
-  async release(n: number | string, backup = this.backUp(), seconds = 40): Promise<void> {
-    const Services = Object.entries(version(n)).map(([name, form]) => projectSpec(name, form));
+  async release(
+    n: number | string,
+    backup = this.backUp(),
+    seconds = 40,
+    more = {},
+  ): Promise<void> {
+    const forms: Record<string, ServiceForm> = { ...version(n), ...more };
+    const Services = Object.entries(forms).map(([name, form]) => projectSpec(name, form));
     const options = { isPlan: false, takesOver: false, backup };
     await this.call("stack.deploy", {
       name: "shop",
@@ -303,6 +309,65 @@ t.test("the services run until a command of compose run has ended", async t => {
   t.same(shop.runs(), ["api api:2", "db db:1", "run slow:1", "web web:2"]);
   shop.busy.clear();
   t.same(shop.pass(20).runs(), []);
+});
+
+const FAILING_MIGRATION = {
+  migrate: { image: "migrate:bad", isJob: true, restart: "on-failure", restartDelayS: 15 },
+};
+const NEW_DATABASE = { db: { ...version(2)["db"], image: "db:2" } };
+
+t.test("a migration that has not begun does not start during a restore", async t => {
+  const waits = { "for its database": NEW_DATABASE, "for its next attempt": FAILING_MIGRATION };
+  for (const [name, services] of Object.entries(waits)) {
+    const shop = await Shop.deployed();
+    shop.busy.add("db:1");
+    await shop.release(2, shop.backUp(), 4, services);
+    await shop.undo({ to: 1 });
+    shop.started.length = 0;
+    shop.fill().busy.clear();
+    t.same(shop.pass(30).started, [], name);
+    t.same(shop.install().pass(40).started.sort(), ["api:1", "db:1", "web:1"], name);
+    t.match(shop.progress, { state: "done" }, name);
+  }
+});
+
+t.test("neither a global job nor a waiting compose run meets the restored data", async t => {
+  const job = (n: number) => ({ migrate: { ...version(n)["migrate"], isJob: "global" } });
+  const shop = await Shop.deployed(job(1));
+  shop.busy.add("db:1");
+  await shop.release(2, shop.backUp(), 4, { ...NEW_DATABASE, ...job(2) });
+  const labels = { "swarmd.run": "started" };
+  await shop.up({ run: { image: "run:2", isJob: true, after: "db", volume: "shop_db", labels } });
+  await shop.pass(1).undo({ to: 1 });
+  shop.started.length = 0;
+  shop.fill().busy.clear();
+  t.same(shop.pass(10).install().pass(40).started.sort(), ["api:1", "db:1", "web:1"]);
+  t.match((await shop.history()).at(-1), /rollback, deployed/);
+  await shop.release(2, shop.backUp(), 40, job(2));
+  t.ok(shop.started.includes("migrate:2"), "the next deployment runs the job");
+});
+
+t.test("a migration does not continue on mixed data without the user's consent", async t => {
+  const shop = await Shop.deployed();
+  await shop.release(2, shop.backUp(), 4, FAILING_MIGRATION);
+  await shop.undo({ to: 1 });
+  shop.started.length = 0;
+  for (const move of shop.fill().parts) shop.report(move, { phase: "failed", isTorn: true });
+  t.same(shop.pass(30).started, []);
+  for (const move of shop.store.view.table("moves").unordered())
+    shop.store.put(acceptTorn(move, "admin"));
+  t.ok(shop.pass(5).started.includes("migrate:bad"));
+});
+
+t.test("after a failed restore, a waiting migration starts after its database", async t => {
+  const shop = await Shop.deployed();
+  shop.busy.add("db:1");
+  await shop.release(2, shop.backUp(), 4, NEW_DATABASE);
+  await shop.undo({ to: 1 });
+  for (const move of shop.fill().parts) shop.report(move, { phase: "failed" });
+  t.notOk(shop.pass(5).started.includes("migrate:2"));
+  shop.busy.clear();
+  t.ok(shop.pass(30).started.includes("migrate:2"));
 });
 
 t.test("a node of 0.4 gets no part of a restore", async t => {

@@ -355,7 +355,7 @@ t.test("a changed secret gets a new version, and the old one returns with a roll
   };
   await up("one");
   t.match(await up("two"), { objects: ["secret shop_key"], changes: ["web: secrets"] });
-  await cluster.rollBack();
+  t.match((await cluster.rollBack()).warnings?.join(), "secret shop_key gets its earlier content");
   t.equal(content(), "one");
   t.same((await up("one")).changes, [], "the same content restarts nothing");
   const spec = { Name: "shop_key", Data: btoa("three") };

@@ -221,3 +221,18 @@ t.test("a drain stops a queue only after its worker has ended", async t => {
   shop.busy.clear();
   t.same(shop.pass(5).runs(), []);
 });
+
+t.test("in a drain, a companion stays as long as its main task, and does not hold it", async t => {
+  const shop = new ProjectCluster();
+  await shop.up({
+    queue: { image: "queue:1", node: "n1" },
+    side: { image: "side:1", after: "queue", labels: { "swarmd.with": "queue" } },
+    worker: { image: "worker:1", node: "n1", after: "queue" },
+  });
+  shop.pass(20).busy.add("worker:1");
+  shop.setNode("n1", "ready", "drain");
+  t.match(shop.pass(60).runs().join(), "side");
+  t.equal(shop.started.filter(image => image === "side:1").length, 1);
+  shop.busy.clear();
+  t.same(shop.pass(5).runs(), []);
+});

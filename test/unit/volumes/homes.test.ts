@@ -82,6 +82,21 @@ t.test("a home is not a reason to refuse a task without a label", async t => {
   t.match(broken.where("db"), /^n1: /, "a node that rejects its tasks is given up");
 });
 
+t.test("a full disk does not part a task from its data", async t => {
+  const sim = withDb().deploy("db", { image: "app:2" });
+  for (
+    let i = 0;
+    i < 10 && !sim.wanted("db").some(one => one.nodeId && !one.runningSinceMs);
+    i += 1
+  ) {
+    sim.step(0, 1);
+    sim.settle();
+  }
+  const status = aStatus("rejected", { err: "no space left on device" });
+  sim.store.put({ op: "taskStatus", id: sim.wanted("db")[0]?.id ?? "", status });
+  t.equal(sim.where("db"), "n2");
+});
+
 t.test("a task waits for a home that is only connecting to a new leader", async t => {
   const sim = withDb();
   const status = { state: "unknown", message: "", addr: "" } as const;

@@ -11,6 +11,7 @@ import { BUCKET_ID } from "../../../src/model/state/bucket-rows.ts";
 import type { VolumeMove } from "../../../src/model/state/volume-rows.ts";
 import { isUnderWay } from "../../../src/model/volumes/moves.ts";
 import { slotVolumeId } from "../../../src/model/volumes/slot-volumes.ts";
+import { untilState } from "../../../src/state/on-changes.ts";
 import { movingWith } from "../../../src/volumes/core/move-plan.ts";
 import { runMoves } from "../../../src/volumes/mover.ts";
 import { DataCluster } from "../../support/data-cluster.ts";
@@ -275,4 +276,55 @@ t.test("a worker gets the images of a move to it from the managers", async t => 
     ["n2", "n3"].map(id => mayTake(sim.store.view, image, id)),
     [true, false],
   );
+});
+
+for (const end of ["done", "failed"] as const) {
+  t.test(
+    `a move that ends as ${end} keeps the others running while a slow worker finishes`,
+    async t => {
+      const { sim, move, finish } = aMove(t, ["data"], { phase: "copying" });
+      sim.deploy("worker", { data: "keep", graceS: 1_800 });
+      const running = () =>
+        ["db", "worker"].filter(name => sim.wanted(name).some(({ id }) => sim.containers.has(id)));
+      sim.rest();
+      const finished = finish(() => undefined);
+      await untilState(
+        sim.store,
+        ["moves"],
+        () => move()?.waitsFor === "workers",
+        new AbortController().signal,
+      );
+      sim.rest();
+      t.same(running(), ["db"]);
+      if (end === "failed")
+        sim.store.put({
+          op: "patch",
+          table: "moves",
+          id: move()?.id ?? "",
+          fields: { phase: end },
+        });
+      await settle();
+      sim.rest();
+      t.same(running(), end === "failed" ? ["db", "worker"] : []);
+      await finished;
+      t.equal(move()?.phase, end);
+    },
+  );
+}
+
+t.test("a move waits for a job that has started while its workers stopped", async t => {
+  const { sim, move, finish } = aMove(t, ["data"], { phase: "copying" });
+  sim.deploy("worker", { data: "keep", graceS: 1_800 }).deploy("job", { isJob: true }).rest();
+  const [row] = sim.wanted("job");
+  if (row === undefined) throw new Error("the job has no task");
+  sim.store.put({ op: "delete", table: "tasks", id: row.id });
+  const finished = finish(() => undefined);
+  const isWaiting = () => move()?.waitsFor === "workers";
+  await untilState(sim.store, ["moves"], isWaiting, new AbortController().signal);
+  sim.store.put({ op: "create", table: "tasks", row });
+  sim.rest();
+  await settle();
+  t.match(move(), { phase: "copying", waitsFor: "workers", message: /end of job job/ });
+  sim.store.put({ op: "patch", table: "moves", id: move()?.id ?? "", fields: { phase: "failed" } });
+  await finished;
 });

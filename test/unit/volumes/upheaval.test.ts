@@ -1,8 +1,10 @@
 import t from "tap";
 import { randomInt } from "../../../src/base/rng.ts";
+import { BUCKET_ID } from "../../../src/model/state/bucket-rows.ts";
 import { homesOf } from "../../../src/model/volumes/homes.ts";
-import { moveOf } from "../../../src/model/volumes/moves.ts";
+import { holdOn, moveOf } from "../../../src/model/volumes/moves.ts";
 import { volumesOfTask } from "../../../src/model/volumes/slot-volumes.ts";
+import { heldTasks, patchMove } from "../../../src/orchestrator/core/move-planner.ts";
 import { DataCluster, type DataForm } from "../../support/data-cluster.ts";
 
 /** No task of a kept volume starts without its data, and no two nodes write it, whatever happens. */
@@ -15,6 +17,7 @@ const SERVICES: Readonly<Record<string, DataForm>> = {
   app: { data: "keep", volumes: ["data", "uploads"] },
   dump: { isJob: true },
   reader: { order: "start-first" },
+  worker: { graceS: 1_800 },
 };
 
 function run(seed: number): string {
@@ -26,6 +29,25 @@ function run(seed: number): string {
   const truth = new Map<string, string>();
   const moves = new Set<string>();
   const names = ["data", "uploads"];
+  const bucket = {
+    id: BUCKET_ID,
+    address: "/mnt",
+    credentials: {},
+    password: "p",
+    isPaused: false,
+  };
+  sim.store.put({ op: "create", table: "bucket", row: bucket });
+  /** While another cluster has replaced this one: the tasks from before. */
+  let earlier: ReadonlySet<string> | null = null;
+  const setReplaced = (isReplaced: boolean): void => {
+    earlier = isReplaced ? new Set([...view.table("tasks").all()].map(({ id }) => id)) : null;
+    sim.store.put({
+      op: "patch",
+      table: "bucket",
+      id: BUCKET_ID,
+      fields: { replacedAtMs: isReplaced ? 1 : null },
+    });
+  };
   const actions = [
     () => sim.failOne(),
     () => sim.changeLeader(pick([-60_000, 0, 60_000])),
@@ -42,16 +64,34 @@ function run(seed: number): string {
       const [fromId = "", toId] = [homesOf(view, "data")[0]?.nodeId, pick(NODES)];
       if (fromId === "" || fromId === toId || moveOf(view, "data")) return;
       const homed = names.filter(name => homesOf(view, name)[0]?.nodeId === fromId);
-      moves.add(sim.hold({ kind: "move", names: homed, fromId, toId }));
+      const id = sim.hold({ kind: "move", names: homed, fromId, toId });
+      sim.store.put({
+        op: "patch",
+        table: "moves",
+        id,
+        fields: { phase: "copying", waitsFor: "workers" },
+      });
+      moves.add(id);
     },
+    () => setReplaced(pick([true, false, false, false])),
   ];
   const check = (): string => {
     for (const id of moves) {
+      const move = view.table("moves").get(id);
+      if (move?.phase === "copying") {
+        const held = heldTasks(view, move).filter(task => holdOn(view, task));
+        const other = held.find(({ serviceName }) => serviceName !== "worker");
+        if (other) return `${other.serviceName} stops while the worker finishes`;
+        if (held.length === 0)
+          sim.store.put(patchMove(move, { phase: "stopping", waitsFor: null }));
+      }
       if (!sim.finish(id)) continue;
       const { names: moved = [], toId = "" } = view.table("moves").get(id) ?? {};
       for (const name of moved) truth.set(name, toId);
     }
     for (const task of sim.containers.values()) {
+      if (earlier?.has(task.id) === false)
+        return `${task.serviceName} has started on replaced data`;
       for (const name of volumesOfTask(view, task)) {
         const node = truth.get(name) ?? task.nodeId;
         truth.set(name, node);
@@ -72,8 +112,9 @@ function run(seed: number): string {
     if (fault !== "") return `step ${step}: ${fault}`;
   }
   for (const node of NODES) sim.setNode(node, "ready", "active");
+  setReplaced(false);
   sim.deploy("db", { ...db, image: "app:3" }).rest();
-  const fault = check();
+  const fault = check() || (sim.rest() && check());
   const where = sim.where("db");
   return fault || check() || (where.split(":")[0] === truth.get("data") ? "" : `db: ${where}`);
 }

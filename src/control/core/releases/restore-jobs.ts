@@ -1,19 +1,22 @@
 import { MS_PER_MINUTE } from "../../../base/units.ts";
+import type { ServiceSpec } from "../../../model/api/service-spec.ts";
+import { databaseDirectories } from "../../../model/service/database-servers.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { currentRun } from "../../../model/service/schedule-state.ts";
 import { awaitedNames, servicesAfter } from "../../../model/service/start-order.ts";
 import type { Change } from "../../../model/state/change.ts";
 import { patchOf } from "../../../model/state/change.ts";
+import { mayHaveStarted } from "../../../model/state/job-start.ts";
 import { EMPTY_PLAN, type Plan, type PlanContext } from "../../../model/state/planner.ts";
-import type { Service } from "../../../model/state/rows.ts";
+import type { Service, Task } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
+import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { duration } from "../../../model/text/durations.ts";
 import { isHeldBy, isHolding } from "../../../model/volumes/moves.ts";
 import type { Restore } from "../../../model/volumes/project-restores.ts";
 import { commandToRepeat, restoreMovesOf } from "../../../model/volumes/project-restores.ts";
 import { elapsedMs } from "../../../orchestrator/core/elapsed.ts";
-import { mayHaveStarted } from "../../../orchestrator/core/job-start.ts";
 import { patchMove } from "../../../orchestrator/core/move-planner.ts";
 import { isEnding, isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { visibleServices } from "../lookup.ts";
@@ -40,7 +43,8 @@ export function planJobWait(view: StateView, restore: Restore, nowMs: number): P
     return { ...EMPTY_PLAN, changes: isKnown ? [] : [patchMove(first, { waitsFor, message })] };
   };
   // A job that is stopped half-way may leave the data that is set aside unusable.
-  const job = runningJobs(view, stack)[0] ?? runningOneOffs(view, stack)[0]?.spec.Name;
+  const oneOff = unfinishedOneOffs(view, stack).find(one => runsOfJob(view, one).length > 0);
+  const job = runningJobs(view, stack)[0] ?? oneOff?.spec.Name;
   if (job !== undefined) return wait("job", `waits for the end of job ${job}`);
   const leftMs =
     SCHEDULE_PATIENCE_MS -
@@ -63,10 +67,12 @@ function hasSoundRun(view: StateView, service: Service): boolean {
 }
 
 /** `compose run` has the present code, and reaches the database also without a volume. */
-function runningOneOffs(view: StateView, stack: string): readonly Service[] {
+function unfinishedOneOffs(view: StateView, stack: string): readonly Service[] {
+  const mayRun = ({ desiredState, status }: Task): boolean =>
+    isWanted(desiredState) && !isTerminal(status.state);
   return [...visibleServices(view)]
     .filter(({ spec }) => stackOf(spec.Labels) === stack && readService(spec).oneOff !== null)
-    .filter(service => runsOfJob(view, service).length > 0);
+    .filter(({ id }) => view.tasksOfService(id).some(mayRun));
 }
 
 /** Without its database, a run would be retried for ever, and would then meet the restored data. */
@@ -81,7 +87,7 @@ export function endRuns(view: StateView, stack: string): readonly Change[] {
       jobIteration: jobIteration + 1,
     });
   });
-  const oneOffs = runningOneOffs(view, stack).map(one =>
+  const oneOffs = unfinishedOneOffs(view, stack).map(one =>
     patchOf("services", one, { pendingDelete: true }),
   );
   return [...scheduled, ...oneOffs];
@@ -98,9 +104,10 @@ export function planShortGrace(view: StateView, stack: string, { nowMs }: PlanCo
     view
       .tasksOfService(id)
       .filter(task => isEnding(view, task) && !task.isGraceOver)
-      .filter(
-        task => isClient(view, { id, spec }) || !moves.some(move => isHeldBy(view, task, move)),
-      )
+      .filter(task => {
+        const isReplaced = moves.some(move => isHeldBy(view, task, move));
+        return isClient(view, { id, spec }) || !(isReplaced || hasOwnData(spec));
+      })
       .map(task => ({ task, leftMs: CLIENT_GRACE_MS - elapsedMs(nowMs, updatedAtMs) })),
   );
   const changes = ending.flatMap(({ task, leftMs }) =>
@@ -110,6 +117,12 @@ export function planShortGrace(view: StateView, stack: string, { nowMs }: PlanCo
   return { ...EMPTY_PLAN, changes, ...(later.length > 0 && { wakeAtMs: Math.min(...later) }) };
 }
 
+/** What the restore does not replace stays in use, so its program must be able to save it. */
+function hasOwnData(spec: ServiceSpec): boolean {
+  return readService(spec).mounts.some(({ Source, ReadOnly }) => Source && !ReadOnly);
+}
+
 function isClient(view: StateView, service: Pick<Service, "id" | "spec">): boolean {
+  if (databaseDirectories(service.spec).length > 0) return false;
   return awaitedNames(service.spec).length > 0 && servicesAfter(view, service).length === 0;
 }

@@ -2,10 +2,10 @@ import { SwarmError } from "../../../base/errors.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { isScheduled } from "../../../model/service/schedule-state.ts";
 import { type Change, MAX_CHANGES_PER_TRANSACTION, patchOf } from "../../../model/state/change.ts";
+import { mayHaveStarted } from "../../../model/state/job-start.ts";
 import type { Service, Task } from "../../../model/state/rows.ts";
 import { compareTaskStates } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { mayHaveStarted } from "../../../orchestrator/core/job-start.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { servicesOfStack } from "./history.ts";
 

@@ -5,7 +5,7 @@ import { withReplicas } from "../../../model/service/edit-spec.ts";
 import { mayBeUnawaitedStep } from "../../../model/service/lifetime.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { sameTasks } from "../../../model/service/spec-equality.ts";
-import { isStopped, started, stopped } from "../../../model/service/stopping.ts";
+import { isStopped, placedNowhere, started, stopped } from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { DataHistory } from "../../../model/state/data-history.ts";
 import type { Release } from "../../../model/state/release-rows.ts";
@@ -32,6 +32,9 @@ export function stepsWithData(
     const before = view.serviceByName(spec.Name);
     const isLeft = before !== undefined && steps.every(step => step.before !== before);
     if (!isLeft || sameTasks(before.spec, spec)) return [];
+    // An unfinished global job would go on with the restored data.
+    if (readService(spec).mode === "global-job" && !hasCompleted(view, before, nowMs))
+      return { before, after: placedNowhere(spec) };
     const after = isStopped(spec) ? spec : withoutWork(spec);
     return after === null ? [] : { before, after };
   });

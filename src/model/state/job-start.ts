@@ -1,5 +1,5 @@
-import type { Task } from "../../model/state/rows.ts";
-import { compareTaskStates, isTerminal } from "../../model/state/task-state.ts";
+import type { Task } from "./rows.ts";
+import { compareTaskStates, isTerminal } from "./task-state.ts";
 
 /**
  * Whether ending this task of a job could stop its program half-way. A node reports each step only after a
