@@ -132,9 +132,12 @@ t.test("data leaves the pool of a disk that is nearly full", { skip }, async t =
   const disk = new PoolDisk(t, 1_001);
   const dir = await disk.place("db", true);
   disk.start();
-  await run(`${write("rows", 300)}; cat /dev/urandom >junk || rm junk; sync -f .`, dir);
+  // The files share each chunk, so only a compaction frees space.
+  const add = "dd if=/dev/urandom bs=4M oflag=append conv=notrunc,fsync";
+  const fill = `while ${add} of=rows count=1 && ${add} of=junk count=2; do :; done`;
+  await run(`${fill}; rm junk; sync -f .`, dir);
   const before = sums(dir);
-  t.ok(disk.freeMb < 300);
+  t.ok(disk.freeMb < 200);
   t.equal(sums(await disk.place("db", false)), before);
   await disk.until("the empty pool goes", () => !existsSync(disk.paths.file));
 });

@@ -101,7 +101,9 @@ export function cutOf(space: PoolSpace, demand: PoolDemand): number {
 /** A pool cannot grow meanwhile. Data that is being moved counts twice, so some of the reserve is missing. */
 export function mayGoOnShrinking(space: PoolSpace, demand: PoolDemand, incoming: number): boolean {
   const forMetadata = Math.max(0, space.unallocated) + space.metadataGaps;
-  return freeOf(space) >= incoming + wantedFree(space, demand) / 4 && forMetadata >= STEP_BYTES / 2;
+  // On a full disk, only the compaction can make room for metadata.
+  const mustGrow = forMetadata < STEP_BYTES / 2 && growthOf(space, demand) > 0;
+  return freeOf(space) >= incoming + wantedFree(space, demand) / 4 && !mustGrow;
 }
 
 /** The kinds of chunks whose gaps keep the pool from shrinking. The last chunks always have some. */

@@ -139,7 +139,7 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
     signal: AbortSignal,
   ): Promise<CreatedContainer> {
     return this.#creations.take(names[0] ?? "", async () => {
-      await this.#pool.find(signal);
+      await this.#pool.findIfUsed(signal);
       for (const { volume } of await placesOf(this.#deps, names, signal))
         await dataFolderOf(volume);
       const created = await create();
@@ -177,7 +177,7 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
 
   /** Those that `snapshot` has made, also before a restart. */
   async backupSnapshots(signal: AbortSignal): Promise<readonly VolumeSnapshot[]> {
-    const mount = await this.#pool.find(signal);
+    const mount = await this.#pool.findIfUsed(signal);
     return mount === null ? [] : backupSnapshotsIn(mount);
   }
 

@@ -108,7 +108,15 @@ export class Pool {
     return (await this.#alone.use(signal, () => this.#mount(signal)))?.mount ?? null;
   }
 
-  /** The same, but it cleans nothing up: another `Pool` of this daemon may be working in it. */
+  /** The same, but a pool without volumes may be broken. `run` reports that. */
+  findIfUsed(signal: AbortSignal): Promise<string | null> {
+    return this.find(signal).catch(async (error: unknown) => {
+      if ((await pooledVolumes(this.#deps.engine, signal)).length > 0) throw error;
+      return null;
+    });
+  }
+
+  /** Like `find`, but it cleans nothing up: another `Pool` of this daemon may be working in it. */
   async mountOnly(signal: AbortSignal): Promise<PoolPaths | null> {
     const paths = await this.#pathsOf(signal);
     if (await isMountPoint(paths.mount)) return paths;
@@ -252,7 +260,7 @@ export class Pool {
   }
 
   async #create(signal: AbortSignal): Promise<MountedPool> {
-    const { file } = await this.#pathsOf(signal);
+    const { file, mount } = await this.#pathsOf(signal);
     const [volume] = await pooledVolumes(this.#deps.engine, signal);
     // Somebody may bring the old one back.
     if (volume !== undefined)
@@ -261,7 +269,11 @@ export class Pool {
         `${file} is missing, which has volume ${volume.name}`,
       );
     await createPoolFile(file, signal);
-    const pool = await this.#mount(signal);
+    const pool = await this.#mount(signal).catch(async (error: unknown) => {
+      // Some virtual servers may mount nothing. The file is new, so it has no data.
+      if (!(await isMountPoint(mount))) await rm(file, { force: true });
+      throw error;
+    });
     if (pool === null) throw new SwarmError("failed_precondition", `${file} was removed`);
     return pool;
   }

@@ -5,6 +5,7 @@ import {
   cutOf,
   freeOf,
   growthOf,
+  mayGoOnShrinking,
   type PoolDemand,
   type PoolSpace,
   SMALLEST_BYTES,
@@ -47,6 +48,12 @@ t.test("the reserve follows the disk's free space", async t => {
   t.equal(freeGib({}, { isLive: false }), 0.3, "copies need little");
   t.equal(freeGib({ diskFree: 10 * GIB }, { burst: 4 * GIB }), 4.3);
   t.equal(freeGib({ size: 100 * GIB, unallocated: 90 * GIB, diskFree: 0 }), 5.9);
+});
+
+t.test("little room for metadata ends a compaction only if the pool can grow", async t => {
+  const gaps = { ...NEW, size: GIB, unallocated: 0, dataGaps: 600 * MIB, metadataGaps: 7 * MIB };
+  t.notOk(mayGoOnShrinking({ ...gaps, diskFree: 200 * MIB }, LIVE, 0));
+  t.ok(mayGoOnShrinking({ ...gaps, diskFree: 70 * MIB }, LIVE, 0));
 });
 
 t.test("gaps in the chunks of data are not room for metadata", async t => {
