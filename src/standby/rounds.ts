@@ -18,6 +18,7 @@ import { NodeJobs } from "../volumes/node-jobs.ts";
 import {
   chainOf,
   doubtAboutCopy,
+  homeHasCopy,
   isStillCurrent,
   parentAmong,
   RETRY_AFTER_MS,
@@ -51,6 +52,13 @@ interface Round {
 }
 
 class Stall extends SwarmError {}
+
+function homeLacksData(): SwarmError {
+  return new SwarmError(
+    "failed_precondition",
+    "the standby has data that its home lacks: see swarmd status",
+  );
+}
 
 /** Sends the snapshots of one standby from its home to another node. It runs on the leader. */
 export class Rounds {
@@ -221,16 +229,13 @@ export class Rounds {
     const before = this.#row;
     const { homeId, nodeIds } = before;
     if (toId === homeId) throw new SwarmError("canceled", "the volumes have another home");
-    if (before.isHomeEmpty && before.copy !== null)
-      throw new SwarmError(
-        "failed_precondition",
-        "the standby has data that its home lacks: see swarmd status",
-      );
+    if (before.isHomeEmpty && before.copy !== null) throw homeLacksData();
     if (!nodeIds.includes(toId))
       await store.submit([patchOf("standbys", before, { nodeIds: [...nodeIds, toId] })], signal);
     const question = { kind: "pool", standbyId, names: [] } as const;
     const here = await this.#jobs.ask(homeId, { ...question, names, isSource: true }, signal);
     const there = await this.#jobs.ask(toId, question, signal);
+    await this.#checkHome(before, here.rounds, signal);
     const round = roundId(store.view.index, ids.newId());
     if (toId !== before.copy?.nodeId) {
       if (!mayDropRounds(store.view, before, { nodeId: toId, rounds: there.rounds }, here.rounds))
@@ -254,8 +259,16 @@ export class Rounds {
     } as const;
     const to = { nodeId: toId, job: { ...job, action: "receive-round", bytes } } as const;
     await this.#transfer({ from, to }, parent, onProgress, signal);
+    // Either host may have booted since its answer, with a damaged or older disk.
+    const [home, standby] = await Promise.all([
+      this.#jobs.ask(homeId, question, signal),
+      this.#jobs.ask(toId, question, signal),
+    ]);
+    // COMPAT(0.4): its nodes have no epoch, and do not keep the recorded round.
+    if (here.epoch !== "" && here.rounds.includes(recorded) && !home.rounds.includes(recorded))
+      throw homeLacksData();
     const arrived = { nodeId: toId, round: job.round };
-    const chain = chainOf(before.copy, { ...arrived, parent, epochs: [here.epoch, there.epoch] });
+    const chain = chainOf(before.copy, { ...arrived, parent, epochs: [home.epoch, standby.epoch] });
     const copy = {
       ...arrived,
       hostname: hostOf(store.view, toId),
@@ -274,6 +287,19 @@ export class Rounds {
       [homeId, here],
     ] as const)
       if (rounds.length > 0) await this.#jobs.run(nodeId, { ...drop, rounds }, signal);
+  }
+
+  /** A round replaces the copy, and the home may have booted from an older disk since `Upkeep` has asked. */
+  async #checkHome(
+    { copy }: Standby,
+    ofHome: readonly string[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    if (copy === null || copy.isDetached || ofHome.includes(copy.round)) return;
+    if (nodeOf(this.#deps.store.view, copy.nodeId) === undefined) return;
+    const question = { kind: "pool", standbyId: this.#id, names: [] } as const;
+    const { rounds } = await this.#jobs.ask(copy.nodeId, question, signal);
+    if (!homeHasCopy(copy, ofHome, rounds)) throw homeLacksData();
   }
 
   /** If the repair differs too, changes are sent meanwhile: such a copy may still be better than none. */

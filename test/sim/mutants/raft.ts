@@ -102,7 +102,7 @@ const REPLICATION_MUTANTS: readonly Mutant[] = [
   {
     name: "other-term-accepted",
     what: "entries match if their index is equal, whatever their term",
-    foundBy: 4,
+    foundBy: 6,
     edits: [
       {
         file: LOG,
@@ -114,7 +114,7 @@ const REPLICATION_MUTANTS: readonly Mutant[] = [
   {
     name: "truncates-on-any-append",
     what: "an old message removes all later entries, also acknowledged ones",
-    foundBy: 1,
+    foundBy: 7,
     edits: [
       {
         file: LOG,

@@ -10,19 +10,19 @@ export const STANDBY_MUTANTS: readonly Mutant[] = [
   {
     name: "promote-within-lease",
     what: "the leader promotes before the lease has ended",
-    foundBy: 1,
+    foundBy: 64,
     edits: [{ file: ARMING, from: "LEASE_MS + 5_000", to: "LEASE_MS - 5_000" }],
   },
   {
     name: "promote-unarmed",
     what: "the leader promotes a standby that is not armed",
-    foundBy: 4,
+    foundBy: 38,
     edits: [{ file: ARMING, from: "!isArmed || copy === null", to: "copy === null" }],
   },
   {
     name: "lease-from-renewal",
     what: "the lease counts from its renewal, and not from the snapshot",
-    foundBy: 1,
+    foundBy: 23,
     edits: [
       {
         file: GATES,
@@ -34,13 +34,13 @@ export const STANDBY_MUTANTS: readonly Mutant[] = [
   {
     name: "arm-without-gate",
     what: "a round is armed although the gate was not limited",
-    foundBy: 9,
+    foundBy: 64,
     edits: [{ file: LEASE, from: "obstacle || gate.refusal", to: "obstacle" }],
   },
   {
     name: "open-without-commit",
     what: "the gate opens although the row is still armed",
-    foundBy: 5,
+    foundBy: 38,
     edits: [
       {
         file: LEASE,
@@ -58,7 +58,7 @@ export const STANDBY_MUTANTS: readonly Mutant[] = [
   {
     name: "start-while-armed",
     what: "a container starts without a gate while the standby is armed",
-    foundBy: 108,
+    foundBy: 38,
     edits: [{ file: GATES, from: "() => this.#of(names).length === 0", to: "() => true" }],
   },
   {
@@ -76,37 +76,37 @@ export const STANDBY_MUTANTS: readonly Mutant[] = [
   {
     name: "no-disarming",
     what: "a late round silences the service",
-    foundBy: 8,
+    foundBy: 122,
     edits: [{ file: LEASE, from: "!gate.mustOpen && ", to: "" }],
   },
   {
     name: "stop-while-armed",
     what: "a daemon that stops in order leaves its gates limited",
-    foundBy: 99,
+    foundBy: 24,
     edits: [{ file: GATES, from: "one.askedAtMs < sinceMs", to: "true" }],
   },
   {
     name: "trust-after-power-cut",
     what: "a copy still counts as verified after a power cut of its host",
-    foundBy: 1,
+    foundBy: 42,
     edits: [{ file: EVIDENCE, from: "before.chain?.epochs === epochs", to: "before.chain" }],
   },
   {
     name: "arm-unverified",
     what: "a copy is armed although it is not verified",
-    foundBy: 62,
+    foundBy: 19,
     edits: [{ file: ARMING, from: 'row.copy ? doubtAboutCopy(row.copy) : ""', to: '""' }],
   },
   {
     name: "arm-without-image",
     what: "a standby is armed although it lacks the image",
-    foundBy: 1,
+    foundBy: 19,
     edits: [{ file: "src/standby/rounds.ts", from: "copy, lack }", to: 'copy, lack: "" }' }],
   },
   {
     name: "lease-by-snapshot",
     what: "the leader counts the lease from the first record of a snapshot that is recorded again",
-    foundBy: 9,
+    foundBy: 24,
     edits: [
       {
         file: LEASE,
@@ -118,13 +118,13 @@ export const STANDBY_MUTANTS: readonly Mutant[] = [
   {
     name: "changes-unseen",
     what: "a snapshot is recorded again although the volume has changed",
-    foundBy: 1,
+    foundBy: 23,
     edits: [{ file: EVIDENCE, from: "home.isUnchanged === true &&", to: "" }],
   },
   {
     name: "no-detour",
     what: "a node that cannot reach the leader tries no other way",
-    foundBy: 71,
+    foundBy: 10,
     edits: [{ file: "src/worker/session/client.ts", from: "relay === undefined ?", to: "true ?" }],
   },
 ];

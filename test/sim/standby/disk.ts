@@ -17,7 +17,7 @@ const ROOM = { bytes: 2 ** 40, files: 2 ** 20 };
 export interface Wire {
   data: Data | null;
   parent: string;
-  readonly isOpen: () => boolean;
+  isOpen: () => boolean;
 }
 
 /** The volumes and snapshots of a host: a model of src/standby/host, except for its gates. */
@@ -85,6 +85,10 @@ export class Disk {
           id => ![job.parent, job.recorded].includes(id),
         );
         this.#drop(daemon, job.standbyId, unneeded);
+        if (job.parent !== "" && !this.rounds.has(job.parent)) {
+          wire.isOpen = () => false;
+          throw new SwarmError("failed_precondition", "ERROR: cannot find the parent");
+        }
         wire.parent = job.parent;
         this.#ledger.write();
         wire.data = volume.data;

@@ -54,6 +54,7 @@ export class Life implements Surroundings {
   readonly chance: Chance;
   readonly ledger: Ledger;
   readonly servers: readonly Server[];
+  readonly #seed: number;
 
   constructor(seed: number, isTraced: boolean) {
     const chance = new Chance(new SeededRng(seed));
@@ -67,6 +68,7 @@ export class Life implements Surroundings {
       network: GOOD_NETWORK,
       disk: { syncMs: chance.logUniform(1, 50), stallRate: 0, stallMs: 0, errorRate: 0 },
     };
+    this.#seed = seed;
     this.chance = chance;
     this.cluster = new Cluster({
       seed,
@@ -91,21 +93,22 @@ export class Life implements Surroundings {
 
   async #live(): Promise<void> {
     await this.#found();
+    const kinds = [
+      [() => this.#fatal()],
+      HARMLESS.map(single => () => this.#harmless(single)),
+      [() => this.#storm()],
+      UNSETTLING.map(fault => () => this.#ambush(fault)),
+      [() => this.#spoil()],
+      [() => this.#lossless()],
+      [() => this.#twoStop()],
+      [() => this.#olderDisk()],
+    ];
+    // The first episode goes by the seed's number, so that any 23 seeds in a row have each one.
+    const first = kinds.flat()[this.#seed % kinds.flat().length];
     for (let episode = 0; episode < EPISODES; episode += 1) {
       await this.#untilArmed();
       await this.cluster.world.sleep(this.chance.float(0, 10_000));
-      await this.chance
-        .pick([
-          this.#fatal,
-          this.#harmless,
-          this.#storm,
-          this.#ambush,
-          this.#spoil,
-          this.#lossless,
-          this.#twoStop,
-          this.#olderDisk,
-        ])
-        .call(this);
+      await ((episode === 0 && first) || this.chance.pick(this.chance.pick(kinds)))();
     }
     await this.#untilArmed();
     const kept = this.servers.flatMap(({ disk }) =>
@@ -186,9 +189,13 @@ export class Life implements Surroundings {
     });
   }
 
-  async #harmless(): Promise<void> {
+  async #harmless([name, role, maxMs]: Single): Promise<void> {
     const { ledger, cluster } = this;
-    const [name, role, maxMs] = this.chance.pick(HARMLESS);
+    // The link that matters is the one from the home to the leader.
+    if (name === "one-link" && this.#serverOf("home") === this.#serverOf("leader")) {
+      await this.#inject("move", "home", () => cluster.world.sleep(30_000));
+      await this.#untilArmed();
+    }
     ledger.write();
     const [silentMs, losses] = [ledger.silentMs, ledger.lost.length];
     await this.#inject(name, role, () => cluster.world.sleep(this.chance.float(0, maxMs)));
@@ -329,7 +336,7 @@ export class Life implements Surroundings {
   }
 
   /** Cuts the home off just after a change of the row or of its containers. Chance seldom meets that moment. */
-  async #ambush(): Promise<void> {
+  async #ambush(fault: FaultName): Promise<void> {
     const { chance, cluster, ledger } = this;
     const now = (): string =>
       JSON.stringify([this.#row?.isArmed, this.#row?.copy?.atMs, ledger.running.size]);
@@ -337,10 +344,15 @@ export class Life implements Surroundings {
       for (let changes = chance.int(1, 4); changes > 0; changes -= 1) {
         const before = now();
         await this.#within(FAILOVER_MS, () => now() !== before, 50);
+        if (
+          this.#row?.isArmed &&
+          ledger.open.some(({ gateUntilMs }) => !Number.isFinite(gateUntilMs))
+        )
+          cluster.witness.fail("one-open-gate", "it is armed, and a container has no gate");
       }
       await this.#inject("cut-off", "home", () => cluster.world.sleep(FAILOVER_MS));
     };
-    await this.#inject(chance.pick(UNSETTLING), "home", strike);
+    await this.#inject(fault, "home", strike);
     await cluster.world.sleep(60_000);
   }
 

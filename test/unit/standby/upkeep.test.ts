@@ -35,6 +35,7 @@ function rig({ leaderlessMs = 0, copyAgeMs = 0 } = {}) {
     isLimited: false,
     mustOpen: false,
     volumes: ["data", "files"],
+    onSend: (): unknown => null,
     onMeasure: (): unknown => null,
   };
   const errors = new Map<string, string>();
@@ -55,7 +56,7 @@ function rig({ leaderlessMs = 0, copyAgeMs = 0 } = {}) {
       throw new SwarmError("unavailable", "the node has no session");
     }
     if (question.kind === "reach") return { reached: home.isOn };
-    if (question.kind === "pool") return nodeId === "n1" ? home : { ...home, ...home.standby };
+    if (question.kind === "pool") return { ...home, ...(nodeId !== "n1" && home.standby) };
     if (question.kind === "get-image") {
       image.asked += 1;
       return image;
@@ -72,6 +73,7 @@ function rig({ leaderlessMs = 0, copyAgeMs = 0 } = {}) {
       return { volumes, room: { bytes: 2 ** 40, files: 2 ** 20 } };
     }
     if (question.kind === "relay-volume" && question.from.job.action === "send-round") {
+      home.onSend();
       jobs.push("n1 send-round");
       parents.push(question.from.job.parent);
     }
@@ -98,7 +100,8 @@ function rig({ leaderlessMs = 0, copyAgeMs = 0 } = {}) {
     leaderlessMs,
   };
   const lease = new Lease("s", deps);
-  const upkeep = new Upkeep("s", { ...deps, lease, rounds: new Rounds("s", { ...deps, lease }) });
+  const rounds = new Rounds("s", { ...deps, lease });
+  const upkeep = new Upkeep("s", { ...deps, lease, rounds });
   const step = () => drive(clock, upkeep.step(new AbortController().signal));
   const kept = () => scene.listing().filter(line => line.includes(".before-")).length;
   return {
@@ -112,6 +115,7 @@ function rig({ leaderlessMs = 0, copyAgeMs = 0 } = {}) {
     parents,
     promoted,
     lease,
+    rounds,
     upkeep,
     step,
     kept,
@@ -438,6 +442,55 @@ t.test("an older home is also recognized while the standby's host is down", asyn
   home.rounds = ["old"];
   await t.rejects(step(), /gone back in time/);
   t.same(jobs, []);
+});
+
+t.test(
+  "a home that goes back just before a round, or in it, does not replace the copy",
+  async t => {
+    for (const [toId, when] of [
+      ["n2", "before"],
+      ["n3", "before"],
+      ["n2", "in"],
+    ] as const) {
+      const { scene, home, jobs, errors, rounds, step } = rig();
+      // The next round is then a whole copy, which needs no parent.
+      errors.set("n2", "ERROR: cannot find parent subvolume");
+      await t.rejects(step(), /parent/);
+      errors.clear();
+      home.onMeasure = () => Object.assign(home, { rounds: ["old"], standby: { rounds: ["r"] } });
+      if (when === "before") home.onMeasure();
+      const sent = rounds.send(
+        { toId, names: scene.row.names, isLast: false },
+        new AbortController().signal,
+      );
+      await t.rejects(
+        drive(scene.clock, sent),
+        /data that its home lacks/,
+        `${when} a round to ${toId}`,
+      );
+      t.equal(scene.row.copy?.round, "r");
+      t.notMatch(jobs.join(), /drop-rounds/);
+    }
+  },
+);
+
+t.test("a round is not armed if its standby has had a power cut just before", async t => {
+  const { scene, home, step } = rig();
+  home.isLimited = true;
+  await step();
+  t.ok(scene.row.isArmed);
+  home.rounds = [scene.row.copy?.round ?? ""];
+  home.onSend = () => Object.assign(home.standby, { epoch: "next" });
+  await step();
+  t.match(scene.row, { isArmed: false, reason: /not been verified/ });
+});
+
+t.test("a standby whose own disk has gone back gets a whole copy", async t => {
+  const { scene, home, parents, step } = rig();
+  await step();
+  Object.assign(home, { rounds: [scene.row.copy?.round], standby: { rounds: ["r"] } });
+  await step();
+  t.same(parents, ["r", ""]);
 });
 
 t.test("a former standby keeps its copy if it has rounds of a state that is lost", async t => {
