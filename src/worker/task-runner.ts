@@ -98,6 +98,8 @@ export class TaskRunner implements Partner {
   #engineLost = false;
   #isStranded = false;
   #pid = 0;
+  /** Whether the container has started. Unlike `#container`, this stays known after an event. */
+  #hasRun = false;
   /** The main task's container has another network namespace since it was restarted. */
   #isCutOff = false;
   /**
@@ -156,9 +158,8 @@ export class TaskRunner implements Partner {
   /** The container with the task's log. Empty until it has started, null if it never will. */
   get logSource(): string | null {
     const { state } = this.#record.status;
-    const phase = this.#container?.phase;
     if (isTerminal(state)) return this.containerId || null;
-    return state === "running" || phase === "running" ? this.containerId : "";
+    return state === "running" || this.#hasRun ? this.containerId : "";
   }
 
   /**
@@ -518,6 +519,7 @@ export class TaskRunner implements Partner {
   async #inspect(signal: AbortSignal): Promise<void> {
     const news = this.#news;
     const view = await this.#readContainer(signal);
+    this.#hasRun ||= view.phase === "running" || view.phase === "exited";
     const { assigned, status, goal } = this.#record;
     // Started by this process, by an earlier one that was killed then, or by somebody else.
     const isNew = view.phase === "running" && view.pid !== status.pid;

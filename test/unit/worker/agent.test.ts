@@ -758,6 +758,25 @@ t.test("logs of tasks can be read", async t => {
   await node.stop();
 });
 
+t.test("a task that never became ready has its log while it stops", async t => {
+  const node = await startedNode();
+  node.behaviours["late"] = { output: ["x"], health: { becomes: "healthy", afterMs: 60_000 } };
+  await node.run("a", { Image: "late" });
+  await elapse(node.clock, 5_000);
+  const inspect = node.executor.inspect.bind(node.executor);
+  node.executor.inspect = (...args) => sleep(node.clock, 2_000).then(() => inspect(...args));
+  await node.want({ id: "a", container: { Image: "late" }, task: { desiredState: "shutdown" } });
+  await node.until(() => node.running().length === 0, "the container has stopped");
+  await elapse(node.clock, 500);
+  t.equal(node.statuses.get("a")?.state, "starting");
+  const options = { stdout: true, stderr: true, follow: false, tail: -1, sinceMs: 0 };
+  const { signal } = new AbortController();
+  const log = node.agent.readLogs({ id: "s", taskIds: ["a"], options }, signal);
+  t.match(await drive(node.clock, log.next()), { done: false, value: { taskId: "a" } });
+  await node.reaches("a", "shutdown");
+  await node.stop();
+});
+
 t.test("a task runs when its networks are complete, also after a crash", async t => {
   const node = await startedNode();
   let isComplete = false;
