@@ -9,6 +9,7 @@ import { fingerprint } from "../../src/system/fingerprint.ts";
 import type { ApiClient } from "../client.ts";
 import { confirm } from "../confirm.ts";
 import { CliError } from "../errors.ts";
+import { follow } from "../follow.ts";
 import { untilReady } from "../hosts/check.ts";
 import { until } from "../hosts/until.ts";
 import { updateNode } from "../node/update.ts";
@@ -73,13 +74,18 @@ export async function switchToSwarmd(takeover: Takeover, options: PrepareOptions
   const wanted = await withAdvice(takeover, CHOICE, async () => {
     await stopSwarm(takeover, prepared, seenUntil);
     // A replica that was failing has brought a failed task along.
-    const sound = await countReplicas(manager, one => one.isSound);
+    const sound = await patiently(takeover, () => countReplicas(manager, one => one.isSound));
     await startCluster(takeover, prepared);
-    await setPhase(manager, "switched", labels);
+    await patiently(takeover, () => setPhase(manager, "switched", labels));
     return sound.filter(({ id }) => old.services.some(({ ID }) => ID === id));
   });
   await withAdvice(takeover, WAY_BACK, () => untilRunning(takeover, manager, wanted));
   context.out(`\nswarmd runs the services now.\n${nextSteps(options)}`);
+}
+
+/** All tasks start at once, which can cost small hosts their leader while the services are down. */
+function patiently<T>({ context }: Takeover, step: () => Promise<T>): Promise<T> {
+  return follow(context, { afterwards: "" }, step);
 }
 
 function nextSteps({ contextName }: PrepareOptions): string {
@@ -179,7 +185,7 @@ async function startCluster(
   { old, manager, choices }: Prepared,
 ): Promise<void> {
   const { context } = takeover;
-  const nodes = (await manager.get<ApiNode[]>("/nodes")).filter(
+  const nodes = (await patiently(takeover, () => manager.get<ApiNode[]>("/nodes"))).filter(
     ({ Spec }) => Spec.Labels?.[AVAILABILITY_LABEL],
   );
   const having = (availability: string): readonly string[] =>
@@ -187,9 +193,12 @@ async function startCluster(
   await untilReady(context, manager, idsOf(nodes));
   tell(takeover, "start the tasks of swarmd");
   // A node that was paused gets the tasks that it had.
-  await setAvailability(manager, [...having("active"), ...having("pause")], "active");
+  await patiently(takeover, () =>
+    setAvailability(manager, [...having("active"), ...having("pause")], "active"),
+  );
   await untilAssigned(takeover, manager, having("pause"));
-  for (const { ID } of nodes) await updateNode(manager, ID, withItsAvailability);
+  for (const { ID } of nodes)
+    await patiently(takeover, () => updateNode(manager, ID, withItsAvailability));
   const move = {
     networks: old.networks,
     to: "swarmd",

@@ -13,7 +13,8 @@ import { logExcerpt } from "./log-excerpt.ts";
 
 /** Enough for a long stack trace and its message. */
 const LOG_LINES = 300;
-const LOG_TIMEOUT_MS = 3_000;
+/** The host may be busy with the rollback. */
+const LOG_TIMEOUT_MS = 15_000;
 
 /**
  * Shows the progress until the leader has judged a release and the services are at rest. With number 0
@@ -152,8 +153,9 @@ async function lastLines(
       log.split(/\r?\n/).filter((line, i, all) => line !== "" && line !== all[i - 1]),
     );
   } catch (error) {
+    if (!(error instanceof ApiError || signal.aborted)) throw error;
     // The failure of the release matters more, and the command for the logs follows.
-    if (error instanceof ApiError || signal.aborted) return [];
-    throw error;
+    if (signal.aborted) context.warn("Its host has not sent the log in time.");
+    return [];
   }
 }

@@ -8,6 +8,8 @@ import { hasCrashed, needsMore } from "./restored-services.ts";
 
 /** Programs often crash once or twice while their database starts. */
 const CRASHES_MAX = 2;
+/** A task that neither crashes nor passes its checks must not hold a script for ever. */
+const START_LIMIT = "10m";
 
 /** To be asked before a move. A service that is broken already must not fail it. */
 export async function workingServices(context: CliContext): Promise<readonly NamedVerdict[]> {
@@ -27,7 +29,7 @@ export async function untilWorking(
   if (before.size === 0) return;
   const client = context.client();
   let earlier: ReadonlySet<string> | undefined;
-  await follow(context, wait, async () => {
+  await follow(context, { ...wait, timeout: wait.timeout ?? START_LIMIT }, async () => {
     // A task that has only just started may still crash.
     const open = (await client.own("GET /swarmd/v1/verdicts")).filter(
       ({ id, state, missing }) =>

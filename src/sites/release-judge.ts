@@ -28,7 +28,7 @@ const RETRY_MS = 2_000;
 /** A host that does not answer for this long is down, or too sick to be waited for. */
 const UNTOLD_MS = 30_000;
 /** After a rollback or a restore, a site has this long to accept connections. */
-const RETURN_MS = 60_000;
+const RETURN_MS = 120_000;
 
 /** Whether the release still needs `judgeRelease`. */
 export function awaitsJudgement(view: StateView, { stack, state, sites }: Release): boolean {

@@ -354,8 +354,9 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
     /updating/,
   );
 
-  // The way back, with a label that only swarmd has so far.
-  await docker("service", "update", "-d", "--label-add", "swarmd.data=keep", "shop_db");
+  // The way back, with a label that only swarmd has so far. Without it, the reboot below may move a task.
+  for (const name of ["shop_db", "shop_notes", "shop_shards"])
+    await docker("service", "update", "-d", "--label-add", "swarmd.data=keep", name);
   const kept = await objects(SWARMD);
   t.notSame(kept.services, original.services);
   await killAt(/stop the tasks of swarmd/, ...up, "--back");

@@ -50,7 +50,7 @@ for (const release of RELEASES.slice(-1)) {
           // A node is still `ready` while it connects to the restarted leader.
           await until("the sessions", async () => {
             const { code, stderr } = await swarmd(m1, ["volume", "move", "--yes", "db", to.name]);
-            if (stderr.includes("has no session")) return false;
+            if (/has no session|not available for new tasks/.test(stderr)) return false;
             t.equal(code, 0, stderr);
             return true;
           });

@@ -26,7 +26,8 @@ export const MEMBERSHIP_ACCESS: Readonly<Record<string, Access>> = {
   leave: "node",
 };
 
-const DIAL_BACK_TIMEOUT_MS = 3_000;
+/** A slow host is busy with its start for seconds. The caller waits longer than this. */
+const DIAL_BACK_TIMEOUT_MS = 10_000;
 
 export interface MembershipDeps {
   readonly clusterId: string;
