@@ -11,7 +11,6 @@ import { newDeferred } from "../base/async.ts";
 import { timeoutSignal, withDeadline } from "../base/deadline.ts";
 import { errorMessage, isDiskFull, SwarmError } from "../base/errors.ts";
 import { RngIdSource } from "../base/ids.ts";
-import { fetchCluster } from "../bucket/cluster-backup.ts";
 import { DockerEngine } from "../engine/docker-engine.ts";
 import { ImageStore } from "../images/store.ts";
 import type { RestoredCluster } from "../model/answers/bucket-views.ts";
@@ -393,6 +392,7 @@ export class Lifecycle implements NodeLifecycle {
     const deps = { store: images, clock: this.#deps.clock };
     const restore = (file: AsyncIterable<Uint8Array>): Promise<string> =>
       this.restore({ ...request, access }, file, signal);
+    const { fetchCluster } = await import("../bucket/cluster-backup.ts");
     return fetchCluster(access, restore, deps, signal);
   }
 
