@@ -34,7 +34,9 @@ export class Isolation {
       const before = totals.get(report.site);
       return before && report.total ? trafficSince(before, report.total) : report;
     });
-    const hasWorkingSite = since.some(({ requests, errors }) => 2 * errors < requests);
+    const hasWorkingSite = since.some(
+      ({ requests, errors }) => errors === 0 || 2 * errors < requests,
+    );
     return !hasWorkingSite && isFailing(since.reduce(addTraffic, NO_TRAFFIC));
   }
 }
