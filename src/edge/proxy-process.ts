@@ -52,8 +52,9 @@ export class ProxyProcess {
   /** Makes a new worker read the files. Calls `follow` until it has taken over, and returns its pid. */
   async load(follow: () => Promise<void>): Promise<number> {
     const { socket, commands, clock } = this.#deps;
-    const before = await socket.workerPid();
-    const parents = await this.#parents();
+    let [before, parents] = [await socket.workerPid(), await this.#parents()];
+    // Just after a reload, an old worker may answer and then end. Its master must stay.
+    if (!parents.has(before)) [before, parents] = [await socket.workerPid(), await this.#parents()];
     const master = parents.get(before);
     // COMPAT(0.2): release 0.2 could start a second proxy.
     for (const pid of mastersIn(parents)) if (pid !== master) tell(pid, "SIGUSR1");

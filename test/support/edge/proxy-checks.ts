@@ -11,6 +11,7 @@ import * as grpc from "@grpc/grpc-js";
 import t from "tap";
 import { AdminSocket } from "../../../src/edge/admin-socket.ts";
 import { ADMIN_SOCKET } from "../../../src/edge/core/haproxy.ts";
+import { ProxyProcess } from "../../../src/edge/proxy-process.ts";
 import { realClock } from "../../../src/system/real.ts";
 import { eventually, NO_TIMEOUT } from "../eventually.ts";
 import {
@@ -301,6 +302,24 @@ t.test("a burst of reloads leaves one proxy", async t => {
     await answers(`http://${SHOP}/.well-known/acme-challenge/abc`, `abc.burst${i}`);
   }
   await eventually(() => pids().length === 2, { what: "the old workers have ended" });
+  t.equal(pids()[0], firstPids[0]);
+});
+
+t.test("a reload keeps the master if the worker that has answered ends just then", async t => {
+  const { check } = ProxyProcess.prototype;
+  const { workerPid } = AdminSocket.prototype;
+  const ended: number[] = [];
+  // The check is the last step before a reload.
+  t.capture(ProxyProcess.prototype, "check", async function (this: ProxyProcess) {
+    await check.call(this);
+    ended.push(...firstPids.slice(1));
+  });
+  t.capture(AdminSocket.prototype, "workerPid", async function (this: AdminSocket) {
+    return ended.pop() ?? workerPid.call(this);
+  });
+  rig.setAccount("late");
+  await answers(`http://${SHOP}/.well-known/acme-challenge/abc`, "abc.late");
+  await eventually(() => pids().length === 2, { what: "the old worker has ended" });
   t.equal(pids()[0], firstPids[0]);
 });
 
