@@ -13,18 +13,23 @@ export const LONG_FILES = [
   "test/process/older-disk.test.ts",
   "test/process/page.test.ts",
   "test/process/slow-plan.test.ts",
+  "test/process/swarm-tools.test.ts",
   "test/process/wrong-clock.test.ts",
   "test/unit/compose/histories.test.ts",
+  "test/unit/compose/paths.test.ts",
+  "test/unit/control/project-restore.test.ts",
   "test/unit/daemon/lifecycle.test.ts",
+  "test/unit/metrics/metrics.test.ts",
   "test/unit/model/linear-work.test.ts",
   "test/unit/orchestrator/upheaval.test.ts",
+  "test/unit/raft/storage-damage.test.ts",
   "test/unit/standby/seeds.test.ts",
   "test/unit/tests/sim-project.test.ts",
   "test/unit/tests/sim-seeds.test.ts",
   "test/unit/volumes/upheaval.test.ts",
 ];
 
-export const SHORT_E2E = e2e("cluster", "data", "order", "overlay-names");
+export const SHORT_E2E = e2e("data", "overlay-names");
 
 /** The levels that CI has whole. */
 const CI_LEVELS = [...SHORT_LEVELS, "integration", "chaos"];
@@ -38,6 +43,7 @@ export const CI_E2E = [
   ...e2e("access", "attention", "clients", "companions", "containers", "databases", "disks"),
   ...e2e("moves", "overlay-encrypted", "overlay-faults", "recovery", "standby", "stateful"),
   ...e2e("edge", "history", "judged-releases", "lost-host", "sick-hosts", "upgrade"),
+  ...e2e("cluster", "order", "without-daemon"),
 ].sort();
 
 function e2e(...names: readonly string[]): readonly string[] {

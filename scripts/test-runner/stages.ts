@@ -255,8 +255,9 @@ function testFile(file: string, engine = ""): Step {
         [OWNER_VARIABLE]: owner,
         ...(engine !== "" && { SWARMD_LAB_ENGINE: engine }),
       };
-      // Under emulation, one command can take half an hour.
-      const patience = path.startsWith(`${KERNEL_STAGE}/`) && { silentMinutes: 60 };
+      // Under emulation, one command can take half an hour. So can packing a release on busy cores.
+      const isSlow = path.startsWith(`${KERNEL_STAGE}/`) || path === "e2e/release";
+      const patience = isSlow && { silentMinutes: 60 };
       const finished = await runProgram(words, { env, signal, ...patience });
       return [{ name, outcome: outcomeOfFile(file, finished.code, finished.output), finished }];
     },
