@@ -100,15 +100,19 @@ export class ProxyProcess {
   /** The parent of each process that runs this configuration. */
   async #parents(): Promise<ReadonlyMap<number, number>> {
     const parents = new Map<number, number>();
+    const own = new Set<number>();
     // A process may end at any time.
     const read = (pid: string, file: string): Promise<string> =>
       readFile(`/proc/${pid}/${file}`, "utf8").catch(() => "");
     for (const pid of (await readdir("/proc")).filter(name => /^\d+$/.test(name))) {
       const [, parent] = /^\d+ \(haproxy\) \S (\d+) /.exec(await read(pid, "stat")) ?? [];
-      if (parent === undefined || !(await read(pid, "cmdline")).includes(this.#config)) continue;
+      if (parent === undefined) continue;
       parents.set(Number(pid), Number(parent));
+      // A master without a command line is known by its workers.
+      if ((await read(pid, "cmdline")).includes(this.#config))
+        own.add(Number(pid)).add(Number(parent));
     }
-    return parents;
+    return new Map([...parents].filter(([pid]) => own.has(pid)));
   }
 }
 

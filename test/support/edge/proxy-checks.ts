@@ -323,6 +323,16 @@ t.test("a reload keeps the master if the worker that has answered ends just then
   t.equal(pids()[0], firstPids[0]);
 });
 
+t.test("a reload spares the worker of a master that has no command line just then", async t => {
+  const file = `/proc/${firstPids[0]}/cmdline`;
+  execFileSync("mount", ["--bind", "/dev/null", file]);
+  t.teardown(() => execFileSync("umount", [file]));
+  const signals = t.capture(process, "kill", process.kill);
+  rig.setAccount("blank");
+  await answers(`http://${SHOP}/.well-known/acme-challenge/abc`, "abc.blank");
+  t.same(new Set(signals.args().map(String)), new Set([`${firstPids[0]},SIGUSR2`]));
+});
+
 t.test("a refused or very long certificate concerns only its own name", async t => {
   rig.failure = "the machine was busy";
   rig.set("weak.example.com", certificate("weak", ["rsa:512"]), shop);

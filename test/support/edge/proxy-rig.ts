@@ -112,7 +112,10 @@ export class ProxyRig {
       .sort((a, b) => a - b)
       .flatMap(pid => {
         try {
-          const isProxy = readFileSync(`/proc/${pid}/cmdline`, "utf8").includes(this.dir);
+          const read = (file: string) => readFileSync(`/proc/${pid}/${file}`, "utf8");
+          const words = read("cmdline");
+          // The master has no command line at times during a reload, but it keeps its name.
+          const isProxy = words === "" ? read("comm") === "haproxy\n" : words.includes(this.dir);
           return isProxy ? { pid, program: statSync(`/proc/${pid}/exe`).ino } : [];
         } catch {
           // The process has ended meanwhile.
