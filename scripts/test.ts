@@ -3,7 +3,14 @@ import { MS_PER_S } from "../src/base/units.ts";
 import { removeProcessLabs } from "../test/process/test-lab.ts";
 import { removeTestLabs } from "../test/support/test-labs.ts";
 import { MachineLanes, type Queues, sumInLanes } from "./test-runner/lanes.ts";
-import { add, describeLeftOut, failuresIn, NOTHING, type Outcome } from "./test-runner/outcome.ts";
+import {
+  add,
+  describeLeftOut,
+  excerptOf,
+  failuresIn,
+  NOTHING,
+  type Outcome,
+} from "./test-runner/outcome.ts";
 import { Progress } from "./test-runner/progress.ts";
 import { type Selection, select } from "./test-runner/selection.ts";
 import { allStages, IS_CI, preparation, type Stage, type Step } from "./test-runner/stages.ts";
@@ -51,8 +58,10 @@ async function runStep(step: Step): Promise<Outcome> {
   if (signal.aborted) return NOTHING;
   progress.ended(step.name, results);
   for (const { name, outcome, finished } of results) {
-    if (outcome.failed > 0) progress.print(failuresIn(finished.output));
-    else if (outcome.passed > 0) measured[name] = Math.ceil(finished.ms / MS_PER_S);
+    if (outcome.failed > 0) {
+      progress.print(failuresIn(finished.output));
+      failures.push(`\n${excerptOf(finished.output)}\nfailed: ${name}\n`);
+    } else if (outcome.passed > 0) measured[name] = Math.ceil(finished.ms / MS_PER_S);
   }
   return results.map(({ outcome }) => outcome).reduce(add, NOTHING);
 }
@@ -81,6 +90,8 @@ const steps = [...preparing, ...queues.busy, ...queues.waiting];
 const progress = new Progress(steps, process.stdout);
 const lanes = new MachineLanes();
 const measured: Record<string, number> = {};
+/** They are repeated at the end, because hundreds of lines may follow a failure. */
+const failures: string[] = [];
 
 const minutes = expectedMinutes({
   busy: queues.busy.map(durationOf),
@@ -95,6 +106,7 @@ if (sum.failed === 0) sum = add(sum, await sumInLanes(queues, lanes, runStep));
 await clean();
 if (args.includes(SAVE_TIMES) && !signal.aborted) saveTimes(measured);
 if (sum.leftOut.length > 0) process.stdout.write(`\nleft out:\n${describeLeftOut(sum.leftOut)}`);
+process.stdout.write(failures.join(""));
 process.stdout.write(`\n${sum.passed} passed, ${sum.failed} failed\n`);
 if (signal.aborted) process.exitCode = EXIT_INTERRUPTED;
 else process.exitCode = sum.failed === 0 ? 0 : 1;

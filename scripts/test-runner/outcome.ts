@@ -89,6 +89,18 @@ export function failuresIn(output: string): string {
   return output.replace(/^ *ok \d+.*\n/gm, "").replace(/\n{3,}/g, "\n\n");
 }
 
+const EXCERPT_LINES = 30;
+
+/** Returns a few lines about a failure: from tap's first failed test on, or else the last ones. */
+export function excerptOf(output: string): string {
+  const lines = failuresIn(output).trimEnd().split("\n");
+  const first = lines.findIndex(line => /^ *not ok /.test(line));
+  return lines
+    .slice(first < 0 ? -EXCERPT_LINES : first)
+    .slice(0, EXCERPT_LINES)
+    .join("\n");
+}
+
 /** Lists the tests that were left out, by their common reason. */
 export function describeLeftOut(leftOut: readonly LeftOut[]): string {
   const byReason = new Map<string, string[]>();

@@ -2,6 +2,7 @@ import t from "tap";
 import {
   describeLeftOut,
   endOfFile,
+  excerptOf,
   failuresIn,
   outcomeOfFile,
   outputsOfFiles,
@@ -87,4 +88,13 @@ t.test("a file that ends the process has failed, and only this one", async t => 
     [{ name: "a.test.ts", outcome: { failed: 1 } }],
     "an error after the last test counts as a failure",
   );
+});
+
+t.test("an excerpt has the first failed test, or else the end of the output", async t => {
+  const noise = "noise\n".repeat(100);
+  t.match(
+    excerptOf(`${noise}  not ok 2 - a\nwhy\n${noise}`),
+    /^ {2}not ok 2 - a\nwhy(\nnoise){28}$/,
+  );
+  t.match(excerptOf(`${noise}crashed\n`), /^(noise\n){29}crashed$/);
 });
