@@ -86,6 +86,11 @@ const WAIT_REASONS = {
     meaning: "The volume is lost, and the bucket has a backup of it.",
     remedy: "Restore it, or start with an empty volume: `swarmd service release`.",
   },
+  torn: {
+    text: "waits because a restore of its project has failed half-way",
+    meaning: "The project's volumes may not fit each other.",
+    remedy: "Follow the advice of `swarmd status`.",
+  },
   move: {
     text: "waits until node {node} has {volumes}",
     meaning: "A volume is being moved, chosen, imported or restored.",

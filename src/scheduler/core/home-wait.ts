@@ -57,7 +57,8 @@ function stateOf({ status, spec, description }: Node): string {
   return spec.Availability === "drain" ? "drained" : "paused";
 }
 
-export function moveWait(view: StateView, { names, toId }: VolumeMove): string {
+export function moveWait(view: StateView, { names, toId, phase }: VolumeMove): string {
+  if (phase === "failed") return waitReason("torn", {});
   const node = hostOf(view, { nodeId: toId, volumes: names });
   return waitReason("move", { volumes: volumesText(names), node });
 }

@@ -354,6 +354,11 @@ t.test("a migration does not continue on mixed data without the user's consent",
   shop.started.length = 0;
   for (const move of shop.fill().parts) shop.report(move, { phase: "failed", isTorn: true });
   t.same(shop.pass(30).started, []);
+  const tasks = shop.store.view.table("tasks").unordered();
+  t.match(
+    tasks.map(({ status }) => status.err).join(),
+    /restore of its project has failed half-way/,
+  );
   for (const move of shop.store.view.table("moves").unordered())
     shop.store.put(acceptTorn(move, "admin"));
   t.ok(shop.pass(5).started.includes("migrate:bad"));
