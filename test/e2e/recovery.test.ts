@@ -255,8 +255,10 @@ async function otherAddress(t: Test, lab: Lab): Promise<void> {
   };
   await move(m3.addr, NEW_ADDR);
   await until("workers hear of it", async () => (await must(w1, "info")).includes(NEW_ADDR));
-  const { Status } = await nodeOf(m1, "m3");
-  t.match(Status, { State: "ready", Addr: NEW_ADDR });
+  await until("m3 has a session from its new address", async () => {
+    const { Status } = await nodeOf(m1, "m3");
+    return Status.State === "ready" && Status.Addr === NEW_ADDR;
+  });
   await m2.stop();
   await createSecret(await leaderOf(lab, [m1, m3]), "with-the-moved-one");
   await m2.start();

@@ -180,6 +180,10 @@ t.test("a request ends when its visitor leaves", async t => {
   const waiting = visit(`https://${SHOP}/unready`, { method: "POST", signal });
   const polling = visit(`https://${SHOP}/poll`, { signal });
   const [{ socket }] = await once(silent, "request");
+  await eventually(
+    async () => (await rig.proxy.totalTraffic()).some(({ site }) => site === `${SHOP}/unready`),
+    { what: "the other request has arrived too" },
+  );
   visitor.abort();
   await Promise.all([waiting, polling]);
   await eventually(() => socket.destroyed, { what: "the program's connection is closed" });

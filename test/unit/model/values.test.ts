@@ -201,7 +201,7 @@ t.test("image references", async t => {
     messageOf(() => parseImageReference("a".repeat(64))),
     /64-byte hexadecimal/,
   );
-  const started = process.hrtime.bigint();
+  const before = process.cpuUsage();
   for (const text of [
     `${"a".repeat(1000)}!`,
     "a-".repeat(500),
@@ -210,8 +210,5 @@ t.test("image references", async t => {
   ]) {
     t.notOk(isImageReference(text));
   }
-  t.ok(
-    process.hrtime.bigint() - started < 500_000_000n,
-    "no pattern takes longer than half a second",
-  );
+  t.ok(process.cpuUsage(before).user < 500_000, "no pattern takes half a second of processor time");
 });
