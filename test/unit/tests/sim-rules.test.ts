@@ -80,6 +80,15 @@ t.test("two containers of one slot", async t => {
   running.push("t3");
   t.equal(copies.check(store.view, last()), "tasks t1 and t3 both run in slot 1 of service s");
   t.equal(copies.check(store.view, last()), "", "each commit is judged once");
+  store.put({ op: "create", table: "nodes", row: aNode({ id: "healthy" }) });
+  const { description: usual } = aNode({ id: "w" });
+  const description = usual && { ...usual, isEngineLost: true as const };
+  store.put({ op: "patch", table: "nodes", id: "w", fields: { description } });
+  t.match(copies.check(store.view, last()), "t1 and t3", "a sick host's wanted tasks count");
+  store.put({ op: "patch", table: "tasks", id: "t1", fields: { desiredState: "shutdown" } });
+  t.equal(copies.check(store.view, last()), "", "one that it cannot stop does not");
+  store.put(task("t4", 1));
+  running.push("t4");
   store.put({ op: "patch", table: "nodes", id: "w", fields: { status: DOWN } });
   t.equal(copies.check(store.view, last()), "", "a task on a node that is down does not count");
 });
