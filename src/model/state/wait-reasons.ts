@@ -213,6 +213,10 @@ export function isWaitReason(reason: keyof Reasons, text: string): boolean {
   return text.startsWith(WAIT_REASONS[reason].text.replace(/\{.*/, ""));
 }
 
+export function waitsForRemovedNode(text: string): boolean {
+  return isWaitReason("home", text) && text.includes(" (removed), ");
+}
+
 /** The reasons as rows of a table for people: text, meaning, remedy. */
 export function waitReasonRows(): readonly string[] {
   return Object.values(WAIT_REASONS).map(({ text, meaning, remedy }) => {

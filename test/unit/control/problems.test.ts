@@ -273,6 +273,18 @@ t.test("also while the task on that host stays, because no other host has its da
   );
 });
 
+t.test("a task that waits for the data of a removed node is urgent at once", async t => {
+  const sim = new DataCluster().deploy("db", { data: "keep" });
+  sim.store.put({ op: "delete", table: "nodes", id: sim.where("db") });
+  sim.settle();
+  const lists = { managers: managers(), sites: [], backups: [], certificates: [] };
+  const problems = problemsOf(sim.store.view, { ...lists, nowMs: sim.clock.nowMs() });
+  t.match(
+    problems.find(({ kind }) => kind === "tasks"),
+    { level: "urgent", detail: "(removed)" },
+  );
+});
+
 t.test("managers", async t => {
   const cluster = new Cluster().add();
   t.same(cluster.lines({ managers: managers(["m2"]) }), [

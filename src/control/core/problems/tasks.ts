@@ -5,7 +5,11 @@ import { isRebooting } from "../../../model/state/reboot.ts";
 import type { Node, Service, Task } from "../../../model/state/rows.ts";
 import { isSilent } from "../../../model/state/serving.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { isWaitReason, waitReason } from "../../../model/state/wait-reasons.ts";
+import {
+  isWaitReason,
+  waitReason,
+  waitsForRemovedNode,
+} from "../../../model/state/wait-reasons.ts";
 import { plural } from "../../../model/text/amounts.ts";
 import { endedByItself } from "../../../orchestrator/core/restart-delay.ts";
 import { isJob, isStuck } from "../services/status.ts";
@@ -93,9 +97,11 @@ function shortage(view: StateView, service: Service, verdict: Verdict): Finding 
   // Time does not end this outage. A reboot ends its own drain.
   const isDrainedOut =
     running === 0 && cause === "drain" && lacking.every(findsNoHost) && !hosts.some(isRebooting);
+  // The removal ends the host's own problem, which must not look like a recovery.
+  const isStranded = lacking.some(({ status }) => waitsForRemovedNode(status.err));
   return {
     kind: "tasks",
-    level: isShort || isDrainedOut ? (running === 0 ? "urgent" : "warning") : "note",
+    level: isShort || isDrainedOut || isStranded ? (running === 0 ? "urgent" : "warning") : "note",
     text: `${name} has ${running} of ${plural(wanted, "task")}`,
     detail: detail || (lacking[0]?.status.message ?? ""),
     command,
