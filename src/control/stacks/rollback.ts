@@ -5,7 +5,7 @@ import { isLaterCode, releaseCode } from "../../model/service/code.ts";
 import { keptHostNotes } from "../../model/service/host-tie.ts";
 import { sameService } from "../../model/service/spec-equality.ts";
 import type { Provenance, Release } from "../../model/state/release-rows.ts";
-import { currentOf, releasesOf } from "../../model/state/releases.ts";
+import { currentOf, isRollbackTarget, releasesOf } from "../../model/state/releases.ts";
 import { checkReturn } from "../access/services.ts";
 import { againIfStale, type OperationContext } from "../context.ts";
 import { appendRelease, outsideChanges, servicesOfStack } from "../core/releases/history.ts";
@@ -53,7 +53,7 @@ function previousOf({ view, nowMs }: OperationContext, stack: string): Release |
     one => one.number <= current.number && one.origin !== "restore" && one.state !== "rolled back",
   );
   const newest = isChanged ? current.number : (lastChange ?? current).number - 1;
-  return releases.findLast(({ number, state }) => number <= newest && state === "deployed");
+  return releases.findLast(one => one.number <= newest && isRollbackTarget(one));
 }
 
 function targetOf(ctx: OperationContext, { name, to }: RollbackArgs): Release {

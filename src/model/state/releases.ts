@@ -18,6 +18,18 @@ export function currentOf(releases: readonly Release[]): Release | undefined {
   return releases.find(({ number }) => number === last.returnsTo);
 }
 
+export function isUndo({ restored, origin }: Release): boolean {
+  return restored !== undefined && origin === "rollback";
+}
+
+/**
+ * Whether a rollback may choose the release by itself. A deployment that has waited for an undo replaces
+ * it before its services are proven, and only its code is known to fit the data.
+ */
+export function isRollbackTarget(release: Release): boolean {
+  return release.state === "deployed" || (release.state === "replaced" && isUndo(release));
+}
+
 /** The number of the stack's current release. 0 if it has none. */
 export function currentNumber(view: StateView, stack: string): number {
   return currentOf(releasesOf(view, stack))?.number ?? 0;

@@ -475,6 +475,25 @@ t.test("a release that fails does not return to one that was undone", async t =>
   t.match((await shop.history()).at(-1), /^4 compose up, failed/);
 });
 
+t.test("a broken release right after an undo returns to the undo's code", async t => {
+  const shop = await Shop.deployed();
+  await shop.release(2);
+  await shop.undo();
+  shop.fill().install().pass(3);
+  for (const attempt of ["first", "second"]) {
+    await shop.release("bad");
+    const history = await shop.history();
+    t.match(history[2], /rollback, replaced/, attempt);
+    t.match(history.at(-1), /rolled back/, attempt);
+    t.match(shop.store.view.serviceByName("shop_web")?.spec.TaskTemplate, {
+      ContainerSpec: { Image: "web:1" },
+    });
+  }
+  await shop.release(3);
+  await shop.rollBack();
+  t.match(shop.pass(40).runs().join(), "web:1", "so does a user's rollback");
+});
+
 t.test("a missing image is found while the services run", async t => {
   const shop = await Shop.deployed();
   await shop.release(2);

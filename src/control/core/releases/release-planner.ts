@@ -13,7 +13,7 @@ import {
   type PlannerCache,
 } from "../../../model/state/planner.ts";
 import type { Release, ReleaseFailure } from "../../../model/state/release-rows.ts";
-import { releasesOf } from "../../../model/state/releases.ts";
+import { isRollbackTarget, isUndo, releasesOf } from "../../../model/state/releases.ts";
 import { authorOf, type Service } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import { updateText } from "../../../model/state/update-text.ts";
@@ -152,10 +152,8 @@ function planFailure(
 ): Plan {
   const [last] = releases.slice(-1);
   // A release from before an undo does not fit the data any more.
-  const isUndo = ({ restored, origin }: Release): boolean =>
-    restored !== undefined && origin === "rollback";
   const sinceUndo = releases.slice(Math.max(0, releases.findLastIndex(isUndo)));
-  const target = sinceUndo.findLast(({ state }) => state === "deployed");
+  const target = sinceUndo.findLast(isRollbackTarget);
   if (last === undefined) return EMPTY_PLAN;
   const stays = (reason: string): Plan => ({
     ...EMPTY_PLAN,
