@@ -18,7 +18,7 @@ export function currentOf(releases: readonly Release[]): Release | undefined {
   return releases.find(({ number }) => number === last.returnsTo);
 }
 
-export function isUndo({ restored, origin }: Release): boolean {
+export function isUndo({ restored, origin }: ReleaseFields): boolean {
   return restored !== undefined && origin === "rollback";
 }
 
@@ -26,7 +26,7 @@ export function isUndo({ restored, origin }: Release): boolean {
  * Whether a rollback may choose the release by itself. A deployment that has waited for an undo replaces
  * it before its services are proven, and only its code is known to fit the data.
  */
-export function isRollbackTarget(release: Release): boolean {
+export function isRollbackTarget(release: ReleaseFields): boolean {
   return release.state === "deployed" || (release.state === "replaced" && isUndo(release));
 }
 

@@ -612,6 +612,21 @@ t.test("the history keeps a week of releases, whatever fails or is scaled", asyn
   t.same(keptAfter(8), [lastGood - 1, lastGood]);
 });
 
+t.test("failed releases do not push out the undo to which they return", async t => {
+  const shop = await Shop.deployed();
+  await shop.release(2);
+  await shop.undo();
+  shop.fill().install().pass(3);
+  for (let i = 0; i < 6; i += 1) await shop.release("bad");
+  // Saved data would keep the undo too, but backups may be paused.
+  const all = releasesOf(shop.store.view, "shop").map(({ dataBefore: _, ...rest }) => rest);
+  const kept = [...keptReleases(all, shop.clock.nowMs())];
+  t.match(
+    kept.find(({ number }) => number === 3),
+    { origin: "rollback", state: "replaced" },
+  );
+});
+
 t.test("a rollback to code whose migration was undone says so", async t => {
   const shop = await Shop.deployed();
   await shop.release(2);

@@ -1,7 +1,7 @@
 import { MS_PER_DAY } from "../../../base/units.ts";
 import { releaseCode } from "../../../model/service/code.ts";
 import type { ReleaseFields } from "../../../model/state/release-rows.ts";
-import { savedData } from "../../../model/state/releases.ts";
+import { isRollbackTarget, savedData } from "../../../model/state/releases.ts";
 
 /** Which releases the history keeps. Their images and backups stay with them. */
 
@@ -14,7 +14,7 @@ type Dated = ReleaseFields & { readonly createdAtMs?: number };
 
 /** `all` has the oldest first. Failed attempts and scaling push out no release that can be undone. */
 export function keptReleases(all: readonly Dated[], nowMs: number): ReadonlySet<Dated> {
-  const deployed = all.filter(({ state }) => state === "deployed");
+  const deployed = all.filter(isRollbackTarget);
   const codes = deployed.map(one => releaseCode(all, one));
   const lastOfCode = deployed.filter((_, i) => codes[i] !== codes[i + 1]);
   const saving = all.filter(one => savedData(one).length > 0);
