@@ -60,6 +60,12 @@ export const RELEASES: readonly Release[] = [
     failsWithOwnRoot: false,
     hasSites: true,
   },
+  {
+    name: "0.6.0 (6bb1350a)",
+    commit: "6bb1350af1f6539e62052e9dd2174f727190a2fe",
+    failsWithOwnRoot: false,
+    hasSites: true,
+  },
 ];
 
 /** Returns why the release cannot be built here, or null. A shallow clone lacks its commit. */
