@@ -14,7 +14,10 @@ import type { DutyDeps } from "../state/on-changes.ts";
 const TASKS_ASKED = 3;
 const [ANSWER_MS, WAY_MS] = [5_000, 3_000];
 
-export interface SitesDeps extends DutyDeps {
+export type SitesDeps = DutyDeps & AskDeps;
+
+interface AskDeps {
+  readonly store: { readonly view: StateView };
   readonly carrier: QuestionCarrier;
   /** How long a task may take for its answer, if longer than usual. */
   readonly limitMs?: number;
@@ -33,7 +36,7 @@ export function canBeAsked(view: StateView, { nodeId }: Task): boolean {
 
 /** What the task answers. Null if that is not known, which says nothing about the task. */
 export async function askTask(
-  { store, carrier, limitMs = ANSWER_MS }: SitesDeps,
+  { store, carrier, limitMs = ANSWER_MS }: AskDeps,
   task: Task,
   checks: readonly SiteCheck[],
   signal: AbortSignal,
@@ -51,7 +54,7 @@ export async function askTask(
  * own version. Null if there are such tasks, and their nodes have not told.
  */
 export async function askService(
-  deps: SitesDeps,
+  deps: AskDeps,
   service: Service,
   isMeant: (spec: ServiceSpec) => boolean,
   signal: AbortSignal,
