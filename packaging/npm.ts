@@ -21,7 +21,11 @@ export async function makeNpmPackage(file: string, compression: Compression): Pr
     for (const name of CONTENT) await cp(join(home, name), join(folder, name), { recursive: true });
     await placeNativePackages(home, folder, "all");
     const { private: _private, scripts: _scripts, devDependencies: _tools, ...rest } = packageJson;
-    const manifest = { ...rest, files: CONTENT };
+    // The code of all other dependencies is in `dist`, so an installation fetches nothing.
+    const native = Object.entries(rest.dependencies).filter(([name]) =>
+      rest.bundleDependencies.includes(name),
+    );
+    const manifest = { ...rest, dependencies: Object.fromEntries(native), files: CONTENT };
     await writeFile(join(folder, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
     await writeFile(file, await tarGz(root, compression, await filesBelow(root)));
   } finally {

@@ -3,7 +3,7 @@ import { chmod, copyFile, cp, mkdir, readdir, rename, rm, writeFile } from "node
 import { basename, dirname, join, relative } from "node:path";
 import { build } from "esbuild";
 import { PROGRAM } from "./bundle.ts";
-import { licencesOf } from "./licences.ts";
+import { checkAudited, licencesOf, packagesIn } from "./bundled-packages.ts";
 
 /**
  * The build is made in another folder and then moved file by file, so that a swarmd that starts
@@ -30,7 +30,9 @@ const page = await build({
   chunkNames: "chunk-[hash]",
   metafile: true,
 });
-await writeFile(join(building, "LICENSES.txt"), licencesOf([program.metafile, page.metafile]));
+const packages = packagesIn([program.metafile, page.metafile]);
+checkAudited(packages);
+await writeFile(join(building, "LICENSES.txt"), licencesOf(packages));
 for (const file of ["index.html", "icon.svg"])
   await copyFile(`ui/${file}`, join(building, "ui", file));
 /** `swarmd up` makes packages of itself. */

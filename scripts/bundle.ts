@@ -5,20 +5,23 @@ import { SCRIPT_HEAD } from "../packaging/node-flags.ts";
 /**
  * `dist/swarmd.js` is a small entry that answers at once. It loads other files when a command needs
  * them; the daemon is one of them. Only the native packages are not bundled, because an installation
- * by npm needs them. All others are devDependencies.
+ * by npm needs them.
  *
  * Node.js keeps the text of all files in memory, on all nodes. So what swarmd never calls is left
  * out: the reader of .proto files of grpc-js, which only its debug services need, and what dockerode
- * needs for ssh and BuildKit. commander would load node:child_process at each start, for subcommands
- * that are other programs.
+ * needs for ssh, BuildKit and coloured debug output. commander would load node:child_process at each
+ * start, for subcommands that are other programs.
  */
 const withoutUnused: Plugin = {
   name: "without-unused",
   setup(context) {
-    context.onResolve({ filter: /^(@grpc\/proto-loader|protobufjs|ssh2)$/ }, ({ path }) => ({
-      path,
-      namespace: "left-out",
-    }));
+    context.onResolve(
+      { filter: /^(@grpc\/proto-loader|protobufjs|ssh2|supports-color)$/ },
+      ({ path }) => ({
+        path,
+        namespace: "left-out",
+      }),
+    );
     context.onResolve({ filter: /^node:child_process$/ }, ({ path, importer }) =>
       importer.includes("/node_modules/commander/") ? { path, namespace: "left-out" } : undefined,
     );

@@ -41,8 +41,7 @@ export async function callLeader<T>(
 }
 
 type CallResult<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly error: SwarmError };
+  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: SwarmError };
 
 async function oneRound<T>(
   call: (addr: string) => Promise<T>,

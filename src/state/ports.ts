@@ -6,8 +6,7 @@ import type { StateView } from "../model/state/view.ts";
  * again.
  */
 export type WatchEvent =
-  | { readonly kind: "commit"; readonly commit: Commit }
-  | { readonly kind: "resync" };
+  { readonly kind: "commit"; readonly commit: Commit } | { readonly kind: "resync" };
 
 export interface Watch extends AsyncIterable<WatchEvent> {
   close(): void;

@@ -13,8 +13,7 @@ export interface Attachment {
 }
 
 export type Allocation<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly message: string };
+  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly message: string };
 
 /** Every Engine has these networks itself, so the cluster allocates nothing on them. */
 const PREDEFINED: ReadonlySet<string> = new Set(["bridge", "host", "none"]);

@@ -33,11 +33,7 @@ export const MAPS = {
 export type MapName = keyof typeof MAPS;
 
 export type Flag =
-  | "behind-proxy"
-  | "proxy-protocol"
-  | "trusted-only"
-  | "no-certificates"
-  | "drained";
+  "behind-proxy" | "proxy-protocol" | "trusted-only" | "no-certificates" | "drained";
 
 /** Slashes separate them. The last two are the site, and the path may have further slashes. */
 export const ROUTE_FIELDS = [

@@ -34,14 +34,7 @@ export function isEndingGoal(goal: Goal): boolean {
 }
 
 export type StepKind =
-  | "inspect"
-  | "pull"
-  | "create"
-  | "start"
-  | "restart"
-  | "stop"
-  | "kill"
-  | "remove";
+  "inspect" | "pull" | "create" | "start" | "restart" | "stop" | "kill" | "remove";
 
 /** The next step. `afterBackoff`: the step has failed before, so pause first. */
 export type Step =

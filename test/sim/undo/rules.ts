@@ -5,11 +5,7 @@ import { type Content, DATABASE, type UndoWorld, type Write } from "./world.ts";
 /** The rules of a restore. They compare what the command has printed with what the model knows. */
 
 export type Rule =
-  | "code and data fit"
-  | "no unnamed loss"
-  | "advice works"
-  | "every restore ends"
-  | "backups last";
+  "code and data fit" | "no unnamed loss" | "advice works" | "every restore ends" | "backups last";
 
 export function demand(isSo: unknown, rule: Rule, text: string): void {
   if (!isSo) throw new Error(`${rule}: ${text}`);

@@ -1,6 +1,7 @@
 import { build } from "esbuild";
 import t from "tap";
 import { PROGRAM } from "../../../scripts/bundle.ts";
+import { checkAudited } from "../../../scripts/bundled-packages.ts";
 import { NO_TIMEOUT } from "../../support/eventually.ts";
 
 t.setTimeout(NO_TIMEOUT);
@@ -31,4 +32,10 @@ t.test("the built program uses the packages on which it is built", async t => {
     t.ok(isUsed, `${folder} uses ${name}`);
     t.ok([...bundled, ...external].some(isOfPackage), `the program loads ${name}`);
   }
+});
+
+t.test("the build refuses a package that an audit would omit", async t => {
+  const folders = Object.keys(USERS).map(name => `node_modules/${name}`);
+  t.doesNotThrow(() => checkAudited(folders));
+  t.throws(() => checkAudited([...folders, "node_modules/tap"]), /contains node_modules\/tap: /);
 });
