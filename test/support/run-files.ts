@@ -1,7 +1,6 @@
 import { resolve } from "node:path";
 import { performance } from "node:perf_hooks";
 import { pathToFileURL } from "node:url";
-import fc from "fast-check";
 import { endOfFile, FILES_VARIABLE } from "../../scripts/test-runner/outcome.ts";
 import { translated } from "../../scripts/test-runner/translated.ts";
 import { rootTest } from "./root-test.ts";
@@ -35,9 +34,6 @@ function restore(environment: Readonly<NodeJS.ProcessEnv>): void {
   }
   Object.assign(process.env, environment);
 }
-
-// CI judges a change, so one commit always gets the same inputs. All other runs try new ones.
-if (process.env["CI"] === "true") fc.configureGlobal({ seed: 1 });
 
 const files = (process.env[FILES_VARIABLE] ?? "").split(" ");
 const environment = { ...process.env };

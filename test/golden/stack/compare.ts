@@ -8,12 +8,13 @@ import { loadStackFiles } from "../../../cli/compose-file/files.ts";
 import { writeYaml } from "../../../cli/compose-file/yaml-write.ts";
 import { errorMessage } from "../../../src/base/errors.ts";
 import { NEWEST_RELEASE, preparedPrograms } from "../../lab/engines.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { COMPOSE_ENVIRONMENT, composeText } from "./arbitrary.ts";
 
 /**
  * Compares `swarmd stack config` with docker's on generated files.
  *
- *   tsx test/golden/stack/compare.ts [RUNS] [SEED]
+ *   [SWARMD_SEED=N] tsx test/golden/stack/compare.ts [RUNS]
  */
 const DOCKER = [
   process.env["DOCKER"] ?? "docker",
@@ -68,7 +69,7 @@ export async function compareWithDocker(options: fc.Parameters<[string]>): Promi
   const dir = mkdtempSync(join(tmpdir(), "swarmd-compare-"));
   const file = join(dir, "stack.yml");
   try {
-    await fc.assert(
+    await assertProperty(
       fc.asyncProperty(composeText, async text => {
         writeFileSync(file, text);
         const [docker, swarmd] = [byDocker(file), await bySwarmd(file)];
@@ -86,10 +87,7 @@ export async function compareWithDocker(options: fc.Parameters<[string]>): Promi
 }
 
 if (process.argv[1] === import.meta.filename) {
-  const [runs = "1000", seed] = process.argv.slice(2);
-  await compareWithDocker({
-    numRuns: Number(runs),
-    ...(seed === undefined ? {} : { seed: Number(seed) }),
-  });
+  const [runs = "1000"] = process.argv.slice(2);
+  await compareWithDocker({ numRuns: Number(runs) });
   process.stdout.write(`${runs} files read alike\n`);
 }

@@ -15,6 +15,7 @@ import type { TaskState } from "../../../src/model/state/task-state.ts";
 import { isTerminal } from "../../../src/model/state/task-state.ts";
 import type { IpFamily } from "../../../src/model/text/ip.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { aNetwork, aService, aStatus, aTask, createService } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
@@ -385,7 +386,7 @@ t.test("an ended task does not take back the address that its slot has left", as
 
 t.test("no address has two owners, and none is lost", async () => {
   const step = fc.record({ kind: fc.nat(10), pick: fc.nat(30) });
-  fc.assert(
+  assertProperty(
     fc.property(fc.array(step, { maxLength: 60 }), steps => {
       const subnets = [
         { subnet: "10.3.0.0/27", gateway: "10.3.0.1" },

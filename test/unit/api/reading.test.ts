@@ -7,6 +7,7 @@ import { filtersParam, strictBoolParam, versionParam } from "../../../src/api/ht
 import { specOfVersion } from "../../../src/api/service-fields.ts";
 import { toSwarmError } from "../../../src/base/errors.ts";
 import { validateServiceSpec } from "../../../src/model/validation/service.ts";
+import { assertProperty } from "../../support/properties.ts";
 
 /** Golden texts are those of Engine 20.10.24. */
 
@@ -92,7 +93,7 @@ t.test("a document with too many values is refused before it is parsed", async t
 t.test("the scanner refuses the same texts as JSON.parse", async t => {
   const piece = fc.constantFrom(..."{}[]:,\"\\/-+.eE0129 \n\ttrufalsn'x\u0001u");
   const text = fc.array(piece, { maxLength: 12 }).map(parts => parts.join(""));
-  fc.assert(
+  assertProperty(
     fc.property(text, fc.jsonValue(), (noise, value) => {
       const valid = JSON.stringify(value);
       if (goSyntaxProblem(valid) !== null) return false;

@@ -16,6 +16,7 @@ import { endpointOf, pageOf, regionIn } from "../../../src/bucket/core/s3.ts";
 import { completeIn, isPartial, snapshotsIn, tagsOf } from "../../../src/bucket/core/snapshots.ts";
 import type { Snapshot } from "../../../src/model/node/backup-work.ts";
 import { resticRepository } from "../../../src/recovery/repositories.ts";
+import { assertProperty } from "../../support/properties.ts";
 
 const START_MS = Date.UTC(2026, 0, 5);
 
@@ -88,7 +89,7 @@ t.test("the newest backup never expires", async () => {
     weeks: fc.nat(2),
   });
   const one = fc.record({ hour: fc.nat(2_000), bytes: fc.nat(9), generation: fc.nat(2) });
-  fc.assert(
+  assertProperty(
     fc.property(keep, fc.array(one, { minLength: 1 }), (retention, rows) => {
       const all = rows.map(({ hour, ...fields }) => at(hour, fields));
       return expiredOf(all, retention).every(old => old !== all[0]);
@@ -103,7 +104,7 @@ t.test("a wrong clock expires none of the backups before it", async () => {
     wrong: fc.integer({ min: 1, max: 12 }),
     right: fc.nat(10),
   });
-  fc.assert(
+  assertProperty(
     fc.property(episode, ({ shift, wrong, right }) => {
       const lostWith = (hours: number): readonly Snapshot[] => {
         const later = Array.from({ length: wrong + right }, (_, i) =>

@@ -30,6 +30,7 @@ import { parseMount } from "../../../cli/service/parse-mount.ts";
 import type { ApiService } from "../../../cli/types.ts";
 import type { PortConfig } from "../../../src/model/api/service-spec.ts";
 import { fakeDaemon, type Ran, runProgram } from "../../support/cli-rig.ts";
+import { assertProperty } from "../../support/properties.ts";
 
 t.test("values of flags", async t => {
   t.equal(parseDuration("d", "1m30s"), 90e9);
@@ -221,7 +222,7 @@ t.test("tables and words", async t => {
   t.equal(humanDuration(500), "Less than a second");
   t.equal(humanDuration(61_000), "About a minute");
   t.equal(humanDuration(3 * 86_400_000), "3 days");
-  fc.assert(
+  assertProperty(
     fc.property(fc.nat(10 ** 12), ms => {
       t.notMatch(humanDuration(ms), /NaN|undefined|-/);
     }),

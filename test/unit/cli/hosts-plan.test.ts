@@ -17,6 +17,7 @@ import {
 } from "../../../cli/hosts/core/plan.ts";
 import { hostWarnings, publicJoiners } from "../../../cli/hosts/core/warnings.ts";
 import { planRows } from "../../../cli/hosts/core/words.ts";
+import { assertProperty } from "../../support/properties.ts";
 
 const NO_WISH: Wish = { managers: null, apiAddr: null, network: null, build: null };
 
@@ -256,7 +257,7 @@ t.test("any hosts become one cluster with an odd number of managers", async () =
     listsMembers: fc.boolean(),
     wish: fc.constantFrom(null, 1, 3, 5, 7),
   });
-  fc.assert(
+  assertProperty(
     fc.property(sizes, ({ managers, workers, added, listsMembers, wish }) => {
       const present = managers === 0 ? 0 : managers + workers;
       const members = Array.from({ length: present }, (_, i) => member(i + 1, i < managers));

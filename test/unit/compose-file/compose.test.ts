@@ -21,6 +21,7 @@ import {
   parseSize,
 } from "../../../src/model/text/quantities.ts";
 import { type Ran, runProgram } from "../../support/cli-rig.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { RecordingSwarm, type SwarmWorld } from "../../support/recording-swarm.ts";
 
 /** Tests what the comparison with docker (golden.test.ts) does not show. */
@@ -627,7 +628,7 @@ t.test("a printed file can be read again", async t => {
     secrets: {},
     configs: {},
   };
-  fc.assert(
+  assertProperty(
     fc.property(value, one => {
       const text = writeYaml(printFile({ ...file, extras: { "x-a": one } }));
       t.same(readYaml(text).dict["x-a"], one);
@@ -637,7 +638,7 @@ t.test("a printed file can be read again", async t => {
 });
 
 t.test("durations, sizes and processors", async t => {
-  fc.assert(
+  assertProperty(
     fc.property(fc.integer({ min: -1e15, max: 1e15 }), ns => {
       t.equal(parseDuration(formatDuration(ns)), ns);
     }),

@@ -13,6 +13,7 @@ import { readService } from "../../../src/model/service/read-service.ts";
 import { isAtOrBelow } from "../../../src/model/volumes/fill-plan.ts";
 import { NO_TIMEOUT } from "../../support/eventually.ts";
 import { type Container, filesIn, ProjectHost } from "../../support/project-host.ts";
+import { assertProperty } from "../../support/properties.ts";
 
 /**
  * Histories of a project, against a model of one directory on one host. A service mounts `./PATH` at
@@ -257,8 +258,5 @@ t.test("no history of deployments harms or hides data", async t => {
       rmSync(root, { recursive: true });
     }
   });
-  const { HISTORIES = "25", SEED = "1" } = process.env;
-  await t.resolves(
-    fc.assert(property, { numRuns: Number(HISTORIES), seed: Number(SEED), endOnFailure: true }),
-  );
+  await t.resolves(assertProperty(property, { numRuns: 25, endOnFailure: true }));
 });

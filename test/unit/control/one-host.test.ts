@@ -3,7 +3,9 @@ import fc from "fast-check";
 import t from "tap";
 import { withConstraint } from "../../../src/model/service/edit-spec.ts";
 import { tiedHost } from "../../../src/model/service/host-tie.ts";
+import { isRollbackTarget, releasesOf } from "../../../src/model/state/releases.ts";
 import { ProjectCluster, projectSpec } from "../../support/project-cluster.ts";
+import { assertProperty } from "../../support/properties.ts";
 
 function project() {
   const cluster = new ProjectCluster();
@@ -39,15 +41,18 @@ t.test("only a deployment that works moves a service with a path of its host", a
         registryAuthFrom: "",
         rollback: "previous",
       };
+      // The history forgets old releases. 0 asks for the previous one.
+      const kept = releasesOf(cluster.store.view, "shop").filter(isRollbackTarget);
+      const targets = [0, ...kept.map(({ number }) => number)];
       if (is === "up") ({ host } = await up(`db:${i}`, hosts[at]));
       else if (is === "bad") await up(`db${i}:bad`, hosts[at]);
-      else if (is === "rollback") await cluster.rollBack(at % 3);
+      else if (is === "rollback") await cluster.rollBack(targets[at % targets.length]);
       else await cluster.call("service.update", { ref, version, spec, ...rest });
       cluster.pass();
       assert.equal(tiedHost(service().spec), host);
     }
   });
-  await t.resolves(fc.assert(property, { numRuns: 25 }));
+  await t.resolves(assertProperty(property, { numRuns: 25 }));
 });
 
 t.test("a service waits for its removed host until the file names another one", async t => {

@@ -22,6 +22,7 @@ import type {
 import { NO_LINE } from "../../../src/rpc/log-lines.ts";
 import { eventually } from "../../support/eventually.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { aCluster, aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { elapse } from "../../support/virtual-run.ts";
@@ -913,7 +914,7 @@ t.test("liveness: nodes get extra time if this process was suspended", async t =
 });
 
 t.test("chunks keep the order and the size limit", async t => {
-  fc.assert(
+  assertProperty(
     fc.property(
       fc.array(fc.string({ maxLength: 30 })),
       fc.integer({ min: 1, max: 60 }),

@@ -16,6 +16,7 @@ import type { OverlayChange } from "../../../src/model/state/overlay.ts";
 import type { TaskStatus } from "../../../src/model/state/rows.ts";
 import type { StateStore } from "../../../src/state/ports.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { aService, aStatus, aTask, createService } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { settle } from "../../support/virtual-run.ts";
@@ -175,7 +176,7 @@ t.test("several changes of an item are sent once, with the last state", async t 
     id: fc.constantFrom("a", "b", "c"),
     act: fc.constantFrom("up", "down", "gone"),
   });
-  fc.assert(
+  assertProperty(
     fc.property(fc.array(step, { maxLength: 20 }), steps => {
       const news = new PendingNodeUpdates();
       const last = new Map<string, OverlayChange>();

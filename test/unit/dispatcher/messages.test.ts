@@ -13,6 +13,7 @@ import {
 import type { NodeDescription, TaskStatus } from "../../../src/model/state/rows.ts";
 import { genericPool } from "../../../src/scheduler/core/generic.ts";
 import { Answers } from "../../../src/worker/session/answers.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { aNode, aStatus, aTask } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
@@ -79,7 +80,7 @@ function isReadable(json: string): boolean {
 }
 
 t.test("nodes and tasks can be listed after any report of a node", async () => {
-  fc.assert(
+  assertProperty(
     fc.property(disturbed(DESCRIPTION), disturbed(STATUS), (said, status) => {
       const description = decodeDescription(JSON.stringify(said));
       const update = { taskId: "t1", status: { ...(status as object), state: "running" } };
@@ -94,7 +95,7 @@ t.test("nodes and tasks can be listed after any report of a node", async () => {
 });
 
 t.test("malformed rows of an earlier release can be listed", async t => {
-  fc.assert(
+  assertProperty(
     fc.property(disturbed(DESCRIPTION.resources), disturbed(STATUS), (resources, status) => {
       const stored = { ...(status as object), state: "running" };
       return isReadable(listed({ ...DESCRIPTION, resources }, stored));

@@ -21,6 +21,7 @@ import {
 import { OverlayTable } from "../../../src/overlay/core/table.ts";
 import { eventually } from "../../support/eventually.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
+import { assertProperty } from "../../support/properties.ts";
 import {
   aCluster,
   aNetwork,
@@ -287,7 +288,7 @@ t.test("after any history, incremental tables equal complete ones", async t => {
     network: fc.constantFrom(...networkIds),
     act: fc.constantFrom("create", "run", "stop", "fail", "delete", "net"),
   });
-  await fc.assert(
+  await assertProperty(
     fc.asyncProperty(fc.array(step, { maxLength: 25 }), async steps => {
       const world = new World();
       const peers = [

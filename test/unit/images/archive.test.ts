@@ -5,6 +5,7 @@ import fc from "fast-check";
 import t from "tap";
 import { extract, pack } from "tar-stream";
 import { ArchiveFilter, areLayers } from "../../../src/images/core/archive-filter.ts";
+import { assertProperty } from "../../support/properties.ts";
 
 /** Larger than the buffers of all streams together. */
 const LARGE = Buffer.alloc(3_000_000, "x");
@@ -69,7 +70,7 @@ t.test("files with descriptions, in parts of any size", async () => {
     isDescribed: fc.boolean(),
   });
   const sizes = fc.array(fc.integer({ min: 1, max: 2_000 }), { minLength: 1, maxLength: 5 });
-  await fc.assert(
+  await assertProperty(
     fc.asyncProperty(fc.array(entry, { maxLength: 6 }), sizes, async (entries, parts) => {
       const [all, wanted] = [pack(), pack()];
       for (const { name, size, isDescribed } of entries) {

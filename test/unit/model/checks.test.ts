@@ -20,6 +20,7 @@ import {
 } from "../../../src/worker/core/check-tally.ts";
 import { parseLocalAddresses } from "../../../src/worker/core/local-addresses.ts";
 import { TaskChecks } from "../../../src/worker/task-checks.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { refusalOf } from "../../support/refusal.ts";
 import { aNode } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -92,7 +93,7 @@ const limits = fc.record({
 });
 
 t.test("a check changes its result only after enough equal answers in a row", async t => {
-  fc.assert(
+  assertProperty(
     fc.property(answers, limits, (given, check) => {
       let now: Tally = NO_ANSWERS;
       given.forEach((error, i) => {

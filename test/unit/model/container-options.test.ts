@@ -25,6 +25,7 @@ import {
 import { HostRequirements } from "../../../src/worker/docker/host-requirements.ts";
 import { aSpec, create, never, refused, update } from "../../support/control-calls.ts";
 import { controlRig } from "../../support/control-rig.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { refusalOf } from "../../support/refusal.ts";
 import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
 import { aWorld, placements, settle } from "../../support/scheduler-world.ts";
@@ -134,7 +135,7 @@ t.test("a request for GPUs can be printed and read again", async t => {
       DeviceIDs: ids,
       Capabilities: [["gpu", ...capabilities]],
     }));
-  fc.assert(
+  assertProperty(
     fc.property(fc.array(request, { minLength: 1, maxLength: 3 }), requests => {
       const text = requests.map(gpuText).join(";");
       t.same(hostOptions({ "swarmd.gpus": text }), { DeviceRequests: requests }, text);

@@ -3,6 +3,7 @@ import t from "tap";
 import { parseMount } from "../../../cli/service/parse-mount.ts";
 import { gpuText, parseGpus } from "../../../src/model/service/options/devices.ts";
 import { csvPairs, csvText } from "../../../src/model/text/csv-pairs.ts";
+import { assertProperty } from "../../support/properties.ts";
 
 t.test("a flag loses no quote of a value", async t => {
   const optionOf = (word: string): string | undefined =>
@@ -21,7 +22,7 @@ t.test("pairs come back from their text", async t => {
     const read = csvPairs(csvText(all.map(pair => pair.join("="))));
     return JSON.stringify(read) === JSON.stringify(all);
   });
-  t.doesNotThrow(() => fc.assert(comesBack));
+  t.doesNotThrow(() => assertProperty(comesBack));
   const Options = { a: 'x"y', b: "1,2" };
   const request = { Driver: "", Count: 1, DeviceIDs: [], Capabilities: [["gpu"]], Options };
   t.same(parseGpus(gpuText(request)), { DeviceRequests: [request] });

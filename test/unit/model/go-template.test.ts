@@ -5,6 +5,7 @@ import type { TemplateFunction } from "../../../src/model/text/go-template/funct
 import { compileGoTemplate, TemplateFault } from "../../../src/model/text/go-template/template.ts";
 import type { Value } from "../../../src/model/text/go-template/values.ts";
 import { placeholderContext } from "../../../src/model/text/template.ts";
+import { assertProperty } from "../../support/properties.ts";
 
 /** Results of Go for a template, written by test/golden/go-template/main.go. */
 interface GoCase {
@@ -61,7 +62,7 @@ t.test("executions are limited", async t => {
 
 t.test("text without actions remains unchanged", async t => {
   t.equal(execute("{ }} }"), "{ }} }");
-  fc.assert(
+  assertProperty(
     fc.property(fc.string({ unit: "binary" }), text => {
       const plain = text.replaceAll("{{", "");
       return execute(plain) === plain;

@@ -15,6 +15,7 @@ import {
   normalizeServiceSpec,
   validateServiceSpec,
 } from "../../../src/model/validation/service.ts";
+import { assertProperty } from "../../support/properties.ts";
 
 /** Tests published ports that answer only at some addresses (label swarmd.publish.address). */
 
@@ -66,7 +67,7 @@ t.test("no address range contains another one, which the kernel would refuse", a
   const place = fc
     .tuple(fc.integer({ min: 8, max: 32 }), fc.integer({ min: 0, max: 7 }))
     .map(([bits, low]) => `10.0.${low}.${low}/${bits}`);
-  fc.assert(
+  assertProperty(
     fc.property(fc.array(place, { minLength: 1, maxLength: 8 }), places => {
       const kept = parsePublishAddresses(places.join())?.general ?? [];
       const nets = kept.map(text => parseCidr(text.includes("/") ? text : `${text}/32`));

@@ -4,6 +4,7 @@ import t from "tap";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { containerConfig } from "../../../src/worker/core/container-config.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { SPECS } from "../../support/random-specs.ts";
 import { readingOf } from "../../support/service-reading.ts";
 import { aTask } from "../../support/tasks.ts";
@@ -37,7 +38,7 @@ t.test("specs mean what they meant to earlier releases", async t => {
 
 t.test("no setting is missing, whatever the client left out", async t => {
   const names = Object.keys(readService({}));
-  fc.assert(
+  assertProperty(
     fc.property(SPECS, spec => {
       const entries = Object.entries(readService(spec));
       t.same(

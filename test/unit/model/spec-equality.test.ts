@@ -4,6 +4,7 @@ import { NS_PER_S } from "../../../src/base/units.ts";
 import { CONTAINER_SPEC, TASK_SPEC } from "../../../src/model/api/api-shapes.ts";
 import type { RestartPolicy, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { sameSpec, sameTasks } from "../../../src/model/service/spec-equality.ts";
+import { assertProperty } from "../../support/properties.ts";
 
 t.test("fields that a client adds on the way are not a change", async t => {
   const created = { ContainerSpec: { Image: "a:1" } };
@@ -38,7 +39,7 @@ t.test("a change by the user is one", async t => {
 });
 
 t.test("the comparison is symmetric and reflexive", async t => {
-  fc.assert(
+  assertProperty(
     fc.property(fc.jsonValue(), fc.jsonValue(), (a, b) => {
       t.ok(sameSpec(TASK_SPEC, a, structuredClone(a)));
       return sameSpec(TASK_SPEC, a, b) === sameSpec(TASK_SPEC, b, a);

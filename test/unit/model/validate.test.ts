@@ -9,6 +9,7 @@ import {
   validateServiceSpec,
   validateServiceUpdate,
 } from "../../../src/model/validation/service.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { refusalOf } from "../../support/refusal.ts";
 
 type Json = Record<string, unknown>;
@@ -458,7 +459,7 @@ t.test("any JSON value leads to a spec or a refusal", async t => {
     .tuple(fc.dictionary(fc.string(), fc.string()), value, value)
     .map(([Labels, Env, Mode]) => service({ container: { Env }, spec: { Labels, Mode } }));
   let [refused, accepted] = [0, 0];
-  fc.assert(
+  assertProperty(
     fc.property(fc.oneof(value, inValid), input => {
       let spec: ServiceSpec;
       try {

@@ -14,6 +14,7 @@ import {
   parseIp,
 } from "../../../src/model/text/ip.ts";
 import { isImageReference, parseImageReference } from "../../../src/model/text/reference.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { aNode } from "../../support/rows.ts";
 
 function messageOf(work: () => unknown): string {
@@ -147,7 +148,7 @@ t.test("addresses have the format of RFC 5952", async t => {
     t.equal(ipText(parseIp(text) ?? 0n), canonical);
   }
   const group = fc.oneof(fc.constant(0), fc.nat(0xffff));
-  fc.assert(
+  assertProperty(
     fc.property(fc.array(group, { minLength: 8, maxLength: 8 }), groups => {
       const address = groups.reduce((sum, one) => (sum << 16n) | BigInt(one), 0n);
       t.equal(parseIp(ipText(address)), address);

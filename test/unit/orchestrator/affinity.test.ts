@@ -5,6 +5,7 @@ import { randomInt } from "../../../src/base/rng.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
 import { isWanted } from "../../../src/model/state/task-state.ts";
 import { PoolCluster } from "../../support/pool-cluster.ts";
+import { assertProperty } from "../../support/properties.ts";
 
 const APART = "swarmd.apart";
 const NEAR = "swarmd.near";
@@ -239,7 +240,7 @@ t.test(
     // A task fails while the leader's clock is ahead, and its successor has to leave later.
     const skewed = `step step step put put drain down leader step drain fail put step step step put
       down leader put drain put put drain put step put`.split(/\s+/) as (typeof EVENTS)[number][];
-    fc.assert(property, { numRuns: 40, examples: [[1084688909, false, skewed]] });
+    assertProperty(property, { numRuns: 40, examples: [[1084688909, false, skewed]] });
     t.ok(placed > 100, `${placed} tasks were placed`);
     t.end();
   },

@@ -5,6 +5,7 @@ import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec
 import { isTerminal, isWanted } from "../../../src/model/state/task-state.ts";
 import { specOfTask } from "../../../src/model/state/view.ts";
 import { checkPlan } from "../../../src/orchestrator/core/plan-check.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { aTask } from "../../support/rows.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
 
@@ -135,7 +136,7 @@ t.test("after any history each main task has one companion beside it", async t =
       )
     );
   });
-  fc.assert(property, { numRuns: 60 });
+  assertProperty(property, { numRuns: 60 });
   t.end();
 });
 

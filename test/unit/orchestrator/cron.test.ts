@@ -6,6 +6,7 @@ import { nextScheduleState } from "../../../src/model/service/schedule-state.ts"
 import { newCronPlanner } from "../../../src/orchestrator/core/cron-planner.ts";
 import { newDueTimesReader, readDueTimes } from "../../../src/orchestrator/due-times.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { aService, createService } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
@@ -112,7 +113,7 @@ t.test("each due time has one run, also after changes of the leader and its cloc
     t.equal(new Set(started).size, started.length, "no due time has two runs");
     t.same([...started].sort(), [...met].sort(), "each due time that a leader has met has a run");
   });
-  fc.assert(property, { numRuns: 60 });
+  assertProperty(property, { numRuns: 60 });
   t.end();
 });
 
@@ -128,7 +129,7 @@ t.test("the last due time and the next one are consistent", t => {
     t.equal(times.latest(next), next, about);
     t.ok((times.latest(next - 1) ?? 0) <= START_MS + ms, about);
   });
-  fc.assert(property, { numRuns: 100 });
+  assertProperty(property, { numRuns: 100 });
   t.end();
 });
 

@@ -5,6 +5,7 @@ import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import { isWanted } from "../../../src/model/state/task-state.ts";
 import { newPlanners } from "../../../src/orchestrator/core/planners.ts";
 import { newDueTimesReader } from "../../../src/orchestrator/due-times.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { aCluster, aStatus } from "../../support/rows.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
 
@@ -75,6 +76,6 @@ t.test("a job does each part of its work once, whatever happens to its nodes", t
       if (done !== total) throw new Error(`${done} of ${total} parts are done`);
     },
   );
-  fc.assert(property, { numRuns: 60 });
+  assertProperty(property, { numRuns: 60 });
   t.end();
 });

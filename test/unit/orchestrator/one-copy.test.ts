@@ -4,6 +4,7 @@ import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
 import { servicePlanner } from "../../../src/orchestrator/core/service-planner.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { aNetwork, aService, aStatus, aTask, createService } from "../../support/rows.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
 
@@ -41,7 +42,7 @@ function copies(sim: SimCluster, givenUp: Set<string>): Map<string, Task[]> {
 }
 
 t.test("a slot runs one task at a time, or two during an update with start-first", t => {
-  fc.assert(
+  assertProperty(
     fc.property(
       fc.nat(),
       fc.array(upheaval, { minLength: 50, maxLength: 100 }),

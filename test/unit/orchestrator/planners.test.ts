@@ -15,6 +15,7 @@ import { checkPlan } from "../../../src/orchestrator/core/plan-check.ts";
 import { reaperPlanner } from "../../../src/orchestrator/core/reaper.ts";
 import { servicePlanner } from "../../../src/orchestrator/core/service-planner.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
+import { assertProperty } from "../../support/properties.ts";
 import {
   aCluster,
   aNetwork,
@@ -71,7 +72,7 @@ const updateConfig = fc.record({
 });
 
 t.test("an update leaves at most `parallelism` slots without a running task", t => {
-  fc.assert(
+  assertProperty(
     fc.property(
       fc.nat(),
       fc.integer({ min: 1, max: 6 }),
@@ -182,7 +183,7 @@ t.test("on full nodes, an update with start-first stops only the tasks that are 
       [548117924, [3, 2, 2, 1]],
       [594486755, [5, 2, 2, 1]],
     ];
-    fc.assert(all, { numRuns: 8, examples });
+    assertProperty(all, { numRuns: 8, examples });
   }
   t.same([kept.size, stopped.size], [limits.length, limits.length]);
   t.end();
@@ -205,7 +206,7 @@ const action = fc.oneof(
 t.test(
   "after any events, plans keep the rules, are idempotent, and lead to the wanted state",
   t => {
-    fc.assert(
+    assertProperty(
       fc.property(
         fc.nat(),
         fc.array(action, { minLength: 10, maxLength: 40 }),
@@ -270,7 +271,7 @@ const limitedRestart = fc.oneof(
 t.test(
   "an update restarts a slot as often as the restart policy permits, and leaves one task in it",
   t => {
-    fc.assert(
+    assertProperty(
       fc.property(
         fc.nat(),
         fc.record({

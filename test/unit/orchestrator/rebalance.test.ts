@@ -7,6 +7,7 @@ import {
   type TaskMove,
 } from "../../../src/orchestrator/core/rebalance.ts";
 import { PoolCluster, type ServiceSketch } from "../../support/pool-cluster.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { aStatus } from "../../support/rows.ts";
 
 /** The services begin on the first nodes. The others are added afterwards. */
@@ -137,7 +138,7 @@ t.test(
       const again = await start(pool);
       if (again.length > 0) throw new Error(`moves again: ${again.join(", ")}`);
     });
-    await fc.assert(property, { numRuns: 30 });
+    await assertProperty(property, { numRuns: 30 });
     t.ok(moved > 30, `${moved} moves`);
   },
 );

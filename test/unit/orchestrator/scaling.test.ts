@@ -13,6 +13,7 @@ import {
 } from "../../../src/orchestrator/autoscaler.ts";
 import { AdviceHistory, advise, QUIET_MS } from "../../../src/orchestrator/core/scaling.ts";
 import { PoolCluster, type ServiceSketch } from "../../support/pool-cluster.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { elapse } from "../../support/virtual-run.ts";
 
 const BY_CPU = { "swarmd.scale": "2..10", "swarmd.scale.cpu": "50" };
@@ -244,6 +245,6 @@ t.test("no step down goes below an advice of the last five minutes", t => {
       return present === Math.max(...recent, i < QUIET_ROUNDS ? 5 : 0);
     });
   });
-  t.doesNotThrow(() => fc.assert(property));
+  t.doesNotThrow(() => assertProperty(property));
   t.end();
 });

@@ -15,6 +15,7 @@ import { compareTaskStates, isWanted } from "../../../src/model/state/task-state
 import { specOfTask } from "../../../src/model/state/view.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { ProjectCluster } from "../../support/project-cluster.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { aService, aStatus, createService } from "../../support/rows.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
 
@@ -32,7 +33,9 @@ t.test("the label names services and conditions", t => {
   const condition = fc.constantFrom("started", "healthy", "completed");
   const dependency = fc.record({ name, condition, optional: fc.boolean() });
   const all = fc.uniqueArray(dependency, { selector: one => one.name, minLength: 1 });
-  fc.assert(fc.property(all, some => t.same(parseDependencies(formatDependencies(some)), some)));
+  assertProperty(
+    fc.property(all, some => t.same(parseDependencies(formatDependencies(some)), some)),
+  );
   t.end();
 });
 
@@ -132,7 +135,7 @@ const happening = fc.oneof(
 t.test(
   "after any history, the order is kept, waiting services name the reason, and no service waits for ever",
   t => {
-    fc.assert(
+    assertProperty(
       fc.property(fc.nat(), fc.array(happening, { maxLength: 80 }), (seed, events) => {
         const sim = new SimCluster(seed);
         sim.addNodes(2);

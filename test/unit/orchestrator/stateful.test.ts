@@ -10,6 +10,7 @@ import { checkPlan } from "../../../src/orchestrator/core/plan-check.ts";
 import { servicePlanner } from "../../../src/orchestrator/core/service-planner.ts";
 import { holdOf, releaseChanges } from "../../../src/orchestrator/core/slot-release.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { aNetwork, aService, createService } from "../../support/rows.ts";
 import { ids } from "../../support/scheduler-world.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
@@ -116,7 +117,7 @@ function recover(sim: SimCluster): void {
 }
 
 t.test("at most one task of a stateful slot runs, on the node of its volume", t => {
-  fc.assert(
+  assertProperty(
     fc.property(
       fc.nat(),
       fc.array(event, { minLength: 50, maxLength: 100 }),

@@ -5,6 +5,7 @@ import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
 import { isWanted } from "../../../src/model/state/task-state.ts";
 import { DataCluster } from "../../support/data-cluster.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { aCluster } from "../../support/rows.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
 
@@ -26,7 +27,7 @@ function stopped(sim: SimCluster, started: Set<string>): readonly string[] {
 }
 
 t.test("updates that follow each other stop no more tasks at once than one of them", t => {
-  fc.assert(
+  assertProperty(
     fc.property(
       fc.nat(),
       fc.boolean(),

@@ -23,6 +23,7 @@ import {
 import { DirtyCheck } from "../../../src/orchestrator/core/dirty.ts";
 import { newPlanners } from "../../../src/orchestrator/core/planners.ts";
 import { newDueTimesReader } from "../../../src/orchestrator/due-times.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { aCluster, aNetwork, aStatus } from "../../support/rows.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
 
@@ -285,6 +286,6 @@ t.test("services of all kinds come to rest after any history", t => {
       if (complaints.length > 0) throw new Error(complaints.join("; "));
     },
   );
-  fc.assert(property, { numRuns: 40 });
+  assertProperty(property, { numRuns: 40 });
   t.end();
 });

@@ -32,6 +32,7 @@ import { diffNetwork, nothingYet, type Programmed } from "../../../src/overlay/c
 import { nextSlots } from "../../../src/overlay/core/slots.ts";
 import { OverlayTable } from "../../../src/overlay/core/table.ts";
 import { FakeKernel } from "../../support/fake-kernel.ts";
+import { assertProperty } from "../../support/properties.ts";
 
 const SELF = "n1";
 const FACTS: PlanFacts = {
@@ -106,7 +107,7 @@ function formerService(
 }
 
 t.test("names and numbers of hosts are unambiguous", async t => {
-  fc.assert(
+  assertProperty(
     fc.property(fc.integer({ min: 1, max: 16_383 }), index => {
       t.equal(indexOfMac(hostMac(index)), index);
       t.equal(hostOfGateway(hostGateway(index)), index);
@@ -145,7 +146,7 @@ t.test(
       "a new backend takes the slot that is free",
     );
     const names = fc.uniqueArray(fc.constantFrom(..."abcdefgh".split("")));
-    fc.assert(
+    assertProperty(
       fc.property(names, names, (current, wanted) => {
         const next = nextSlots(current, wanted);
         t.same([...next].sort(), [...wanted].sort());
@@ -227,7 +228,7 @@ for (const [ingress, dual] of [false, true].flatMap(a => [false, true].map(b => 
   const which = `ingress: ${ingress}, IPv6: ${dual}`;
   t.test(`after any history, the result follows from the last tables alone (${which})`, async t => {
     const joins = fc.uniqueArray(addr, { maxLength: 3 });
-    fc.assert(
+    assertProperty(
       fc.property(
         fc.array(fc.tuple(fc.array(changes(ingress), { maxLength: 4 }), joins, fc.boolean()), {
           maxLength: 12,
@@ -266,7 +267,7 @@ for (const [ingress, dual] of [false, true].flatMap(a => [false, true].map(b => 
 }
 
 t.test("a complete set replaces everything", async t => {
-  fc.assert(
+  assertProperty(
     fc.property(fc.array(changes(false)), fc.array(changes(false)), (before, complete) => {
       const base = [host(SELF, 1, "10.77.0.1"), network("net")];
       const old = new OverlayTable();
@@ -512,7 +513,7 @@ t.test("DNS messages", async t => {
   t.equal(edns?.maxUdpBytes, 1_232);
   t.equal(parseQuery(answer), null, "an answer is not taken for a question");
   t.equal(reverseAddress("5.1.0.10.in-addr.arpa"), "10.0.1.5");
-  fc.assert(
+  assertProperty(
     fc.property(fc.uint8Array({ maxLength: 64 }), bytes => {
       const result = parseQuery(bytes);
       if (result !== null) encodeAnswer(result, { rcode: 0, ttlS: 0, records: [] });
@@ -703,7 +704,7 @@ t.test("names follow each change as if all of them were made anew", async t => {
       .tuple(fc.constantFrom("service" as const, "endpoint" as const), fc.oneof(id, addr))
       .map(([kind, of]) => ({ action: "remove" as const, kind, id: `net/${of}` })),
   );
-  fc.assert(
+  assertProperty(
     fc.property(fc.array(fc.array(change, { minLength: 1 }), { minLength: 1 }), commits => {
       const table = new OverlayTable();
       table.apply([network("net")], true);

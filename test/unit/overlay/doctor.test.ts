@@ -28,6 +28,7 @@ import { decodeProbe, encodeProbe, SizeSearch } from "../../../src/overlay/core/
 import { Prober } from "../../../src/overlay/reports/prober.ts";
 import { Answers } from "../../../src/worker/session/answers.ts";
 import { managerRig } from "../../support/manager-rig.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { aNetwork, aNode, aStatus, aTask } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { settle } from "../../support/virtual-run.ts";
@@ -81,7 +82,7 @@ function answersOf(
 
 t.test("the largest packet that passes is found to the byte", async t => {
   const passing = fc.integer({ min: 64, max: 9_000 });
-  fc.assert(
+  assertProperty(
     fc.property(passing, fc.integer({ min: 64, max: 9_000 }), (limit, full) => {
       const search = new SizeSearch(full);
       for (let round = 0; round < 6; round += 1) {
@@ -109,7 +110,7 @@ t.test("test packets", async t => {
   }
   const cut = encodeProbe({ kind: "probe", index: 1, size: 100 }).subarray(0, 99);
   t.equal(decodeProbe(cut), null, "a packet that is shorter than it says is ignored");
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 64 }), bytes => void decodeProbe(bytes)));
+  assertProperty(fc.property(fc.uint8Array({ maxLength: 64 }), bytes => void decodeProbe(bytes)));
 });
 
 t.test("each host probes the others", async t => {
@@ -207,7 +208,7 @@ t.test("a host that does not take part is a single finding", async t => {
 });
 
 t.test("invalid answers of nodes are corrected", async t => {
-  fc.assert(
+  assertProperty(
     fc.property(fc.jsonValue(), value => {
       decodeNetworkReport(value);
       decodeProbeReport(value);

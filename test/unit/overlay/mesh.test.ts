@@ -29,6 +29,7 @@ import {
 import { MeshKeys } from "../../../src/overlay/mesh/mesh-keys.ts";
 import { eventually } from "../../support/eventually.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { aCluster, aNetwork, aNode } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
@@ -421,7 +422,7 @@ t.test("all tunnels work during a rotation, also with late messages", async t =>
     ...(["turn", "turn", "turn", "tell", "sync", "report", "meet", "lead", "lead"] as const),
   );
   const step = fc.tuple(what, who, who);
-  fc.assert(
+  assertProperty(
     fc.property(fc.array(step, { minLength: 40, maxLength: 200 }), steps => {
       const world = new SimMesh(3);
       world.rest();

@@ -129,6 +129,17 @@ t.test("tests wait on conditions", async t => {
   t.same(found, [], "use test/support/eventually.ts or a virtual clock");
 });
 
+t.test("property tests have fixed seeds", async t => {
+  const found = tests
+    .filter(({ path }) => path !== "test/support/properties.ts")
+    .filter(({ text }) => /\bfc\.(assert\(|check\(|sample\((?!.*\bseed: ))/.test(text));
+  t.same(
+    found.map(({ path }) => path),
+    [],
+    "use assertProperty (test/support/properties.ts)",
+  );
+});
+
 t.test("no key object comes from generateKeyPairSync", async t => {
   const found: string[] = [];
   for (const file of [...product, ...tests]) {

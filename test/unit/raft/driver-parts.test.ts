@@ -9,6 +9,7 @@ import { Ticker } from "../../../src/raft/driver/ticker.ts";
 import { decodeMessage, encodeMessage } from "../../../src/raft/transport/codec.ts";
 import { SendQueue } from "../../../src/raft/transport/send-queue.ts";
 import { RaftBatch } from "../../../src/rpc/gen/swarmd/v1/raft.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { outcomeOf } from "../../support/raft-group.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
@@ -168,7 +169,7 @@ const LOCAL = [
 ];
 
 t.test("messages can be encoded, and local ones are never sent", async t => {
-  fc.assert(
+  assertProperty(
     fc.property(arbMessage, message => {
       const wire = encodeMessage(message);
       if (LOCAL.includes(message.kind)) return wire === null;

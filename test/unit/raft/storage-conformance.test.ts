@@ -7,6 +7,7 @@ import { EMPTY_BATCH, type RaftStorage } from "../../../src/raft/storage/raft-st
 import { AesGcmSealer } from "../../../src/raft/storage/sealer.ts";
 import { realClock } from "../../../src/system/real.ts";
 import { MemoryDisk, MemoryRaftStorage } from "../../support/memory-raft-storage.ts";
+import { assertProperty } from "../../support/properties.ts";
 
 const IDENTITY = { raftId: 7, clusterId: "cluster" };
 const DEK = createHash("sha256").update("data encryption key").digest();
@@ -196,7 +197,7 @@ t.test("LevelDB and the memory have the same result after any history", async t 
     compact: fc.boolean(),
     reopen: fc.boolean(),
   });
-  await fc.assert(
+  await assertProperty(
     fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 8 }), async steps => {
       const base = t.testdir();
       const dir = `${base}/${createHash("sha1").update(JSON.stringify(steps)).digest("hex")}`;

@@ -2,6 +2,7 @@ import fc from "fast-check";
 import t from "tap";
 import { sleep } from "../../../src/base/clock.ts";
 import { realClock, toFullSecond } from "../../../src/system/real.ts";
+import { assertProperty } from "../../support/properties.ts";
 
 const NOON_MS = Date.UTC(2026, 0, 1, 12);
 
@@ -17,7 +18,7 @@ t.test("it is hardly longer, at most a second shorter, and no busy loop", async 
     const ms = toFullSecond(delayMs, NOON_MS + sinceNoonMs);
     return ms <= delayMs + 5 && ms > delayMs - 1_000 && ms >= Math.min(delayMs, 5);
   };
-  t.equal(fc.check(fc.property(fc.nat(10_000), fc.nat(2_000), holds)).counterexample, null);
+  t.doesNotThrow(() => assertProperty(fc.property(fc.nat(10_000), fc.nat(2_000), holds)));
 });
 
 t.test("the real clock shortens only routine timers", async t => {

@@ -8,6 +8,7 @@ import { servicePlanner } from "../../../src/orchestrator/core/service-planner.t
 import { countedFailures, hasFailed, lastResorts } from "../../../src/scheduler/core/failures.ts";
 import { Scheduler } from "../../../src/scheduler/core/scheduler.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { aCluster, aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
 import { ids } from "../../support/scheduler-world.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -101,7 +102,7 @@ function newPlanners(): readonly Planner[] {
 
 t.test("a task reaches the good node among many that reject it", async t => {
   let failures = 0;
-  fc.assert(
+  assertProperty(
     fc.property(
       fc.record<Setting>({
         badNodes: fc.integer({ min: 1, max: 9 }),

@@ -14,6 +14,7 @@ import {
   type PlanLimits,
   SCHEDULER_KEY,
 } from "../../../src/scheduler/core/scheduler.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
 import {
   aWorld,
@@ -42,7 +43,7 @@ const limitsArb: fc.Arbitrary<PlanLimits> = fc.record({
 
 t.test("a plan in portions has the result of a whole plan", async t => {
   let [placed, plans] = [0, 0];
-  fc.assert(
+  assertProperty(
     fc.property(worldArb, limitsArb, ({ nodes, services }, limits) => {
       // With more plans in a row than a service may have, the next service would come in between.
       const few = services.map(sketch => ({ ...sketch, replicas: Math.min(9, sketch.replicas) }));
@@ -89,7 +90,7 @@ t.test("each task goes to the best node, also after changes in between", async t
   const plainArb = serviceArb
     .filter(({ strategy }) => strategy !== "random")
     .map(sketch => ({ ...sketch, spread: false }));
-  fc.assert(
+  assertProperty(
     fc.property(
       fc.array(nodeArb, { minLength: 1, maxLength: 7 }),
       fc.array(plainArb, { minLength: 1, maxLength: 4 }),
@@ -124,7 +125,7 @@ t.test("each task goes to the best node, also after changes in between", async t
 
 t.test("nodes are found in the order of their rank", async t => {
   const moveArb = fc.tuple(fc.nat({ max: 99 }), fc.nat({ max: 4 }));
-  fc.assert(
+  assertProperty(
     fc.property(fc.array(moveArb, { maxLength: 200 }), moveArb, (moves, [from, level]) => {
       const levels = new NodeLevels(100);
       const levelOf = new Map<number, number>();

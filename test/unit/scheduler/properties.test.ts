@@ -13,6 +13,7 @@ import {
   SCHEDULER_KEY,
   Scheduler,
 } from "../../../src/scheduler/core/scheduler.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { aStatus } from "../../support/rows.ts";
 import {
   aWorld,
@@ -83,7 +84,7 @@ function overlooked(view: StateView): string[] {
 t.test("placements keep all rules and use all room", async t => {
   let placed = 0;
   let waiting = 0;
-  fc.assert(
+  assertProperty(
     fc.property(worldArb, ({ nodes, services }) => {
       const world = aWorld();
       const { view } = world.store;
@@ -107,7 +108,7 @@ t.test("placements keep all rules and use all room", async t => {
 
 t.test("the order of rows does not matter, and a second plan is empty", async t => {
   let compared = 0;
-  fc.assert(
+  assertProperty(
     fc.property(worldArb, ({ nodes, services, seed }) => {
       const changes = [...nodes.flatMap(nodeChanges), ...services.flatMap(serviceChanges)];
       if (changes.length === 0) return true;
@@ -150,7 +151,7 @@ function portrait(tracker: ClusterTracker, view: StateView): unknown {
 
 t.test("the used resources are exact after any history", async t => {
   let compared = 0;
-  fc.assert(
+  assertProperty(
     fc.property(worldArb, fc.array(stepArb, { maxLength: 25 }), ({ nodes, services }, steps) => {
       const world = aWorld();
       const { store } = world;
@@ -178,7 +179,7 @@ t.test("the used resources are exact after any history", async t => {
 
 t.test("tasks are spread evenly over nodes and zones", async t => {
   let placed = 0;
-  fc.assert(
+  assertProperty(
     fc.property(
       fc.array(fc.constantFrom("a", "b", "c"), { minLength: 1, maxLength: 8 }),
       fc.integer({ min: 0, max: 40 }),

@@ -3,6 +3,7 @@ import t from "tap";
 import type { Task } from "../../../src/model/state/rows.ts";
 import type { StateView } from "../../../src/model/state/view.ts";
 import { ServiceQueue } from "../../../src/scheduler/core/service-queue.ts";
+import { assertProperty } from "../../support/properties.ts";
 import {
   aWorld,
   type NodeSketch,
@@ -56,7 +57,7 @@ t.test("a queue that follows the changes equals a new one", async t => {
       [{ kind: "status", pick: 0, state: "failed" }, 3],
     ],
   ];
-  fc.assert(
+  assertProperty(
     fc.property(
       nodesArb,
       sketchArb,

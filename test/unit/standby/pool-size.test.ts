@@ -11,6 +11,7 @@ import {
   SMALLEST_BYTES,
   sparseChunks,
 } from "../../../src/standby/core/pool-size.ts";
+import { assertProperty } from "../../support/properties.ts";
 
 const LIVE: PoolDemand = {
   isLive: true,
@@ -81,6 +82,6 @@ t.test(
         (!fits || freeOf(after) >= demand.incoming)
       );
     });
-    t.doesNotThrow(() => fc.assert(property, { numRuns: 2_000 }));
+    t.doesNotThrow(() => assertProperty(property, { numRuns: 2_000 }));
   },
 );

@@ -20,6 +20,7 @@ import {
   MAX_TRANSACTION_BYTES,
 } from "../../../src/state/core/transaction-codec.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
@@ -360,7 +361,7 @@ t.test("a snapshot is in order, and lets other work run", t => {
 });
 
 t.test("a replayed log and a snapshot have the same state", t => {
-  fc.assert(
+  assertProperty(
     fc.property(history, fc.nat(), (transactions, cut) => {
       const straight = new StateTables();
       let restored = new StateTables();

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import t from "tap";
 import { canonicalJson } from "../../../src/state/core/canonical.ts";
+import { assertProperty } from "../../support/properties.ts";
 
 type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json };
 
@@ -13,7 +14,7 @@ function reversed(value: unknown): unknown {
 }
 
 t.test("equal values have the same JSON text", async t => {
-  fc.assert(
+  assertProperty(
     fc.property(fc.jsonValue({ noUnicodeString: false }), value => {
       const text = canonicalJson(value);
       t.same(JSON.parse(text), JSON.parse(JSON.stringify(value)));
@@ -23,7 +24,7 @@ t.test("equal values have the same JSON text", async t => {
 });
 
 t.test("different values have different texts", async t => {
-  fc.assert(
+  assertProperty(
     fc.property(fc.jsonValue(), fc.jsonValue(), (a, b) => {
       const equal = JSON.stringify(sorted(a)) === JSON.stringify(sorted(b));
       return (canonicalJson(a) === canonicalJson(b)) === equal;

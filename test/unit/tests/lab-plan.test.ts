@@ -22,6 +22,7 @@ import {
   underlayName,
 } from "../../lab/plan.ts";
 import { tar } from "../../lab/tar.ts";
+import { assertProperty } from "../../support/properties.ts";
 
 /** IFNAMSIZ without the closing zero. */
 const MAX_INTERFACE_NAME = 15;
@@ -74,7 +75,7 @@ t.test("arguments", async t => {
   t.test("always make a command or a usage error", async () => {
     const words = ["--", "m1", "w1", "--bare", "--lines", "-n", "-f", "=", "", "--managers=x"];
     const word = fc.oneof(fc.constantFrom(...Object.keys(VERBS), ...words), fc.string());
-    fc.assert(
+    assertProperty(
       fc.property(fc.array(word, { maxLength: 6 }), argv => {
         try {
           return Object.hasOwn(VERBS, parseArgs(argv).verb);

@@ -15,6 +15,7 @@ import type { Credentials } from "../../../src/rpc/ports.ts";
 import { IdentityStore } from "../../../src/tls/identity-store.ts";
 import { Renewer } from "../../../src/tls/renewer.ts";
 import { eventually } from "../../support/eventually.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { TestCa, testIds, testRng } from "../../support/test-ca.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
@@ -97,7 +98,7 @@ t.test("a signing request determines only the key", async t => {
   refused(RSA_CSR, "an RSA key");
   refused(P384_CSR, "another curve");
   const flips = fc.record({ at: fc.nat(bytes.length - 1), bit: fc.nat(7) });
-  fc.assert(
+  assertProperty(
     fc.property(flips, ({ at, bit }) => {
       const changed = Buffer.from(bytes);
       changed.writeUInt8(changed.readUInt8(at) ^ (1 << bit), at);
@@ -106,7 +107,7 @@ t.test("a signing request determines only the key", async t => {
     { numRuns: 150 },
   );
   const noise = fc.uint8Array({ maxLength: 300 });
-  fc.assert(
+  assertProperty(
     fc.property(noise, junk => refused(encodePem("CERTIFICATE REQUEST", junk), "noise")),
     { numRuns: 100 },
   );

@@ -11,6 +11,7 @@ import {
 } from "../../../src/worker/core/container-config.ts";
 import { type TaskWork, taskFiles } from "../../../src/worker/core/task-work.ts";
 import { volumeNote } from "../../../src/worker/core/volume-check.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { aTask, type TaskParts } from "../../support/tasks.ts";
 
 const NODE: NodeFacts = {
@@ -433,7 +434,7 @@ t.test("placeholders", async t => {
   t.throws(() => expandTemplate(`{{/*${"x".repeat(1_100_000)}*/}}`, context), {
     message: /is too long/,
   });
-  fc.assert(
+  assertProperty(
     fc.property(fc.string({ unit: "binary", maxLength: 60 }), text => {
       try {
         return typeof expandTemplate(`{{${text}`, context) === "string";

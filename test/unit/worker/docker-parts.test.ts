@@ -22,6 +22,7 @@ import { pullQuery } from "../../../src/worker/docker/image-ref.ts";
 import { MemoryFolder } from "../../../src/worker/docker/memory-folder.ts";
 import { TaskFileStore } from "../../../src/worker/docker/task-files.ts";
 import { LevelLocalStore, type TaskRecord } from "../../../src/worker/local-store.ts";
+import { assertProperty } from "../../support/properties.ts";
 import { assign, aTask, unassign } from "../../support/tasks.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { settle } from "../../support/virtual-run.ts";
@@ -52,7 +53,7 @@ t.test("log frames can be cut at any place", async t => {
     "stderr 1700000001500000000 oops\n",
     "stdout 0 no stamp",
   ];
-  fc.assert(
+  assertProperty(
     fc.property(fc.array(fc.nat(stream.length), { maxLength: 8 }), cuts => {
       const decoder = new LogDecoder({ tty: false });
       const ends = [...cuts].sort((a, b) => a - b).concat(stream.length);
@@ -80,7 +81,7 @@ t.test("log frames can be cut at any place", async t => {
 });
 
 t.test("timestamps equal those of the platform", async t => {
-  fc.assert(
+  assertProperty(
     fc.property(fc.date({ noInvalidDate: true, min: new Date(0) }), date => {
       if (date.getUTCFullYear() > 9999) return true;
       return parseTimestampNs(date.toISOString()) === String(BigInt(date.getTime()) * 1_000_000n);

@@ -9,6 +9,7 @@ import {
   parentOf,
   planFill,
 } from "../../../src/model/volumes/fill-plan.ts";
+import { assertProperty } from "../../support/properties.ts";
 
 const PATHS = ["a", "a/a", "a/a/a", "a/b", "a.b", "b", "b/a"];
 const DIRECTORY: FileEntry = {
@@ -69,7 +70,7 @@ const history = fc.array(fc.tuple(trees, fc.nat(8)), { maxLength: 5 });
 t.test(
   "after any crashes, a volume that no container wrote to gets exactly the tracked files",
   async t => {
-    fc.assert(
+    assertProperty(
       fc.property(history, trees, (earlier, last) => {
         const volume = new Map<string, FileEntry>();
         const manifest = earlier.reduce(
@@ -86,7 +87,7 @@ t.test(
 );
 
 t.test("no later fill changes a file that a container wrote", async t => {
-  fc.assert(
+  assertProperty(
     fc.property(
       trees,
       fc.nat(8),

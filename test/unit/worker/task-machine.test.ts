@@ -21,6 +21,7 @@ import {
   type StepFailure,
   type StepKind,
 } from "../../../src/worker/core/task-machine.ts";
+import { assertProperty } from "../../support/properties.ts";
 
 const STATUS: TaskStatus = {
   state: "assigned",
@@ -541,7 +542,7 @@ const anyMain: fc.Arbitrary<MainTask | null> = fc.constantFrom(
 );
 
 t.test("a task comes to rest when nothing changes any more", async t => {
-  fc.assert(
+  assertProperty(
     fc.property(anyInput, anyMain, fc.boolean(), (input, main, isCutOff) => {
       let now = input;
       for (let i = 0; i < TASK_STATES.length; i++) {
@@ -559,7 +560,7 @@ t.test("a task comes to rest when nothing changes any more", async t => {
 });
 
 t.test("a decision never moves the state back, and starts only permitted containers", async t => {
-  fc.assert(
+  assertProperty(
     fc.property(anyInput, input => {
       const { status, step } = decide(input);
       if (status !== null) {
@@ -692,7 +693,7 @@ const anyMoment = fc.record({
 
 t.test("after any events, a task has started at most once, ends, and can be forgotten", async t => {
   const SETTLE_TURNS = 40;
-  fc.assert(
+  assertProperty(
     fc.property(fc.boolean(), fc.array(anyMoment, { maxLength: 60 }), (healthchecked, moments) => {
       const world = new World(healthchecked);
       let order = 0;

@@ -1,0 +1,37 @@
+import fc from "fast-check";
+
+/**
+ * Property tests get the same inputs in every run, so that one commit gives one result. The search
+ * before a release sets another first seed, and a number of seeds (docs/testing.md).
+ */
+const FIRST_SEED = positiveInteger("SWARMD_SEED");
+const SEED_COUNT = positiveInteger("SWARMD_SEEDS");
+
+type Options<T> = Omit<fc.Parameters<T>, "seed">;
+
+/** Like `fc.assert`. The error names the seed and the smallest input that fails. */
+export function assertProperty<T>(
+  property: fc.IAsyncProperty<T>,
+  options?: Options<T>,
+): Promise<void>;
+export function assertProperty<T>(property: fc.IProperty<T>, options?: Options<T>): void;
+export function assertProperty<T>(
+  property: fc.IRawProperty<T>,
+  options: Options<T> = {},
+): Promise<void> | void {
+  const seeds = Array.from({ length: SEED_COUNT }, (_, i) => FIRST_SEED + i);
+  const check = (seed: number): Promise<void> | void => {
+    // The test runner ends a file that is silent for minutes.
+    if (SEED_COUNT > 1) process.stderr.write(`# seed ${seed}\n`);
+    return fc.assert(property, { ...options, seed });
+  };
+  if (property.isAsync())
+    return seeds.reduce((before, seed) => before.then(() => check(seed)), Promise.resolve());
+  for (const seed of seeds) check(seed);
+}
+
+function positiveInteger(variable: string): number {
+  const text = process.env[variable] ?? "1";
+  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
+  throw new Error(`${variable} must be a positive integer of at most 9 digits, not "${text}"`);
+}
