@@ -10,9 +10,11 @@ import { isAnswer, NO_ANSWER, type SiteCheck } from "../model/state/site-check.t
 import { type StateView, specOfTask } from "../model/state/view.ts";
 import type { DutyDeps } from "../state/on-changes.ts";
 
-/** Of a large service, this many tasks speak for a version. */
+/** Only this many tasks of a large service are asked. */
 const TASKS_ASKED = 3;
-const [ANSWER_MS, WAY_MS] = [5_000, 3_000];
+const ANSWER_TIMEOUT_MS = 5_000;
+/** For the round trip between the leader and the node. */
+const NETWORK_ALLOWANCE_MS = 3_000;
 
 export type SitesDeps = DutyDeps & AskDeps;
 
@@ -23,7 +25,7 @@ interface AskDeps {
   readonly limitMs?: number;
 }
 
-export interface Answer {
+export interface CheckResult {
   readonly check: SiteCheck;
   readonly status: number;
 }
@@ -36,14 +38,20 @@ export function canBeAsked(view: StateView, { nodeId }: Task): boolean {
 
 /** What the task answers. Null if that is not known, which says nothing about the task. */
 export async function askTask(
-  { store, carrier, limitMs = ANSWER_MS }: AskDeps,
+  { store, carrier, limitMs = ANSWER_TIMEOUT_MS }: AskDeps,
   task: Task,
   checks: readonly SiteCheck[],
   signal: AbortSignal,
-): Promise<readonly Answer[] | null> {
+): Promise<readonly CheckResult[] | null> {
   if (!canBeAsked(store.view, task) || checks.length === 0) return null;
   const question = { kind: "site-answers", taskId: task.id, checks, limitMs } as const;
-  const { answers } = await askAll(carrier, [task.nodeId], question, signal, limitMs + WAY_MS);
+  const { answers } = await askAll(
+    carrier,
+    [task.nodeId],
+    question,
+    signal,
+    limitMs + NETWORK_ALLOWANCE_MS,
+  );
   const { statuses = [] } = answers.get(task.nodeId) ?? {};
   if (statuses.length !== checks.length) return null;
   return checks.map((check, i) => ({ check, status: statuses[i] ?? NO_ANSWER }));
@@ -56,15 +64,15 @@ export async function askTask(
 export async function askService(
   deps: AskDeps,
   service: Service,
-  isMeant: (spec: ServiceSpec) => boolean,
+  isAsked: (spec: ServiceSpec) => boolean,
   signal: AbortSignal,
-): Promise<readonly Answer[] | null> {
+): Promise<readonly CheckResult[] | null> {
   const { view } = deps.store;
   const asked = view
     .tasksOfService(service.id)
     .filter(task => task.status.state === "running" && canBeAsked(view, task))
     .map(task => ({ task, spec: specOfTask(view, task)?.spec ?? service.spec }))
-    .filter(({ spec }) => isMeant(spec))
+    .filter(({ spec }) => isAsked(spec))
     .slice(0, TASKS_ASKED)
     .map(({ task, spec }) => {
       // Host names change without new tasks.
@@ -90,7 +98,7 @@ export async function askService(
 export function answeredSites(
   view: StateView,
   { spec }: Service,
-  answers: readonly Answer[],
+  answers: readonly CheckResult[],
 ): readonly string[] {
   const asked = answers.filter(({ status }) => isAnswer(status)).map(({ check }) => check.site);
   const alike = groupBy(

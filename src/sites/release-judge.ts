@@ -12,13 +12,15 @@ import type { Service } from "../model/state/rows.ts";
 import {
   answerText,
   isAnswer,
+  isRefusal,
+  isSuccessStatus,
   NO_ANSWER,
   type ReleaseSites,
   SLOW_ANSWER_MS,
 } from "../model/state/site-check.ts";
 import type { StateView } from "../model/state/view.ts";
 import { stopsServices } from "../model/volumes/project-restores.ts";
-import { type Answer, answeredSites, askService } from "./answers.ts";
+import { answeredSites, askService, type CheckResult } from "./answers.ts";
 import { Patience } from "./core/patience.ts";
 import type { JudgeDeps } from "./update-judge.ts";
 
@@ -26,7 +28,7 @@ import type { JudgeDeps } from "./update-judge.ts";
 const POLL_MS = 200;
 const RETRY_MS = 2_000;
 /** A host that does not answer for this long is down, or too sick to be waited for. */
-const UNTOLD_MS = 30_000;
+const SILENT_HOST_MS = 30_000;
 /** After a rollback or a restore, a site has this long to accept connections. */
 const RETURN_MS = 120_000;
 
@@ -74,7 +76,7 @@ export async function judgeRelease(
 
 interface ServiceAnswers {
   readonly service: Service;
-  readonly answers: readonly Answer[];
+  readonly answers: readonly CheckResult[];
 }
 
 /** Null while a node does not tell. Its tasks no longer count when it is down. */
@@ -110,10 +112,20 @@ async function atStart(
     // With a share of 1, the release is blamed for no errors.
     return [spec.Name, seen === null ? 1 : knownShare(seen)];
   });
-  const answered = all.flatMap(({ service, answers }) =>
-    answeredSites(deps.store.view, service, answers),
-  );
-  return { answered, errorShares: Object.fromEntries(shares), isOpen: true };
+  const sitesWith = (isCounted: (status: number) => boolean): readonly string[] =>
+    all.flatMap(({ service, answers }) =>
+      answeredSites(
+        deps.store.view,
+        service,
+        answers.filter(({ status }) => isCounted(status)),
+      ),
+    );
+  return {
+    answered: sitesWith(isAnswer),
+    succeeded: sitesWith(isSuccessStatus),
+    errorShares: Object.fromEntries(shares),
+    isOpen: true,
+  };
 }
 
 /** The questions at the end of one release. */
@@ -138,7 +150,7 @@ class Ending {
     const patient = before.notes?.length ? { limitMs: SLOW_ANSWER_MS } : {};
     const all = await askStack({ ...this.#deps, ...patient }, release.stack, signal);
     const waitedMs = clock.monoMs() - this.#sinceMs;
-    if (all === null && waitedMs < UNTOLD_MS) return null;
+    if (all === null && waitedMs < SILENT_HOST_MS) return null;
     const warnings = all === null ? ["a host has not told whether the sites answer"] : [];
     let waitsFor = "";
     for (const { service, answers } of all ?? []) {
@@ -149,6 +161,8 @@ class Ending {
         const hasLasted = patience.hasEnded(status, isExcused, clock.monoMs());
         const isNew = !before.answered.includes(check.site);
         const isSilent = isNew && status === NO_ANSWER;
+        if (isRefusal(status) && before.succeeded?.includes(check.site))
+          warnings.push(`${answerText(check, status)}, unlike before the release`);
         // `compose up` itself waits until a new site listens.
         if (isAnswer(status) || (isSilent && !isReturn(release))) continue;
         const text = answerText(check, status);

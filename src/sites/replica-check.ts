@@ -5,7 +5,7 @@ import { sameTasks } from "../model/service/spec-equality.ts";
 import type { Change } from "../model/state/change.ts";
 import type { Service, Task } from "../model/state/rows.ts";
 import { isServing } from "../model/state/serving.ts";
-import { answerText, isAnswer } from "../model/state/site-check.ts";
+import { answerText, CLOSED, isAnswer } from "../model/state/site-check.ts";
 import { isTerminal } from "../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../model/state/view.ts";
 import { askTask, type SitesDeps } from "./answers.ts";
@@ -46,6 +46,10 @@ async function checkReplicas(
   const { store } = deps;
   const { view } = store;
   const tasks = view.tasksOfService(service.id).filter(task => isServing(view, task));
+  // If a version closes connections on purpose, all its replicas do, and none is ejected.
+  const isOneVersion = tasks.every(task =>
+    sameTasks(specOfTask(view, task)?.spec ?? service.spec, service.spec),
+  );
   const turns = new Semaphore({ slots: ASKED_AT_ONCE });
   const failureOf = async (task: Task): Promise<string | null> => {
     // Tasks of two versions need not have the same ports.
@@ -53,7 +57,9 @@ async function checkReplicas(
     const checks = siteChecks(view, sameTasks(own, service.spec) ? service.spec : own);
     if (tasks.length < 2 || checks.length === 0) return "";
     const answers = await turns.use(signal, () => askTask(deps, task, checks, signal));
-    const failed = answers?.find(({ status }) => !isAnswer(status));
+    const failed = answers?.find(
+      ({ status }) => !isAnswer(status) || (status === CLOSED && isOneVersion),
+    );
     return answers && (failed ? answerText(failed.check, failed.status) : "");
   };
   const replicas = await Promise.all(

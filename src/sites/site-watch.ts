@@ -38,9 +38,9 @@ export async function watchSites(deps: SitesDeps, signal: AbortSignal): Promise<
       }
     });
   };
-  const onSuspicion = ({ id }: Service): void =>
+  const checkReplicas = ({ id }: Service): void =>
     start(`replicas ${id}`, inner => watchReplicas(deps, id, inner));
-  const traffic = new TrafficWatch({ ...deps, onSuspicion });
+  const traffic = new TrafficWatch({ ...deps, checkReplicas });
   const onService = (service: Service | undefined): void => {
     if (service === undefined) return;
     const key = `update ${service.id} ${service.specVersion}`;
@@ -66,7 +66,7 @@ export async function watchSites(deps: SitesDeps, signal: AbortSignal): Promise<
   for (const release of view.table("releases").all()) onRelease(release);
   for (const service of view.table("services").all()) {
     onService(service);
-    if (hasEjected(view, service.id)) onSuspicion(service);
+    if (hasEjected(view, service.id)) checkReplicas(service);
   }
   try {
     await group.ended();

@@ -6,28 +6,28 @@ import { onChanges } from "../state/on-changes.ts";
 import type { SitesDeps } from "./answers.ts";
 import { ReleaseCounts } from "./core/release-counts.ts";
 
-const ROUND_MS = 10_000;
+const POLL_MS = 10_000;
 /** Open requests are often just long ones, such as WebSockets. So they cause fewer checks than errors do. */
-const PILE_CHECK_MS = 20_000;
+const BACKLOG_CHECK_INTERVAL_MS = 20_000;
 
 /** Counts the traffic of all hosts for releases, and has the replicas of failing sites checked. */
 export class TrafficWatch {
-  readonly #deps: SitesDeps & { readonly onSuspicion: (service: Service) => void };
+  readonly #deps: SitesDeps & { readonly checkReplicas: (service: Service) => void };
   readonly #counts = new ReleaseCounts();
   /** By service id. Null until a host has reported. */
-  #seen: ReadonlyMap<string, SeenTraffic> | null = null;
-  #seenAtMs = 0;
-  readonly #checkedAtMs = new Map<string, number>();
+  #traffic: ReadonlyMap<string, SeenTraffic> | null = null;
+  #polledAtMs = 0;
+  readonly #replicasCheckedAtMs = new Map<string, number>();
 
-  constructor(deps: SitesDeps & { readonly onSuspicion: (service: Service) => void }) {
+  constructor(deps: SitesDeps & { readonly checkReplicas: (service: Service) => void }) {
     this.#deps = deps;
   }
 
-  /** Null while it is not known. */
+  /** The recent requests to the service's sites. Null until a host has reported. */
   of(serviceId: string): SeenTraffic | null {
-    if (this.#seen === null) return null;
-    const seen = this.#seen.get(serviceId) ?? joinTraffic([]);
-    const ageMs = this.#deps.clock.monoMs() - this.#seenAtMs;
+    if (this.#traffic === null) return null;
+    const seen = this.#traffic.get(serviceId) ?? joinTraffic([]);
+    const ageMs = this.#deps.clock.monoMs() - this.#polledAtMs;
     return { ...seen, failures: seen.failures.map(one => ({ ...one, agoMs: one.agoMs + ageMs })) };
   }
 
@@ -35,8 +35,8 @@ export class TrafficWatch {
     const { store } = this.#deps;
     const step = async (): Promise<number | null> => {
       if (store.view.table("edge").size === 0) return null;
-      await this.#round(signal);
-      return ROUND_MS;
+      await this.#poll(signal);
+      return POLL_MS;
     };
     await onChanges(
       { tables: ["edge"], failure: "cannot watch the traffic of sites", step },
@@ -45,26 +45,30 @@ export class TrafficWatch {
     );
   }
 
-  async #round(signal: AbortSignal): Promise<void> {
+  async #poll(signal: AbortSignal): Promise<void> {
     const { store, carrier, clock } = this.#deps;
     const { view } = store;
     const reports = await askReports(view, carrier, signal);
     if (reports.size === 0) return;
     const routes = new HostRoutes(view);
     const ownerOf = (site: string): Service | undefined => routes.ownerOf(site);
-    const before = this.#seen;
+    const before = this.#traffic;
     const byService = groupBy([...reports.values()].flat(), ({ site }) => ownerOf(site)?.id ?? "");
-    this.#seen = new Map([...byService].map(([id, own]) => [id, joinTraffic(own)]));
-    this.#seenAtMs = clock.monoMs();
-    for (const [id, atMs] of this.#checkedAtMs)
-      if (this.#seenAtMs - atMs >= PILE_CHECK_MS) this.#checkedAtMs.delete(id);
-    for (const [id, { total, isPilingUp }] of this.#seen) {
+    this.#traffic = new Map([...byService].map(([id, own]) => [id, joinTraffic(own)]));
+    this.#polledAtMs = clock.monoMs();
+    for (const [id, atMs] of this.#replicasCheckedAtMs)
+      if (this.#polledAtMs - atMs >= BACKLOG_CHECK_INTERVAL_MS)
+        this.#replicasCheckedAtMs.delete(id);
+    for (const [id, { total, isPilingUp }] of this.#traffic) {
       const service = view.table("services").get(id);
       const hasErrors = total.errors !== (before?.get(id)?.total.errors ?? 0);
-      if (service === undefined || !(hasErrors || (isPilingUp && !this.#checkedAtMs.has(id))))
+      if (
+        service === undefined ||
+        !(hasErrors || (isPilingUp && !this.#replicasCheckedAtMs.has(id)))
+      )
         continue;
-      this.#checkedAtMs.set(id, this.#seenAtMs);
-      this.#deps.onSuspicion(service);
+      this.#replicasCheckedAtMs.set(id, this.#polledAtMs);
+      this.#deps.checkReplicas(service);
     }
     this.#counts.add(view, reports, ownerOf);
     const changes = this.#counts.take(view, clock.nowMs());

@@ -160,10 +160,8 @@ export class Agent implements AgentPort {
     { taskId, checks, limitMs }: Question<"site-answers">,
     signal: AbortSignal,
   ): Promise<{ readonly statuses: readonly number[] }> {
-    const pid = this.#runners.get(taskId)?.pid ?? 0;
-    return {
-      statuses: pid === 0 ? [] : await siteStatuses({ pid, checks, limitMs }, this.#deps, signal),
-    };
+    const target = this.#runners.get(taskId)?.siteTarget ?? null;
+    return { statuses: await siteStatuses({ target, checks, limitMs }, this.#deps, signal) };
   }
 
   /** The networks that the host used when it was last described. */

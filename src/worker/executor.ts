@@ -77,8 +77,8 @@ export interface Executor {
    * good answer in time.
    */
   ask(pid: number, target: CheckTarget, signal: AbortSignal): Promise<void>;
-  /** Requests a site from the container of that process. Resolves with the status, or rejects. */
-  requestSite(pid: number, check: SiteCheck, signal: AbortSignal): Promise<number>;
+  /** Requests a site from a task. Resolves with the status, or rejects. */
+  requestSite(target: SiteTarget, check: SiteCheck, signal: AbortSignal): Promise<number>;
   /** Whether the container's process has certainly ended. This needs no Engine, and never rejects. */
   hasEnded(pid: number, containerId: string): Promise<boolean>;
   /** The TCP ports on which the container of that process accepts clients, in ascending order. */
@@ -99,4 +99,10 @@ export interface Executor {
    * newline.
    */
   logs(containerId: string, options: LogReadOptions, signal: AbortSignal): AsyncIterable<LogRecord>;
+}
+
+/** A process of a task, and the address at which the reverse proxy reaches the task. */
+export interface SiteTarget {
+  readonly pid: number;
+  readonly address: string;
 }

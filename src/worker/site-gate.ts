@@ -12,7 +12,7 @@ import {
   SLOW_ANSWER_MS,
 } from "../model/state/site-check.ts";
 import type { CheckStatus } from "./core/check-tally.ts";
-import type { Executor } from "./executor.ts";
+import type { Executor, SiteTarget } from "./executor.ts";
 
 const RETRY: BackoffOptions = { baseMs: 100, maxMs: 1_000 };
 
@@ -22,19 +22,22 @@ export interface SiteDeps {
   readonly logger: Logger;
 }
 
-/** The status for each check. */
+interface SiteRequests {
+  /** Null while the task cannot be asked. */
+  readonly target: SiteTarget | null;
+  readonly checks: readonly SiteCheck[];
+}
+
+/** The status for each check. None without a target. */
 export function siteStatuses(
-  {
-    pid,
-    checks,
-    limitMs,
-  }: { readonly pid: number; readonly checks: readonly SiteCheck[]; readonly limitMs: number },
+  { target, checks, limitMs }: SiteRequests & { readonly limitMs: number },
   { executor, clock, logger }: SiteDeps,
   signal: AbortSignal,
 ): Promise<readonly number[]> {
+  if (target === null) return Promise.resolve([]);
   const statusOf = (check: SiteCheck): Promise<number> =>
     withDeadline(clock, "a request", limitMs, signal, inner =>
-      executor.requestSite(pid, check, inner),
+      executor.requestSite(target, check, inner),
     ).catch((error: unknown) => {
       logger.debug("a site gives no answer", { site: check.site, error: errorMessage(error) });
       return NO_ANSWER;
@@ -45,32 +48,32 @@ export function siteStatuses(
 /** Keeps a new task from being ready until it has answered its sites once. */
 export class SiteGate {
   readonly #deps: SiteDeps & { readonly onChange: () => void };
-  #asked: { readonly pid: number; readonly checks: readonly SiteCheck[] } = { pid: 0, checks: [] };
+  #asked: SiteRequests = { target: null, checks: [] };
   #asking: AbortController | null = null;
   #timer: Timer | undefined;
   /** Empty once the task has answered; null before the first result. */
-  #why: string | null = null;
+  #failure: string | null = null;
 
   constructor(deps: SiteDeps & { readonly onChange: () => void }) {
     this.#deps = deps;
   }
 
-  /** Asks this process from now on. With 0, or without checks, it stops. */
-  follow(pid: number, checks: readonly SiteCheck[]): void {
-    if (deepEqual({ pid, checks }, this.#asked)) return;
-    this.#asked = { pid, checks };
-    this.#why = null;
+  /** Asks this target from now on. With null, or without checks, it stops. */
+  follow(target: SiteTarget | null, checks: readonly SiteCheck[]): void {
+    if (deepEqual({ target, checks }, this.#asked)) return;
+    this.#asked = { target, checks };
+    this.#failure = null;
     this.#asking?.abort();
     this.#timer?.cancel();
-    this.#asking = pid !== 0 && checks.length > 0 ? new AbortController() : null;
+    this.#asking = target !== null && checks.length > 0 ? new AbortController() : null;
     if (this.#asking !== null) void this.#ask(0, this.#asking.signal);
   }
 
   /** Adds the gate to the result of the task's other checks. */
   after(status: CheckStatus): CheckStatus {
-    const isOpen = this.#asked.checks.length === 0 || this.#why === "";
-    if (isOpen || !status.isReady || !status.isLive) return status;
-    return { ...status, isReady: false, why: this.#why ?? "", isAwaitingSites: true };
+    const hasPassed = this.#asked.checks.length === 0 || this.#failure === "";
+    if (hasPassed || !status.isReady || !status.isLive) return status;
+    return { ...status, isReady: false, why: this.#failure ?? "", isAwaitingSites: true };
   }
 
   async #ask(attempt: number, signal: AbortSignal): Promise<void> {
@@ -82,7 +85,7 @@ export class SiteGate {
     if (signal.aborted) return;
     const at = statuses.findIndex(status => !isAnswer(status));
     const failed = this.#asked.checks[at];
-    this.#why = failed === undefined ? "" : answerText(failed, statuses[at] ?? NO_ANSWER);
+    this.#failure = failed === undefined ? "" : answerText(failed, statuses[at] ?? NO_ANSWER);
     this.#deps.onChange();
     if (failed === undefined) return;
     const again = (): void => void this.#ask(attempt + 1, signal);

@@ -31,7 +31,7 @@ import {
   type StepKind,
 } from "./core/task-machine.ts";
 import type { TaskWork } from "./core/task-work.ts";
-import type { ContainerEvent, ContainerRef, Executor } from "./executor.ts";
+import type { ContainerEvent, ContainerRef, Executor, SiteTarget } from "./executor.ts";
 import type { FormerWriters } from "./former-writers.ts";
 import { GracefulStop, stopGraceMs } from "./graceful-stop.ts";
 import type { LocalStore, TaskRecord } from "./local-store.ts";
@@ -153,6 +153,12 @@ export class TaskRunner implements Partner {
 
   get pid(): number {
     return this.#pid;
+  }
+
+  /** Null without a process. The first network of a site's task is the ingress network. */
+  get siteTarget(): SiteTarget | null {
+    const { addr } = byFamily(this.#record.assigned.task.networks[0]?.addresses ?? []);
+    return this.#pid === 0 || !addr ? null : { pid: this.#pid, address: addr };
   }
 
   /** The container with the task's log. Empty until it has started, null if it never will. */
@@ -295,7 +301,7 @@ export class TaskRunner implements Partner {
     } finally {
       this.#checks.follow(0);
       this.#listening.follow(0);
-      this.#sites.follow(0, []);
+      this.#sites.follow(null, []);
       signal.removeEventListener("abort", onAbort);
     }
   }
@@ -375,7 +381,10 @@ export class TaskRunner implements Partner {
     // A program gets no request before it says that it is ready.
     const isDue = !isStopping && container?.health !== "starting" && this.#ownChecks().isReady;
     const { awaitedAnswers = [] } = this.#record.assigned.task;
-    this.#sites.follow(isDue ? this.#pid : 0, status.state === "running" ? [] : awaitedAnswers);
+    this.#sites.follow(
+      isDue ? this.siteTarget : null,
+      status.state === "running" ? [] : awaitedAnswers,
+    );
   }
 
   #ownChecks(): CheckStatus {

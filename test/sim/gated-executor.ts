@@ -10,6 +10,7 @@ import type {
   Executor,
   ExecutorEvent,
   LogReadOptions,
+  SiteTarget,
 } from "../../src/worker/executor.ts";
 import type { SimProcess } from "./process.ts";
 
@@ -47,8 +48,8 @@ export class GatedExecutor implements Executor {
   ask(pid: number, target: CheckTarget, signal: AbortSignal): Promise<void> {
     return this.#gate(this.#engine.ask(pid, target, signal));
   }
-  requestSite(pid: number, check: SiteCheck, signal: AbortSignal): Promise<number> {
-    return this.#gate(this.#engine.requestSite(pid, check, signal));
+  requestSite(target: SiteTarget, check: SiteCheck, signal: AbortSignal): Promise<number> {
+    return this.#gate(this.#engine.requestSite(target, check, signal));
   }
   hasEnded(pid: number, containerId: string): Promise<boolean> {
     return this.#gate(this.#engine.hasEnded(pid, containerId));

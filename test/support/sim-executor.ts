@@ -22,6 +22,7 @@ import type {
   Executor,
   ExecutorEvent,
   LogReadOptions,
+  SiteTarget,
 } from "../../src/worker/executor.ts";
 
 /** What a simulated container does and how long the Engine takes over it. */
@@ -289,7 +290,7 @@ export class SimExecutor implements Executor {
     throw new SwarmError("failed_precondition", "nothing listens there");
   }
 
-  async requestSite(pid: number, _check: SiteCheck, signal: AbortSignal): Promise<number> {
+  async requestSite({ pid }: SiteTarget, _check: SiteCheck, signal: AbortSignal): Promise<number> {
     await this.#call("requestSite", CALL_MS, signal);
     const asked = [...this.#containers.values()].find(({ view }) => view.pid === pid);
     return (asked?.behaviour ?? SIM_BEHAVIOUR).siteStatus();

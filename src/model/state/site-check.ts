@@ -24,11 +24,26 @@ export const SLOW_ANSWER_MS = 30_000;
 /** In place of an HTTP status. */
 export const NO_ANSWER = 0;
 
+/** The server has accepted the request, and closed the connection. nginx has this number for it. */
+export const CLOSED = 444;
+/** The redirects never end. COMPAT(0.6): its leader takes every number above 505 for an error. */
+export const REDIRECT_LOOP = 1_000;
+
+export function isSuccessStatus(status: number): boolean {
+  return status >= 200 && status < 300;
+}
+
+/** A refusal is an answer, because a release may close a page on purpose. */
+export function isRefusal(status: number): boolean {
+  return status >= 400 && status < 500;
+}
+
 /** Clients cause 501 and 505. Redirects, 401 and 404 are answers. */
 export function isErrorStatus(status: number): boolean {
   return status >= 500 && status !== 501 && status !== 505;
 }
 
+/** Whether the status shows a working program. Silence, a server error and a loop do not. */
 export function isAnswer(status: number): boolean {
   return status !== NO_ANSWER && !isErrorStatus(status);
 }
@@ -39,7 +54,9 @@ export function mayBeStarting(status: number): boolean {
 }
 
 /** Without the path of the label, which can have a token. */
-export function answerText({ site }: SiteCheck, status: number): string {
+export function answerText({ site }: Pick<SiteCheck, "site">, status: number): string {
+  if (status === CLOSED) return `${site} closes the connection`;
+  if (status === REDIRECT_LOOP) return `${site} redirects in a loop`;
   return `${site} ${status === NO_ANSWER ? SILENCE : `answers with ${status}`}`;
 }
 
@@ -51,6 +68,8 @@ export function saysNoAnswer(text: string): boolean {
 export interface ReleaseSites {
   /** The routes that answered at its start. */
   readonly answered: readonly string[];
+  /** The routes among them that gave 2xx. COMPAT(0.6): absent. */
+  readonly succeeded?: readonly string[];
   /** The share of errors that visitors got before it, by the name of the service. */
   readonly errorShares: Readonly<Record<string, number>>;
   /** The release waits for the answers at its end. */

@@ -42,6 +42,7 @@ import type {
   Executor,
   ExecutorEvent,
   LogReadOptions,
+  SiteTarget,
 } from "../executor.ts";
 import type { KeptLogs, ReadTail } from "../logs/kept-logs.ts";
 import type { PreparedNetworks, TaskNetworks } from "../networks.ts";
@@ -437,8 +438,8 @@ export class DockerExecutor implements Executor {
     return askContainer(pid, target, this.#clock, signal);
   }
 
-  requestSite(pid: number, check: SiteCheck, signal: AbortSignal): Promise<number> {
-    return requestSite(pid, check, signal);
+  requestSite(target: SiteTarget, check: SiteCheck, signal: AbortSignal): Promise<number> {
+    return requestSite(target, check, signal);
   }
 
   hasEnded(pid: number, containerId: string): Promise<boolean> {

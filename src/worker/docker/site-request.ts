@@ -3,25 +3,34 @@ import { connect as connectHttp2 } from "node:http2";
 import type { Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { withSignal } from "../../base/async.ts";
-import { NO_ANSWER, type SiteCheck } from "../../model/state/site-check.ts";
-import { connectToContainer } from "./container-port.ts";
+import { CLOSED, NO_ANSWER, REDIRECT_LOOP, type SiteCheck } from "../../model/state/site-check.ts";
+import { connectTcp } from "../../sockets/network-namespace.ts";
+import type { SiteTarget } from "../executor.ts";
 
 /** An address for documentation (RFC 5737), because programs give visitors from localhost more rights. */
 const CLIENT = "192.0.2.1";
 const REDIRECTS = [301, 302, 303, 307, 308];
-const REDIRECTS_MAX = 5;
+/** Browsers give up after this many. */
+const REDIRECTS_MAX = 20;
 
 interface Reply {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
 }
 
+const CLOSED_REPLY: Reply = { status: CLOSED, headers: {} };
+
 /** Resolves with the status of the answer, without reading its body. Rejects if there is none. */
-export function requestSite(pid: number, check: SiteCheck, signal: AbortSignal): Promise<number> {
-  return finalStatus(() => connectToContainer(pid, check.port, signal), check, signal);
+export function requestSite(
+  { pid, address }: SiteTarget,
+  check: SiteCheck,
+  signal: AbortSignal,
+): Promise<number> {
+  const endpoint = { host: address, port: check.port };
+  return finalStatus(() => connectTcp(`/proc/${pid}/ns/net`, endpoint, signal), check, signal);
 }
 
-/** Follows the redirects that stay on the route. Any other one is an answer, and so is a loop. */
+/** Follows the redirects that stay on the route. Any other redirect is an answer. */
 export async function finalStatus(
   connect: () => Promise<Socket>,
   check: SiteCheck,
@@ -31,25 +40,33 @@ export async function finalStatus(
   const cookies = new Map<string, string>();
   const cookie = (): string => [...cookies.values()].join("; ");
   let asked = check;
-  for (let count = 0; ; count += 1) {
-    const sent = cookie();
-    const reply = await requestOnce(await connect(), asked, sent, signal);
+  const send = async (): Promise<Reply> => requestOnce(await connect(), asked, cookie(), signal);
+  const visited = new Set<string>();
+  let wantsHttp = false;
+  for (;;) {
+    visited.add(`${asked.path} ${cookie()}`);
+    const first = await send();
+    // A program that the request has crashed closes the connection too, but accepts no other.
+    const reply = first.status === CLOSED ? await send() : first;
     for (const line of reply.headers["set-cookie"] ?? []) {
       const [pair, name] = /^([\w.!#$%&'*+^`|~-]+)=[ -:<-~]*/.exec(line) ?? [];
       if (pair !== undefined && name !== undefined) cookies.set(name, pair);
     }
-    const path = redirectPath(asked, reply);
-    const isRepeated = path === asked.path && cookie() === sent;
-    if (path === null || isRepeated || count === REDIRECTS_MAX) return reply.status;
-    asked = { ...check, path };
+    const url = redirectTarget(asked, reply);
+    if (url === null) return reply.status;
+    asked = { ...check, path: url.pathname + url.search };
+    wantsHttp ||= url.protocol === "http:";
+    // The check always claims HTTPS, so a visitor who follows to HTTP may get another answer.
+    if (visited.has(`${asked.path} ${cookie()}`) || visited.size > REDIRECTS_MAX)
+      return wantsHttp ? reply.status : REDIRECT_LOOP;
   }
 }
 
 /** Null unless the reply is a redirect that the proxy would send to the same route. */
-function redirectPath(
+function redirectTarget(
   { site, host, path, otherPaths = [] }: SiteCheck,
   { status, headers: { location } }: Reply,
-): string | null {
+): URL | null {
   if (!REDIRECTS.includes(status) || location === undefined) return null;
   // Node.js reads headers as Latin-1, and browsers read this one as UTF-8.
   const [target, base] = [Buffer.from(location, "latin1").toString(), `https://${host}${path}`];
@@ -58,7 +75,7 @@ function redirectPath(
   const isBelow = (above: string): boolean => `${url.pathname}/`.startsWith(`${above}/`);
   const isSameHost = /^https?:$/.test(url.protocol) && url.host === host;
   const isSameRoute = isBelow(site.replace(/^[^/]*/, "")) && !otherPaths.some(isBelow);
-  return isSameHost && isSameRoute ? url.pathname + url.search : null;
+  return isSameHost && isSameRoute ? url : null;
 }
 
 async function requestOnce(
@@ -94,16 +111,21 @@ function byHttp1(
   { host, path, protocol }: SiteCheck,
   headers: Headers,
 ): Promise<Reply> {
+  let isEstablished = protocol !== "https";
   const createConnection = (): Socket =>
     protocol === "https"
-      ? connectTls({ socket, servername: host, rejectUnauthorized: false })
+      ? connectTls({ socket, servername: host, rejectUnauthorized: false }, () => {
+          isEstablished = true;
+        })
       : socket;
   return new Promise((resolve, reject) => {
     request({ createConnection, path, headers: { ...headers, host }, insecureHTTPParser: true })
       .on("response", answer =>
         resolve({ status: answer.statusCode ?? NO_ANSWER, headers: answer.headers }),
       )
-      .on("error", reject)
+      .on("error", (error: NodeJS.ErrnoException) =>
+        isEstablished && error.code === "ECONNRESET" ? resolve(CLOSED_REPLY) : reject(error),
+      )
       .end();
   });
 }
@@ -112,13 +134,18 @@ function byHttp1(
 function byHttp2(socket: Socket, { host, path }: SiteCheck, headers: Headers): Promise<Reply> {
   const session = connectHttp2(`http://${host}`, { createConnection: () => socket });
   return new Promise<Reply>((resolve, reject) => {
+    let isEstablished = false;
+    const onEnd = (error: Error): void => (isEstablished ? resolve(CLOSED_REPLY) : reject(error));
     session
+      .on("remoteSettings", () => {
+        isEstablished = true;
+      })
       .on("error", reject)
       .request({ ...headers, ":path": path })
       .on("response", answer =>
         resolve({ status: answer[":status"] ?? NO_ANSWER, headers: answer }),
       )
-      .on("error", reject)
-      .on("close", () => reject(new Error("the stream was closed without an answer")));
+      .on("error", onEnd)
+      .on("close", () => onEnd(new Error("the stream was closed without an answer")));
   }).finally(() => session.destroy());
 }

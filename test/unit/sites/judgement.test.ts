@@ -1,6 +1,6 @@
 import t from "tap";
 import { releasesOf } from "../../../src/model/state/releases.ts";
-import { NO_ANSWER } from "../../../src/model/state/site-check.ts";
+import { CLOSED, NO_ANSWER, REDIRECT_LOOP } from "../../../src/model/state/site-check.ts";
 import { wrongVerdicts } from "../../sim/sites/good-releases.ts";
 import { SiteWorld } from "../../sim/sites/world.ts";
 
@@ -61,14 +61,29 @@ t.test("a program that is starting has until the deadline", async t => {
   t.equal(world.release?.state, "rolled back");
 });
 
-t.test("redirects, 401 and 404 are answers", async t => {
+t.test("redirects and refusals are answers, and a page that is newly refused is named", async t => {
   const world = await shop();
-  for (const status of [302, 401, 404]) {
+  for (const [status, notes] of [
+    [400, ["shop.example.com answers with 400, unlike before the release"]],
+    [401, []],
+    [200, []],
+    [302, []],
+    [200, []],
+    [CLOSED, ["shop.example.com closes the connection, unlike before the release"]],
+  ] as const) {
     world.programs.set(`app:${status}`, () => status);
     await world.deploy({ image: `app:${status}` });
     await world.finish();
-    t.equal(world.release?.state, "deployed");
+    t.strictSame([world.release?.state, world.release?.sites?.notes], ["deployed", notes]);
   }
+});
+
+t.test("a release that redirects in a loop returns", async t => {
+  const world = await shop();
+  world.programs.set("app:loop", () => REDIRECT_LOOP);
+  await world.deploy({ image: "app:loop" });
+  await world.finish();
+  t.match(world.release, { state: "rolled back", failure: { reason: /redirects in a loop/ } });
 });
 
 t.test("a new backend that breaks an unchanged site returns", async t => {

@@ -13,15 +13,17 @@ import type { SeenTraffic } from "./site-traffic.ts";
 
 const WINDOW_MS = TRAFFIC_MINUTES * MS_PER_MINUTE;
 const FAILURES_MIN = 8;
-/** So that it takes three clients. */
-const FAILURES_OF_CLIENT = 3;
-/** Shorter bursts come with restarts. */
-const LASTING_MS = 15_000;
+/** With this cap, only three or more clients together reach `FAILURES_MIN`. */
+const COUNTED_PER_CLIENT_MAX = 3;
+/** An ordinary restart causes shorter bursts of errors. */
+const DURATION_MIN_MS = 15_000;
 /** Errors that have stopped for this long are over. */
-const OVER_MS = 2 * MS_PER_MINUTE;
+const ENDED_AFTER_MS = 2 * MS_PER_MINUTE;
 const RISE_FACTOR = 4;
-/** A lower share is never a problem, and a higher one always. */
-const [SHARE_MIN, SHARE_ALWAYS] = [0.02, 0.1];
+/** A lower share of errors is never a problem. */
+const SHARE_MIN = 0.02;
+/** This share of errors is a problem even if it is usual for the site. */
+const SHARE_ALWAYS = 0.1;
 const PATHS_NAMED = 3;
 
 export function shareOf({ requests, errors }: Traffic): number {
@@ -35,18 +37,18 @@ function usualShare({ total, requests, errors }: SeenTraffic): number {
 
 function isLasting(failures: readonly Failure[]): boolean {
   const ages = failures.map(({ agoMs }) => agoMs).sort((a, b) => a - b);
-  const [newestMs = OVER_MS] = ages;
-  return newestMs < OVER_MS && (ages.at(-1) ?? 0) - newestMs >= LASTING_MS;
+  const [newestMs = ENDED_AFTER_MS] = ages;
+  return newestMs < ENDED_AFTER_MS && (ages.at(-1) ?? 0) - newestMs >= DURATION_MIN_MS;
 }
 
-/** Their number, with few for each client. */
-function weightOf(failures: readonly Failure[]): number {
+/** The number of failures, in which each client counts only a few times. */
+function cappedCount(failures: readonly Failure[]): number {
   const byClient = [...groupBy(failures, ({ client }) => client).values()];
-  return byClient.reduce((sum, own) => sum + Math.min(own.length, FAILURES_OF_CLIENT), 0);
+  return byClient.reduce((sum, own) => sum + Math.min(own.length, COUNTED_PER_CLIENT_MAX), 0);
 }
 
 export function isFromSeveralClients(failures: readonly Failure[]): boolean {
-  return weightOf(failures) >= FAILURES_MIN && isLasting(failures);
+  return cappedCount(failures) >= FAILURES_MIN && isLasting(failures);
 }
 
 /** A single client counts if it is the only one and mostly succeeds, as a proxy in front does. */
@@ -77,7 +79,7 @@ export function newFailures(
   const since = traffic.failures.filter(({ agoMs, isOfProxy }) => agoMs < ageMs && !isOfProxy);
   // One client's many errors must not count. But a full sample shows only a part of the errors.
   const isFull = since.length >= FAILURES_OF_SITE_MAX;
-  const errors = isFull || !traffic.hasClients ? traffic.errors : weightOf(since);
+  const errors = isFull || !traffic.hasClients ? traffic.errors : cappedCount(since);
   const requests = traffic.requests * (isFull ? 1 : Math.min(1, ageMs / WINDOW_MS));
   const isMore = errors >= requests * Math.max(SHARE_MIN, RISE_FACTOR * shareBefore);
   return isMore && isEvidence(since, traffic) ? since : [];
