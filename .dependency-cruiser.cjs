@@ -1,5 +1,5 @@
 /** The architecture as rules: a rule that nothing enforces decays. See docs/architecture.md. */
-const CORE = "^(src/[^/]+|cli/(compose|compose-file|from-swarm|hosts))/core/";
+const CORE = "^(src/[^/]+|cli/(compose|compose-file|from-swarm|hosts|outcome))/core/";
 const FOUNDATION = "^src/(base|model)/";
 const COMPOSE_READER = "^cli/(compose-file|stack/requests)/";
 

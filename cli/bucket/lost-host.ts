@@ -9,9 +9,10 @@ import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE, faultText } from "../errors.ts";
 import { parseAt, whenText } from "../format/backup-times.ts";
 import { formatTable } from "../format/table.ts";
+import { reportsBefore } from "../outcome/reports.ts";
+import { awaitOutcome } from "../outcome/wait.ts";
 import type { ApiNode, ApiService } from "../types.ts";
 import { followMoves, isOpen, type MoveFlags } from "../volume/moves.ts";
-import { untilRunning } from "../volume/restored-services.ts";
 
 /** `swarmd volume restore NODE`. Each volume goes through a single restore, with its guards. */
 
@@ -107,6 +108,8 @@ export class LostHost {
       context.out(`Make sure that ${this.#ref} is off: it may still run the old containers.\n`);
       if (flags.yes !== true) await confirm(context, "Continue?");
     }
+    const services = lost.flatMap(({ users = [] }) => users);
+    const before = await reportsBefore(context, { services });
     await this.#each(await this.#byProject(due), async project => {
       for (const step of project) {
         // A restore would bring the volume that has failed along, perhaps with other data than planned.
@@ -118,12 +121,11 @@ export class LostHost {
           );
       }
     });
-    if (failures.size === 0)
-      return untilRunning(
-        context,
-        lost.flatMap(({ users = [] }) => users),
-        flags,
-      );
+    if (failures.size === 0) {
+      const afterwards =
+        "The data is restored. For an earlier backup: swarmd volume restore VOLUME --at TIME";
+      return awaitOutcome(context, { kind: "restore", services, before }, { ...flags, afterwards });
+    }
     const lines = [...failures].map(([{ name }, why]) => `${name} is not restored: ${why}`);
     if (due.some(({ volume }) => failures.has(volume)))
       lines.push("To try these again, repeat the command");

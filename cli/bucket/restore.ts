@@ -8,8 +8,16 @@ import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
 import { parseAt, whenText } from "../format/backup-times.ts";
-import { followMoves, isOpen, type MoveFlags, otherCopyAdvice } from "../volume/moves.ts";
-import { untilRunning } from "../volume/restored-services.ts";
+import { NO_REPORTS } from "../outcome/core/operation.ts";
+import { reportsBefore } from "../outcome/reports.ts";
+import { awaitOutcome } from "../outcome/wait.ts";
+import {
+  followMoves,
+  isOpen,
+  type MoveFlags,
+  replacedDataAdvice,
+  START_LIMIT,
+} from "../volume/moves.ts";
 import { bodyOf } from "./recovery-file.ts";
 
 const RESTORE = "POST /swarmd/v1/bucket/volumes/{name}/restore";
@@ -66,6 +74,8 @@ export async function restoreVolume(
     });
   const at = flags.at === undefined ? 0 : parseAt(flags.at, context.nowMs());
   let restore = await request(node, at, true);
+  const { services } = restore;
+  const before = flags.detach === true ? NO_REPORTS : await reportsBefore(context, { services });
   if (flags.yes === true) {
     checkObvious(restore, `swarmd volume restore ${name} ${node}`.trim(), context.nowMs());
     restore = await request(node, at, false);
@@ -78,13 +88,14 @@ export async function restoreVolume(
     restore = await request(node || restore.to, at || shownMs, false);
   }
   if (flags.detach === true) return;
-  await followMoves(context, [restore], flags);
+  const moves = await followMoves(context, [restore], flags);
   const kept = restore.volumes.flatMap(({ keptAs }) =>
     keptAs === "" ? [] : `${restore.to}/${keptAs}`,
   );
   if (kept.length > 0)
     context.out(`The replaced data stays until you run: swarmd volume rm ${kept.join(" ")}\n`);
-  await untilRunning(context, restore.services, flags, node && otherCopyAdvice(name));
+  const afterwards = `The data is restored.\n${replacedDataAdvice(moves)}`;
+  await awaitOutcome(context, { kind: "restore", services, before }, { ...flags, afterwards });
 }
 
 export interface Addresses {
@@ -139,6 +150,8 @@ export async function restoreAll(context: CliContext): Promise<void> {
   const open = unmet.map(({ service, constraints }) => {
     return `no node meets the constraints of ${service}: ${constraints.join(", ")}`;
   });
+  const before = await reportsBefore(context);
+  const services: string[] = [];
   const done = new Set<string>();
   for (const volume of lost) {
     const { name } = volume;
@@ -151,6 +164,7 @@ export async function restoreAll(context: CliContext): Promise<void> {
       const restore = running ?? (await client.own(RESTORE, { params: { name } }));
       if ("silentHosts" in restore) context.out(offerText(restore, context.nowMs()));
       await followMoves(context, [restore]);
+      services.push(...restore.services);
       for (const one of restore.volumes) done.add(typeof one === "string" ? one : one.name);
     } catch (error) {
       open.push(`volume ${name} is not restored: ${faultText(error)}`);
@@ -160,8 +174,14 @@ export async function restoreAll(context: CliContext): Promise<void> {
   context.out(
     "This cluster writes nothing to the bucket. Unless this is a drill, run: swarmd bucket resume\n",
   );
-  if (open.length === 0) return;
-  throw new CliError(`${open.join("\n")}\nFix this, and then run: swarmd bucket restore`);
+  if (open.length > 0)
+    throw new CliError(`${open.join("\n")}\nFix this, and then run: swarmd bucket restore`);
+  const afterwards = "The volumes are restored. See: swarmd status";
+  await awaitOutcome(
+    context,
+    { kind: "restore", services, before },
+    { afterwards, timeout: START_LIMIT },
+  );
 }
 
 function checkRestorable({

@@ -12,7 +12,7 @@ import { freeInodes, freeSpace } from "../format/disk.ts";
 import { inspectObjects } from "../format/inspect.ts";
 import { type Column, printList } from "../format/list.ts";
 import { prettyNode } from "../format/pretty-node.ts";
-import { replicasOn, untilEmpty } from "../node/drain.ts";
+import { awaitDrain, prepareDrain } from "../node/drain.ts";
 import { refuseTies, servicesTiedTo } from "../node/tied-services.ts";
 import { readNode, resolveSelf, setRole, updateNode } from "../node/update.ts";
 import { printTasks } from "../tasks.ts";
@@ -114,7 +114,8 @@ interface DrainFlags {
 async function drain(context: CliContext, ref: string, flags: DrainFlags): Promise<void> {
   const client = context.client();
   const node = await readNode(client, ref);
-  const replicas = await replicasOn(context, node);
+  const waits = flags.wait === true || flags.timeout !== undefined;
+  const prepared = waits ? await prepareDrain(context, node) : null;
   if (flags.moveData === true) {
     const tied = await servicesTiedTo(context, node.ID);
     refuseTies(
@@ -127,10 +128,11 @@ async function drain(context: CliContext, ref: string, flags: DrainFlags): Promi
   await confirmDrain(context, node.ID, flags.yes === true);
   await updateNode(client, node.ID, spec => ({ ...spec, Availability: "drain" }));
   context.out(`${ref}\n`);
-  if (flags.wait !== true && flags.timeout === undefined) return;
-  await untilEmpty(context, node, replicas, flags.timeout);
+  if (prepared === null) return;
   const name = node.Description?.Hostname ?? node.ID;
   const back = `swarmd node update --availability active ${name}`;
+  const afterwards = `Draining continues in the background. To undo it: ${back}`;
+  await awaitDrain(context, prepared, { timeout: flags.timeout, afterwards });
   context.out(`${name} no longer runs any tasks. After your work: ${back}\n`);
 }
 

@@ -11,6 +11,8 @@ import { timeoutFlag } from "../follow.ts";
 import { ago } from "../format/human.ts";
 import { inspectObjects } from "../format/inspect.ts";
 import { type Column, printList } from "../format/list.ts";
+import { NO_REPORTS } from "../outcome/core/operation.ts";
+import { reportsBefore } from "../outcome/reports.ts";
 import { waitForServices } from "../service/progress.ts";
 import { addInspectCommand, addListFlags, type FilterFlags, parseLabels } from "./shared.ts";
 
@@ -109,14 +111,18 @@ async function update(
   const { Spec } = await client.get<ApiObject>(`/${noun}s/${encodeURIComponent(ref)}`);
   const Data = Buffer.from(await payload(context, noun, file)).toString("base64");
   const input = { body: { ...Spec, Data }, query: { roll: true } };
+  const before = flags.detach === true ? NO_REPORTS : await reportsBefore(context);
   const { id, isNew, services } = await client.own(`POST /swarmd/v1/${noun}s/versions`, input);
   context.out(`${id}\n`);
   if (!isNew) context.warn(`${noun} ${Spec.Name} has this content already`);
   if (flags.detach === true || services.length === 0) return;
-  await waitForServices(context, services, flags).catch((error: unknown) => {
-    context.warn(`${noun} ${Spec.Name} keeps its new content`);
-    throw error;
-  });
+  const wayBack = `To undo it, give the earlier content to: swarmd ${noun} update ${Spec.Name}`;
+  await waitForServices(context, services, { ...flags, before, wayBack }).catch(
+    (error: unknown) => {
+      context.warn(`${noun} ${Spec.Name} keeps its new content`);
+      throw error;
+    },
+  );
 }
 
 function pretty({ ID, Spec, CreatedAt, UpdatedAt }: ApiObject): string {

@@ -2,19 +2,23 @@ import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import { restarted, withReplicas } from "../../src/model/service/edit-spec.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { sameTasks } from "../../src/model/service/spec-equality.ts";
-import { isStopped, started, stopped } from "../../src/model/service/stopping.ts";
+import { isPlacedNowhere, isStopped, started, stopped } from "../../src/model/service/stopping.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import { isTerminal } from "../../src/model/state/task-state.ts";
+import { composeCommand } from "../../src/model/text/compose-commands.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
-import { follow, Pending, type WaitFlags } from "../follow.ts";
+import { follow, Pending, type Wait, type WaitFlags } from "../follow.ts";
+import type { Reports } from "../outcome/core/operation.ts";
+import { reportsBefore } from "../outcome/reports.ts";
+import { awaitOutcome } from "../outcome/wait.ts";
+import { patiently } from "../patience.ts";
 import { type JobWaitFlags, waitForJobs } from "../releases/job-wait.ts";
 import { checkScalable, parseScale } from "../service/write.ts";
 import { inStages, withDependencies } from "./core/service-order.ts";
 import { editSpec } from "./edit.ts";
-import { downLines, placedTasks } from "./hosts.ts";
+import { downLines, placedTasks, tasksWithWarnings } from "./hosts.ts";
 import { type Deployed, openDeployed, type ProjectFlags, projectName, statusOf } from "./open.ts";
-import { untilReady } from "./ready.ts";
 import { settleRestore } from "./restore.ts";
 
 /** The commands that stop and start the services of a project. None of them makes a release. */
@@ -53,6 +57,28 @@ async function changeInOrder(
     context.out(`${verb} ${unscoped(stack, Name)}\n`);
     await editSpec(context, Name, edit);
   }
+}
+
+/** Waits until the services work, and names the hosts that are down. */
+async function awaitStart(
+  context: CliContext,
+  {
+    stack,
+    specs,
+    before,
+  }: { readonly stack: string; readonly specs: readonly NamedSpec[]; readonly before: Reports },
+  wait: Wait,
+): Promise<void> {
+  const services = namesOf(specs);
+  await patiently(context, () =>
+    tasksWithWarnings(
+      context,
+      stack,
+      before.services.map(({ name }) => name),
+    ),
+  );
+  const afterwards = `${wait.afterwards}\nThe cluster continues without this command: swarmd compose ps`;
+  await awaitOutcome(context, { kind: "start", stack, services, before }, { ...wait, afterwards });
 }
 
 /** `swarmd compose stop`. */
@@ -122,8 +148,15 @@ export async function start(
   );
   if (names.length > 0) refuseEmpty(stack, chosen);
   const specs = withDependencies(chosen, all);
+  const before = await reportsBefore(context, { stack });
   await changeInOrder(context, stack, specs.filter(isStopped), { verb: "Starting", edit: started });
-  await untilReady(context, stack, namesOf(specs.filter(runsAlways)), flags);
+  const back = composeCommand(stack, ["stop", ...names].join(" "));
+  const afterwards = `The services are started. To stop them: ${back}`;
+  await awaitStart(
+    context,
+    { stack, specs: specs.filter(runsAlways), before },
+    { ...flags, afterwards },
+  );
 }
 
 function refuseEmpty(stack: string, specs: readonly NamedSpec[]): void {
@@ -132,6 +165,23 @@ function refuseEmpty(stack: string, specs: readonly NamedSpec[]): void {
     if (mode !== "replicated" || replicas > 0 || main !== null) continue;
     const own = unscoped(stack, name);
     throw new CliError(`${own} has no replicas: swarmd compose scale ${own}=1`);
+  }
+}
+
+/** A rollback leaves a job without runs. Only the compose file knows how many it had. */
+function refuseDisabledJobs(stack: string, specs: readonly NamedSpec[]): void {
+  for (const spec of specs) {
+    const { name, mode, completions, schedule } = readService(spec);
+    const hasNoRuns =
+      mode === "replicated-job"
+        ? completions === 0
+        : mode === "global-job" && isPlacedNowhere(spec);
+    if (!hasNoRuns || schedule !== null) continue;
+    const own = unscoped(stack, name);
+    throw new CliError(
+      `a rollback has switched off the job ${own}, so a restart would run nothing. ` +
+        `To run it, check out the code that is deployed, and run: swarmd compose up ${own}`,
+    );
   }
 }
 
@@ -150,16 +200,23 @@ export async function restart(
 ): Promise<void> {
   const deployed = await openDeployed(context, project, names);
   const { stack, chosen, isNamed } = deployed;
-  if (isNamed) refuseEmpty(stack, chosen);
+  if (isNamed) {
+    refuseEmpty(stack, chosen);
+    refuseDisabledJobs(stack, chosen);
+  }
   if (chosen.some(isStopped)) await settleRestore(context, stack, !isNamed);
   const specs = [...new Set([...restartable(deployed), ...chosen.filter(isStopped)])];
   const [first] = chosen;
   if (specs.length === 0 && first !== undefined && isNamed)
     throw new CliError(`${names[0]} runs on a schedule: swarmd cron run ${first.Name}`);
   await waitForJobs(context, stack, flags);
+  const before = await reportsBefore(context, { stack });
   const edit = (spec: NamedSpec): NamedSpec => (isStopped(spec) ? started(spec) : restarted(spec));
   await changeInOrder(context, stack, specs, { verb: "Restarting", edit });
-  await untilReady(context, stack, namesOf(specs), flags);
+  const afterwards =
+    "The services are restarted, with the same code and data. " +
+    `For earlier versions: ${composeCommand(stack, "history")}`;
+  await awaitStart(context, { stack, specs, before }, { ...flags, afterwards });
 }
 
 /** For `up --force-recreate`: restarts those of the earlier services that the deployment has left running. */
@@ -197,6 +254,10 @@ export async function scale(
   };
   // A refusal comes before the first change.
   chosen.forEach(edit);
+  const before = await reportsBefore(context, { stack });
   await changeInOrder(context, stack, chosen, { verb: "Scaling", edit });
-  await untilReady(context, stack, namesOf(chosen), flags);
+  const earlier = chosen.map(spec => `${unscoped(stack, spec.Name)}=${readService(spec).replicas}`);
+  const back = composeCommand(stack, `scale ${earlier.join(" ")}`);
+  const afterwards = `The services are scaled. To undo it: ${back}`;
+  await awaitStart(context, { stack, specs: chosen, before }, { ...flags, afterwards });
 }

@@ -13,8 +13,10 @@ import { CliError, faultText } from "../errors.ts";
 import { follow, Pending } from "../follow.ts";
 import { dateText, parseAt, whenText, zoneText } from "../format/backup-times.ts";
 import { parseTime } from "../format/typed-time.ts";
+import { NO_REPORTS } from "../outcome/core/operation.ts";
+import { reportsBefore } from "../outcome/reports.ts";
 import { localUser } from "../releases/provenance.ts";
-import { waitForRelease } from "../releases/release-wait.ts";
+import { SupersededError, waitForRelease } from "../releases/release-wait.ts";
 import { type RollbackFlags, releaseNumber } from "../releases/releases.ts";
 import { statusOf } from "./open.ts";
 
@@ -72,19 +74,31 @@ async function undo(
   if (open !== undefined) context.out(`The restore of ${name} is already in progress\n`);
   if (open?.phase !== undefined && flags.interruptJobs === true)
     await consent(context, name, { interruptJobs: true });
+  const waits = flags.dryRun !== true && flags.detach !== true;
+  const before = waits ? await reportsBefore(context, { stack: name }) : NO_REPORTS;
   const plan = open === undefined ? await start(context, name, wish, flags) : undefined;
-  if (flags.dryRun === true || flags.detach === true) return;
+  if (!waits) return;
   if (plan?.isDone) {
     await waitForRelease(context, name, 0, flags);
     return;
   }
   const done = await awaitRestore(context, name, (open ?? plan)?.id ?? "", flags);
   const wayBack = wayBackLines(name, done);
-  const siteNotes = await waitForRelease(context, name, done.release, flags).catch(
+  const wait = { ...flags, before, isRollback: true };
+  const siteNotes = await waitForRelease(context, name, done.release, wait).catch(
     (error: unknown) => {
+      if (error instanceof SupersededError) return null;
       throw new CliError([faultText(error), "The data is restored.", ...wayBack].join("\n"));
     },
   );
+  if (siteNotes === null) {
+    // A deployment does not undo a restore, so the project only has to work with its code.
+    context.out(
+      `The data of ${name} is restored. Another deployment has changed the services since.\n`,
+    );
+    await waitForRelease(context, name, 0, wait);
+    return;
+  }
   const { specs } = await statusOf(context, name);
   const stopped = specs.filter(isStopped).map(({ Name }) => Name);
   context.out(

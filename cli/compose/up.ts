@@ -4,6 +4,8 @@ import { readService, type ServiceSettings } from "../../src/model/service/read-
 import type { Provenance } from "../../src/model/state/release-rows.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
+import { NO_REPORTS } from "../outcome/core/operation.ts";
+import { reportsBefore } from "../outcome/reports.ts";
 import { patiently } from "../patience.ts";
 import { afterJobs, type JobWaitFlags, waitForJobs } from "../releases/job-wait.ts";
 import { provenanceOf } from "../releases/provenance.ts";
@@ -169,6 +171,8 @@ export async function up(
     );
   };
   const needsBackup = (outcome.needsBackup || outcome.wantsBackup) && flags.backup !== false;
+  // The leader asks the sites of a release, but a restart is none.
+  const before = flags.forceRecreate ? await reportsBefore(context, { stack: name }) : NO_REPORTS;
   const { release } = await afterJobs(
     context,
     name,
@@ -184,15 +188,17 @@ export async function up(
     await recreate(context, { stack: name, chosen, isNamed }, flags);
   }
   if (flags.detach === true && flags.wait !== true) return;
-  const siteNotes = await waitForRelease(context, name, release, flags).finally(async () => {
-    if (moment > 0 && release > 0 && !context.interrupt.aborted)
-      await warnOfLostBackup(
-        context,
-        name,
-        { release, moment },
-        one => outcome.volumes[one] === "",
-      );
-  });
+  const siteNotes = await waitForRelease(context, name, release, { ...flags, before }).finally(
+    async () => {
+      if (moment > 0 && release > 0 && !context.interrupt.aborted)
+        await warnOfLostBackup(
+          context,
+          name,
+          { release, moment },
+          one => outcome.volumes[one] === "",
+        );
+    },
+  );
   await printAddresses(context, name, flags, siteNotes);
 }
 

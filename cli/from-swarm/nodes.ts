@@ -4,7 +4,6 @@ import { type ApiClient, filtersQuery } from "../client.ts";
 import { CliError } from "../errors.ts";
 import { TIMEOUT_MS, until } from "../hosts/until.ts";
 import { updateNode } from "../node/update.ts";
-import { verdictsOf } from "../service/verdicts.ts";
 import type { ApiNode, ApiService, ApiTask } from "../types.ts";
 import { isLive, isRunning } from "./core/slots.ts";
 import { containerName, type ListedContainer, settingsOf } from "./core/swarm.ts";
@@ -82,7 +81,7 @@ export interface WantedTasks {
   readonly running: number;
 }
 
-/** Waits until each service runs this many tasks, or is done. Swarm mode gives no verdicts. */
+/** Waits until each service of the swarm runs this many tasks. Swarm mode tells nothing more. */
 export function untilRunning(
   { context }: Takeover,
   client: ApiClient,
@@ -91,10 +90,7 @@ export function untilRunning(
   return until(context, async () => {
     const tasks = await client.get<ApiTask[]>("/tasks");
     const counts = runningTasks(tasks);
-    const done = (await verdictsOf(client))?.filter(({ state }) => state === "done") ?? [];
-    const short = wanted.filter(
-      ({ id, running }) => (counts.get(id) ?? 0) < running && !done.some(one => one.id === id),
-    );
+    const short = wanted.filter(({ id, running }) => (counts.get(id) ?? 0) < running);
     const reasons = short.map(({ id, name, running }) => {
       const error = tasks.findLast(({ ServiceID, Status }) => ServiceID === id && Status.Err)
         ?.Status.Err;

@@ -1,3 +1,4 @@
+import { MS_PER_S } from "../../src/base/units.ts";
 import {
   AVAILABILITY_LABEL,
   FORMER_ID_LABEL,
@@ -8,11 +9,14 @@ import {
 import { fingerprint } from "../../src/system/fingerprint.ts";
 import type { ApiClient } from "../client.ts";
 import { confirm } from "../confirm.ts";
+import { withClient } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { follow } from "../follow.ts";
 import { untilReady } from "../hosts/check.ts";
-import { until } from "../hosts/until.ts";
+import { TIMEOUT_MS, until } from "../hosts/until.ts";
 import { updateNode } from "../node/update.ts";
+import { serviceReports } from "../outcome/reports.ts";
+import { awaitOutcome } from "../outcome/wait.ts";
 import { authHeader } from "../stack/requests/service-image.ts";
 import type { ApiNode, ApiService, ApiTask } from "../types.ts";
 import { moveContainers } from "./containers.ts";
@@ -21,7 +25,7 @@ import { byService, isLive, pastTasks, type Replica, replicasOf } from "./core/s
 import { type Choices, movedServices, settingsOf } from "./core/swarm.ts";
 import { findingsOfNodes } from "./form.ts";
 import { findImages } from "./images.ts";
-import { idsOf, setAvailability, untilRunning, untilStopped, type WantedTasks } from "./nodes.ts";
+import { idsOf, setAvailability, untilStopped, type WantedTasks } from "./nodes.ts";
 import { type Prepared, type PrepareOptions, prepare } from "./prepare.ts";
 import { readSwarm, readWorkload } from "./read.ts";
 import {
@@ -57,7 +61,7 @@ export async function switchToSwarmd(takeover: Takeover, options: PrepareOptions
     const wanted = takeover.isDryRun
       ? []
       : await countReplicas(progress.manager, one => one.isAlive);
-    await withAdvice(takeover, WAY_BACK, () => untilRunning(takeover, progress.manager, wanted));
+    await withAdvice(takeover, WAY_BACK, () => awaitServices(takeover, progress.manager, wanted));
     return context.out(`swarmd runs the services already.\n${nextSteps(options)}`);
   }
   const isResumed = progress !== null && phase === "switching";
@@ -79,13 +83,33 @@ export async function switchToSwarmd(takeover: Takeover, options: PrepareOptions
     await patiently(takeover, () => setPhase(manager, "switched", labels));
     return sound.filter(({ id }) => old.services.some(({ ID }) => ID === id));
   });
-  await withAdvice(takeover, WAY_BACK, () => untilRunning(takeover, manager, wanted));
+  await withAdvice(takeover, WAY_BACK, () => awaitServices(takeover, manager, wanted));
   context.out(`\nswarmd runs the services now.\n${nextSteps(options)}`);
 }
 
 /** All tasks start at once, which can cost small hosts their leader while the services are down. */
 function patiently<T>({ context }: Takeover, step: () => Promise<T>): Promise<T> {
   return follow(context, { afterwards: "" }, step);
+}
+
+/** Waits until each service works as well as in the swarm. */
+async function awaitServices(
+  takeover: Takeover,
+  manager: ApiClient,
+  wanted: readonly WantedTasks[],
+): Promise<void> {
+  const counts = new Map(wanted.map(({ id, running }) => [id, running]));
+  const services = [...counts.keys()];
+  const reports = await patiently(takeover, () => serviceReports(manager, { services }));
+  const inSwarm = reports.map(({ loopedAtMs: _, ...report }) => {
+    const running = counts.get(report.id) ?? 0;
+    return { ...report, running, missing: Math.max(0, report.running + report.missing - running) };
+  });
+  await awaitOutcome(
+    withClient(takeover.context, manager),
+    { kind: "takeover", services, before: { services: inSwarm } },
+    { afterwards: "", timeout: `${TIMEOUT_MS / MS_PER_S}s` },
+  );
 }
 
 function nextSteps({ contextName }: PrepareOptions): string {

@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import type { NamedVerdict } from "../../src/model/answers/verdict.ts";
+import type { ServiceReport } from "../../src/model/answers/service-report.ts";
 import {
   REBOOT_DUE_LABEL,
   REBOOT_LABEL,
@@ -10,11 +10,12 @@ import { ApiError } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { follow, Pending, type Wait } from "../follow.ts";
-import { replicasOn, untilEmpty } from "../node/drain.ts";
+import { awaitDrain, prepareDrain } from "../node/drain.ts";
 import { updateNode } from "../node/update.ts";
+import { reportsBefore } from "../outcome/reports.ts";
+import { awaitOutcome } from "../outcome/wait.ts";
 import { patiently } from "../patience.ts";
-import { verdictsOf } from "../service/verdicts.ts";
-import type { ApiInfo, ApiNode, ApiService } from "../types.ts";
+import type { ApiInfo, ApiNode } from "../types.ts";
 import { FailedMove, followMoves } from "../volume/moves.ts";
 import { type Turn, turnOf, turnText } from "./core/reboot.ts";
 import { nameOf } from "./membership.ts";
@@ -61,10 +62,11 @@ export async function rebootHost(
   const tell = (step: string): void => context.out(`${name}: ${step}\n`);
   const earlier = turnOf({ labels: node.Spec.Labels ?? {} });
   const { boot } = await withHost(context, node, examineHost);
+  const reports = await patiently(context, () => reportsBefore(context));
   const turn = earlier ?? {
     availability: node.Spec.Availability,
     boot,
-    broken: (await shortServices(context)).map(({ id }) => id),
+    broken: reports.services.filter(lacksTasks).map(({ id }) => id),
   };
   if (boot === turn.boot) {
     await switchToStandbys(context, node, timeout);
@@ -77,12 +79,15 @@ export async function rebootHost(
   await endTurn(context, node, turn, [REBOOT_LABEL, REBOOT_DUE_LABEL]);
   // Nothing is left to continue after the last host, so the same command would reboot all again.
   const afterwards = isLast ? "All reboots are done: do not repeat the command" : AGAIN;
-  await waitFor(context, { timeout, afterwards }, async () => {
-    const short = (await shortServices(context))
-      .filter(({ id }) => !turn.broken.includes(id))
-      .map(service => service.name);
-    return short.length === 0 ? "" : `${short.join(", ")} must have all tasks: see swarmd status`;
-  });
+  // After an interruption, only the node's label knows which services have worked.
+  const services = reports.services
+    .filter(({ id }) => !turn.broken.includes(id))
+    .map(({ id }) => id);
+  await awaitOutcome(
+    context,
+    { kind: "reboot", services, before: reports },
+    { timeout, afterwards, everyMs: POLL_MS },
+  );
   tell("ready");
 }
 
@@ -139,7 +144,7 @@ async function vacate(
   // A leader of an earlier release refuses this before anything is changed.
   await handOver();
   try {
-    const replicas = await replicasOn(context, node);
+    const drain = await prepareDrain(context, node);
     if (node.Spec.Availability !== "drain") await become("pause");
     await waitFor(context, { timeout }, async () => {
       const { waiting, fault } = await handOver();
@@ -148,7 +153,7 @@ async function vacate(
     });
     await become("drain");
     const drainedAtMs = context.nowMs();
-    await untilEmpty(context, node, replicas, timeout, AGAIN);
+    await awaitDrain(context, drain, { timeout, afterwards: AGAIN });
     await untilVisitorsLeft(context, node, drainedAtMs);
   } catch (error) {
     await endTurn(context, node, turn, [REBOOT_LABEL]);
@@ -211,23 +216,10 @@ async function whyNotBack(context: CliContext, node: ApiNode, turn: Turn): Promi
   return isUp ? "" : `${name} must be ready`;
 }
 
-/** The services that lack tasks, without jobs. */
-async function shortServices(
-  context: CliContext,
-): Promise<readonly Pick<NamedVerdict, "id" | "name">[]> {
-  const client = context.client();
-  const verdicts = await patiently(context, () => verdictsOf(client));
-  if (verdicts !== null) return verdicts.filter(one => one.missing > 0 || one.state === "looping");
-  // COMPAT(0.3): it counts a service that has done its work, too.
-  const services = await patiently(context, () =>
-    client.get<ApiService[]>("/services", { status: true }),
+function lacksTasks({ missing, condition }: ServiceReport): boolean {
+  return (
+    missing > 0 || ["crash-loop", "no-host", "hosts-away", "dependency-failed"].includes(condition)
   );
-  return services
-    .filter(
-      ({ JobStatus, ServiceStatus: tasks }) =>
-        !JobStatus && tasks && tasks.RunningTasks < tasks.DesiredTasks,
-    )
-    .map(({ ID, Spec }) => ({ id: ID, name: Spec.Name }));
 }
 
 /** Waits until `missing` returns nothing. */

@@ -3,7 +3,7 @@ import { type ApiClient, ApiError } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { sshContextsOf } from "../docker-contexts.ts";
 import { CliError } from "../errors.ts";
-import { replicasOn, untilEmpty } from "../node/drain.ts";
+import { awaitDrain, prepareDrain } from "../node/drain.ts";
 import { refuseTies, servicesTiedTo } from "../node/tied-services.ts";
 import { setRole, updateNode } from "../node/update.ts";
 import type { ApiInfo, ApiNode } from "../types.ts";
@@ -178,10 +178,12 @@ export async function removeNode(
   const isOther = Swarm.NodeID !== "" && Swarm.NodeID !== node.ID;
   const hasLeft = isOther || Swarm.LocalNodeState === "inactive";
   if (!hasLeft) {
-    const replicas = await replicasOn(context, node);
+    const drain = await prepareDrain(context, node);
     await updateNode(context.client(), node.ID, spec => ({ ...spec, Availability: "drain" }));
-    const afterwards = `${name} is drained, but not removed. Run the command again to continue`;
-    await untilEmpty(context, node, replicas, timeout, afterwards);
+    const afterwards =
+      `${name} is drained, but not removed. Run the command again to continue, ` +
+      `or undo it: swarmd node update --availability active ${name}`;
+    await awaitDrain(context, drain, { timeout, afterwards });
     context.out(`${name} no longer runs any tasks.\n`);
   }
   if (node.Spec.Role === "manager") await setRole(context, [node.ID], "worker");

@@ -1,65 +1,61 @@
-import {
-  compareTaskStates,
-  type DesiredState,
-  isTerminal,
-  isWanted,
-} from "../../src/model/state/task-state.ts";
+import { compareTaskStates, isTerminal } from "../../src/model/state/task-state.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
-import { follow, Pending } from "../follow.ts";
+import { follow, Pending, type Wait } from "../follow.ts";
+import type { Reports } from "../outcome/core/operation.ts";
+import { reportsBefore } from "../outcome/reports.ts";
+import { awaitOutcome } from "../outcome/wait.ts";
 import { nameTasks } from "../tasks.ts";
 import type { ApiNode, ApiTask } from "../types.ts";
 
 const POLL_MS = 500;
 
-/** Returns the replicas that the node has now. Call it before the node is drained. */
-export async function replicasOn(
-  context: CliContext,
-  { ID }: ApiNode,
-): Promise<ReadonlySet<string>> {
-  // Tasks of global services have no slot, and do not move.
+/** The services that must leave a node, and how well they work. */
+interface Drain {
+  readonly node: ApiNode;
+  readonly services: readonly string[];
+  readonly before: Reports;
+}
+
+/** Call it before the node is drained. */
+export async function prepareDrain(context: CliContext, node: ApiNode): Promise<Drain> {
   const tasks = await context.client().get<ApiTask[]>("/tasks");
-  const own = tasks.filter(task => isLeft(task, ID) && (task.Slot ?? 0) > 0);
-  return new Set(own.map(slotOf));
+  const services = [
+    ...new Set(tasks.filter(task => isLeft(task, node.ID)).flatMap(task => task.ServiceID || [])),
+  ];
+  return { node, services, before: await reportsBefore(context, { services }) };
 }
 
 /**
- * Waits until a drained node runs nothing and its `replicas` run elsewhere. Replicas that no other
+ * Waits until a drained node runs nothing and its services work elsewhere. Services that no other
  * node can run are named, and not waited for.
  */
-export function untilEmpty(
+export async function awaitDrain(
   context: CliContext,
-  node: ApiNode,
-  replicas: ReadonlySet<string>,
-  timeout: string | undefined,
-  afterwards = "Draining continues in the background.",
+  { node, services, before }: Drain,
+  wait: Wait,
 ): Promise<void> {
   const name = node.Description?.Hostname ?? node.ID;
   const client = context.client();
-  return follow(context, { afterwards, timeout, everyMs: POLL_MS }, async progress => {
+  await follow(context, { ...wait, everyMs: POLL_MS }, async () => {
     const { Status } = await client.get<ApiNode>(`/nodes/${node.ID}`);
     if (Status.State === "down")
       throw new CliError(`${name} is down: its tasks may still be running`);
     const tasks = await client.get<ApiTask[]>("/tasks");
-    const open = tasks.filter(task =>
-      isOn(task, node.ID) ? isLeft(task, node.ID) : replicas.has(slotOf(task)) && isComing(task),
+    const left = await nameTasks(
+      client,
+      tasks.filter(task => isLeft(task, node.ID)),
+      false,
     );
-    const left: string[] = [];
-    const starting = new Set<string>();
-    for (const { name: replica, task } of await nameTasks(client, open, false)) {
-      const { State, Err = "" } = task.Status;
-      if (isOn(task, node.ID)) left.push(`${replica} has not stopped on ${name}`);
-      else if (State === "pending" && Err) progress.warn(`${replica} runs nowhere else: ${Err}`);
-      else starting.add(`${replica} does not run elsewhere yet`);
-    }
-    const parts = [...left, ...starting];
-    if (parts.length === 0) return;
-    const late = `${name} is not empty within ${timeout}:\n${parts.join("\n")}`;
-    return new Pending(parts.join(", "), late);
+    if (left.length === 0) return;
+    const lines = left.map(replica => `${replica.name} has not stopped on ${name}`);
+    return new Pending(
+      lines.join(", "),
+      `${name} is not empty within ${wait.timeout}:\n${lines.join("\n")}`,
+    );
   });
+  await awaitOutcome(context, { kind: "drain", services, before }, { ...wait, everyMs: POLL_MS });
 }
-
-const slotOf = ({ ServiceID, Slot = 0 }: ApiTask): string => `${ServiceID} ${Slot}`;
 
 /** A replica that waits for its volume has the node, too, but does not run there yet. */
 function isOn({ NodeID, Status }: ApiTask, nodeId: string): boolean {
@@ -68,10 +64,4 @@ function isOn({ NodeID, Status }: ApiTask, nodeId: string): boolean {
 
 function isLeft(task: ApiTask, nodeId: string): boolean {
   return isOn(task, nodeId) && !isTerminal(task.Status.State);
-}
-
-/** Whether the task is wanted, and does not serve yet. */
-function isComing({ DesiredState, Status: { State, Health = "" } }: ApiTask): boolean {
-  const runs = isTerminal(State) || (State === "running" && Health === "");
-  return !runs && isWanted(DesiredState as DesiredState);
 }

@@ -1,77 +1,102 @@
-import { text } from "node:stream/consumers";
-import type { ReleaseView, ServiceProgress } from "../../src/model/answers/stack-views.ts";
-import { saysNoAnswer } from "../../src/model/state/site-check.ts";
+import type { ReleaseView } from "../../src/model/answers/stack-views.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import { composeCommand, undoCommand } from "../../src/model/text/compose-commands.ts";
-import { ApiError } from "../client.ts";
-import { frames } from "../container/frames.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
-import type { ApiTask } from "../types.ts";
-import { logExcerpt } from "./log-excerpt.ts";
+import { NO_REPORTS, type Reports } from "../outcome/core/operation.ts";
+import type { Outcome } from "../outcome/core/outcome.ts";
+import { causesOf, findingText, printWarnings, tellProgress } from "../outcome/wait.ts";
+import { OutcomeWatch } from "../outcome/watch.ts";
+import { lastLines } from "./failure-log.ts";
 
-/** Enough for a long stack trace and its message. */
-const LOG_LINES = 300;
-/** The host may be busy with the rollback. */
-const LOG_TIMEOUT_MS = 15_000;
+interface ReleaseWait extends WaitFlags {
+  /** Absent if the leader judges the sites. */
+  readonly before?: Reports;
+  readonly isRollback?: boolean;
+  /** What was done and how to undo it, for a change that breaks a site. */
+  readonly wayBack?: string;
+}
+
+/** Another deployment came before the result. */
+export class SupersededError extends CliError {}
 
 /**
- * Shows the progress until the leader has judged a release and the services are at rest. With number 0
- * the command has made no release, and follows the one that is open, if any. Throws a CliError if the
- * release or a service has failed. Resolves with the warnings about its sites.
+ * Shows the progress until a release has its outcome, and throws unless it has succeeded. With number 0
+ * the command has made no release, and follows the one that is open, if any. Resolves with the warnings
+ * about its sites.
  */
 export function waitForRelease(
   context: CliContext,
   stack: string,
   made: number,
-  { quiet, timeout }: WaitFlags,
+  { before = NO_REPORTS, isRollback = false, wayBack = "", quiet, timeout }: ReleaseWait,
 ): Promise<readonly string[]> {
   const history = `swarmd stack history ${stack}`;
   const afterwards = `The cluster continues without this command: ${history}`;
+  const watch = new OutcomeWatch(context, { kind: "release", before, isRollback }, { stack });
   let [number, isTold] = [made, false];
   return follow(context, { afterwards, timeout, quiet }, async progress => {
     const input = { params: { name: stack }, query: { release: number } };
-    const { services, release: found } = await context
-      .client()
-      .own("GET /swarmd/v1/stacks/{name}", input);
+    const { release: found } = await context.client().own("GET /swarmd/v1/stacks/{name}", input);
     // After a rollback, each deployment makes a release. So this rollback has come since.
     if (found?.state === "deploying" || found?.state === "rolled back") number = found.number;
-    const release = number === 0 ? null : found;
-    if (services.length === 0) throw new CliError(`stack ${stack} was removed`);
+    const release = number === 0 ? undefined : (found ?? undefined);
+    const outcome = await watch.poll(release);
+    if (outcome.services.length === 0) throw new CliError(`stack ${stack} was removed`);
     if (release?.failure !== undefined && !isTold) await tellFailure(context, stack, release);
     isTold = release?.failure !== undefined;
-    if (release?.state === "failed") throw new CliError(endText(stack, release, []));
-    if (release?.state === "replaced")
-      throw new CliError(`another deployment has replaced release ${number}: ${history}`);
-    for (const { name, state, text: what } of services)
-      progress.tell(`${unscoped(stack, name)}: ${what}${state === "ready" ? ", ready" : ""}`, name);
-    const { siteNotes = [] } = release ?? {};
-    if (release?.state === "deploying") for (const note of siteNotes) progress.tell(note, "sites");
-    const open = services.filter(({ state }) => state === "waiting");
-    const failed = services.filter(({ state }) => state === "failed");
-    if (release?.state !== "deploying" && (open.length === 0 || failed.length > 0)) {
-      if (failed.length > 0 || isTold) throw new CliError(endText(stack, release, failed));
-      const silent = made > 0 && release?.returnsTo ? siteNotes.filter(saysNoAnswer) : [];
-      if (silent.length > 0)
-        throw new CliError(
-          `${stack} has started, but ${silent.join(", and ")}. See the logs of its services`,
-        );
-      for (const note of siteNotes) context.warn(`warning: ${note}`);
-      return siteNotes;
+    if (outcome.state === "superseded") {
+      const what = release ? `release ${number}` : `the services of ${stack}`;
+      throw new SupersededError(`another deployment has replaced ${what}: ${history}`);
     }
-    const late = open.map(({ name, text: why }) => `${name} is not ready after ${timeout}: ${why}`);
-    return new Pending(`${stack} must be ready`, [...late, ...siteNotes].join("\n") || undefined);
+    if (outcome.code !== "release-failed") tellProgress(progress, stack, outcome);
+    if (outcome.state === "failed") throw new CliError(endText(stack, release, outcome, wayBack));
+    const { siteNotes = [] } = release ?? {};
+    if (outcome.state === "waiting") {
+      if (outcome.code === "deploying") for (const note of siteNotes) progress.tell(note, "sites");
+      return pending(stack, outcome, siteNotes, timeout);
+    }
+    printWarnings(context, watch, outcome);
+    const own = outcome.sites.map(findingText);
+    // After a return, the command has asked the same sites later than the leader.
+    const others = isRollback && before.sites ? [] : siteNotes.filter(note => !own.includes(note));
+    for (const note of others) context.warn(`warning: ${note}`);
+    return [...own, ...others];
   });
+}
+
+function pending(
+  stack: string,
+  outcome: Outcome,
+  siteNotes: readonly string[],
+  timeout: string | undefined,
+): Pending {
+  const late = causesOf(outcome).map(
+    ({ service, text }) => `${service} is not ready after ${timeout}: ${text}`,
+  );
+  return new Pending(`${stack} must be ready`, [...late, ...siteNotes].join("\n") || undefined);
+}
+
+/** The services whose logs explain the failure of a release. */
+function suspectsOf({ suspects, failure }: ReleaseView): readonly string[] {
+  return suspects ?? (failure ? [failure.service] : []);
 }
 
 function endText(
   stack: string,
-  release: ReleaseView | null,
-  failed: readonly ServiceProgress[],
+  release: ReleaseView | undefined,
+  outcome: Outcome,
+  wayBack: string,
 ): string {
-  const lines = failed.map(({ name, text: why }) => `${name} has failed: ${why}`);
-  const service = release?.failure?.service ?? failed[0]?.name;
+  const failed = outcome.code === "release-failed" ? [] : causesOf(outcome);
+  const lines = failed.map(findingText);
+  const services = release?.failure ? suspectsOf(release) : [failed[0]?.service];
+  const logs = services.map(service => `See the logs: swarmd logs ${service}`);
+  if (outcome.code === "site-broken")
+    return [`${stack} has started, but ${lines.join(", and ")}.`, ...logs, wayBack]
+      .join("\n")
+      .trimEnd();
   if (release?.state === "rolled back") {
     const place = failed.length === 0 ? "is back at" : "has not fully returned to";
     lines.push(
@@ -93,7 +118,7 @@ function endText(
     lines.push(`If it has changed the data, take that back too: ${command}`);
     if (otherCode) lines.push(`That keeps what ${otherCode} did to the data earlier.`);
   }
-  return [...lines, `See the logs: swarmd logs ${service}`].join("\n");
+  return [...lines, ...logs].join("\n");
 }
 
 async function tellFailure(
@@ -102,60 +127,24 @@ async function tellFailure(
   release: ReleaseView,
 ): Promise<void> {
   const { service = "", reason = "", jobs = [] } = release.failure ?? {};
-  context.warn(`${unscoped(stack, service)} has failed: ${reason}`);
-  for (const line of await lastLines(context, service, release)) context.warn(`  | ${line}`);
+  const changed = release.suspects?.map(name => unscoped(stack, name)).join(", ");
+  context.warn(
+    changed === undefined
+      ? `${unscoped(stack, service)} has failed: ${reason}`
+      : `The release of ${changed} has failed: ${reason}`,
+  );
+  // All at once, before the rollback replaces their tasks.
+  const suspects = suspectsOf(release);
+  const logs = await Promise.all(suspects.map(name => lastLines(context, name, release)));
+  for (const [i, name] of suspects.entries()) {
+    const lines = logs[i] ?? [];
+    if (changed !== undefined && lines.length > 0) context.warn(`Log of ${unscoped(stack, name)}:`);
+    for (const line of lines) context.warn(`  | ${line}`);
+  }
   if (release.state !== "rolled back") return;
   if (jobs.length > 0) {
     const names = jobs.map(job => unscoped(stack, job)).join(", ");
     context.warn(`These jobs had already run, and what they did stays: ${names}`);
   }
   context.warn(`Returning to release ${release.returnsTo}`);
-}
-
-/**
- * The task whose log explains the failure. One that is unhealthy or exits with 0 has not failed, and the
- * newest may be of the rollback. Earlier tasks count only if the release has made none.
- */
-export function taskToBlame<T extends Pick<ApiTask, "CreatedAt" | "Status">>(
-  tasks: readonly T[],
-  releasedAtMs: number,
-): T | undefined {
-  const all = [...tasks].sort((a, b) => Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt));
-  const own = all.filter(({ CreatedAt }) => Date.parse(CreatedAt) >= releasedAtMs);
-  const isFaulty = ({ Status }: T): boolean =>
-    Status.State === "failed" || Status.Health !== undefined;
-  return (
-    (own.length > 0 ? own : all).findLast(isFaulty) ??
-    own[0] ??
-    all.findLast(({ Status }) => Status.State === "running")
-  );
-}
-
-/** The errors and the end of that task's log. None if the rollback has removed its service. */
-async function lastLines(
-  context: CliContext,
-  service: string,
-  { atMs }: ReleaseView,
-): Promise<readonly string[]> {
-  const client = context.client();
-  const signal = AbortSignal.timeout(LOG_TIMEOUT_MS);
-  try {
-    const filters = JSON.stringify({ service: [service] });
-    const task = taskToBlame(await client.get<ApiTask[]>("/tasks", { filters }), atMs);
-    if (task === undefined) return [];
-    const query = { stdout: 1, stderr: 1, tail: LOG_LINES };
-    const answer = await client.open("GET", `/tasks/${task.ID}/logs`, { query, signal });
-    let log = task.Spec.ContainerSpec?.TTY === true ? await text(answer) : "";
-    if (log === "")
-      for await (const { data } of frames(answer)) log += Buffer.from(data).toString();
-    // Each check of a site logs the same error again.
-    return logExcerpt(
-      log.split(/\r?\n/).filter((line, i, all) => line !== "" && line !== all[i - 1]),
-    );
-  } catch (error) {
-    if (!(error instanceof ApiError || signal.aborted)) throw error;
-    // The failure of the release matters more, and the command for the logs follows.
-    if (signal.aborted) context.warn("Its host has not sent the log in time.");
-    return [];
-  }
 }

@@ -8,6 +8,8 @@ import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { ago } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
+import { NO_REPORTS } from "../outcome/core/operation.ts";
+import { reportsBefore } from "../outcome/reports.ts";
 import { afterJobs, type JobWaitFlags } from "./job-wait.ts";
 import { localUser } from "./provenance.ts";
 import { waitForRelease } from "./release-wait.ts";
@@ -105,6 +107,8 @@ export async function rollBack(
   const open = last?.state === "deploying" ? last : null;
   // If the awaited job fails, the stack returns by itself. The previous release is then another one.
   const planned = await send(wanted || (open?.returnsTo ?? 0), true);
+  const waits = !isPlan && flags.detach !== true;
+  const before = waits ? await reportsBefore(context, { stack: name }) : NO_REPORTS;
   const { release, returnsTo, changes } = isPlan
     ? planned
     : await afterJobs(context, name, flags, () => send(planned.returnsTo, false));
@@ -114,6 +118,7 @@ export async function rollBack(
   } else context.out(`${name} has the services of release ${returnsTo} already\n`);
   for (const line of planned.warnings ?? []) context.warn(`warning: ${line}`);
   const awaited = release || open?.number;
-  if (awaited && !isPlan && flags.detach !== true)
-    await waitForRelease(context, name, awaited, flags);
+  if (!awaited || !waits) return;
+  const wayBack = `It runs release ${returnsTo} now. To undo this: swarmd stack rollback ${name}`;
+  await waitForRelease(context, name, awaited, { ...flags, before, isRollback: true, wayBack });
 }

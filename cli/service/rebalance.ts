@@ -2,10 +2,13 @@ import type { MoveView, RebalanceView } from "../../src/model/answers/pool-views
 import { isTerminal } from "../../src/model/state/task-state.ts";
 import { type ApiClient, filtersQuery, orNull } from "../client.ts";
 import { agrees, confirm } from "../confirm.ts";
-import type { CliContext } from "../context.ts";
+import { type CliContext, withClient } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
 import { formatTable } from "../format/table.ts";
+import { NO_REPORTS, type Reports } from "../outcome/core/operation.ts";
+import { reportsBefore } from "../outcome/reports.ts";
+import { awaitOutcome } from "../outcome/wait.ts";
 import type { ApiTask } from "../types.ts";
 
 const POLL_MS = 1_000;
@@ -42,7 +45,8 @@ export async function rebalance(
   if (underway.length > 0) {
     context.out(`Tasks are moving already:\n${movesTable(underway)}`);
     if (flags.dryRun || flags.detach) return context.warn("No other task moves until they have.");
-    await untilMoved(context, client, services, underway, flags);
+    const before = await reportsBefore(context);
+    await untilMoved(context, client, services, underway, { ...flags, before });
     // They may be those of a command for fewer services.
     return rebalance(context, services, flags);
   }
@@ -75,8 +79,10 @@ async function move(
   Services: readonly string[],
   flags: RebalanceFlags,
 ): Promise<void> {
+  const before = flags.detach ? NO_REPORTS : await reportsBefore(withClient(context, client));
   const { moves, underway } = await client.own("POST /swarmd/v1/rebalance", { body: { Services } });
-  if (!flags.detach) await untilMoved(context, client, Services, [...moves, ...underway], flags);
+  if (!flags.detach)
+    await untilMoved(context, client, Services, [...moves, ...underway], { ...flags, before });
 }
 
 async function untilMoved(
@@ -84,7 +90,7 @@ async function untilMoved(
   client: ApiClient,
   services: readonly string[],
   moves: readonly MoveView[],
-  { timeout }: WaitFlags,
+  { timeout, before }: WaitFlags & { readonly before: Reports },
 ): Promise<void> {
   const open = new Set(moves);
   const stayed: MoveView[] = [];
@@ -105,7 +111,15 @@ async function untilMoved(
     }
     return open.size === 0 ? null : new Pending(`${[...open].map(nameOf).join(", ")} must move`);
   });
-  if (stayed.length === 0) return;
+  if (stayed.length === 0) {
+    const moved = [...new Set(moves.map(({ service }) => service))];
+    const wayBack = "The tasks have moved. To move them off a host: swarmd node drain NODE";
+    return awaitOutcome(
+      withClient(context, client),
+      { kind: "move", services: moved, before },
+      { timeout, afterwards: wayBack },
+    );
+  }
   const failed = [...new Set(stayed.map(({ service }) => service))].join(" ");
   const names = stayed.map(nameOf).join(", ");
   throw new CliError(`${names} stayed, because a new task did not run: see swarmd ps ${failed}`);

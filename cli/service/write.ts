@@ -2,9 +2,10 @@ import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { activeScale, followsLoadText } from "../../src/model/service/replicas.ts";
 import { againIfOutdated, changeEach } from "../changes.ts";
-import type { ApiClient } from "../client.ts";
+import { type ApiClient, orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
+import { reportsBefore } from "../outcome/reports.ts";
 import { registryAuth } from "../stack/requests/registry-auth.ts";
 import type { ApiService } from "../types.ts";
 import { containerOf, type Draft, taskOf } from "./fields.ts";
@@ -68,6 +69,23 @@ function waitOf(flags: Flags): WaitOptions | null {
   if (!isSet(flags, "detach")) return { quiet: isSet(flags, "quiet"), timeout };
   if (timeout === undefined) return null;
   throw new CliError("--timeout has no effect with --detach: remove one of them", EXIT_USAGE);
+}
+
+/** Like `waitOf`, for a change of existing services. Call it before that change. */
+async function waitOfChange(
+  context: CliContext,
+  services: readonly string[],
+  flags: Flags,
+): Promise<WaitOptions | null> {
+  const wait = waitOf(flags);
+  if (wait === null) return null;
+  // A user may name a service by the beginning of its id. The change itself reports a wrong name.
+  const found = await Promise.all(
+    services.map(ref => orNull(context.client().get<ApiService>(servicePath(ref)), [400, 404])),
+  );
+  const before = await reportsBefore(context, { services: found.flatMap(one => one?.ID ?? []) });
+  const commands = services.map(ref => `swarmd service rollback ${ref}`).join("; ");
+  return { ...wait, before, wayBack: `The change is applied. To undo it: ${commands}` };
 }
 
 /** Creates the service, and prints the daemon's warnings. */
@@ -160,7 +178,7 @@ export async function update(context: CliContext, ref: string, flags: Flags): Pr
     return rollback(context, ref, flags);
   }
   const client = context.client();
-  const wait = waitOf(flags);
+  const wait = await waitOfChange(context, [ref], flags);
   let hints: readonly string[] = [];
   const edit = async (draft: Draft): Promise<RequestHeaders> => {
     await editService(client, draft, flags);
@@ -178,13 +196,13 @@ export async function update(context: CliContext, ref: string, flags: Flags): Pr
 }
 
 export async function rollback(context: CliContext, ref: string, flags: Flags): Promise<void> {
-  const wait = waitOf(flags);
+  const wait = await waitOfChange(context, [ref], flags);
   const { service, answer } = await change(context.client(), ref, () => ({}), {
     rollback: "previous",
   });
   printWarnings(context, answer);
   context.out(`${ref}\n`);
-  if (wait !== null) await waitForServices(context, [service.ID], { ...wait, rollback: true });
+  if (wait !== null) await waitForServices(context, [service.ID], { ...wait, isRollback: true });
 }
 
 /** Reads `web=3`. */
@@ -200,10 +218,11 @@ export async function scale(
   words: readonly string[],
   flags: Flags,
 ): Promise<void> {
-  const wait = waitOf(flags);
   // For a service that is named twice, the last word counts.
   const wanted = new Map(words.map(parseScale));
+  const wait = await waitOfChange(context, [...wanted.keys()], flags);
   const scaled: string[] = [];
+  const earlier: string[] = [];
   await changeEach(context, [...wanted.keys()], async ref => {
     const count = wanted.get(ref) ?? 0;
     const { service, answer } = await change(context.client(), ref, draft => {
@@ -214,8 +233,10 @@ export async function scale(
     printWarnings(context, answer);
     context.out(`${ref} scaled to ${count}\n`);
     scaled.push(service.ID);
+    earlier.push(`${ref}=${readService(service.Spec).replicas}`);
   });
-  if (wait !== null) await waitForServices(context, scaled, wait);
+  const wayBack = `The services are scaled. To undo it: swarmd service scale ${earlier.join(" ")}`;
+  if (wait !== null) await waitForServices(context, scaled, { ...wait, wayBack });
 }
 
 /** The daemon only warns, because a deployment may have any number. */

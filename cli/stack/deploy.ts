@@ -6,6 +6,8 @@ import { readBytes } from "../compose-file/read-bytes.ts";
 import { writeYaml } from "../compose-file/yaml-write.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
+import { NO_REPORTS } from "../outcome/core/operation.ts";
+import { reportsBefore } from "../outcome/reports.ts";
 import { type JobWaitFlags, waitForJobs } from "../releases/job-wait.ts";
 import { provenanceOf } from "../releases/provenance.ts";
 import { waitForServices } from "../service/progress.ts";
@@ -76,6 +78,8 @@ export async function deploy(
   const sendsAuth = flags.withRegistryAuth === true;
   const [first = "-"] = files;
   const provenance = provenanceOf(first === "-" ? null : dirname(resolve(surroundings.cwd, first)));
+  const waits = flags.detachOff === true || flags.timeout !== undefined;
+  let before = NO_REPORTS;
   const ids = await deployStack(
     file,
     {
@@ -92,15 +96,18 @@ export async function deploy(
       readBytes,
       lookUp: name => surroundings.environment[name],
       interrupt: context.interrupt,
-      beforeChanges: () => waitForJobs(context, stack, flags),
+      beforeChanges: async () => {
+        await waitForJobs(context, stack, flags);
+        if (waits) before = await reportsBefore(context, { stack });
+      },
       authOf: image =>
         sendsAuth
           ? registryAuth(image, { ...surroundings, warn: line => context.warn(line) })
           : Promise.resolve(null),
     },
   );
-  if (flags.detachOff !== true && flags.timeout === undefined) return;
-  await waitForServices(context, ids, flags);
+  const wayBack = `The stack is deployed. To undo it: swarmd stack rollback ${stack}`;
+  if (waits) await waitForServices(context, ids, { ...flags, before, wayBack });
 }
 
 /** `swarmd stack config`. */

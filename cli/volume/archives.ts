@@ -9,11 +9,13 @@ import { isVolumeOfFile } from "../compose/core/names.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE, isBrokenOff } from "../errors.ts";
 import { dateText, parseAt } from "../format/backup-times.ts";
+import { reportsBefore } from "../outcome/reports.ts";
+import { awaitOutcome } from "../outcome/wait.ts";
 import type { ApiNode } from "../types.ts";
 import { archiveOf } from "./directory-archive.ts";
 import { archiveOfFile } from "./file-archive.ts";
 import { findVolume, noSuchVolume, type VolumePlace } from "./lookup.ts";
-import { followMoves } from "./moves.ts";
+import { followMoves, replacedDataAdvice, START_LIMIT } from "./moves.ts";
 
 const ARCHIVE = "PUT /swarmd/v1/volumes/{node}/{name}/archive";
 
@@ -106,6 +108,7 @@ export async function importVolume(
   const client = context.client();
   const params = (await findVolume(client, ref)) ?? (await newPlace(context, ref));
   const { method, path } = ownRequest(ARCHIVE, { params, query: { force: flags.force } });
+  const before = await reportsBefore(context);
   const packed = source === undefined ? null : Readable.from(archiveFor(params.name, source));
   // On a connection of its own, the daemon would close it after a refusal, which a write may then hide.
   const { id } = await client
@@ -115,5 +118,12 @@ export async function importVolume(
       signal: context.interrupt,
     })
     .finally(() => packed?.destroy());
-  await followMoves(context, [{ id }]);
+  const moves = await followMoves(context, [{ id }]);
+  const services = moves.flatMap(move => move.services);
+  const afterwards = `The data is imported.\n${replacedDataAdvice(moves)}`;
+  await awaitOutcome(
+    context,
+    { kind: "restore", services, before },
+    { afterwards, timeout: START_LIMIT },
+  );
 }

@@ -5,10 +5,15 @@ import { formatBytes } from "../../src/model/service/resources.ts";
 import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
-import { follow, Pending, type WaitFlags } from "../follow.ts";
+import { follow, Pending, type Wait, type WaitFlags } from "../follow.ts";
 import { humanDuration } from "../format/human.ts";
+import { NO_REPORTS, type Reports } from "../outcome/core/operation.ts";
+import { reportsBefore } from "../outcome/reports.ts";
+import { awaitOutcome } from "../outcome/wait.ts";
 import { findVolume, noSuchVolume, placeIn } from "./lookup.ts";
-import { untilWorking, workingServices } from "./moved-services.ts";
+
+/** A task that neither crashes nor passes its checks must not hold a script for ever. */
+export const START_LIMIT = "10m";
 
 const namesOf = ({ volumes }: MoveOffer): string => volumes.join(", ");
 
@@ -80,7 +85,7 @@ export async function followMoves(
   context: CliContext,
   wanted: readonly { readonly id: string }[],
   { timeout, quiet }: WaitFlags = {},
-): Promise<void> {
+): Promise<readonly MoveView[]> {
   const afterwards = "The move continues in the background. See: swarmd volume moves";
   const moves = await follow(context, { afterwards, timeout, quiet }, async progress => {
     const all = await context.client().own("GET /swarmd/v1/moves");
@@ -97,6 +102,17 @@ export async function followMoves(
     context.out(`${doneText(move)}\n`);
   const failures = moves.filter(({ phase }) => phase === "failed").map(failureText);
   if (failures.length > 0) throw new FailedMove(failures.join("\n"));
+  return moves;
+}
+
+function awaitMovedServices(
+  context: CliContext,
+  before: Reports,
+  moves: readonly MoveOffer[],
+  { timeout = START_LIMIT, ...wait }: Wait,
+): Promise<void> {
+  const services = moves.flatMap(move => move.services);
+  return awaitOutcome(context, { kind: "move", services, before }, { ...wait, timeout });
 }
 
 function wayBack(moves: readonly MoveOffer[], ...first: readonly string[]): string {
@@ -106,8 +122,18 @@ function wayBack(moves: readonly MoveOffer[], ...first: readonly string[]): stri
   return ["The data has moved. To move it back, run:", ...first, ...back].join("\n  ");
 }
 
-export function otherCopyAdvice(name: string): string {
+function otherCopyAdvice(name: string): string {
   return `To return to an earlier copy, see swarmd volume ls --all, and run: swarmd volume use NODE/${name}`;
+}
+
+/** How to return to the data that these moves have set aside. */
+export function replacedDataAdvice(moves: readonly MoveView[]): string {
+  const aside = moves.map(asideRefs).join(" ").trim();
+  if (aside === "") return otherCopyAdvice(moves[0]?.volumes[0] ?? "VOLUME");
+  return (
+    `The earlier data is in ${aside}. To return to it, stop the services, and run: ` +
+    "swarmd volume export COPY | swarmd volume import VOLUME"
+  );
 }
 
 export interface MoveFlags extends WaitFlags {
@@ -126,7 +152,7 @@ export async function moveVolume(
   const params = (await findVolume(client, ref)) ?? noSuchVolume(ref);
   const request = (to: string, plan: boolean): Promise<readonly PlannedMove[]> =>
     client.own("POST /swarmd/v1/volumes/{node}/{name}/move", { params, query: { to, plan } });
-  const working = await workingServices(context);
+  const before = flags.detach === true ? NO_REPORTS : await reportsBefore(context);
   const offers = await request(node, flags.yes !== true);
   if (offers.length === 0) return context.out(`${params.name} is on ${node} already.\n`);
   for (const offer of offers) context.out(offerText(offer));
@@ -134,7 +160,7 @@ export async function moveVolume(
   const moves = flags.yes === true ? offers : await request(node || (offers[0]?.to ?? ""), false);
   if (flags.detach === true) return;
   await followMoves(context, moves, flags);
-  await untilWorking(context, working, moves, { ...flags, afterwards: wayBack(moves) });
+  await awaitMovedServices(context, before, moves, { ...flags, afterwards: wayBack(moves) });
 }
 
 /** Moves all volumes of a node, which the cluster then drains. */
@@ -143,14 +169,14 @@ export async function moveAllVolumes(
   nodeId: string,
   flags: WaitFlags,
 ): Promise<void> {
-  const working = await workingServices(context);
+  const before = await reportsBefore(context);
   const moves = await context
     .client()
     .own("POST /swarmd/v1/nodes/{ref}/move-data", { params: { ref: nodeId } });
   for (const move of moves) context.out(offerText(move));
   await followMoves(context, moves, flags);
   const afterwards = wayBack(moves, `swarmd node update --availability active ${moves[0]?.from}`);
-  await untilWorking(context, working, moves, { ...flags, afterwards });
+  await awaitMovedServices(context, before, moves, { ...flags, afterwards });
 }
 
 /** `swarmd volume use`. */
@@ -164,11 +190,16 @@ export async function useVolume(
     throw new CliError(`name the copy as NODE/${ref}. See: swarmd volume ls --all`, EXIT_USAGE);
   }
   const params = (await findVolume(client, ref)) ?? noSuchVolume(ref);
-  const working = await workingServices(context);
+  const before = await reportsBefore(context);
   const move = await client.own("POST /swarmd/v1/volumes/{node}/{name}/use", {
     params,
     query: { force: flags.force },
   });
   await followMoves(context, [move]);
-  await untilWorking(context, working, [move], { afterwards: otherCopyAdvice(params.name) });
+  const afterwards = `The services use ${ref} now.\n${otherCopyAdvice(params.name)}`;
+  await awaitOutcome(
+    context,
+    { kind: "restore", services: move.services, before },
+    { afterwards, timeout: START_LIMIT },
+  );
 }

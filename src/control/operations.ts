@@ -29,6 +29,7 @@ import { CRON_OPERATIONS } from "./ops/services/cron.ts";
 import { FOREIGN_LABEL_OPERATIONS } from "./ops/services/foreign-labels.ts";
 import { IMAGE_OPERATIONS } from "./ops/services/images.ts";
 import { REBALANCE_OPERATIONS } from "./ops/services/rebalance.ts";
+import { REPORT_OPERATIONS } from "./ops/services/reports.ts";
 import { SCALING_OPERATIONS } from "./ops/services/scaling.ts";
 import { SERVICE_PORT_OPERATIONS } from "./ops/services/service-ports.ts";
 import { SERVICE_OPERATIONS } from "./ops/services/services.ts";
@@ -72,6 +73,7 @@ const DECLARED = {
   ...VERSION_OPERATIONS,
   ...SCALING_OPERATIONS,
   ...REBALANCE_OPERATIONS,
+  ...REPORT_OPERATIONS,
   ...VOLUME_OPERATIONS,
   ...VOLUME_DATA_OPERATIONS,
   ...MOVE_OPERATIONS,

@@ -5,7 +5,7 @@ import { firstOf } from "../base/first-of.ts";
 import type { Logger } from "../base/logger.ts";
 import { askNode, type QuestionCarrier } from "../model/node/ask.ts";
 import type { FoundVolume } from "../model/node/volume-work.ts";
-import { type Change, inParts, isStale } from "../model/state/change.ts";
+import { type Change, inParts, isStale, patchOf } from "../model/state/change.ts";
 import type { Task } from "../model/state/rows.ts";
 import type { StateStore } from "../state/ports.ts";
 import {
@@ -219,9 +219,9 @@ export class VolumeFinder {
   async #explain(ids: readonly string[], err: string, signal: AbortSignal): Promise<void> {
     const timestampMs = this.#deps.clock.nowMs();
     const pending = this.#seeking(ids).filter(({ status }) => status.state === "pending");
-    const changes = pending.map(({ id, status }): Change => {
-      return { op: "taskStatus", id, status: { ...status, timestampMs, err } };
-    });
+    const changes = pending.map(task =>
+      patchOf("tasks", task, { status: { ...task.status, timestampMs, err }, obstacle: "move" }),
+    );
     await this.#submit(changes, signal);
   }
 

@@ -159,6 +159,8 @@ const SAMPLES: { readonly [K in RequestName]?: (p: string, view: Rows) => Sample
   "GET /swarmd/v1/scaling": p => ({ query: `service=${p}_web` }),
   "GET /swarmd/v1/rebalance": p => ({ query: `services=${p}_web` }),
   "POST /swarmd/v1/rebalance": p => ({ json: { Services: [`${p}_web`] } }),
+  "GET /swarmd/v1/reports/services": p => ({ query: `services=${p}_web` }),
+  "GET /swarmd/v1/reports/sites": p => ({ query: `services=${p}_web` }),
   "GET /swarmd/v1/verdicts": p => ({ query: `service=${p}_web` }),
   "GET /swarmd/v1/cron": p => ({ query: `service=${p}_job` }),
   "POST /swarmd/v1/cron/{ref}/run": p => ({ params: [`${p}_job`] }),

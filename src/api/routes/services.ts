@@ -103,6 +103,20 @@ export const SERVICE_ROUTES = [
     help: "Returns whether each service works, with the reason. `?service=ID` selects one.",
   }),
   operationRoute({
+    method: "GET",
+    pattern: "/swarmd/v1/reports/services",
+    operation: "service.reports",
+    query: { services: textParam(), stack: textParam() },
+    help: "Returns the condition of each service as a code. `?services=A,B` and `?stack=NAME` select some.",
+  }),
+  operationRoute({
+    method: "GET",
+    pattern: "/swarmd/v1/reports/sites",
+    operation: "site.reports",
+    query: { services: textParam(), stack: textParam() },
+    help: "Asks the sites that may depend on the selected services, and returns the condition of each.",
+  }),
+  operationRoute({
     method: "POST",
     pattern: "/swarmd/v1/services/ports",
     operation: "service.ports",

@@ -12,6 +12,7 @@ import { sameService } from "../../model/service/spec-equality.ts";
 import { otherCodeText } from "../../model/state/data-history.ts";
 import { type Provenance, RELEASES_FEATURE, type Release } from "../../model/state/release-rows.ts";
 import { currentOf, releasesOf } from "../../model/state/releases.ts";
+import type { StateView } from "../../model/state/view.ts";
 import { managerWithout } from "../../model/validation/state-features.ts";
 import type { Asked } from "../access/powers.ts";
 import { sees, shownSpec, shownText } from "../access/sight.ts";
@@ -95,6 +96,16 @@ function historyOf({ view }: OperationContext, { name }: Named): StackHistory {
   return { releases: releases.map(viewOf), current: currentOf(releases)?.number ?? 0, outside };
 }
 
+/** A proxy in front only passes on the errors of the services behind it. */
+function suspectsOf(view: StateView, release: Release): Pick<ReleaseView, "suspects"> {
+  const { failure, sites, watched, createdAtMs } = release;
+  if (failure === undefined || watched.every(name => name === failure.service)) return {};
+  const hasFailedCheck = view
+    .tasksOfService(view.serviceByName(failure.service)?.id ?? "")
+    .some(task => task.siteFailure && task.createdAtMs >= createdAtMs);
+  return sites?.failure || hasFailedCheck ? { suspects: watched } : {};
+}
+
 function statusOf(
   { view, nowMs }: OperationContext,
   args: Named & { readonly release: number; readonly withSpecs: boolean },
@@ -104,7 +115,7 @@ function statusOf(
   );
   const services = servicesOfStack(view, args.name);
   return {
-    release: release === undefined ? null : viewOf(release),
+    release: release === undefined ? null : { ...viewOf(release), ...suspectsOf(view, release) },
     services: services.map(service => {
       const { state, text } = releaseProgressOf(view, service, nowMs);
       return { name: service.spec.Name, state, text };

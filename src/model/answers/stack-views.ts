@@ -19,6 +19,11 @@ export interface ReleaseView
   readonly atMs: number;
   /** Its sites that do not work. It waits for them while it is deploying. */
   readonly siteNotes?: readonly string[];
+  /**
+   * The services that it has changed, if it has failed at a site and others than the site's own may be
+   * the cause. COMPAT(0.6): absent.
+   */
+  readonly suspects?: readonly string[];
   /** The release whose data was saved just before this one, for `rollback --data`. */
   readonly hasDataOf?: number;
   /** The time of that data. COMPAT(0.5): absent. */

@@ -330,6 +330,8 @@ export interface Service extends RowMeta {
   readonly schedule?: ScheduleState | null;
   /** Null or absent if the tasks need not wait for other services. */
   readonly startWait?: StartWait | null;
+  /** Set when a global service loses its last host, because its tasks may be deleted with that host. */
+  readonly hadHost?: true;
   /** Whether the service was removed by a user. Its row is deleted after its last task. */
   readonly pendingDelete: boolean;
   /** Set with it while services that start after this one still run: its tasks end after theirs. */
@@ -400,6 +402,15 @@ export interface NetworkAttachment {
   readonly mac?: string;
 }
 
+/**
+ * Why the scheduler gives a task no node.
+ * - `move`: its volumes are being moved or searched for, which ends by itself.
+ * - `home`: the node with its data cannot take it.
+ * - `removed-home`: that node was removed.
+ * - `unavailable`: nodes that might take it are down, drained or paused.
+ */
+export type Obstacle = "move" | "home" | "removed-home" | "unavailable" | "other";
+
 export interface Task extends RowMeta {
   /** Empty for plain containers on attachable networks. */
   readonly serviceId: string;
@@ -412,6 +423,8 @@ export interface Task extends RowMeta {
    * creation.
    */
   readonly nodeId: string;
+  /** Read it with `obstacleOf`. */
+  readonly obstacle?: Obstacle;
   /** For a companion: its main task (companions.ts). */
   readonly mainTaskId?: string;
   readonly desiredState: DesiredState;

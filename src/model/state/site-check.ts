@@ -13,10 +13,11 @@ export interface SiteCheck {
   readonly otherPaths?: readonly string[];
 }
 
-const SILENCE = "gives no answer";
-
 /** A service can have many paths, and each check is a request to each of its tasks. */
 export const SITE_CHECKS_MAX = 4;
+
+/** A cache that is being filled, or a database that has just restarted, causes errors for less long. */
+export const LASTING_ERRORS_MS = 55_000;
 
 /** The first request may fill caches or compile the program, and would start again if it were cut short. */
 export const SLOW_ANSWER_MS = 30_000;
@@ -57,11 +58,7 @@ export function mayBeStarting(status: number): boolean {
 export function answerText({ site }: Pick<SiteCheck, "site">, status: number): string {
   if (status === CLOSED) return `${site} closes the connection`;
   if (status === REDIRECT_LOOP) return `${site} redirects in a loop`;
-  return `${site} ${status === NO_ANSWER ? SILENCE : `answers with ${status}`}`;
-}
-
-export function saysNoAnswer(text: string): boolean {
-  return text.endsWith(SILENCE);
+  return `${site} ${status === NO_ANSWER ? "gives no answer" : `answers with ${status}`}`;
 }
 
 /** What the sites of a project have answered around a release. */

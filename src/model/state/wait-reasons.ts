@@ -1,4 +1,4 @@
-import type { Task } from "./rows.ts";
+import type { Obstacle, Task, TaskStatus } from "./rows.ts";
 
 /** Why a task does not run yet. `{…}` in a text stands for a value. */
 interface WaitReason {
@@ -213,8 +213,19 @@ export function isWaitReason(reason: keyof Reasons, text: string): boolean {
   return text.startsWith(WAIT_REASONS[reason].text.replace(/\{.*/, ""));
 }
 
-export function waitsForRemovedNode(text: string): boolean {
-  return isWaitReason("home", text) && text.includes(" (removed), ");
+/** Null unless the scheduler has refused the task. */
+export function obstacleOf({
+  status: { state, err },
+  obstacle,
+}: Pick<Task, "obstacle"> & {
+  readonly status: Pick<TaskStatus, "state" | "err">;
+}): Obstacle | null {
+  if (state !== "pending" || err === "") return null;
+  if (obstacle !== undefined) return obstacle;
+  // COMPAT(0.6): its scheduler has stored only the text.
+  if (isWaitReason("move", err) || isWaitReason("volumes", err)) return "move";
+  if (isWaitReason("home", err)) return err.includes(" (removed), ") ? "removed-home" : "home";
+  return err.includes(waitReason("unavailable", { nodes: "" })) ? "unavailable" : "other";
 }
 
 /** The reasons as rows of a table for people: text, meaning, remedy. */

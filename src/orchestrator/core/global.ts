@@ -54,6 +54,9 @@ export function planGlobal(draft: ServiceDraft): ReadonlySet<string> {
   const fits = readService(draft.service.spec).placement.meets;
   const nodes = draft.view.table("nodes");
   const updatable = new Set<string>();
+  const hasHost = nodes.unordered().some(node => fits(node) && keepsTasks(node));
+  if (!hasHost && !draft.service.hadHost && draft.slots().length > 0)
+    draft.setService({ hadHost: true });
   for (const slot of draft.slots()) {
     if (nodes.get(slot.nodeId) === undefined) removeSlot(draft, slot);
   }

@@ -2,7 +2,7 @@ import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { isUnderPressure } from "../../model/state/disk.ts";
 import { AVAILABILITY_LABEL } from "../../model/state/old-swarm.ts";
 import { isRebooting } from "../../model/state/reboot.ts";
-import type { Task } from "../../model/state/rows.ts";
+import type { Obstacle, Task } from "../../model/state/rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";
@@ -31,9 +31,15 @@ export type VolumeFacts = Pick<
   "knownVolumes" | "requiredVolumes" | "standbyVolumes" | "volumeNote"
 >;
 
-export type DataDecision =
-  | { readonly info: NodeInfo; readonly facts: VolumeFacts }
-  | { readonly wait: string; readonly why?: Explanation };
+export type DataDecision = { readonly info: NodeInfo; readonly facts: VolumeFacts } | Wait;
+
+export interface Wait {
+  /** For users. */
+  readonly wait: string;
+  readonly why?: Explanation;
+  /** Default: that of `why`. */
+  readonly obstacle?: Obstacle;
+}
 
 export interface DataPlacementDeps {
   readonly view: StateView;
@@ -59,7 +65,8 @@ export class DataPlacement {
     const { view } = this.#deps;
     if (hasReplacedData(view, task)) return { wait: waitReason("replaced", {}) };
     const move = holdOn(view, task);
-    if (move !== undefined) return { wait: moveWait(view, move) };
+    if (move !== undefined)
+      return { wait: moveWait(view, move), obstacle: move.phase === "failed" ? "other" : "move" };
     const need = this.#needs.of(task, spec);
     const lost = need.kept.find(name => awaitsRestore(view, name));
     if (lost !== undefined) return { wait: waitReason("restore", { volume: lost }) };
@@ -113,13 +120,17 @@ export class DataPlacement {
     const { view, cluster } = this.#deps;
     const info = cluster.get(nodeId);
     const volumes = need.homes.get(nodeId) ?? [];
-    if (info === undefined) return { wait: homeWait(view, task, { nodeId, volumes }, "removed") };
+    if (info === undefined)
+      return {
+        wait: homeWait(view, task, { nodeId, volumes }, "removed"),
+        obstacle: "removed-home",
+      };
     const why = dataRefusal(group, info);
     if (why === null && (task.nodeId === "" || task.nodeId === nodeId)) return info;
     const refusal = why === null ? "not the node of this task" : nodeUnsuitable(why);
     const isTied = volumes.length > 0 || task.stateful === true;
     const wait = isTied ? homeWait(view, task, { nodeId, volumes }, refusal) : refusal;
-    return { wait, ...(why && { why }) };
+    return { wait, ...(why && { why }), ...(isTied && { obstacle: "home" }) };
   }
 
   #anywhere(group: TaskGroup, task: Task, need: DataNeed): NodeInfo | Wait {
@@ -136,7 +147,10 @@ export class DataPlacement {
       if (isKeptOut && this.#runsOn(info, task)) return info;
       const isBusy = isBusyForAMoment(view, info, task) && wanted.demand.meets(info.node);
       if (!isKeptOut && !isBusy) continue;
-      return { wait: homeWait(view, task, { nodeId, volumes: need.plain }, nodeUnsuitable(why)) };
+      return {
+        wait: homeWait(view, task, { nodeId, volumes: need.plain }, nodeUnsuitable(why)),
+        obstacle: "home",
+      };
     }
     const left = need.isSpread ? [] : [...need.kept, ...need.plain];
     const avoided = avoiding(view, wanted, left);
@@ -182,8 +196,6 @@ export class DataPlacement {
     return last?.nodeId === node.id && isWanted(last.desiredState) && occupiesNode(last);
   }
 }
-
-type Wait = Extract<DataDecision, { wait: string }>;
 
 /** Why the node cannot run a task of the group; null if it can. */
 export function dataRefusal(

@@ -19,7 +19,7 @@ import { restoreBefore } from "../../model/volumes/moves.ts";
 import { Affinity, neededFirst } from "./affinity.ts";
 import { ClusterTracker } from "./cluster-info.ts";
 import { dependsOnData } from "./data-need.ts";
-import { DataPlacement, type VolumeFacts } from "./data-placement.ts";
+import { DataPlacement, type VolumeFacts, type Wait } from "./data-placement.ts";
 import { type Explanation, explain, nodeUnsuitable, noSuitableNode } from "./explain.ts";
 import { lastResorts } from "./failures.ts";
 import { refusedBy } from "./filters.ts";
@@ -334,7 +334,7 @@ class Pass {
       this.#nodeVisits += 1;
       this.#taskVisits += VISITS_PER_VOLUME * volumes;
       const decision = this.#data.decide(group, task, spec);
-      if ("wait" in decision) this.#refuse(task, decision.wait, decision.why, EXPLAIN_REFRESH_MS);
+      if ("wait" in decision) this.#refuse(task, decision, EXPLAIN_REFRESH_MS);
       else {
         const message = task.nodeId === "" ? ASSIGNED_MESSAGE : CONFIRMED_MESSAGE;
         this.#assign(claimNode(this.#cluster, group, task, decision.info), message, decision.facts);
@@ -374,7 +374,7 @@ class Pass {
         if (this.#unfinished) return;
       } else {
         const why = explain(new Map([[refusing, [info]]]), group.demand);
-        this.#refuse(task, nodeUnsuitable(why), why, EXPLAIN_REFRESH_MS);
+        this.#refuse(task, { wait: nodeUnsuitable(why), why }, EXPLAIN_REFRESH_MS);
       }
     }
   }
@@ -411,7 +411,7 @@ class Pass {
       i += 1;
       if (i <= placed) continue;
       if (this.#room === 0) return;
-      this.#refuse(task, err, why, refreshMs);
+      this.#refuse(task, { wait: err, why }, refreshMs);
     }
   }
 
@@ -449,7 +449,8 @@ class Pass {
   }
 
   /** Writes the reason if it is new. If only its numbers have changed, this is delayed. */
-  #refuse(task: Task, err: string, why: Explanation | undefined, refreshMs: number): void {
+  #refuse(task: Task, refusal: Wait, refreshMs: number): void {
+    const { wait: err, why, obstacle = why?.obstacle ?? "other" } = refusal;
     if (task.status.err === err) return;
     const writtenAtMs = task.status.timestampMs;
     const refreshAtMs = writtenAtMs + refreshMs;
@@ -460,7 +461,7 @@ class Pass {
       return;
     }
     const status: TaskStatus = { ...task.status, timestampMs: this.#nowMs, err };
-    this.changes.push(patchOf("tasks", task, { status }));
+    this.changes.push(patchOf("tasks", task, { status, obstacle }));
     this.notes.push({ kind: "task", id: task.id, text: err });
   }
 }

@@ -1,7 +1,4 @@
-import { isErrorStatus, mayBeStarting } from "../../model/state/site-check.ts";
-
-/** A cache that is being filled, or a database that has just restarted, causes errors for less long. */
-const ERRORS_MS = 55_000;
+import { isErrorStatus, LASTING_ERRORS_MS, mayBeStarting } from "../../model/state/site-check.ts";
 
 /** Tells errors that last from those of a start. Times are monotonic. */
 export class Patience {
@@ -11,6 +8,6 @@ export class Patience {
   hasEnded(status: number, isDisturbed: boolean, nowMs: number): boolean {
     const counts = isErrorStatus(status) && !mayBeStarting(status) && !isDisturbed;
     this.#sinceMs = counts ? (this.#sinceMs ?? nowMs) : null;
-    return this.#sinceMs !== null && nowMs - this.#sinceMs >= ERRORS_MS;
+    return this.#sinceMs !== null && nowMs - this.#sinceMs >= LASTING_ERRORS_MS;
   }
 }

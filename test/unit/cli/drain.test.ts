@@ -32,7 +32,7 @@ async function drain(t: Test, steps: readonly (readonly Task[])[], state = "read
       ServiceID: "s1",
       Slot,
       NodeID,
-      DesiredState: "running",
+      DesiredState: State === "shutdown" ? State : "running",
       CreatedAt: "1970-01-01T00:00:00Z",
       Status: { State, Err, Timestamp: "1970-01-01T00:00:00Z" },
     }));
@@ -42,6 +42,7 @@ async function drain(t: Test, steps: readonly (readonly Task[])[], state = "read
     "GET /nodes": [node],
     "POST /nodes/n1/update": {},
     "GET /services": [{ ID: "s1", Spec: { Name: "web" } }],
+    "GET /services/s1": { ID: "s1", Spec: { Name: "web", Mode: { Replicated: { Replicas: 2 } } } },
     "GET /tasks": tasks,
   });
   const words = ["node", "drain", "--wait", "--timeout", "1m", "n1"];
@@ -71,7 +72,7 @@ t.test("drain --wait names replicas that no other node can run", async t => {
   const waiting = { Slot: 2, NodeID: "", State: "pending", Err: "no suitable node (disk)" };
   const ran = await drain(t, [here, here, [moved, waiting]]);
   t.equal(ran.error, null);
-  t.equal(ran.err, "web.2 runs nowhere else: no suitable node (disk)\n");
+  t.equal(ran.err, "warning: web is not ready: web.2: no suitable node (disk)\n");
 });
 
 t.test("drain --wait does not wait for a replica whose volume is on the node", async t => {
@@ -80,7 +81,7 @@ t.test("drain --wait does not wait for a replica whose volume is on the node", a
   const ended = here.map(task => ({ ...task, State: "shutdown" }));
   const ran = await drain(t, [here, here, [...ended, moved, waiting]]);
   t.equal(ran.error, null);
-  t.equal(ran.err, `web.2 runs nowhere else: ${Err}\n`);
+  t.equal(ran.err, `warning: web is not ready: web.2 on w1: ${Err}\n`);
 });
 
 t.test("drain --wait ends with an error if it takes too long, or the node is down", async t => {

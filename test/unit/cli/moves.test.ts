@@ -5,7 +5,9 @@ import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 t.test("a move whose record has expired during the wait may have succeeded", async t => {
   const daemon = await fakeDaemon(t, { "GET /swarmd/v1/moves": [] });
   const ran = await runProgram(daemon.socket, ["wait"], (program, context) => {
-    program.command("wait").action(() => followMoves(context, [{ id: "gone" }]));
+    program.command("wait").action(async () => {
+      await followMoves(context, [{ id: "gone" }]);
+    });
   });
   t.match(ran.error?.message, /may have succeeded/);
 });
@@ -34,17 +36,17 @@ for (const [before, after, fails] of [
     };
     const states = [before];
     // It is serialized for each answer.
-    const verdict = {
+    const report = {
       toJSON: () => {
         const state = states.pop() ?? after;
-        return { id: "s", name: "db", state, reason: "why", missing: Number(state === "failed") };
+        const [condition, running] = state === "ready" ? ["working", 1] : ["exited", 0];
+        return { id: "s", name: "db", condition, text: "why", running, missing: 1 - running };
       },
     };
     const daemon = await fakeDaemon(t, {
       "POST /swarmd/v1/nodes/w1/move-data": [move],
       "GET /swarmd/v1/moves": [move],
-      "GET /swarmd/v1/verdicts": [verdict],
-      "GET /tasks": [],
+      "GET /swarmd/v1/reports/services": [report],
     });
     const { out, error } = await runProgram(daemon.socket, [], (program, context) => {
       program.action(() => moveAllVolumes(context, "w1", {}));
@@ -52,7 +54,7 @@ for (const [before, after, fails] of [
     t.match(out, /up to 120 seconds \(stop_grace_period\)/);
     t.match(
       error?.message ?? "",
-      fails ? /db does not run: why.*active w1.*move w2\/data w1/s : /^$/,
+      fails ? /db has failed: why.*active w1.*move w2\/data w1/s : /^$/,
     );
   });
 }

@@ -40,7 +40,7 @@ t.test("service create waits for the first task of a global job", async t => {
   const daemon = await fakeDaemon(t, {
     "POST /services/create": { ID: "id1" },
     "GET /services/id1": { ID: "id1", Version: { Index: 7 }, Spec },
-    "GET /tasks": () => (reads++ === 0 ? [] : [{ ...taskIn(0), NodeID: "w1" }]),
+    "GET /tasks": () => (reads++ < 2 ? [] : [{ ...taskIn(0), NodeID: "w1" }]),
     "GET /nodes": [],
   });
   const args = ["service", "create", "--mode", "global-job", "--no-resolve-image", "app:1"];
@@ -79,7 +79,7 @@ async function updateWeb(
     "GET /services/id1": service,
     "POST /services/id1/update": { Warnings: null },
     "GET /tasks": answers.tasks,
-    "GET /swarmd/v1/verdicts": answers.verdict && [answers.verdict],
+    "GET /swarmd/v1/verdicts": answers.verdict && [{ id: "id1", ...answers.verdict }],
     "GET /nodes": NODES,
   });
   return runProgram(daemon.socket, ["service", "update", ...flags, "web"], addCommands);
@@ -199,7 +199,7 @@ t.test("stack deploy ends when one service has failed, and names it", async t =>
   };
   const ran = await runProgram(daemon.socket, ["wait"], wait);
   t.match(ran.out, "shop_web: overall progress: 0 out of 1 tasks\n");
-  t.match(ran.error?.message, /^shop_migrate has failed: shop_migrate on w1: exit/);
+  t.match(ran.error?.message, /^shop_migrate: shop_migrate on w1: exit/);
   t.match(ran.error?.message, /\nNo longer waiting for: shop_web$/);
 });
 
@@ -223,7 +223,7 @@ t.test("a replica without its image has printed nothing", async t => {
   const Message =
     "update paused due to failure or early termination of task t2: web.2: No such image";
   const service = { UpdateStatus: { State: "paused", Message } };
-  const ran = await updateWeb(t, { service, tasks: [aWebTask(1, "running")] });
+  const ran = await updateWeb(t, { service, tasks: [aWebTask(2, "rejected")] });
   t.equal(ran.error?.message, "web: update paused: web.2: No such image");
 });
 

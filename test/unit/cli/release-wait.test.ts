@@ -1,7 +1,5 @@
 import t from "tap";
-import { ApiClient } from "../../../cli/client.ts";
-import { newContext, newProgram } from "../../../cli/program.ts";
-import { taskToBlame, waitForRelease } from "../../../cli/releases/release-wait.ts";
+import { taskToBlame } from "../../../cli/releases/failure-log.ts";
 import type { ApiTask } from "../../../cli/types.ts";
 
 const RELEASED_MS = 10;
@@ -18,26 +16,4 @@ t.test("a failed release shows the log of its own task, not of an earlier crash"
   t.equal(blamed(task(10, "running"), task(11, "running", "unhealthy")), 11, "a failed check");
   t.equal(blamed(task(11, "running"), task(10, "complete")), 10, "not the task of the rollback");
   t.equal(blamed(task(2, "ready")), 1, "the release has not changed the service");
-});
-
-t.test("a rollback fails if its site gives no answer, and warns of an error", async t => {
-  const wait = (note: string) => {
-    const release = { number: 3, state: "deployed", returnsTo: 1, siteNotes: [note] };
-    const own = async () => ({
-      services: [{ name: "shop_web", state: "ready", text: "" }],
-      release,
-    });
-    const client = () => Object.assign(new ApiClient("unix:///nonexistent"), { own });
-    const context = {
-      ...newContext(newProgram(), new AbortController().signal),
-      client,
-      warn: () => undefined,
-    };
-    return waitForRelease(context, "shop", 3, { quiet: true });
-  };
-  await t.rejects(
-    wait("shop.test gives no answer"),
-    /shop has started, but shop.test gives no answer/,
-  );
-  t.same(await wait("shop.test answers with 500"), ["shop.test answers with 500"]);
 });

@@ -32,10 +32,19 @@ const RESTORE = { ...MOVE, volumes: [{ name: "db", bytes: 1, atMs: 0, keptAs: ""
 const RELOCATION = { taskId: "t", service: "web", slot: 1, from: "w1", to: "w2" };
 const PLAN = { changes: ["web: new"], objects: [], volumes: {}, newPaths: [], warnings: [] };
 
-function tasks(State: string, DesiredState = State): object {
-  const task = { ID: "t", ServiceID: "web", Slot: 1, NodeID: "w1", CreatedAt: "2026-01-01" };
+function tasks(State: string, DesiredState = State, NodeID = "w1"): object {
+  const task = {
+    ID: NodeID === "w1" ? "t" : "next",
+    ServiceID: "web",
+    Slot: 1,
+    NodeID,
+    CreatedAt: "2026-01-01",
+  };
   return { "GET /tasks": [{ ...task, DesiredState, Status: { State } }] };
 }
+
+/** The task has left its node, and runs on another one. */
+const ELSEWHERE = tasks("running", "running", "w2");
 
 function stack(state: string, runningJobs: readonly string[] = [], end = "ready"): object {
   const web = { name: "shop_web", state: state === "deploying" ? "waiting" : end, text: "" };
@@ -122,13 +131,13 @@ const REBALANCE: Work = [
     [`POST ${OWN}/rebalance`]: { moves: [RELOCATION], underway: [] },
     ...tasks("running", "shutdown"),
   },
-  tasks("shutdown"),
+  ELSEWHERE,
   /keep moving/,
 ];
 
 const LEAVING: Work = [
   { ...tasks("running"), "GET /info": { Swarm: { NodeID: "w1" } } },
-  tasks("shutdown"),
+  ELSEWHERE,
   /drained, but not removed/,
 ];
 const joining = (node: object): Work => [
@@ -154,11 +163,11 @@ const COMMANDS: readonly (readonly [line: string, work: Work])[] = [
   ["compose -f FILE up -d --wait --wait-timeout", RELEASE],
   ["compose -f FILE down --timeout", REMOVAL],
   ["compose -f FILE down --timeout", [JOB[0], { ...JOB[1], ...tasks("shutdown") }, JOB[2]]],
-  ["node drain --wait w1 --timeout", [tasks("running"), tasks("shutdown"), /Draining continues/]],
+  ["node drain --wait w1 --timeout", [tasks("running"), ELSEWHERE, /Draining continues/]],
   ["node drain --move-data w1 --timeout", MOVING],
   ["host rm --move-data w1 --timeout", [{ ...LEAVING[0], ...MOVING[0] }, MOVING[1], MOVING[2]]],
   ["host rm w1 --timeout", LEAVING],
-  ["host reboot w1 --timeout", [tasks("running"), tasks("shutdown"), /Run the command again/]],
+  ["host reboot w1 --timeout", [tasks("running"), ELSEWHERE, /Run the command again/]],
   ["up-waits", joining({ ...NODE, Status: { State: "unknown" } })],
   ["up-waits", joining({ ...MANAGER, ManagerStatus: { Reachability: "unreachable" } })],
   ["run --name web web:1", [tasks("preparing"), tasks("complete"), /The job is (not )?removed/]],

@@ -5,13 +5,10 @@ import { isRebooting } from "../../../model/state/reboot.ts";
 import type { Node, Service, Task } from "../../../model/state/rows.ts";
 import { isSilent } from "../../../model/state/serving.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import {
-  isWaitReason,
-  waitReason,
-  waitsForRemovedNode,
-} from "../../../model/state/wait-reasons.ts";
+import { obstacleOf } from "../../../model/state/wait-reasons.ts";
 import { plural } from "../../../model/text/amounts.ts";
 import { endedByItself } from "../../../orchestrator/core/restart-delay.ts";
+import { type HostShortage, hostShortageOf } from "../services/global-hosts.ts";
 import { isJob, isStuck } from "../services/status.ts";
 import { RECENT_MS, type Verdict, verdictOf, withoutPastRejections } from "../services/verdict.ts";
 
@@ -22,6 +19,8 @@ const NEW_LOGIN = "If the credentials have expired, run docker login and deploy 
 
 /** The one most important thing that is wrong with the tasks of a service. */
 export function taskFinding(view: StateView, service: Service, nowMs: number): Finding | null {
+  const hosts = hostShortageOf(view, service);
+  if (hosts !== null) return withoutHost(view, service, hosts);
   const verdict = verdictOf(view, service, nowMs);
   const failed = failuresOf(view, service).filter(task => nowMs - task.endedAtMs < RECENT_MS);
   if (verdict.loops.length === 0)
@@ -98,7 +97,7 @@ function shortage(view: StateView, service: Service, verdict: Verdict): Finding 
   const isDrainedOut =
     running === 0 && cause === "drain" && lacking.every(findsNoHost) && !hosts.some(isRebooting);
   // The removal ends the host's own problem, which must not look like a recovery.
-  const isStranded = lacking.some(({ status }) => waitsForRemovedNode(status.err));
+  const isStranded = lacking.some(task => obstacleOf(task) === "removed-home");
   return {
     kind: "tasks",
     level: isShort || isDrainedOut || isStranded ? (running === 0 ? "urgent" : "warning") : "note",
@@ -109,8 +108,27 @@ function shortage(view: StateView, service: Service, verdict: Verdict): Finding 
   };
 }
 
-function findsNoHost({ status: { err } }: Task): boolean {
-  return isWaitReason("home", err) || err.includes(waitReason("unavailable", { nodes: "" }));
+function findsNoHost(task: Task): boolean {
+  const obstacle = obstacleOf(task);
+  return obstacle === "home" || obstacle === "unavailable";
+}
+
+/** Of a global service, which wants no task while it has no host. */
+function withoutHost(
+  view: StateView,
+  { spec }: Service,
+  { isLoss, away, text }: HostShortage,
+): Finding {
+  const cause = causeOf(view, away);
+  return {
+    kind: "tasks",
+    // A reboot ends its own drain.
+    level: isLoss && !away.some(isRebooting) ? "urgent" : "note",
+    text: `${spec.Name} ${isLoss ? "has lost its last host" : "has no host yet"}`,
+    detail: text,
+    command: away.length > 0 ? "swarmd node ls" : `swarmd service inspect --pretty ${spec.Name}`,
+    ...(cause !== null && { cause }),
+  };
 }
 
 /** The host of each lacking task, or that of the task that it replaces. */

@@ -16,7 +16,8 @@ export function releaseProgressOf(
   watchedForMs?: PlanContext["watchedForMs"],
 ): ReleaseProgress {
   const verdict = verdictOf(view, service, nowMs, watchedForMs);
-  const { state, reason: text, isOverdue, wakeAtMs } = verdict;
-  if (state === "failed" || state === "looping" || isOverdue) return { state: "failed", text };
+  const { state, reason: text, condition, wakeAtMs } = verdict;
+  if (state === "failed" || state === "looping" || condition === "unhealthy")
+    return { state: "failed", text };
   return { state: works(verdict) ? "ready" : "waiting", text, wakeAtMs };
 }

@@ -1,6 +1,7 @@
 import { groupBy } from "../../../base/group-by.ts";
 import { NO_IDS } from "../../../base/ids.ts";
 import { MS_PER_MINUTE, NS_PER_MS } from "../../../base/units.ts";
+import type { ServiceCondition } from "../../../model/answers/service-report.ts";
 import type { ServiceVerdict } from "../../../model/answers/verdict.ts";
 import { lifetimeOf } from "../../../model/service/lifetime.ts";
 import { readService } from "../../../model/service/read-service.ts";
@@ -24,6 +25,7 @@ import { hasCrashed, ranMs } from "../../../orchestrator/core/restart-delay.ts";
 import { waitText } from "../../../orchestrator/core/start-conditions.ts";
 import { taskProblemText } from "../../../orchestrator/core/task-words.ts";
 import { isUpdating } from "../../../orchestrator/core/update.ts";
+import { hostShortageOf } from "./global-hosts.ts";
 import { isPausedBySuccess } from "./single-runs.ts";
 import { serviceStatus } from "./status.ts";
 
@@ -42,9 +44,8 @@ const LONGEST_STEP_MS = 180 * MS_PER_MINUTE;
 /** Followers judge too, by their own clocks. */
 const SKEW_MS = MS_PER_MINUTE;
 
-interface Outcome extends Pick<ServiceVerdict, "state" | "reason"> {
-  /** Of a `short` service: a task is unhealthy, or has missed the deadline for its start. */
-  readonly isOverdue?: true;
+interface Judgment extends Pick<ServiceVerdict, "state" | "reason"> {
+  readonly condition: ServiceCondition;
   /** When the service can become ready or overdue without a change of the state. */
   readonly wakeAtMs?: number;
 }
@@ -63,7 +64,7 @@ export interface Evidence {
   readonly loops: readonly Task[];
 }
 
-export type Verdict = ServiceVerdict & Outcome & Evidence;
+export type Verdict = ServiceVerdict & Judgment & Evidence;
 
 /** With `watchedForMs`, only the time that the leader has watched proves a task or makes it late. */
 export function verdictOf(
@@ -94,17 +95,17 @@ export function verdictOf(
     // No update reaches the task of a global service on a paused node.
     return own.some(isLive) || needsTask(draft, slot) ? [own] : [];
   });
-  const outcome = judge(draft, present, evidence);
+  const judgment = judge(draft, present, evidence);
   return {
     ...evidence,
     missing,
-    ...outcome,
-    reason: outcome.reason + (sickHostsText(draft, outcome) || longStopText(draft, outcome)),
+    ...judgment,
+    reason: judgment.reason + (sickHostsText(draft, judgment) || longStopText(draft, judgment)),
   };
 }
 
 /** Names the sick hosts that the service waits for, and those on which its old containers stay behind. */
-function sickHostsText({ view, service }: ServiceDraft, outcome: Outcome): string {
+function sickHostsText({ view, service }: ServiceDraft, judgment: Judgment): string {
   const unended = view.tasksOfService(service.id).filter(({ status }) => !isTerminal(status.state));
   const { isGlobal } = readService(service.spec);
   const texts = [...groupBy(unended, ({ nodeId }) => nodeId)].flatMap(([nodeId, tasks]) => {
@@ -112,14 +113,14 @@ function sickHostsText({ view, service }: ServiceDraft, outcome: Outcome): strin
     if (node === undefined || !isUnder(view, nodeId, "skip")) return [];
     const host = `${hostnameOf(node)} (${conditionLabels(node)})`;
     if (isGlobal || !tasks.some(isLive)) return `, without ${host}`;
-    return works(outcome) ? [] : `, with tasks on ${host}`;
+    return works(judgment) ? [] : `, with tasks on ${host}`;
   });
   return texts.join("");
 }
 
 /** A queue worker may finish its job for a long time, and a release then seems to hang. */
-function longStopText({ view, service }: ServiceDraft, outcome: Outcome): string {
-  if (works(outcome) || outcome.state === "failed") return "";
+function longStopText({ view, service }: ServiceDraft, judgment: Judgment): string {
+  if (works(judgment) || judgment.state === "failed") return "";
   const task = view.tasksOfService(service.id).find(one => isShuttingDown(view, one));
   const { StopGracePeriod = 0 } = readService(task && specOfTask(view, task)?.spec).container;
   const graceMs = StopGracePeriod / NS_PER_MS;
@@ -191,33 +192,57 @@ function shortSinceMs({ view, service }: ServiceDraft, lacking: readonly Task[])
   return lacking.reduce((ms, task) => Math.min(ms, sinceMs(task)), Number.POSITIVE_INFINITY);
 }
 
+/** Null if the service may still get its tasks without help. */
+function failureOf({ view, service, nowMs }: ServiceDraft): Omit<Judgment, "state"> | null {
+  const { updateStatus, startWait } = service;
+  const shortage = hostShortageOf(view, service);
+  if (shortage?.isLoss && shortage.away.length === 0)
+    return { condition: "no-host", reason: shortage.text };
+  const hopeless = hopelessStatus(view, service, nowMs);
+  if (hopeless !== null)
+    return {
+      condition: startWait ? "dependency-failed" : "exited",
+      reason: updateText(hopeless.message),
+    };
+  if (startWait || !updateStatus?.state.endsWith("paused")) return null;
+  if (isPausedBySuccess(view, service, nowMs)) return null;
+  return { condition: "paused", reason: updateText(updateStatus.message) };
+}
+
 /** `replicas`: the tasks of the present spec in each slot. */
-function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evidence): Outcome {
+function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evidence): Judgment {
   const { view, service, nowMs } = draft;
-  if (isStopped(service.spec)) return { state: "ready", reason: "stopped" };
-  if (isScheduled(service)) return { state: "ready", reason: "runs on a schedule" };
+  if (isStopped(service.spec)) return { state: "ready", condition: "working", reason: "stopped" };
+  if (isScheduled(service))
+    return { state: "ready", condition: "working", reason: "runs on a schedule" };
+  const failure = failureOf(draft);
+  if (failure !== null) return { state: "failed", ...failure };
   const tasks = replicas.flat();
   const present = new Set(tasks);
   const crash = evidence.loops.find(task => present.has(task));
-  const { updateStatus, startWait } = service;
-  const isPaused =
-    !startWait &&
-    updateStatus?.state.endsWith("paused") === true &&
-    !isPausedBySuccess(view, service, nowMs);
-  const stop = hopelessStatus(view, service, nowMs) ?? (isPaused ? updateStatus : null);
-  if (stop) return { state: "failed", reason: updateText(stop.message) };
   const state = evidence.isShort ? "short" : "starting";
-  if (startWait) return { state, reason: waitText(view, service, nowMs) || "starting" };
+  if (service.startWait)
+    return {
+      state,
+      condition: "awaiting-dependency",
+      reason: waitText(view, service, nowMs) || "starting",
+    };
   if (crash !== undefined)
     return {
       state: "looping",
+      condition: "crash-loop",
       reason: `${taskProblemText(view, crash)}, ${LOOP_CRASHES} times in a row`,
     };
   if (replicas.some(own => own.slice(-1).some(last => isStoppedServer(view, last))))
-    return { state: "failed", reason: "exited with 0; its restart policy does not start it again" };
+    return {
+      state: "failed",
+      condition: "exited",
+      reason: "exited with 0; its restart policy does not start it again",
+    };
   const live = tasks.filter(isLive);
   const unfit = live.find(({ status }) => status.health !== undefined);
-  if (unfit) return { state: "short", reason: taskProblemText(view, unfit), isOverdue: true };
+  if (unfit)
+    return { state: "short", condition: "unhealthy", reason: taskProblemText(view, unfit) };
   const { isJob, isGlobal, update } = readService(service.spec);
   const wanted = isGlobal ? replicas.length : evidence.wanted;
   // The tasks of a new global service may not exist yet.
@@ -225,9 +250,13 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
     isGlobal && wanted === 0 ? past(service.updatedAtMs, nowMs) + update.monitorMs : 0;
   if (isJob) {
     if (outcomeOfJob(view, service, nowMs) === "complete")
-      return { state: "done", reason: "completed" };
+      return { state: "done", condition: "working", reason: "completed" };
     const isRunning = live.some(({ status }) => status.state === "running");
-    return waiting(draft, tasks, { state, reason: isRunning ? "running" : "starting" });
+    return waiting(draft, tasks, {
+      state,
+      condition: "starting",
+      reason: isRunning ? "running" : "starting",
+    });
   }
   const serves = (task: Task): boolean =>
     isServing(view, task) && nodeOf(view, task.nodeId)?.status.state === "ready";
@@ -235,7 +264,8 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
   const up = replicas.filter(own => own.some(serves));
   const count = Math.min(up.length + done, wanted);
   const reason = done > 0 ? "exited with 0" : `${count}/${wanted} running`;
-  if (count < wanted || isUpdating(service)) return waiting(draft, tasks, { state, reason });
+  if (count < wanted || isUpdating(service))
+    return waiting(draft, tasks, { state, condition: "starting", reason });
   // A replica that has ended well before needs no watching, which could outlast each of its runs.
   const wakeAtMs = up
     .filter(own => !own.some(task => hasEndedWell(view, task)))
@@ -244,8 +274,8 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
       (ms, task) => Math.max(ms, provingSinceMs(draft, task) + update.monitorMs),
       emptyUntilMs,
     );
-  if (nowMs < wakeAtMs) return { state: "starting", reason, wakeAtMs };
-  return { state: done > 0 && up.length === 0 ? "done" : "ready", reason };
+  if (nowMs < wakeAtMs) return { state: "starting", condition: "monitoring", reason, wakeAtMs };
+  return { state: done > 0 && up.length === 0 ? "done" : "ready", condition: "working", reason };
 }
 
 function provingSinceMs(draft: ServiceDraft, { runningSinceMs, nodeId }: Task): number {
@@ -257,25 +287,25 @@ function isLive({ desiredState, status }: Task): boolean {
 }
 
 /** An update has its own deadline for tasks that do not start. This is the one for all others. */
-function waiting(draft: ServiceDraft, tasks: readonly Task[], outcome: Outcome): Outcome {
+function waiting(draft: ServiceDraft, tasks: readonly Task[], judgment: Judgment): Judgment {
   const { view, service, nowMs } = draft;
   const late = tasks.find(task => isLive(task) && task.runningSinceMs === 0);
-  if (late === undefined) return outcome;
+  if (late === undefined) return judgment;
   const troubled = tasks.findLast(
     task => task.status.err !== "" && (isLive(task) || hasCrashed(view, task)),
   );
-  const reason = `${outcome.reason}${troubled ? ` (${taskProblemText(view, troubled)})` : ""}`;
+  const reason = `${judgment.reason}${troubled ? ` (${taskProblemText(view, troubled)})` : ""}`;
   const sinceMs = draft.deadlineFromMs([
     late.createdAtMs,
     late.assignedAtMs ?? 0,
     service.updatedAtMs,
   ]);
   const wakeAtMs = sinceMs + readService(service.spec).updateDeadlineMs;
-  if (isUpdating(service) || !Number.isFinite(wakeAtMs)) return { ...outcome, reason };
-  if (nowMs < wakeAtMs) return { ...outcome, reason, wakeAtMs };
+  if (isUpdating(service) || !Number.isFinite(wakeAtMs)) return { ...judgment, reason };
+  if (nowMs < wakeAtMs) return { ...judgment, reason, wakeAtMs };
   return {
     state: "short",
     reason: `not running in time: ${taskProblemText(view, late)}`,
-    isOverdue: true,
+    condition: "unhealthy",
   };
 }

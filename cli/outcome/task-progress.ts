@@ -8,6 +8,7 @@ import {
   taskStateOrder,
 } from "../../src/model/state/task-state.ts";
 import { saysWaiting } from "../../src/model/state/update-text.ts";
+import { type ApiClient, filtersQuery, orNull } from "../client.ts";
 import type { ApiNode, ApiService, ApiTask } from "../types.ts";
 
 const MAX_SHOWN_TASKS = 20;
@@ -24,6 +25,24 @@ export interface Snapshot {
   /** The tasks that must end before new ones can start. */
   readonly outgoing: readonly ApiTask[];
   readonly nodes: readonly ApiNode[];
+}
+
+/** Null if the service does not exist. */
+export async function readSnapshot(client: ApiClient, ref: string): Promise<Snapshot | null> {
+  const tasksWith = (filter: string): Promise<ApiTask[]> =>
+    client.get("/tasks", { filters: filtersQuery([`service=${ref}`, filter]) });
+  const service = await orNull(
+    client.get<ApiService>(`/services/${ref}`, { insertDefaults: false }),
+  );
+  if (service === null) return null;
+  const [tasks, nodes] = await Promise.all([
+    tasksWith("_up-to-date=true"),
+    client.get<ApiNode[]>("/nodes"),
+  ]);
+  const isHeld = tasks.some(({ DesiredState }) => DesiredState === "ready");
+  const stopped = isHeld ? await tasksWith("desired-state=shutdown") : [];
+  const outgoing = stopped.filter(({ Status }) => !isTerminal(Status.State));
+  return { service, tasks, outgoing, nodes };
 }
 
 type LabelledTask = readonly [label: string, task: ApiTask | undefined];

@@ -1,0 +1,55 @@
+import { isAnswering, type ServiceReport } from "../../../src/model/answers/service-report.ts";
+import type { Observation } from "./operation.ts";
+
+/** What the outcome needs to know of earlier polls. */
+export interface History {
+  /** By id. */
+  readonly services: ReadonlyMap<string, ServiceHistory>;
+  /** By site. Only sites that do not work have an entry. */
+  readonly sites: ReadonlyMap<string, SiteHistory>;
+}
+
+export interface ServiceHistory {
+  /** Its first report after the change. */
+  readonly first: ServiceReport;
+  readonly last: ServiceReport;
+  /** Since when it has its present condition. The end of the monitor period is no change. */
+  readonly sinceMs: number;
+  /** A crash loop up to this crash says nothing about the operation. */
+  readonly excusedCrashMs: number;
+}
+
+interface SiteHistory {
+  readonly brokenSinceMs: number;
+  /** Null unless its condition is `error`. */
+  readonly errorsSinceMs: number | null;
+}
+
+export const NO_HISTORY: History = { services: new Map(), sites: new Map() };
+
+export function hasAllTasks({ condition }: ServiceReport): boolean {
+  return condition === "working" || condition === "monitoring";
+}
+
+export function withObservation(history: History, { services, sites, atMs }: Observation): History {
+  // Programs crash while their database starts.
+  const starting = services.filter(one => one.condition === "starting" && !one.isJob);
+  const ofServices = services.map((last): [string, ServiceHistory] => {
+    const known = history.services.get(last.id);
+    const fresh = { first: last, last, sinceMs: atMs, excusedCrashMs: last.loopedAtMs ?? 0 };
+    if (known === undefined) return [last.id, fresh];
+    const isSame =
+      known.last.condition === last.condition || (hasAllTasks(known.last) && hasAllTasks(last));
+    const { sinceMs } = isSame ? known : fresh;
+    const { excusedCrashMs } = starting.length > 0 ? fresh : known;
+    return [last.id, { first: known.first, last, sinceMs, excusedCrashMs }];
+  });
+  const ofSites = sites
+    ?.filter(report => !isAnswering(report))
+    .map(({ site, condition }): [string, SiteHistory] => {
+      const known = history.sites.get(site);
+      const errorsSinceMs = condition === "error" ? (known?.errorsSinceMs ?? atMs) : null;
+      return [site, { brokenSinceMs: known?.brokenSinceMs ?? atMs, errorsSinceMs }];
+    });
+  return { services: new Map(ofServices), sites: ofSites ? new Map(ofSites) : history.sites };
+}

@@ -1,0 +1,194 @@
+import { MS_PER_MINUTE } from "../../../src/base/units.ts";
+import {
+  isAnswering,
+  type ServiceCondition,
+  type ServiceReport,
+  type SiteReport,
+} from "../../../src/model/answers/service-report.ts";
+import { LASTING_ERRORS_MS } from "../../../src/model/state/site-check.ts";
+import { type History, hasAllTasks, type ServiceHistory } from "./history.ts";
+import {
+  type Finding,
+  type Observation,
+  OPERATION_RULES,
+  type Operation,
+  type ReasonCode,
+} from "./operation.ts";
+
+/** A host may be rebooting, or a task that stops may be about to free its resources. */
+const PLACEMENT_MS = 2 * MS_PER_MINUTE;
+/** These conditions never end without help. */
+const FINAL: readonly ServiceCondition[] = ["paused", "exited", "dependency-failed", "no-host"];
+
+export interface Outcome {
+  readonly state: Exclude<Finding["state"], "warning">;
+  readonly code: ReasonCode;
+  readonly services: readonly Finding[];
+  /** The sites that do not work. */
+  readonly sites: readonly Finding[];
+}
+
+/**
+ * The result of every command that starts or replaces tasks (docs/design/outcomes.md). `history` includes
+ * the observation. The code `sites-unchecked` asks for an observation with the sites.
+ */
+export function outcomeOf(operation: Operation, seen: Observation, history: History): Outcome {
+  const { changesSpecs } = OPERATION_RULES[operation.kind];
+  const removed = (changesSpecs ? seen.removed : []).map(
+    (service): Finding => ({ state: "superseded", code: "removed", service, text: "" }),
+  );
+  const present = [...history.services.values()].map(one => judgeService(operation, seen, one));
+  const services = [...removed, ...present];
+  const early = judgeRelease(seen, services) ?? decisive(services);
+  if (early !== undefined) return { state: early.state, code: early.code, services, sites: [] };
+  if (operation.before.sites !== undefined && seen.sites === undefined)
+    return { state: "waiting", code: "sites-unchecked", services, sites: [] };
+  const isExpected = seen.services.some(one => isDownOnPurpose(operation, one));
+  const sites = (seen.sites ?? [])
+    .filter(site => !isAnswering(site) || isNewRefusal(operation, site))
+    .map((site): Finding => {
+      const state =
+        isExpected || isAnswering(site) ? "warning" : judgeSite(operation, seen, history, site);
+      return { state, code: "site-broken", service: site.service, text: site.text };
+    });
+  return { ...(decisive(sites) ?? { state: "succeeded", code: "working" }), services, sites };
+}
+
+type Decision = Pick<Outcome, "state" | "code">;
+
+/** Undefined if nothing stands against success. */
+function decisive(findings: readonly Finding[]): Decision | undefined {
+  for (const state of ["superseded", "failed", "waiting"] as const) {
+    const found = findings.find(one => one.state === state);
+    if (found !== undefined) return { state, code: found.code };
+  }
+  return undefined;
+}
+
+/** The leader judges a release, because it must roll back without the command. */
+function judgeRelease(
+  { release }: Observation,
+  services: readonly Finding[],
+): Decision | undefined {
+  switch (release?.state) {
+    case "deploying":
+      return { state: "waiting", code: "deploying" };
+    case "replaced":
+      return { state: "superseded", code: "replaced" };
+    case "failed":
+      return { state: "failed", code: "release-failed" };
+    case "rolled back": {
+      const isReturning = decisive(services)?.state === "waiting";
+      return { state: isReturning ? "waiting" : "failed", code: "rolled-back" };
+    }
+    default:
+      return undefined;
+  }
+}
+
+function reportBefore({ before }: Operation, { id }: ServiceReport): ServiceReport | undefined {
+  return before.services.find(one => one.id === id);
+}
+
+function judgeService(operation: Operation, seen: Observation, history: ServiceHistory): Finding {
+  const { first, last } = history;
+  const { name: service, text, rollback } = last;
+  const finding = { service, text, ...judgeCondition(operation, seen, history) };
+  // A release records its own rollback and its successor.
+  if (!OPERATION_RULES[operation.kind].changesSpecs || seen.release !== undefined) return finding;
+  const earlier = (reportBefore(operation, last) ?? first).rollback;
+  if (rollback && !operation.isRollback && rollback.startedAtMs !== earlier?.startedAtMs) {
+    const isReturning = finding.state === "waiting" && !hasAllTasks(last);
+    const state = isReturning ? "waiting" : "failed";
+    return { state, code: "rolled-back", service, text: rollback.text };
+  }
+  const isReplaced = last.replacedVersion > first.replacedVersion;
+  return isReplaced ? { ...finding, state: "superseded", code: "replaced" } : finding;
+}
+
+function judgeCondition(
+  operation: Operation,
+  seen: Observation,
+  { last, sinceMs, excusedCrashMs }: ServiceHistory,
+): Pick<Finding, "state" | "code"> {
+  const { changesSpecs, fails, failsLater, warns } = OPERATION_RULES[operation.kind];
+  const code = changesSpecs ? last.condition : conditionOfTasks(operation, last);
+  const lastedMs = seen.atMs - sinceMs;
+  if (code === "working" || code === "monitoring") {
+    // Docker's client watches for a whole monitor period, even if no task is new.
+    const isWatched = code === "monitoring" || (operation.kind === "update" && !last.isJob);
+    return isWatched && lastedMs < last.monitorMs
+      ? { state: "waiting", code: "monitoring" }
+      : { state: "succeeded", code: "working" };
+  }
+  if (warns.includes(code)) return { state: "warning", code };
+  // It may need the service that is down.
+  const mayBeConsequence = ["crash-loop", "unhealthy", "awaiting-dependency"].includes(code);
+  if (
+    !changesSpecs &&
+    mayBeConsequence &&
+    seen.services.some(one => isDownOnPurpose(operation, one))
+  )
+    return { state: "warning", code };
+  if (code === "crash-loop" && last.loopedAtMs === excusedCrashMs)
+    return { state: "waiting", code };
+  const hasFailed =
+    FINAL.includes(code) ||
+    fails.includes(code) ||
+    (failsLater.includes(code) && lastedMs >= PLACEMENT_MS);
+  return { state: hasFailed ? "failed" : "waiting", code };
+}
+
+/** For an operation that changes no spec. It is not blamed for what was wrong before. */
+function conditionOfTasks(operation: Operation, now: ServiceReport): ServiceCondition {
+  const before = reportBefore(operation, now);
+  if (now.isJob) return "working";
+  if (OPERATION_RULES[operation.kind].onlyPreserves) {
+    if (before === undefined || before.loopedAtMs !== undefined) return "working";
+    const wasShort = before.missing > 0 || before.running === 0;
+    if (wasShort && now.running >= before.running && !hasAllTasks(now)) return "working";
+  }
+  // A paused update keeps its condition, whatever the tasks do.
+  if (now.condition !== "paused" || before?.condition !== "paused") return now.condition;
+  if (now.loopedAtMs !== undefined) return "crash-loop";
+  return now.missing > 0 ? "unplaced" : "working";
+}
+
+/** Whether the operation may leave the service without tasks, as scaling to 0 or a drain does. */
+function isDownOnPurpose(operation: Operation, now: ServiceReport): boolean {
+  if (now.running > 0 || now.isJob) return false;
+  if (OPERATION_RULES[operation.kind].warns.includes(now.condition)) return true;
+  return now.condition === "working" && (reportBefore(operation, now)?.running ?? 0) > 0;
+}
+
+function isNewRefusal(
+  { before: { sites = [] } }: Operation,
+  { site, condition }: SiteReport,
+): boolean {
+  return (
+    condition === "refusing" && sites.some(one => one.site === site && one.condition === "working")
+  );
+}
+
+/** Of a site that does not work, although the services of the operation do. */
+function judgeSite(
+  { before, isRollback }: Operation,
+  { atMs, release }: Observation,
+  history: History,
+  { site, service, condition, deadlineMs }: SiteReport,
+): Finding["state"] {
+  const { brokenSinceMs = atMs, errorsSinceMs = null } = history.sites.get(site) ?? {};
+  const hasLastingErrors = atMs - (errorsSinceMs ?? atMs) >= LASTING_ERRORS_MS;
+  const brokenMs = atMs - brokenSinceMs;
+  const hasWorked = before.sites?.some(one => one.site === site && isAnswering(one));
+  // The leader has already waited for the sites of a release that returns.
+  if (isRollback && release && condition === "silent" && !hasWorked) return "failed";
+  const wasStopped = before.services.some(one => one.name === service && one.running === 0);
+  if (!hasWorked && !wasStopped) return "warning";
+  if (hasLastingErrors) return "failed";
+  // A program may migrate its data before it answers.
+  if (hasWorked && condition !== "unknown")
+    return brokenMs < (deadlineMs ?? Number.POSITIVE_INFINITY) ? "waiting" : "failed";
+  // Nobody knows whether a stopped site would have answered: its backend may still be stopped.
+  return condition === "error" || brokenMs < LASTING_ERRORS_MS ? "waiting" : "warning";
+}

@@ -1,0 +1,54 @@
+import type { ServiceReport, SiteReport } from "../../src/model/answers/service-report.ts";
+import { type ApiClient, orNull } from "../client.ts";
+import type { CliContext } from "../context.ts";
+import { follow } from "../follow.ts";
+import type { Reports } from "./core/operation.ts";
+import { reportsOfOlderManager, UNKNOWN_ROUTE } from "./older-managers.ts";
+import { isSelected, type Selection } from "./selection.ts";
+
+/** More names may not fit into a request line. Then all services are read. */
+const NAMED_MAX = 100;
+
+/** A refused request is not repeated, because each would be a line of the audit log. */
+const olderManagers = new WeakSet<ApiClient>();
+
+function queryOf({ services = [], stack = "" }: Selection): { services: string; stack: string } {
+  return { services: services.length > NAMED_MAX ? "" : services.join(), stack };
+}
+
+export async function serviceReports(
+  client: ApiClient,
+  selection: Selection,
+): Promise<readonly ServiceReport[]> {
+  const query = queryOf(selection);
+  const reports = olderManagers.has(client)
+    ? null
+    : await orNull(client.own("GET /swarmd/v1/reports/services", { query }), UNKNOWN_ROUTE);
+  if (reports === null) olderManagers.add(client);
+  const all = reports ?? (await reportsOfOlderManager(client, selection));
+  return all.filter(report => isSelected(selection, report));
+}
+
+/** The sites that may depend on these services. COMPAT(0.6): null, because its leader does not tell. */
+export async function siteReports(
+  client: ApiClient,
+  selection: Selection,
+): Promise<readonly SiteReport[] | null> {
+  if (olderManagers.has(client)) return null;
+  if (selection.services?.length === 0) return [];
+  const query = queryOf(selection);
+  return orNull(client.own("GET /swarmd/v1/reports/sites", { query }), UNKNOWN_ROUTE);
+}
+
+/** What works now. A command calls this before its first change. */
+export async function reportsBefore(
+  context: CliContext,
+  selection: Selection = {},
+): Promise<Reports> {
+  const services = await serviceReports(context.client(), selection);
+  // A leader that was just elected cannot ask nodes yet.
+  const sites = await follow(context, { afterwards: "" }, () =>
+    siteReports(context.client(), selection),
+  );
+  return { services, ...(sites && { sites }) };
+}

@@ -1,0 +1,58 @@
+import type { ServiceReport } from "../../src/model/answers/service-report.ts";
+import type { ReleaseView } from "../../src/model/answers/stack-views.ts";
+import type { CliContext } from "../context.ts";
+import { type History, NO_HISTORY, withObservation } from "./core/history.ts";
+import type { Observation, Operation } from "./core/operation.ts";
+import { type Outcome, outcomeOf } from "./core/outcome.ts";
+import { serviceReports, siteReports } from "./reports.ts";
+import type { Selection } from "./selection.ts";
+
+/** Each check of a site is a request to its program, and a line in its log. */
+const SITE_POLL_MS = 2_000;
+
+/** Collects what `outcomeOf` needs to know about one operation. */
+export class OutcomeWatch {
+  readonly #context: CliContext;
+  readonly #operation: Operation;
+  readonly #selection: Selection;
+  #history: History = NO_HISTORY;
+  #sitesDueMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: CliContext, operation: Operation, selection: Selection) {
+    this.#context = context;
+    this.#operation = operation;
+    this.#selection = selection;
+  }
+
+  /** Those of the last poll. */
+  get reports(): readonly ServiceReport[] {
+    return [...this.#history.services.values()].map(({ last }) => last);
+  }
+
+  /** When the service has got its present condition. */
+  sinceMs(id: string): number {
+    return this.#history.services.get(id)?.sinceMs ?? this.#context.nowMs();
+  }
+
+  async poll(release?: ReleaseView): Promise<Outcome> {
+    const context = this.#context;
+    const pauseMs = Math.min(SITE_POLL_MS, this.#sitesDueMs - context.nowMs());
+    if (pauseMs > 0) await context.sleep(pauseMs);
+    const services = await serviceReports(context.client(), this.#selection);
+    const present = new Set(services.flatMap(({ id, name }) => [id, name]));
+    const removed = (this.#selection.services ?? [])
+      .filter(ref => !present.has(ref))
+      .map(ref => this.#history.services.get(ref)?.last.name ?? ref);
+    const seen = { services, removed, atMs: context.nowMs(), ...(release && { release }) };
+    const outcome = this.#judge(seen);
+    if (outcome.code !== "sites-unchecked") return outcome;
+    const sites = (await siteReports(context.client(), this.#selection)) ?? [];
+    this.#sitesDueMs = context.nowMs() + SITE_POLL_MS;
+    return this.#judge({ ...seen, sites });
+  }
+
+  #judge(seen: Observation): Outcome {
+    this.#history = withObservation(this.#history, seen);
+    return outcomeOf(this.#operation, seen, this.#history);
+  }
+}

@@ -1,0 +1,83 @@
+import { NS_PER_MS } from "../../../base/units.ts";
+import type { ServiceCondition, ServiceReport } from "../../../model/answers/service-report.ts";
+import { SERVICE_DEFAULTS } from "../../../model/service/defaults.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import { sameTasks } from "../../../model/service/spec-equality.ts";
+import { findDependency } from "../../../model/service/start-order.ts";
+import type { Service, Task } from "../../../model/state/rows.ts";
+import { isTerminal } from "../../../model/state/task-state.ts";
+import { updateText } from "../../../model/state/update-text.ts";
+import { type StateView, specOfTask } from "../../../model/state/view.ts";
+import { obstacleOf } from "../../../model/state/wait-reasons.ts";
+import { nodeOf } from "../../../orchestrator/core/nodes.ts";
+import { hostShortageOf } from "./global-hosts.ts";
+import { isJob, isStuck } from "./status.ts";
+import { type Verdict, verdictOf } from "./verdict.ts";
+
+/** The verdict of a service, with the other facts on which the outcome of an operation depends. */
+export function reportOf(view: StateView, service: Service, nowMs: number): ServiceReport {
+  const { id, spec, updateStatus: update } = service;
+  const verdict = verdictOf(view, service, nowMs);
+  const { running, missing, loops } = verdict;
+  const shortage = hostShortageOf(view, service);
+  return {
+    id,
+    name: spec.Name,
+    ...(shortage?.isLoss && shortage.away.length > 0
+      ? { condition: "hosts-away", text: shortage.text }
+      : { condition: conditionOf(view, service, verdict), text: verdict.reason }),
+    running,
+    missing,
+    isJob: isJob(service),
+    monitorMs: (spec.UpdateConfig?.Monitor || SERVICE_DEFAULTS.update.monitorNs) / NS_PER_MS,
+    replacedVersion: replacedVersionOf(view, service),
+    ...(loops.length > 0 && { loopedAtMs: Math.max(...loops.map(task => task.endedAtMs)) }),
+    ...(update?.state.startsWith("rollback") && {
+      rollback: { startedAtMs: update.startedAtMs, text: updateText(update.message) },
+    }),
+    ...(shortage?.isLoss === false && { warning: `${spec.Name} runs nowhere: ${shortage.text}` }),
+  };
+}
+
+/** Tells tasks that wait for a node from those that are on their way. A verdict treats them alike. */
+function conditionOf(view: StateView, service: Service, verdict: Verdict): ServiceCondition {
+  const { condition, lacking } = verdict;
+  if (condition === "awaiting-dependency")
+    return withDependencies(view, service).some(one => needsDownHost(view, one))
+      ? "host-down"
+      : condition;
+  if (condition !== "starting" && condition !== "unhealthy") return condition;
+  if (needsDownHost(view, service)) return "host-down";
+  return lacking.length > 0 && lacking.every(isUnplaced) ? "unplaced" : condition;
+}
+
+function isUnplaced(task: Task): boolean {
+  return isStuck(task) && obstacleOf(task) !== "move";
+}
+
+function needsDownHost(view: StateView, { id }: Service): boolean {
+  const tasks = view.tasksOfService(id);
+  const isLost = ({ nodeId, status }: Task): boolean =>
+    !isTerminal(status.state) && nodeOf(view, nodeId)?.status.state === "down";
+  return tasks.some(isLost) && tasks.some(isUnplaced);
+}
+
+function withDependencies(view: StateView, service: Service): readonly Service[] {
+  const found = new Set([service]);
+  for (const { spec, startWait } of found) {
+    for (const { name } of startWait ? readService(spec).startsAfter : []) {
+      const dependency = findDependency(full => view.serviceByName(full), spec, name);
+      if (dependency !== undefined) found.add(dependency);
+    }
+  }
+  return [...found];
+}
+
+function replacedVersionOf(view: StateView, service: Service): number {
+  const { id, spec, previousSpec, previousSpecVersion } = service;
+  const previous = sameTasks(previousSpec ?? spec, spec) ? 0 : previousSpecVersion;
+  return view
+    .tasksOfService(id)
+    .filter(task => !sameTasks(specOfTask(view, task)?.spec ?? spec, spec))
+    .reduce((newest, task) => Math.max(newest, task.specVersion), previous);
+}

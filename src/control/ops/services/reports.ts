@@ -1,0 +1,118 @@
+import type { ServiceReport, SiteReport } from "../../../model/answers/service-report.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import { siteChecks } from "../../../model/service/site-checks.ts";
+import type { Service } from "../../../model/state/rows.ts";
+import {
+  answerText,
+  isAnswer,
+  isRefusal,
+  mayBeStarting,
+  NO_ANSWER,
+} from "../../../model/state/site-check.ts";
+import { stackOf } from "../../../model/state/stack-names.ts";
+import { askService } from "../../../sites/answers.ts";
+import { sees, shownText } from "../../access/sight.ts";
+import { ofAnyProject } from "../../access/subjects.ts";
+import { askerOf, type OperationContext } from "../../context.ts";
+import { visibleServices } from "../../core/lookup.ts";
+import { reportOf } from "../../core/services/report.ts";
+import { serviceStatus } from "../../core/services/status.ts";
+import { operation } from "../../operation.ts";
+
+/** Longer than a node may take to ask a task. */
+const SITES_TIMEOUT_MS = 20_000;
+
+/** An empty field selects all. */
+interface Selection {
+  /** Names or ids, separated by commas. Those that do not exist are left out. */
+  readonly services: string;
+  readonly stack: string;
+}
+
+/** The services that the caller may see. So nobody causes requests to the sites of others. */
+function servicesOfCaller({ view, nowMs, person }: OperationContext): readonly Service[] {
+  return [...visibleServices(view)].filter(
+    ({ spec }) => person === null || sees({ view, nowMs, person }, spec.Name),
+  );
+}
+
+function selected(all: readonly Service[], { services, stack }: Selection): readonly Service[] {
+  const refs = new Set(services.split(","));
+  return all
+    .filter(({ id, spec }) => services === "" || refs.has(id) || refs.has(spec.Name))
+    .filter(({ spec }) => stack === "" || stackOf(spec.Labels) === stack);
+}
+
+function reportServices(ctx: OperationContext, selection: Selection): readonly ServiceReport[] {
+  return selected(servicesOfCaller(ctx), selection).map(one => reportOf(ctx.view, one, ctx.nowMs));
+}
+
+/** A site may depend on the services of its stack. Without a stack, on those of its networks. */
+function groupsOf({ id, spec }: Service): readonly string[] {
+  const stack = stackOf(spec.Labels);
+  return stack === ""
+    ? [id, ...readService(spec).networks.map(({ Target = "" }) => Target)]
+    : [stack];
+}
+
+async function reportSites(
+  ctx: OperationContext,
+  selection: Selection,
+): Promise<readonly SiteReport[]> {
+  const all = servicesOfCaller(ctx);
+  const groups = new Set(selected(all, selection).flatMap(groupsOf));
+  const affected = all.filter(one => groupsOf(one).some(group => groups.has(group)));
+  return (await Promise.all(affected.map(service => sitesOf(ctx, service)))).flat();
+}
+
+async function sitesOf(ctx: OperationContext, service: Service): Promise<readonly SiteReport[]> {
+  const checks = siteChecks(ctx.view, service.spec);
+  if (checks.length === 0) return [];
+  const { running, desired } = serviceStatus(ctx.view, service);
+  if (desired === 0) return [];
+  const deps = { store: ctx, carrier: askerOf(ctx) };
+  const answers = await askService(deps, service, () => true, ctx.signal);
+  const { name, updateDeadlineMs } = readService(service.spec);
+  const deadlineMs = Number.isFinite(updateDeadlineMs) ? updateDeadlineMs : null;
+  return checks.flatMap((check): SiteReport | [] => {
+    const { site } = check;
+    const subject = { site, service: name, deadlineMs };
+    if (answers === null)
+      return { ...subject, condition: "unknown", text: `no host has told whether ${site} answers` };
+    const status = answers.find(answer => answer.check.site === site)?.status;
+    if (status !== undefined)
+      return { ...subject, condition: conditionOf(status), text: answerText(check, status) };
+    // COMPAT(0.5): tasks on its nodes run, and cannot be asked.
+    if (running > 0) return [];
+    return { ...subject, condition: "no-task", text: `${site} has no running task` };
+  });
+}
+
+function conditionOf(status: number): SiteReport["condition"] {
+  if (isAnswer(status)) return isRefusal(status) ? "refusing" : "working";
+  if (status === NO_ANSWER) return "silent";
+  return mayBeStarting(status) ? "unavailable" : "error";
+}
+
+export const REPORT_OPERATIONS = {
+  "service.reports": operation({
+    kind: "read",
+    access: {
+      role: "view",
+      on: ofAnyProject,
+      show: (asked, reports) =>
+        reports.map(({ text, rollback, ...rest }) => ({
+          ...rest,
+          text: shownText(asked, text),
+          ...(rollback && { rollback: { ...rollback, text: shownText(asked, rollback.text) } }),
+        })),
+    },
+    run: reportServices,
+  }),
+  "site.reports": operation({
+    kind: "leader",
+    timeoutMs: SITES_TIMEOUT_MS,
+    access: { role: "view", on: ofAnyProject },
+    run: reportSites,
+  }),
+};

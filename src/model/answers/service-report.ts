@@ -1,0 +1,80 @@
+/** The facts from which a command learns the outcome of its operation (docs/design/outcomes.md). */
+
+export type ServiceCondition =
+  /** All replicas serve and have passed the monitor period, or have done their work. */
+  | "working"
+  /** All replicas serve, and some are still in the monitor period. */
+  | "monitoring"
+  | "starting"
+  /** Its tasks start after another service, which has not reached the condition yet. */
+  | "awaiting-dependency"
+  | "dependency-failed"
+  /** No node can take its missing tasks. */
+  | "unplaced"
+  /** The same, while a host that had its tasks, or those of a dependency, is down. */
+  | "host-down"
+  /** A global service has had hosts, and none meets its constraints now. */
+  | "no-host"
+  /** All hosts of a global service are down or drained. */
+  | "hosts-away"
+  /** A task fails its checks, or has missed the deadline for its start. */
+  | "unhealthy"
+  | "crash-loop"
+  /** Its update or rollback is paused. */
+  | "paused"
+  /** A task has ended, and the restart policy does not replace it. */
+  | "exited";
+
+export interface ServiceReport {
+  readonly id: string;
+  readonly name: string;
+  readonly condition: ServiceCondition;
+  /** For users. No decision depends on it. */
+  readonly text: string;
+  /** Tasks that serve. */
+  readonly running: number;
+  /** As in `ServiceVerdict`. */
+  readonly missing: number;
+  /** A job, or a service on a schedule. */
+  readonly isJob: boolean;
+  /** As configured. An update extends it to its delay, for which no command has to wait. */
+  readonly monitorMs: number;
+  /** The newest spec version with other tasks than the present one. Scaling does not raise it. */
+  readonly replacedVersion: number;
+  /** The time of the last crash, if a replica is in a crash loop. */
+  readonly loopedAtMs?: number;
+  /** Present if its last update is a rollback. */
+  readonly rollback?: { readonly startedAtMs: number; readonly text: string };
+  readonly warning?: string;
+}
+
+export interface SiteReport {
+  /** Host name and path. */
+  readonly site: string;
+  /** The name of its service. */
+  readonly service: string;
+  /**
+   * - `refusing`: 4xx, which may be intended.
+   * - `error`: the program itself reports an error, such as 500.
+   * - `unavailable`: 502 or 503, as from a program that is starting.
+   * - `silent`: its tasks give no answer.
+   * - `no-task`: none of its tasks runs.
+   * - `unknown`: their nodes have not replied.
+   */
+  readonly condition:
+    | "working"
+    | "refusing"
+    | "error"
+    | "unavailable"
+    | "silent"
+    | "no-task"
+    | "unknown";
+  /** For users. No decision depends on it. */
+  readonly text: string;
+  /** The time that its service has for a start. Null: no limit. */
+  readonly deadlineMs: number | null;
+}
+
+export function isAnswering({ condition }: SiteReport): boolean {
+  return condition === "working" || condition === "refusing";
+}
