@@ -8,6 +8,7 @@ import { isWorking } from "../control/core/releases/release-planner.ts";
 import { readService } from "../model/service/read-service.ts";
 import { siteKeys } from "../model/service/site-checks.ts";
 import type { Release } from "../model/state/release-rows.ts";
+import { releasesOf } from "../model/state/releases.ts";
 import type { Service } from "../model/state/rows.ts";
 import {
   answerText,
@@ -20,6 +21,7 @@ import {
 } from "../model/state/site-check.ts";
 import type { StateView } from "../model/state/view.ts";
 import { stopsServices } from "../model/volumes/project-restores.ts";
+import { mayBeMigrating } from "../orchestrator/core/migrations.ts";
 import { answeredSites, askService, type CheckResult } from "./answers.ts";
 import { Patience } from "./core/patience.ts";
 import type { JudgeDeps } from "./update-judge.ts";
@@ -31,6 +33,7 @@ const RETRY_MS = 2_000;
 const SILENT_HOST_MS = 30_000;
 /** After a rollback or a restore, a site has this long to accept connections. */
 const RETURN_MS = 120_000;
+const CHANGED = ", unlike before the release";
 
 /** Whether the release still needs `judgeRelease`. */
 export function awaitsJudgement(view: StateView, { stack, state, sites }: Release): boolean {
@@ -120,9 +123,13 @@ async function atStart(
         answers.filter(({ status }) => isCounted(status)),
       ),
     );
+  // A release that has replaced an unfinished one is compared with the time before both.
+  const replaced = releasesOf(deps.store.view, release.stack).at(-2);
+  const { answered = [], succeeded = [] } =
+    (replaced?.state === "replaced" && replaced.sites) || {};
   return {
-    answered: sitesWith(isAnswer),
-    succeeded: sitesWith(isSuccessStatus),
+    answered: [...new Set([...answered, ...sitesWith(isAnswer)])],
+    succeeded: [...new Set([...succeeded, ...sitesWith(isSuccessStatus)])],
     errorShares: Object.fromEntries(shares),
     isOpen: true,
   };
@@ -144,45 +151,75 @@ class Ending {
     before: ReleaseSites,
     signal: AbortSignal,
   ): Promise<ReleaseSites | null> {
-    const { store, clock } = this.#deps;
+    const { clock } = this.#deps;
     this.#sinceMs ??= clock.monoMs();
     // A site that has only become slower must not fail the release.
     const patient = before.notes?.length ? { limitMs: SLOW_ANSWER_MS } : {};
     const all = await askStack({ ...this.#deps, ...patient }, release.stack, signal);
     const waitedMs = clock.monoMs() - this.#sinceMs;
-    if (all === null && waitedMs < SILENT_HOST_MS) return null;
-    const warnings = all === null ? ["a host has not told whether the sites answer"] : [];
-    let waitsFor = "";
-    for (const { service, answers } of all ?? []) {
-      const isExcused = isDisturbed(store.view, service);
-      const isLate = waitedMs >= readService(service.spec).updateDeadlineMs;
-      for (const { check, status } of answers) {
-        const patience = remembered(this.#patience, check.site, () => new Patience());
-        const hasLasted = patience.hasEnded(status, isExcused, clock.monoMs());
-        const isNew = !before.answered.includes(check.site);
-        const isSilent = isNew && status === NO_ANSWER;
-        if (isRefusal(status) && before.succeeded?.includes(check.site))
-          warnings.push(`${answerText(check, status)}, unlike before the release`);
-        // `compose up` itself waits until a new site listens.
-        if (isAnswer(status) || (isSilent && !isReturn(release))) continue;
-        const text = answerText(check, status);
-        if (isSilent && waitedMs < RETURN_MS) waitsFor = text;
-        else if (isNew || (isLate && isExcused)) warnings.push(text);
-        else if (!hasLasted && !isLate) waitsFor = text;
-        else {
-          const failure = {
-            service: service.spec.Name,
-            reason: `${text}, unlike before the release`,
-          };
-          return { ...before, isOpen: false, notes: [], failure };
-        }
-      }
-    }
-    const next = {
-      ...before,
-      isOpen: waitsFor !== "",
-      notes: waitsFor === "" ? warnings : [waitsFor],
-    };
+    if (all === null && (before.overdue || waitedMs < SILENT_HOST_MS)) return null;
+    const findings = (all ?? []).flatMap(({ service, answers }) =>
+      answers.flatMap(answer => this.#findingOf(release, service, answer, waitedMs) ?? []),
+    );
+    const next = withFindings(before, all === null ? [SILENT_HOST] : findings);
     return deepEqual(next, before) ? null : next;
   }
+
+  /** Null if the user need not know about this answer. */
+  #findingOf(
+    release: Release,
+    service: Service,
+    { check, status }: CheckResult,
+    waitedMs: number,
+  ): Finding | null {
+    const { store, clock } = this.#deps;
+    const { answered = [], succeeded = [], overdue } = release.sites ?? {};
+    const finding = (effect: Finding["effect"], suffix = ""): Finding => ({
+      effect,
+      service: service.spec.Name,
+      reason: answerText(check, status) + suffix,
+    });
+    const isExcused = isDisturbed(store.view, service);
+    const patience = remembered(this.#patience, check.site, () => new Patience());
+    const hasLasted = patience.hasEnded(status, isExcused, clock.monoMs());
+    if (isAnswer(status))
+      return isRefusal(status) && succeeded.includes(check.site) ? finding("warn", CHANGED) : null;
+    if (!answered.includes(check.site)) {
+      if (status !== NO_ANSWER) return finding("warn");
+      // `compose up` itself waits until a new site listens.
+      return isReturn(release) ? finding(waitedMs < RETURN_MS ? "wait" : "warn") : null;
+    }
+    if (hasLasted) return finding("fail", CHANGED);
+    if (!overdue && waitedMs < readService(service.spec).updateDeadlineMs) return finding("wait");
+    if (mayBeMigrating(store.view, release.stack)) return finding("overdue");
+    return isExcused ? finding("warn") : finding("fail", CHANGED);
+  }
+}
+
+/** What the answer of one site means for a release. */
+interface Finding {
+  readonly effect: "warn" | "wait" | "overdue" | "fail";
+  readonly service: string;
+  readonly reason: string;
+}
+
+const SILENT_HOST: Finding = {
+  effect: "warn",
+  service: "",
+  reason: "a host has not told whether the sites answer",
+};
+
+function withFindings(
+  { overdue: _earlier, ...sites }: ReleaseSites,
+  findings: readonly Finding[],
+): ReleaseSites {
+  const first = (wanted: Finding["effect"]): ReleaseSites["failure"] => {
+    const found = findings.find(({ effect }) => effect === wanted);
+    return found && { service: found.service, reason: found.reason };
+  };
+  const [failure, overdue] = [first("fail"), first("overdue")];
+  if (failure) return { ...sites, isOpen: false, notes: [], failure };
+  const awaited = overdue ?? first("wait");
+  if (awaited) return { ...sites, notes: [awaited.reason], ...(overdue && { overdue }) };
+  return { ...sites, isOpen: false, notes: findings.map(({ reason }) => reason) };
 }

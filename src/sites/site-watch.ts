@@ -3,6 +3,7 @@ import { sleep } from "../base/clock.ts";
 import { errorMessage } from "../base/errors.ts";
 import type { Release } from "../model/state/release-rows.ts";
 import type { Service } from "../model/state/rows.ts";
+import { firstVersionOfUpdate } from "../model/state/rows.ts";
 import type { SitesDeps } from "./answers.ts";
 import { awaitsJudgement, judgeRelease } from "./release-judge.ts";
 import { hasEjected, watchReplicas } from "./replica-check.ts";
@@ -43,7 +44,7 @@ export async function watchSites(deps: SitesDeps, signal: AbortSignal): Promise<
   const traffic = new TrafficWatch({ ...deps, checkReplicas });
   const onService = (service: Service | undefined): void => {
     if (service === undefined) return;
-    const key = `update ${service.id} ${service.specVersion}`;
+    const key = `update ${service.id} ${firstVersionOfUpdate(service)}`;
     if (running.has(key) || !hasNewVersion(view, service)) return;
     const judge = new UpdateJudge(service, { ...deps, traffic });
     start(key, inner => judge.run(inner));

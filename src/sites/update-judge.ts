@@ -76,8 +76,8 @@ export class UpdateJudge {
     const { store, clock } = this.#deps;
     for (;;) {
       const service = store.view.table("services").get(this.#first.id);
-      if (service?.specVersion !== this.#first.specVersion || !hasNewVersion(store.view, service))
-        return;
+      if (service === undefined || !hasNewVersion(store.view, service)) return;
+      if (firstVersionOfUpdate(service) !== firstVersionOfUpdate(this.#first)) return;
       await this.#learnPast(service, signal);
       const gated = store.view.tasksOfService(service.id).filter(isGated);
       await Promise.all(gated.map(task => this.#judgeStart(service, task, signal)));

@@ -12,7 +12,7 @@ import {
 import type { Person } from "../../src/model/access/person.ts";
 import type { ListedBackup } from "../../src/model/answers/bucket-views.ts";
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
-import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import type { NamedSpec, ServiceSpec } from "../../src/model/api/service-spec.ts";
 import type { ComposeMount } from "../../src/model/node/compose-mounts.ts";
 import type { NodeQuestion } from "../../src/model/node/questions.ts";
 import { readService } from "../../src/model/service/read-service.ts";
@@ -93,6 +93,8 @@ export class ProjectCluster extends SimCluster {
   readonly composeMounts = new Map<string, ComposeMount | Error>();
   /** Running tasks of these images neither complete nor stop. */
   readonly busy = new Set<string>();
+  /** Running tasks of these images fail, like those with the tag `bad`. */
+  readonly crashing = new Set<string>();
   /** Tasks of these images are rejected. */
   readonly missing = new Set<string>();
   /** By image: the ports on which its tasks listen. */
@@ -176,6 +178,13 @@ export class ProjectCluster extends SimCluster {
     });
   }
 
+  /** As `service update` does. */
+  async update(name: string, edit: (spec: NamedSpec) => ServiceSpec): Promise<void> {
+    const { id: ref, version, spec } = await this.call("service.get", { ref: `shop_${name}` });
+    const unused = { fallbackName: "", registryAuth: "", registryAuthFrom: "", rollback: "" };
+    await this.call("service.update", { ref, version, spec: edit(spec), ...unused });
+  }
+
   rollBack(to = 0) {
     return this.call("stack.rollback", { name: "shop", id: this.newId(), to, isPlan: false });
   }
@@ -201,11 +210,12 @@ export class ProjectCluster extends SimCluster {
       if (["new", "pending"].includes(status.state)) continue;
       const { image, isJob } = readService(specOfTask(view, task)?.spec);
       if (status.state === "running" && this.busy.has(image)) continue;
-      const end = image.endsWith(":bad")
-        ? "failed"
-        : isJob || image.includes("step")
-          ? "complete"
-          : "running";
+      const end =
+        image.endsWith(":bad") || this.crashing.has(image)
+          ? "failed"
+          : isJob || image.includes("step")
+            ? "complete"
+            : "running";
       const goal =
         desiredState === "ready" ? "ready" : status.state === "running" ? end : "running";
       const isRejected = status.state === "assigned" && this.missing.has(image);
@@ -214,7 +224,11 @@ export class ProjectCluster extends SimCluster {
       const listening = this.listening.get(image);
       const ports = withAwaitedPorts(NO_CHECKS, task.awaitedPorts ?? [], listening ?? []);
       if (state === "running" && !ports.isReady) {
-        this.store.put({ op: "taskStatus", id, status: aStatus("starting", { err: ports.why }) });
+        this.store.put({
+          op: "taskStatus",
+          id,
+          status: aStatus("starting", { err: ports.why, pid: 1 }),
+        });
         continue;
       }
       if (state === "running" && !this.#seen.has(id)) this.started.push(image);

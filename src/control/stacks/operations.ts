@@ -25,7 +25,7 @@ import {
   outsideChanges,
   servicesOfStack,
 } from "../core/releases/history.ts";
-import { releaseProgressOf } from "../core/releases/progress.ts";
+import { overdueOf, releaseProgressOf } from "../core/releases/progress.ts";
 import { restoresOf } from "../core/releases/restore-progress.ts";
 import { runningJobs } from "../core/releases/running-jobs.ts";
 import { operation } from "../operation.ts";
@@ -62,7 +62,8 @@ function dataOf({ view }: OperationContext, { name }: Named): ProjectData {
   };
 }
 
-function viewOf(release: Release): ReleaseView {
+function viewOf(view: StateView, release: Release): ReleaseView {
+  const overdue = overdueOf(view, release);
   const { number, origin, by, changes, state, returnsTo, failure, createdAtMs: atMs } = release;
   const others = release.dataBefore?.history?.others ?? [];
   return {
@@ -74,7 +75,9 @@ function viewOf(release: Release): ReleaseView {
     atMs,
     ...(release.commit && { commit: release.commit }),
     ...(returnsTo && { returnsTo }),
+    ...(release.keptFrom && { keptFrom: release.keptFrom }),
     ...(failure && { failure }),
+    ...(overdue && { overdue }),
     ...(release.traffic && { traffic: release.traffic }),
     ...(release.sites?.notes?.length && { siteNotes: release.sites.notes }),
     ...(release.dataBefore && { hasDataOf: release.dataBefore.release }),
@@ -85,15 +88,22 @@ function viewOf(release: Release): ReleaseView {
 }
 
 function shownRelease(asked: Asked, release: ReleaseView): ReleaseView {
-  const { failure } = release;
-  if (failure === undefined) return release;
-  return { ...release, failure: { ...failure, reason: shownText(asked, failure.reason) } };
+  const { failure, overdue } = release;
+  return {
+    ...release,
+    ...(failure && { failure: { ...failure, reason: shownText(asked, failure.reason) } }),
+    ...(overdue && { overdue: { ...overdue, reason: shownText(asked, overdue.reason) } }),
+  };
 }
 
 function historyOf({ view }: OperationContext, { name }: Named): StackHistory {
   const releases = releasesOf(view, name);
   const outside = releases.length === 0 ? null : outsideChanges(view, name);
-  return { releases: releases.map(viewOf), current: currentOf(releases)?.number ?? 0, outside };
+  return {
+    releases: releases.map(one => viewOf(view, one)),
+    current: currentOf(releases)?.number ?? 0,
+    outside,
+  };
 }
 
 /** A proxy in front only passes on the errors of the services behind it. */
@@ -115,7 +125,7 @@ function statusOf(
   );
   const services = servicesOfStack(view, args.name);
   return {
-    release: release === undefined ? null : { ...viewOf(release), ...suspectsOf(view, release) },
+    release: release === undefined ? null : { ...viewOf(view, release), ...suspectsOf(view, release) },
     services: services.map(service => {
       const { state, text } = releaseProgressOf(view, service, nowMs);
       return { name: service.spec.Name, state, text };

@@ -79,6 +79,16 @@ function dataWarnings({ view }: OperationContext, target: Release): readonly str
   return jobs.length > 0 ? [unseenText(stack, jobs)] : [];
 }
 
+/** Names the services that the automatic rollback has spared, and that this one does not. */
+function downgradeWarnings({ view }: OperationContext, target: Release): readonly string[] {
+  const { number = 0, failure } = releasesOf(view, target.stack).at(-1) ?? {};
+  if (target.number >= number) return [];
+  return (failure?.keptImages ?? []).map(
+    name =>
+      `${name} gets an older image, which may not read the data that release ${number} has left`,
+  );
+}
+
 /** Gives all services of a stack the specs of an earlier release, in one transaction. */
 export async function rollBackStack(
   ctx: OperationContext,
@@ -91,6 +101,7 @@ export async function rollBackStack(
   const specs = specsToRestore(view, target);
   const warnings = [
     ...dataWarnings(ctx, target),
+    ...downgradeWarnings(ctx, target),
     ...earlierSecretNotes(view, specs),
     ...specs.flatMap((spec, i) => keptHostNotes(target.services[i], spec)),
   ];

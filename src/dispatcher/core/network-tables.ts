@@ -444,6 +444,9 @@ function isLastResort(view: StateView, task: Task): boolean {
   const node = view.table("nodes").get(nodeId) ?? null;
   // A database needs no daemon to answer, and no other host can replace it.
   if (isDown(node)) return lacksOnlyDaemon(node) && status.state === "running" && isFit(status);
-  // A site may call itself to answer its check.
-  return status.isAwaitingSites === true || readService(specOfTask(view, task)?.spec).isCompose;
+  // A site may call itself to answer its check, and may serve on one port while another is awaited.
+  const isHeldBack =
+    status.isAwaitingSites === true ||
+    (task.awaitedPorts !== undefined && status.state === "starting");
+  return isHeldBack || readService(specOfTask(view, task)?.spec).isCompose;
 }

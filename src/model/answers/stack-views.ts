@@ -13,6 +13,7 @@ export interface ReleaseView
     | "changes"
     | "state"
     | "returnsTo"
+    | "keptFrom"
     | "failure"
     | "traffic"
   > {
@@ -24,6 +25,8 @@ export interface ReleaseView
    * the cause. COMPAT(0.6): absent.
    */
   readonly suspects?: readonly string[];
+  /** It has missed its deadline, and goes on deploying. The reason names the ways on and back. */
+  readonly overdue?: { readonly service: string; readonly reason: string };
   /** The release whose data was saved just before this one, for `rollback --data`. */
   readonly hasDataOf?: number;
   /** The time of that data. COMPAT(0.5): absent. */
@@ -40,7 +43,7 @@ export interface StackHistory {
   /** The release that the stack has now. 0: none. */
   readonly current: number;
   /** What other clients have changed since then. */
-  readonly outside: Pick<ReleaseView, "by" | "atMs" | "changes"> | null;
+  readonly outside: Pick<ReleaseView, "by" | "atMs" | "changes" | "keptFrom"> | null;
 }
 
 export interface ServiceProgress {
@@ -117,7 +120,15 @@ export interface RollbackOutcome extends StackOutcome {
 }
 
 /** `compose up`, `rollback to 3` or `changed outside`. */
-export function originText({ origin, returnsTo, dataAtMs }: ReleaseView): string {
+export function originText({ origin, returnsTo, dataAtMs, keptFrom }: ReleaseView): string {
+  if (keptFrom) return `kept from ${keptFrom}`;
   if (origin === "rollback") return `rollback to ${returnsTo}${dataAtMs ? " with data" : ""}`;
   return origin === "outside" ? "changed outside" : origin;
+}
+
+/** One sentence for each service that an automatic rollback has left alone, without the full stop. */
+export function keptImageNotes({ failure }: Pick<ReleaseView, "failure">): readonly string[] {
+  return (failure?.keptImages ?? []).map(
+    name => `${name} keeps its new image, because the old one may not read its data any more`,
+  );
 }

@@ -3,8 +3,8 @@ import type { ServiceSettings } from "./read-service.ts";
 import { hasCheck } from "./start-order.ts";
 
 /**
- * Without a check, a task runs as soon as its process does, and a start-first update would stop the old
- * task too early. So the new one first has to listen. A declared port may be unused, which only the old
+ * Without a check, a task runs as soon as its process does, and an update would go on
+ * too early. So the new one first has to listen. A declared port may be unused, which only the old
  * task can show.
  */
 

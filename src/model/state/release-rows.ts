@@ -38,6 +38,8 @@ export interface Release extends RowMeta {
   readonly state: ReleaseState;
   /** The release that it repeats, or to which the stack has returned after its failure. */
   readonly returnsTo?: number;
+  /** With the origin `outside`: its only changes are the `keptImages` of the failed release with this number. */
+  readonly keptFrom?: number;
   readonly failure?: ReleaseFailure;
   readonly sites?: ReleaseSites;
   /** The requests to its sites while it was the current one, and the errors among them. */
@@ -94,6 +96,8 @@ export interface ReleaseFailure {
   readonly reason: string;
   /** The release's jobs that had started. No rollback undoes their work. */
   readonly jobs: readonly string[];
+  /** The services that have not returned, because their new image has run on their data. */
+  readonly keptImages?: readonly string[];
 }
 
 export type ReleaseFields = Omit<Release, "version" | "createdAtMs" | "updatedAtMs">;

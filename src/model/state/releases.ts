@@ -30,6 +30,12 @@ export function isRollbackTarget(release: ReleaseFields): boolean {
   return release.state === "deployed" || (release.state === "replaced" && isUndo(release));
 }
 
+/** Where the stack returns if its last release fails. A release from before an undo does not fit the data. */
+export function fallbackOf(releases: readonly Release[]): Release | undefined {
+  const earlier = releases.slice(0, -1);
+  return earlier.slice(Math.max(0, releases.findLastIndex(isUndo))).findLast(isRollbackTarget);
+}
+
 /** The number of the stack's current release. 0 if it has none. */
 export function currentNumber(view: StateView, stack: string): number {
   return currentOf(releasesOf(view, stack))?.number ?? 0;

@@ -227,6 +227,8 @@ export interface UpdateStatus {
   readonly firstVersion?: number;
   /** The other tasks wait for the first new one (`swarmd.update.canary`). */
   readonly isOnTrial?: true;
+  /** A task that may be migrating has missed the deadline. The update waits, and `message` says for what. */
+  readonly isOverdue?: true;
 }
 
 /** The spec version with which the present update began. Later ones have the same tasks. */

@@ -73,5 +73,7 @@ export interface ReleaseSites {
   readonly isOpen: boolean;
   /** What it waits for. Afterwards, the sites that do not work and were not judged. */
   readonly notes?: readonly string[];
+  /** A site has missed the deadline, and the release goes on waiting, because data may be migrating. */
+  readonly overdue?: { readonly service: string; readonly reason: string };
   readonly failure?: { readonly service: string; readonly reason: string };
 }

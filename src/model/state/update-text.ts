@@ -18,6 +18,15 @@ export function saysWaiting(message: string): boolean {
   return isForOthers || message.startsWith(CANARY_WAIT);
 }
 
+/** For an update or release that has missed its deadline and still waits. `rollback` is a command. */
+export function overdueText(reason: string, rollback: string): string {
+  return (
+    `${reason}. Nothing was stopped, because the new version may be migrating its data. ` +
+    "To go on, wait until it answers, or deploy a fix. " +
+    `To go back, if the old version can still read the data: ${rollback}`
+  );
+}
+
 export function pausedText(what: "update" | "rollback", reason: string): string {
   return `${what} paused due to ${reason}`;
 }

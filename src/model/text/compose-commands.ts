@@ -6,6 +6,17 @@ export function composeCommand(stack: string, words: string): string {
   return `swarmd compose -p ${stack} ${words}`;
 }
 
+/** Gives the stack the services of this release, whether it is older or newer than the present one. */
+export function rollbackCommand({
+  stack,
+  number,
+}: {
+  readonly stack: string;
+  readonly number: number;
+}): string {
+  return `swarmd stack rollback ${stack} ${number}`;
+}
+
 /** Names exactly this data, so it means the same whenever it is run. Without a release, the code stays. */
 export function undoCommand(stack: string, release: number | undefined, atMs: number): string {
   const verb = release ? `rollback --data ${release}` : "restore";

@@ -1,5 +1,5 @@
 import { isIn, remembered } from "../../base/lookups.ts";
-import { hasSlotVolumes, volumeNames } from "../service/local-volumes.ts";
+import { hasSlotVolumes, localMounts, volumeNames } from "../service/local-volumes.ts";
 import { readService } from "../service/read-service.ts";
 import { mostSlotsOf } from "../service/replicas.ts";
 import type { Service } from "../state/rows.ts";
@@ -79,6 +79,14 @@ export function isRemote(view: StateView, name: string): boolean {
 /** Whether the volume ties all its users to one node. One user that keeps its data is enough. */
 export function isKept(view: StateView, name: string): boolean {
   return usersOf(view, name).some(({ service }) => keepsData(service)) && !isRemote(view, name);
+}
+
+/** The kept volumes whose data the tasks of this spec can change. Templates are not expanded. */
+export function writableKeptVolumes(view: StateView, spec: Service["spec"]): readonly string[] {
+  const settings = readService(spec);
+  return localMounts(settings, []).flatMap(({ Source = "", ReadOnly }) =>
+    !ReadOnly && (settings.data === "keep" || isKept(view, Source)) ? Source : [],
+  );
 }
 
 /** The service and those whose tasks run beside its own: its main service and the companions. */

@@ -6,7 +6,6 @@ import type { Task } from "../../model/state/rows.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
 import type { ServiceDraft, Slot } from "./draft.ts";
 import { isUp } from "./nodes.ts";
-import { updatePolicyOf } from "./policy.ts";
 import { ranMs } from "./restart-delay.ts";
 
 /** A task that ended sooner without a port may still have been starting. */
@@ -34,17 +33,25 @@ function isOpening({ view }: ServiceDraft, { tasks, wanted }: Slot): boolean {
   return waits && !wanted.some(task => isUp(view, task));
 }
 
-/** The ports on which a new task must listen before it replaces the one that runs in the slot. */
+/** During an update, the old task may have stopped already, and its first successor may have crashed. */
+function predecessorIn({ view, service }: ServiceDraft, { tasks, wanted }: Slot): Task | undefined {
+  const serving = wanted.find(task => isUp(view, task));
+  const { state } = service.updateStatus ?? {};
+  if (state !== "updating" && state !== "rollback_started") return serving;
+  return serving ?? tasks.findLast(showsPorts);
+}
+
+/** The ports on which a new task must listen before it is ready, in either order of an update. */
 export function portsToAwait(draft: ServiceDraft, key: string, version: number): readonly number[] {
   const own = draft.slot(key);
-  const model = own === undefined || isOpening(draft, own) ? servingSlot(draft) : own;
-  const { tasks = [], wanted = [] } = model ?? {};
-  const listening = wanted.find(task => isUp(draft.view, task))?.status.listening;
-  if (listening === undefined || updatePolicyOf(draft.service).order !== "start-first") return [];
+  const model = own === undefined || isOpening(draft, own) ? (servingSlot(draft) ?? own) : own;
+  if (model === undefined) return [];
+  const listening = predecessorIn(draft, model)?.status.listening;
+  if (listening === undefined) return [];
   const spec = draft.specOf(version);
   const ports = portsToTakeOver(readService(spec), listening);
   // A rollback must not wait for a port that only the newer program opens.
-  const alike = tasks.filter(
+  const alike = model.tasks.filter(
     task => showsPorts(task) && sameTasks(draft.specOf(task.specVersion), spec),
   );
   if (alike.length === 0) return ports;

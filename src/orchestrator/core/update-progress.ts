@@ -7,6 +7,7 @@ import { isInterrupted } from "../../scheduler/core/filters.ts";
 import type { DirtyCheck } from "./dirty.ts";
 import { compareByAge, type ServiceDraft, type Slot, wantedOf } from "./draft.ts";
 import { isUnplaced } from "./free-places.ts";
+import { mayAwaitMigration } from "./migrations.ts";
 import { keepsTasks, nodeOf } from "./nodes.ts";
 import { isAway, isExhausted } from "./restart.ts";
 import { endedByItself, hasCrashed, ranMs } from "./restart-delay.ts";
@@ -28,6 +29,8 @@ export interface SlotResult {
   readonly stuckAtMs: number;
   /** Null if the task has not failed. */
   readonly failure: "ended" | "stuck" | "site" | null;
+  /** The task has missed its deadline, and the update goes on waiting for it (migrations.ts). */
+  readonly isOverdue?: true;
 }
 
 export interface Progress {
@@ -89,7 +92,7 @@ function progressOf(
 
 /**
  * A task that an earlier update has created and that still starts. It suits the present spec too, as
- * after a change of the replicas. The next slot waits for it, but its failure says nothing about the
+ * after a pause. The next slot waits for it, but its failure says nothing about the
  * present update.
  */
 function startingTask(check: DirtyCheck, slot: Slot): Task | undefined {
@@ -213,9 +216,23 @@ function resultIn(draft: ServiceDraft, slot: Slot, task: Task, policy: UpdatePol
   }
   if (runningSinceMs > 0) return settled(runningSinceMs, null);
   if (isTerminal(task.status.state)) return settled(endedAtMs, null);
-  if (draft.nowMs < stuckAtMs)
-    return { task, settledAtMs: null, watchedFromMs: draft.nowMs, stuckAtMs, failure: null };
-  return settled(stuckAtMs, "stuck");
+  const starting = {
+    task,
+    settledAtMs: null,
+    watchedFromMs: draft.nowMs,
+    stuckAtMs,
+    failure: null,
+  };
+  const { state, isOverdue } = draft.service.updateStatus ?? {};
+  const isLate = draft.nowMs >= stuckAtMs;
+  // The deadline begins again with a new leader, which must not end the problem.
+  if (
+    state === "updating" &&
+    (isLate || isOverdue) &&
+    mayAwaitMigration(draft.view, draft.service, task)
+  )
+    return { ...starting, stuckAtMs: Number.POSITIVE_INFINITY, isOverdue: true };
+  return isLate ? settled(stuckAtMs, "stuck") : starting;
 }
 
 export function bySettling(a: SlotResult, b: SlotResult): number {

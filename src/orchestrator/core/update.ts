@@ -1,3 +1,4 @@
+import { deepEqual } from "../../base/deep-equal.ts";
 import { MS_PER_S, NS_PER_MS } from "../../base/units.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { withNewestAuth, withSuccessors } from "../../model/service/edit-spec.ts";
@@ -5,6 +6,7 @@ import { imagesOf } from "../../model/service/images.ts";
 import { readService, type UpdatePolicy } from "../../model/service/read-service.ts";
 import { sameAddresses } from "../../model/service/spec-equality.ts";
 import type { Service, Task, UpdateState } from "../../model/state/rows.ts";
+import { firstVersionOfUpdate, type UpdateStatus } from "../../model/state/rows.ts";
 import { isServing } from "../../model/state/serving.ts";
 import { compareTaskStates, isTerminal } from "../../model/state/task-state.ts";
 import {
@@ -81,20 +83,23 @@ export function planUpdate(draft: ServiceDraft, updatable: ReadonlySet<string> |
   const isAwaited = (): boolean =>
     draft.service.updateStatus?.isOnTrial === true ||
     measure(draft, check, policy, ofUpdate()).dirty.length > 0;
-  showCanaryPhase(draft, canary !== null && isAwaited());
+  const overdue = step.progress.results.find(({ isOverdue }) => isOverdue);
+  showPhase(draft, canary !== null && isAwaited(), overdue?.task);
 }
 
-/** Records whether the update waits for its canary, and tells users. */
-function showCanaryPhase(draft: ServiceDraft, isCanaryPhase: boolean): void {
+/** Records whether the update waits for its canary or for an overdue task, and tells users. */
+function showPhase(draft: ServiceDraft, isCanaryPhase: boolean, overdue: Task | undefined): void {
   const { updateStatus, spec } = draft.service;
   if (updateStatus?.state !== "updating") return;
-  const { isOnTrial: wasCanaryPhase = false, ...status } = updateStatus;
+  const { isOnTrial: _wasOnTrial, isOverdue: _wasOverdue, ...status } = updateStatus;
   const time = formatDuration(readService(spec).updateCanaryMs * NS_PER_MS);
-  const message = isCanaryPhase ? canaryText(time) : IN_PROGRESS_TEXT;
-  if (isCanaryPhase === wasCanaryPhase && message === status.message) return;
-  draft.setService({
-    updateStatus: { ...status, message, ...(isCanaryPhase && { isOnTrial: true }) },
-  });
+  const next: UpdateStatus = {
+    ...status,
+    message: IN_PROGRESS_TEXT,
+    ...(isCanaryPhase && { isOnTrial: true, message: canaryText(time) }),
+    ...(overdue && { isOverdue: true, message: taskProblemText(draft.view, overdue) }),
+  };
+  if (!deepEqual(next, updateStatus)) draft.setService({ updateStatus: next });
 }
 
 /**
@@ -242,7 +247,7 @@ function specToReturnTo({ view, service }: ServiceDraft): NamedSpec | null {
   const { id, previousSpec, spec } = service;
   if (previousSpec === null || removedParts(view, previousSpec).length === 0) return previousSpec;
   const isEarlier = (task: Task): boolean =>
-    task.specVersion !== service.specVersion && isServing(view, task);
+    task.specVersion < firstVersionOfUpdate(service) && isServing(view, task);
   if (view.tasksOfService(id).some(isEarlier)) return previousSpec;
   return withSuccessors(
     previousSpec,

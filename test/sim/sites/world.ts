@@ -8,7 +8,7 @@ import { askTraffic } from "../../../src/control/core/edge/site-traffic.ts";
 import { findProblems } from "../../../src/control/problems.ts";
 import type { SampledRequest } from "../../../src/edge/core/request-log.ts";
 import { TrafficWindow } from "../../../src/edge/core/traffic-window.ts";
-import type { Problem } from "../../../src/model/answers/problem.ts";
+import type { Problem, ProblemKind } from "../../../src/model/answers/problem.ts";
 import type { QuestionCarrier } from "../../../src/model/node/ask.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
@@ -97,13 +97,14 @@ export class SiteWorld extends ProjectCluster {
     this.#lostAtMs.delete(nodeId);
   }
 
-  async deploy(web: ServiceForm, database = "db:1"): Promise<void> {
+  async deploy(web: ServiceForm, database: string | ServiceForm = "db:1"): Promise<void> {
     const labels = { "swarmd.host": `${SITE}:80`, ...web.labels };
     const site = {
       ...projectSpec("web", { ...web, labels }),
-      Mode: { Replicated: { Replicas: 3 } },
+      Mode: { Replicated: { Replicas: web.volume ? 1 : 3 } },
     };
-    await this.up({}, { Services: [site, projectSpec("db", { image: database })] });
+    const db = typeof database === "string" ? { image: database } : database;
+    await this.up({}, { Services: [site, projectSpec("db", db)] });
   }
 
   get release(): Release | undefined {
@@ -147,11 +148,13 @@ export class SiteWorld extends ProjectCluster {
     this.statuses.push(status);
   }
 
-  async problems(): Promise<readonly Problem[]> {
+  async problems(
+    kinds: readonly ProblemKind[] = ["site", "errors", "replica"],
+  ): Promise<readonly Problem[]> {
     const { view } = this.store;
     const traffic = await askTraffic(view, this.#carrier, this.#leadership.signal);
     const all = findProblems(view, { nowMs: this.clock.nowMs(), managers: [] }, traffic);
-    return all.filter(({ kind }) => ["site", "errors", "replica"].includes(kind));
+    return all.filter(({ kind }) => kinds.includes(kind));
   }
 
   #proxy(nodeId: string) {

@@ -34,7 +34,7 @@ t.test("a new task awaits the ports that it declares and the old one listens on"
   };
   t.same(await awaited(WEB, "443,9000-9003"), [80, 9001]);
   t.same(await awaited({ startsFirst: true, labels: { "swarmd.host": "a.test:3000" } }), [3000]);
-  t.equal(await awaited({ port: 8080 }), undefined, "stop-first");
+  t.same(await awaited({ port: 8080 }), [80], "stop-first");
   t.equal(await awaited({ ...WEB, labels: { "swarmd.ready": "tcp://:81" } }), undefined, "a check");
 });
 
@@ -121,4 +121,27 @@ t.test("so does its successor, if an update comes before it listens", async t =>
     [[80], [80]],
   );
   t.match(newest(cluster), { slot: 2, awaitedAnswers: [{ host: "a.test" }] });
+});
+
+t.test(
+  "with stop-first, the return from a release that never listens waits for the port too",
+  async t => {
+    const cluster = await deployed();
+    await cluster.up({ web: { port: 8080 } });
+    await cluster
+      .pass(10)
+      .up({ web: { port: 8080, image: "app:2", labels: { "swarmd.update.deadline": "20s" } } });
+    t.strictSame(cluster.pass(15).runs(), []);
+    t.strictSame(cluster.pass(30).runs(), ["web app:1"]);
+    t.strictSame(newest(cluster)?.awaitedPorts, [80]);
+  },
+);
+
+t.test("a task with data may open its port after the deadline", async t => {
+  const cluster = await deployed();
+  const labels = { "swarmd.update.deadline": "20s" };
+  await cluster.up({ web: { port: 8080, image: "app:2", volume: "shop_data", labels } });
+  t.strictSame(cluster.pass(60).runs(), []);
+  cluster.listening.set("app:2", [80]);
+  t.match((await cluster.pass(15).history()).at(-1), "2 compose up, deployed");
 });

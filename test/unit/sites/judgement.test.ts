@@ -185,3 +185,31 @@ t.test("a hung replica gets no visitors until it answers, but most replicas stay
 t.test("good releases neither fail nor are blamed", async t => {
   for (const seed of [1, 2, 3]) t.same(await wrongVerdicts(seed), []);
 });
+
+t.test("errors behind an unchanged site take back the project's code, but no database", async t => {
+  for (const [image, kept] of [
+    ["shop_app:swarmd-build", undefined],
+    ["store:2", ["shop_db"]],
+  ] as const) {
+    const world = await SiteWorld.start();
+    await world.deploy({}, { image: "db:1", volume: "shop_data" });
+    await world.run(30);
+    await world.deploy({}, { image, volume: "shop_data" });
+    await world.run(1);
+    world.programs.set("app:1", () => 500);
+    await world.finish();
+    t.strictSame([world.release?.state, world.release?.failure?.keptImages], ["rolled back", kept]);
+  }
+});
+
+t.test("errors that outlast a rollback name the way to the newer release", async t => {
+  const world = await shop(1);
+  const details = async () => (await world.problems()).map(({ detail }) => detail).join();
+  await world.deploy({ image: "app:1", startsFirst: true }, "db:incompatible");
+  await world.finish();
+  await world.run(40);
+  t.match(await details(), /got 5xx or no answer[^.]*$/, "the errors have ended with the rollback");
+  world.programs.set("app:1", () => 500);
+  await world.run(40);
+  t.match(await details(), "deploy release 2 again: swarmd stack rollback shop 2");
+});

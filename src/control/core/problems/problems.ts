@@ -15,7 +15,7 @@ import { linkProblems, networkProblems, setupProblems } from "./network.ts";
 import { oldSwarmProblems } from "./old-swarm.ts";
 import { poolProblems } from "./pools.ts";
 import { receiverProblems } from "./receivers.ts";
-import { releaseProblems, restoreProblems } from "./releases.ts";
+import { releaseProblems, restoreProblems, withSuspectedRelease } from "./releases.ts";
 import { serviceProblems } from "./services.ts";
 import { siteProblems } from "./sites.ts";
 import { standbyProblems, withLiveStandby } from "./standbys.ts";
@@ -49,6 +49,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
   const restorable = backups.filter(({ name }) => !spared.has(name) && !mayRun(name));
   const hasLeader = facts.managers.some(({ leader }) => leader);
   const ofServices = serviceProblems(view, nowMs).map(problem => {
+    if (problem.kind === "crash-loop") return withSuspectedRelease(view, problem);
     const isOwn = (volume: string): boolean =>
       usersOf(view, volume).some(({ service }) => service.spec.Name === problem.owner);
     return problem.kind === "tasks" ? withRestore(problem, restorable, isOwn) : problem;

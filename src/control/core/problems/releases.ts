@@ -1,38 +1,160 @@
-import { groupBy } from "../../../base/group-by.ts";
+import { listed } from "../../../base/text.ts";
+import { MS_PER_MINUTE } from "../../../base/units.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
+import { keptImageNotes } from "../../../model/answers/stack-views.ts";
 import { isUndone } from "../../../model/service/code.ts";
+import { sameTasks } from "../../../model/service/spec-equality.ts";
+import { withStateOf } from "../../../model/service/stopping.ts";
+import type { Release } from "../../../model/state/release-rows.ts";
+import { fallbackOf, releasesOf } from "../../../model/state/releases.ts";
+import { authorOf, type Service, type Task } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
+import { overdueText } from "../../../model/state/update-text.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import type { RestorePhase } from "../../../model/state/volume-rows.ts";
-import { composeCommand } from "../../../model/text/compose-commands.ts";
+import { composeCommand, rollbackCommand } from "../../../model/text/compose-commands.ts";
 import { commandToRepeat, readRestores } from "../../../model/volumes/project-restores.ts";
+import { hasCrashed } from "../../../orchestrator/core/restart-delay.ts";
 import { visibleServices } from "../lookup.ts";
+import { isStep } from "../releases/history.ts";
+import { overdueOf, releaseProgressOf } from "../releases/progress.ts";
 import { isWorking } from "../releases/release-planner.ts";
 import { obstacleOf, restoreText } from "../releases/restore-progress.ts";
+import type { Finding } from "./tasks.ts";
+
+/** A release is suspected of the errors and crashes that begin within this time. */
+export const SUSPECTED_MS = 60 * MS_PER_MINUTE;
 
 export function releaseProblems(view: StateView, nowMs: number): readonly Problem[] {
-  return [...failedReleases(view, nowMs), ...undoneJobs(view)];
-}
-
-/** A failed release is a problem until it works, or its stack gets the next one. */
-function failedReleases(view: StateView, nowMs: number): readonly Problem[] {
-  const byStack = groupBy(view.table("releases").unordered(), ({ stack }) => stack);
-  return [...byStack].flatMap(([stack, releases]) => {
-    const last = releases.reduce((a, b) => (a.number > b.number ? a : b));
-    const { number, state, failure } = last;
-    const isBroken = state === "failed" && !isWorking(view, last, nowMs);
-    if (!isBroken && state !== "rolled back") return [];
+  const stacks = new Set(
+    view
+      .table("releases")
+      .unordered()
+      .map(({ stack }) => stack),
+  );
+  const ofReleases = [...stacks].flatMap((stack): Problem | [] => {
+    const last = releasesOf(view, stack).at(-1);
+    const found = last && releaseFinding(view, last, nowMs);
+    if (!found) return [];
     return {
-      key: `release/${stack}/${number}`,
+      ...found,
+      key: `release/${stack}/${last.number}`,
       kind: "release",
-      level: state === "failed" ? "urgent" : "warning",
-      text: `Release ${number} of ${stack} ${state === "failed" ? state : "was rolled back"}`,
-      detail: failure === undefined ? "" : `${failure.service}: ${failure.reason}`,
-      command: `swarmd stack ps ${stack}`,
       link: `#/stacks/${stack}`,
       owner: stack,
     };
   });
+  return [...ofReleases, ...overdueUpdates(view), ...undoneJobs(view)];
+}
+
+/** A failed release is a problem until it works, or its stack gets the next one. */
+function releaseFinding(
+  view: StateView,
+  release: Release,
+  nowMs: number,
+): Omit<Finding, "kind"> | null {
+  const { stack, number, state, failure, returnsTo } = release;
+  const name = `Release ${number} of ${stack}`;
+  const overdue = overdueOf(view, release);
+  if (overdue !== undefined) {
+    const text = `${name} has missed its deadline`;
+    return {
+      level: "urgent",
+      text,
+      detail: overdue.reason,
+      command: `swarmd logs ${overdue.service}`,
+    };
+  }
+  const cause = failure === undefined ? "" : `${failure.service}: ${failure.reason}`;
+  const detail = [cause, ...keptImageNotes(release)].join(". ");
+  const command = `swarmd stack ps ${stack}`;
+  if (state === "failed" && !isWorking(view, release, nowMs))
+    return { level: "urgent", text: `${name} failed`, detail, command };
+  if (state !== "rolled back") return null;
+  const broken = release.watched.filter(one => hasFailedToReturn(view, release, one, nowMs));
+  if (broken.length === 0)
+    return { level: "warning", text: `${name} was rolled back`, detail, command };
+  return {
+    level: "urgent",
+    text: `${name} was rolled back, and release ${returnsTo} fails too`,
+    detail: `${detail}. If the old version of ${listed(broken)} cannot read the data, deploy release ${number} again`,
+    command: rollbackCommand(release),
+  };
+}
+
+function hasFailedToReturn(
+  view: StateView,
+  { failure }: Release,
+  name: string,
+  nowMs: number,
+): boolean {
+  const service = view.serviceByName(name);
+  if (service === undefined || isStep(view, service) || failure?.keptImages?.includes(name))
+    return false;
+  // A service with an author was changed by a user after the rollback.
+  return authorOf(service) === null && releaseProgressOf(view, service, nowMs).state === "failed";
+}
+
+/** Those of a release are a part of its problem. */
+function overdueUpdates(view: StateView): readonly Problem[] {
+  return [...visibleServices(view)].flatMap(({ id, spec, updateStatus }) => {
+    if (!updateStatus?.isOverdue) return [];
+    const release = releasesOf(view, stackOf(spec.Labels)).at(-1);
+    if (release?.state === "deploying" && release.watched.includes(spec.Name)) return [];
+    return {
+      key: `update/${id}`,
+      kind: "update",
+      level: "urgent",
+      text: `The update of ${spec.Name} has missed its deadline`,
+      detail: overdueText(updateStatus.message, `swarmd service rollback ${spec.Name}`),
+      command: `swarmd logs ${spec.Name}`,
+      link: `#/services/${id}`,
+      owner: spec.Name,
+    };
+  });
+}
+
+export interface Suspect {
+  readonly release: Release;
+  /** The good release before it. */
+  readonly before: Release;
+}
+
+/** The present release of the service's stack, if it may have brought a fault. */
+export function suspectFor(view: StateView, service: Service): Suspect | null {
+  const releases = releasesOf(view, stackOf(service.spec.Labels));
+  const [release, before] = [releases.at(-1), fallbackOf(releases)];
+  if (release?.state !== "deployed" || before === undefined) return null;
+  const isReturn = release.origin === "rollback" || release.origin === "restore";
+  return isReturn ? null : { release, before };
+}
+
+/** Names the release in a crash loop that has begun soon after the release gave the service new tasks. */
+export function withSuspectedRelease(view: StateView, problem: Problem): Problem {
+  const service = view.serviceByName(problem.owner);
+  const suspect = service && suspectFor(view, service);
+  if (!suspect) return problem;
+  const { release, before } = suspect;
+  const runsSpecOf = ({ services }: Release): boolean =>
+    services.some(
+      spec =>
+        spec.Name === problem.owner && sameTasks(withStateOf(spec, service.spec), service.spec),
+    );
+  const isEarlyCrash = (task: Task): boolean =>
+    hasCrashed(view, task) &&
+    task.createdAtMs >= release.createdAtMs &&
+    task.endedAtMs - release.createdAtMs < SUSPECTED_MS;
+  if (
+    !runsSpecOf(release) ||
+    runsSpecOf(before) ||
+    !view.tasksOfService(service.id).some(isEarlyCrash)
+  )
+    return problem;
+  return {
+    ...problem,
+    text: `${problem.text} since release ${release.number}`,
+    detail: `${problem.detail}. To go back: ${rollbackCommand(before)}`,
+  };
 }
 
 const KEEPS_STOPPED: readonly RestorePhase[] = ["stopping", "replacing", "starting"];

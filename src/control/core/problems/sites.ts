@@ -1,6 +1,5 @@
 import { groupBy } from "../../../base/group-by.ts";
 import { listed } from "../../../base/text.ts";
-import { MS_PER_MINUTE } from "../../../base/units.ts";
 import type { SiteView } from "../../../model/answers/edge-view.ts";
 import { needsAttention, type Problem } from "../../../model/answers/problem.ts";
 import {
@@ -11,13 +10,13 @@ import {
 } from "../../../model/node/edge-traffic.ts";
 import { routeKey } from "../../../model/service/options/host-names.ts";
 import { hasCondition } from "../../../model/state/conditions.ts";
-import type { Release } from "../../../model/state/release-rows.ts";
 import { releasesOf } from "../../../model/state/releases.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import { isServing } from "../../../model/state/serving.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { plural } from "../../../model/text/amounts.ts";
+import { rollbackCommand } from "../../../model/text/compose-commands.ts";
 import { isDisturbed, lastStartMs } from "../edge/disturbance.ts";
 import { failingPaths, hasRise, newFailures, shareOf } from "../edge/error-rise.ts";
 import {
@@ -27,9 +26,8 @@ import {
   trafficAt,
 } from "../edge/site-traffic.ts";
 import { nodeHostname } from "../lookup.ts";
+import { SUSPECTED_MS, type Suspect, suspectFor } from "./releases.ts";
 
-/** A release is suspected of errors for this long, and afterwards only if it has had many all along. */
-const SUSPECTED_MS = 60 * MS_PER_MINUTE;
 /** A proxy dates failures by its next reading, and a database needs a moment after its start. */
 export const SETTLING_MS = 15_000;
 
@@ -135,6 +133,7 @@ function errorProblem(
     `${errorShare(seen)} of its ${plural(seen.requests, "request")} in the last ${TRAFFIC_MINUTES} minutes ` +
       `got 5xx or no answer${paths && `, most at ${paths}`}`,
     ...(blamed ? [`See ${logs}, or go back to release ${blamed.before.number}`] : []),
+    ...failedReturnNotes(view, service, seen, nowMs),
   ];
   return {
     key: `errors/${id}`,
@@ -142,12 +141,26 @@ function errorProblem(
     level: isFailing(seen) ? "urgent" : "warning",
     text: `Visitors of ${spec.Name} get errors${blamed ? ` since release ${blamed.release.number}` : ""}`,
     detail: facts.join(". "),
-    command: blamed
-      ? `swarmd stack rollback ${blamed.release.stack} ${blamed.before.number}`
-      : logs,
+    command: blamed ? rollbackCommand(blamed.before) : logs,
     link: `#/services/${id}`,
     owner: spec.Name,
   };
+}
+
+/** Old code can run after an automatic rollback, and still fail on the data that the new code has left. */
+function failedReturnNotes(
+  view: StateView,
+  service: Service,
+  seen: SeenTraffic,
+  nowMs: number,
+): readonly string[] {
+  const release = releasesOf(view, stackOf(service.spec.Labels)).at(-1);
+  if (release?.state !== "rolled back") return [];
+  const ageMs = nowMs - Math.max(release.updatedAtMs, lastStartMs(view, service)) - SETTLING_MS;
+  if (!seen.failures.some(({ agoMs }) => agoMs < ageMs)) return [];
+  return [
+    `If the old code cannot read the data, deploy release ${release.number} again: ${rollbackCommand(release)}`,
+  ];
 }
 
 /** The present release and the good one before it, if the errors have come with it. */
@@ -156,18 +169,17 @@ function releaseToBlame(
   service: Service,
   seen: SeenTraffic,
   nowMs: number,
-): { readonly release: Release; readonly before: Release } | null {
-  const releases = releasesOf(view, stackOf(service.spec.Labels));
-  const release = releases.at(-1);
-  const before = releases.slice(0, -1).findLast(({ state }) => state === "deployed");
-  if (release?.state !== "deployed" || release.sites === undefined || before === undefined)
-    return null;
-  if (release.origin === "rollback" || release.origin === "restore") return null;
+): Suspect | null {
+  const suspect = suspectFor(view, service);
+  if (suspect === null) return null;
+  const { release } = suspect;
+  if (release.sites === undefined) return null;
+  // An older release is suspected only if it has had many errors all along.
   const isSuspect =
     nowMs - release.createdAtMs < SUSPECTED_MS ||
     2 * shareOf(release.traffic ?? NO_TRAFFIC) >= shareOf(seen);
   if (!isSuspect || isDisturbed(view, service)) return null;
   const ageMs = nowMs - Math.max(release.createdAtMs, lastStartMs(view, service)) - SETTLING_MS;
   const shareBefore = release.sites.errorShares[service.spec.Name] ?? 0;
-  return newFailures(seen, ageMs, shareBefore).length > 0 ? { release, before } : null;
+  return newFailures(seen, ageMs, shareBefore).length > 0 ? suspect : null;
 }

@@ -74,6 +74,8 @@ export interface OutsideChanges {
   readonly by: string;
   readonly atMs: number;
   readonly changes: readonly string[];
+  /** As in `Release`. */
+  readonly keptFrom?: number;
 }
 
 /** What other clients have done since the current release. Steps do not count: rollbacks leave them. */
@@ -92,7 +94,10 @@ export function outsideChanges(view: StateView, stack: string): OutsideChanges |
   const sinceMs = releases.at(-1)?.createdAtMs ?? 0;
   const authors = services.flatMap(one => authorOf(one) ?? []).filter(({ atMs }) => atMs > sinceMs);
   const by = [...new Set(authors.map(author => author.by))].join(", ");
-  return { by, atMs: Math.max(sinceMs, ...authors.map(({ atMs }) => atMs)), changes };
+  const atMs = Math.max(sinceMs, ...authors.map(author => author.atMs));
+  const { number = 0, failure } = releases.at(-1) ?? {};
+  const isKept = authors.length === 0 && failure?.keptImages?.length === changes.length;
+  return { by, atMs, changes, ...(isKept && { keptFrom: number }) };
 }
 
 type NewRelease = Omit<ReleaseFields, "id" | "stack" | "number">;
@@ -134,6 +139,7 @@ function foundRelease(moment: Moment, stack: string, doubted: readonly string[])
   const release: NewRelease = {
     origin: "outside",
     by: outside.by,
+    ...(outside.keptFrom && { keptFrom: outside.keptFrom }),
     services,
     watched: unproven.map(({ name }) => name),
     changes: outside.changes,
@@ -207,7 +213,10 @@ export function appendRelease(
   });
   const changes: Change[] = rows.map(row => ({ op: "create", table: "releases", row }));
   if (isOpen && (unproven.length === 0 || last.state === "deploying")) {
-    const fields = { state: unproven.length === 0 ? "deployed" : "replaced" } as const;
+    const awaitsSite = last.state === "deploying" && last.sites?.isOpen && last.sites.notes?.length;
+    const fields = {
+      state: unproven.length === 0 && !awaitsSite ? "deployed" : "replaced",
+    } as const;
     changes.push(patchOf("releases", last, fields));
   }
   const kept = keptReleases([...earlier, ...rows], moment.nowMs);

@@ -1,7 +1,11 @@
-import type { ServiceProgress } from "../../../model/answers/stack-views.ts";
+import type { ReleaseView, ServiceProgress } from "../../../model/answers/stack-views.ts";
 import type { PlanContext } from "../../../model/state/planner.ts";
+import type { Release } from "../../../model/state/release-rows.ts";
+import { fallbackOf, releasesOf } from "../../../model/state/releases.ts";
 import type { Service } from "../../../model/state/rows.ts";
+import { overdueText } from "../../../model/state/update-text.ts";
 import type { StateView } from "../../../model/state/view.ts";
+import { rollbackCommand } from "../../../model/text/compose-commands.ts";
 import { verdictOf, works } from "../services/verdict.ts";
 
 export interface ReleaseProgress extends Omit<ServiceProgress, "name"> {
@@ -20,4 +24,20 @@ export function releaseProgressOf(
   if (state === "failed" || state === "looping" || condition === "unhealthy")
     return { state: "failed", text };
   return { state: works(verdict) ? "ready" : "waiting", text, wakeAtMs };
+}
+
+/** What the release still waits for after its deadline. */
+export function overdueOf(
+  view: StateView,
+  { stack, state, sites, watched }: Release,
+): ReleaseView["overdue"] {
+  if (state !== "deploying") return undefined;
+  const [late = sites?.overdue] = watched.flatMap(service => {
+    const status = view.serviceByName(service)?.updateStatus;
+    return status?.isOverdue ? { service, reason: status.message } : [];
+  });
+  if (late === undefined) return undefined;
+  const target = fallbackOf(releasesOf(view, stack));
+  const rollback = target ? rollbackCommand(target) : `swarmd service rollback ${late.service}`;
+  return { ...late, reason: overdueText(late.reason, rollback) };
 }

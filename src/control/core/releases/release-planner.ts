@@ -13,14 +13,16 @@ import {
   type PlannerCache,
 } from "../../../model/state/planner.ts";
 import type { Release, ReleaseFailure } from "../../../model/state/release-rows.ts";
-import { isRollbackTarget, isUndo, releasesOf } from "../../../model/state/releases.ts";
+import { fallbackOf, releasesOf } from "../../../model/state/releases.ts";
 import { authorOf, type Service } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import { updateText } from "../../../model/state/update-text.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { stopsServices } from "../../../model/volumes/project-restores.ts";
+import { removedParts } from "../../../orchestrator/core/held-versions.ts";
 import { checkReferences } from "../conflicts/references.ts";
 import { isStep, servicesOfStack, withOutsideChanges } from "./history.ts";
+import { type Culprits, sparingData } from "./kept-images.ts";
 import { type ReleaseProgress, releaseProgressOf } from "./progress.ts";
 import { runsOfJob } from "./running-jobs.ts";
 import { specsToRestore, stepChanges, stepsBackTo } from "./steps.ts";
@@ -57,7 +59,8 @@ export class ReleasePlanner implements Planner, PlannerCache {
     const watched = isNews ? [...this.#watched.values()] : [];
     if (event.table !== "services") return watched;
     const isSame = event.after?.pendingDelete === false && event.after.spec === event.before?.spec;
-    return isSame ? watched : [...watched, stackOf(event.before?.spec.Labels)];
+    const isPaused = event.after?.updateStatus?.state === "paused";
+    return isSame && !isPaused ? watched : [...watched, stackOf(event.before?.spec.Labels)];
   }
 
   allKeys(view: StateView): Iterable<string> {
@@ -72,19 +75,32 @@ export class ReleasePlanner implements Planner, PlannerCache {
       const changes = releases.map(({ id }): Change => ({ op: "delete", table: "releases", id }));
       return { ...EMPTY_PLAN, changes };
     }
-    if (last.state !== "deploying" || stopsServices(view, stack)) return EMPTY_PLAN;
+    if (stopsServices(view, stack)) return EMPTY_PLAN;
+    if (last.state === "rolled back") return planLateReturns(view, releases, ctx);
+    if (last.state !== "deploying") return EMPTY_PLAN;
     const results = resultsOf(view, last, ctx);
     const failed = results.filter(({ state }) => state === "failed");
     // A service that waits in vain is not the cause.
     const cause = failed.find(({ service }) => !service.startWait) ?? failed[0];
     if (cause !== undefined) {
-      const failure = { service: cause.service.spec.Name, reason: cause.text };
-      return planFailure(view, releases, { ...failure, jobs: startedJobs(view, last) }, ctx);
+      const { id, spec } = cause.service;
+      const isSite = view
+        .tasksOfService(id)
+        .some(task => task.siteFailure && task.createdAtMs >= last.createdAtMs);
+      const names = failed.flatMap(({ service }) => (service.startWait ? [] : service.spec.Name));
+      const culprits = { failed: names, ...(isSite && { site: spec.Name }) };
+      return planFailure(view, releases, { service: spec.Name, reason: cause.text }, culprits, ctx);
     }
     if (results.every(({ state }) => state === "ready")) {
       const { failure, isOpen } = last.sites ?? {};
       if (failure)
-        return planFailure(view, releases, { ...failure, jobs: startedJobs(view, last) }, ctx);
+        return planFailure(
+          view,
+          releases,
+          failure,
+          { failed: [failure.service], site: failure.service },
+          ctx,
+        );
       if (isOpen) return EMPTY_PLAN;
       // Nobody has seen a service work that another client has changed meanwhile.
       const watched = last.services.filter(spec => last.watched.includes(spec.Name));
@@ -147,14 +163,14 @@ function startedJobs(view: StateView, release: Release): readonly string[] {
 function planFailure(
   view: StateView,
   releases: readonly Release[],
-  failure: ReleaseFailure,
+  cause: Pick<ReleaseFailure, "service" | "reason">,
+  culprits: Culprits,
   { nowMs, ids }: PlanContext,
 ): Plan {
   const [last] = releases.slice(-1);
-  // A release from before an undo does not fit the data any more.
-  const sinceUndo = releases.slice(Math.max(0, releases.findLastIndex(isUndo)));
-  const target = sinceUndo.findLast(isRollbackTarget);
+  const target = fallbackOf(releases);
   if (last === undefined) return EMPTY_PLAN;
+  const failure = { ...cause, jobs: startedJobs(view, last) };
   const stays = (reason: string): Plan => ({
     ...EMPTY_PLAN,
     changes: [patchOf("releases", last, { state: "failed", failure: { ...failure, reason } })],
@@ -163,7 +179,8 @@ function planFailure(
   // A pull that does not end may be the reason of the failure.
   const runs = stepsOf(view, last).flatMap(step => runsOfJob(view, step));
   if (runs.some(({ status }) => status.state !== "preparing")) return EMPTY_PLAN;
-  const all = stepsBackTo(view, withOutsideChanges(releases, target), nowMs, last);
+  const complete = stepsBackTo(view, withOutsideChanges(releases, target), nowMs, last);
+  const { steps: all, keptImages } = sparingData(view, complete, culprits);
   try {
     for (const { after } of all) if (after !== undefined) checkReferences(view, after);
   } catch (error) {
@@ -180,7 +197,7 @@ function planFailure(
   const end = patchOf("releases", last, {
     state: "rolled back",
     returnsTo: target.number,
-    failure,
+    failure: { ...failure, ...(keptImages.length > 0 && { keptImages }) },
   });
   const id = view.serviceByName(failure.service)?.id ?? "";
   return {
@@ -188,4 +205,35 @@ function planFailure(
     wakeAtMs: null,
     notes: [{ kind: "service", id, text: rollback }],
   };
+}
+
+/** A service that has kept its new image returns after all if the release's update of it then fails. */
+function planLateReturns(
+  view: StateView,
+  releases: readonly Release[],
+  { nowMs, ids }: PlanContext,
+): Plan {
+  const [last, target] = [releases.at(-1), fallbackOf(releases)];
+  if (last?.failure?.keptImages === undefined || target === undefined) return EMPTY_PLAN;
+  const { keptImages: earlier } = last.failure;
+  const kept = resultsOf(view, { ...last, watched: earlier }, { nowMs }).map(
+    ({ service }) => service,
+  );
+  const failed = kept.flatMap(({ spec, updateStatus }) =>
+    updateStatus?.state === "paused" && updateStatus.startedAtMs <= last.updatedAtMs
+      ? spec.Name
+      : [],
+  );
+  if (failed.length === 0) return EMPTY_PLAN;
+  const possible = stepsBackTo(view, withOutsideChanges(releases, target), nowMs, last).filter(
+    ({ before, after }) =>
+      before && after && kept.includes(before) && removedParts(view, after).length === 0,
+  );
+  const { steps: all } = sparingData(view, possible, { failed });
+  if (all.length === 0) return EMPTY_PLAN;
+  const rollback = `release ${last.number} of the stack has failed`;
+  const changes = all.flatMap(step => stepChanges(step, { view, nowMs }, { ids, all, rollback }));
+  const keptImages = earlier.filter(name => all.every(({ after }) => after?.Name !== name));
+  const end = patchOf("releases", last, { failure: { ...last.failure, keptImages } });
+  return { ...EMPTY_PLAN, changes: [...changes, end] };
 }

@@ -13,12 +13,14 @@ import {
   sameTasks,
 } from "../../../model/service/spec-equality.ts";
 import { nextStartWait } from "../../../model/service/start-order.ts";
+import { isStopped } from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
 import { patchOf } from "../../../model/state/change.ts";
 import type { Service, UpdateStatus } from "../../../model/state/rows.ts";
 import { firstVersionOfUpdate, specRowId } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { outcomeOfJob } from "../../../orchestrator/core/jobs.ts";
+import { isUpdating } from "../../../orchestrator/core/update.ts";
 import { rpcError } from "../errors.ts";
 import { previousSpecAfter } from "./previous-spec.ts";
 
@@ -141,8 +143,8 @@ function repeatsJob(service: Service, spec: NamedSpec, { view, nowMs }: Moment):
 
 /**
  * The status of the update that goes on after a change to `spec`. Null if the change starts a new
- * update, which also resumes a paused one. A canary phase survives every change that keeps the tasks, and a
- * pause survives scaling.
+ * update, which also resumes a paused one. A running update or rollback survives every change that keeps
+ * the tasks, and a pause survives scaling.
  */
 export function statusAfter(service: Service, spec: NamedSpec): UpdateStatus | null {
   const { updateStatus: status, spec: present } = service;
@@ -151,9 +153,9 @@ export function statusAfter(service: Service, spec: NamedSpec): UpdateStatus | n
   const isScaling =
     replicas !== readService(present).replicas &&
     sameService(present, { ...spec, Mode: present.Mode ?? {} });
-  // Without replicas there is no version left to protect.
-  const staysPaused = status.state === "paused" && isScaling && replicas > 0;
-  if (status.isOnTrial !== true && !staysPaused) return null;
+  const goesOn = isUpdating(service) || (status.state === "paused" && isScaling);
+  // Without replicas, the update would complete although no task has proven it.
+  if (!goesOn || replicas === 0 || isStopped(spec)) return null;
   return { ...status, firstVersion: firstVersionOfUpdate(service) };
 }
 

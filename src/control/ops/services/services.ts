@@ -13,7 +13,7 @@ import type { Service } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { validateServiceUpdate } from "../../../model/validation/service.ts";
-import { hopelessStatus } from "../../../orchestrator/core/outlook.ts";
+import { hopelessStatus, overdueStatus } from "../../../orchestrator/core/outlook.ts";
 import { readDueTimes } from "../../../orchestrator/due-times.ts";
 import {
   checkNewService,
@@ -63,7 +63,7 @@ function listServices(
 
 function getService(ctx: OperationContext, args: Ref): Service {
   const service = findService(ctx.view, args.ref);
-  const update = hopelessStatus(ctx.view, service, ctx.nowMs);
+  const update = hopelessStatus(ctx.view, service, ctx.nowMs) ?? overdueStatus(service);
   return update === null ? service : { ...service, startWait: null, updateStatus: update };
 }
 

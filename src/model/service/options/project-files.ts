@@ -25,17 +25,21 @@ export function isProjectImage(image: string): boolean {
   return [BUILD_TAG, FILES_TAG].some(tag => givenName(image).endsWith(`:${tag}`));
 }
 
+/** Whether a project has built the image. One from the user's Docker is named after its source, with a hash. */
+export function isBuiltImage(image: string): boolean {
+  const [repository = "", tag] = givenName(image).split(":");
+  return tag === BUILD_TAG && !/-[0-9a-f]{6}$/.test(repository);
+}
+
 /**
  * An image in lists, without its digest. Services with the same build share the image of the first one.
  * That would look like a mistake, so each shows it under its own name.
  */
 export function listedImage(image: string, service: string): string {
   const [name = ""] = image.split("@");
-  const [repository = "", tag] = name.split(":");
+  const [repository = ""] = name.split(":");
   const isOfProject = repository.split("_")[0] === service.split("_")[0];
-  // An image from the user's Docker is named after its source, with a hash.
-  const isBuild = tag === BUILD_TAG && !/-[0-9a-f]{6}$/.test(repository);
-  return isBuild && isOfProject ? `${service}:${BUILD_TAG}` : name;
+  return isBuiltImage(image) && isOfProject ? `${service}:${BUILD_TAG}` : name;
 }
 
 /** The image with the mount's files; null if it has no files of a project. */

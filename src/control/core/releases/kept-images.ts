@@ -1,0 +1,97 @@
+import type { NamedSpec } from "../../../model/api/service-spec.ts";
+import { databaseDirectories } from "../../../model/service/database-servers.ts";
+import { localMounts } from "../../../model/service/local-volumes.ts";
+import { isBuiltImage } from "../../../model/service/options/project-files.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import { sameTasks } from "../../../model/service/spec-equality.ts";
+import { withStateOf } from "../../../model/service/stopping.ts";
+import type { Task } from "../../../model/state/rows.ts";
+import { type StateView, specOfTask } from "../../../model/state/view.ts";
+import { writableKeptVolumes } from "../../../model/volumes/users.ts";
+import { compareByAge } from "../../../orchestrator/core/draft.ts";
+import { isStep } from "./history.ts";
+import type { Step } from "./steps.ts";
+
+/**
+ * A new image may have converted the data on its volume, so that the old image cannot start any more. An
+ * automatic rollback takes that risk only for the code that has failed (docs/design/releases.md).
+ */
+
+export interface Culprits {
+  /** The names of the services that have failed. */
+  readonly failed: readonly string[];
+  /** The one among them whose site gives errors. */
+  readonly site?: string | undefined;
+}
+
+/** The steps of an automatic rollback that are safe, and the services that keep their new image. */
+export function sparingData(
+  view: StateView,
+  all: readonly Step[],
+  { failed, site }: Culprits,
+): { readonly steps: readonly Step[]; readonly keptImages: readonly string[] } {
+  // A site whose own image is unchanged may be a proxy that passes on the errors of new code.
+  const isProxy =
+    site !== undefined && !all.some(step => step.after?.Name === site && changesImage(step));
+  const proxy = isProxy ? view.serviceByName(site) : undefined;
+  const kept = new Map<Step, NamedSpec>();
+  for (const step of all) {
+    const writer = newerWriter(view, step);
+    if (writer === undefined) continue;
+    const hasFailed =
+      failed.includes(writer.Name) && imageOf(writer) === imageOf(step.before?.spec);
+    if (!hasFailed && !(proxy && mayBeBackend(writer, proxy.spec))) kept.set(step, writer);
+  }
+  // The parts of one program must have one version. A database's image also runs its tools and other servers.
+  const withdrawn = all
+    .filter(step => !kept.has(step) && changesImage(step))
+    .map(({ before }) => imageOf(before?.spec));
+  for (const [step, writer] of kept)
+    if (withdrawn.includes(imageOf(writer)) && !isDatabase(writer)) kept.delete(step);
+  const steps = all.flatMap((step): Step | [] => {
+    const [after, { before }] = [kept.get(step), step];
+    if (after === undefined || before === undefined) return step;
+    return sameTasks(before.spec, after) ? [] : { before, after: withStateOf(after, before.spec) };
+  });
+  return { steps, keptImages: [...kept.values()].map(({ Name }) => Name) };
+}
+
+/** The spec that has last run on the volumes to which the step would give another image. */
+function newerWriter(view: StateView, { before, after }: Step): NamedSpec | undefined {
+  if (before === undefined || after === undefined || isStep(view, before)) return undefined;
+  const last = view.tasksOfService(before.id).filter(mayHaveRun).sort(compareByAge).at(-1);
+  const spec = last && specOfTask(view, last)?.spec;
+  if (spec === undefined || imageOf(spec) === imageOf(after)) return undefined;
+  const volumes = writableKeptVolumes(view, spec);
+  return volumesOf(after).some(name => volumes.includes(name)) ? spec : undefined;
+}
+
+/** A prepared task that is told to run may have started before its report arrives. */
+function mayHaveRun({ runningSinceMs, desiredState, status: { state } }: Task): boolean {
+  return (
+    runningSinceMs > 0 || state === "starting" || (state === "ready" && desiredState === "running")
+  );
+}
+
+/** The application behind a proxy is built by the project, or shares files with the proxy. */
+function mayBeBackend(spec: NamedSpec, proxy: NamedSpec): boolean {
+  const sharesFiles = volumesOf(spec).some(name => volumesOf(proxy).includes(name));
+  return (sharesFiles || isBuiltImage(readService(spec).image)) && !isDatabase(spec);
+}
+
+function isDatabase(spec: NamedSpec): boolean {
+  return databaseDirectories(spec).length > 0;
+}
+
+function volumesOf(spec: NamedSpec): readonly string[] {
+  return localMounts(readService(spec), []).map(({ Source = "" }) => Source);
+}
+
+function changesImage({ before, after }: Step): boolean {
+  return imageOf(before?.spec) !== imageOf(after);
+}
+
+/** The digest if there is one, because the same content can have several names. */
+function imageOf(spec: NamedSpec | undefined): string {
+  return readService(spec).image.replace(/^.*@/, "");
+}
