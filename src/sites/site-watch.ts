@@ -5,6 +5,7 @@ import type { Release } from "../model/state/release-rows.ts";
 import type { Service } from "../model/state/rows.ts";
 import { firstVersionOfUpdate } from "../model/state/rows.ts";
 import type { SitesDeps } from "./answers.ts";
+import { checkLockout } from "./lockout-check.ts";
 import { awaitsJudgement, judgeRelease } from "./release-judge.ts";
 import { hasEjected, watchReplicas } from "./replica-check.ts";
 import { TrafficWatch } from "./traffic-watch.ts";
@@ -41,7 +42,12 @@ export async function watchSites(deps: SitesDeps, signal: AbortSignal): Promise<
   };
   const checkReplicas = ({ id }: Service): void =>
     start(`replicas ${id}`, inner => watchReplicas(deps, id, inner));
-  const traffic = new TrafficWatch({ ...deps, checkReplicas });
+  const traffic = new TrafficWatch({
+    ...deps,
+    checkReplicas,
+    checkLockout: ({ id }, responses) =>
+      start(`lockout ${id}`, inner => checkLockout(deps, id, responses, inner)),
+  });
   const onService = (service: Service | undefined): void => {
     if (service === undefined) return;
     const key = `update ${service.id} ${firstVersionOfUpdate(service)}`;

@@ -1,25 +1,33 @@
 import { groupBy } from "../base/group-by.ts";
 import { askReports, joinTraffic, type SeenTraffic } from "../control/core/edge/site-traffic.ts";
+import type { SiteReport } from "../model/node/edge-traffic.ts";
 import { HostRoutes } from "../model/service/host-routes.ts";
 import type { Service } from "../model/state/rows.ts";
 import { onChanges } from "../state/on-changes.ts";
 import type { SitesDeps } from "./answers.ts";
+import { isSuspicious } from "./core/lockout.ts";
 import { ReleaseCounts } from "./core/release-counts.ts";
+import type { ResponsesBySite } from "./lockout-check.ts";
 
 const POLL_MS = 10_000;
 /** Open requests are often just long ones, such as WebSockets. So they cause fewer checks than errors do. */
 const BACKLOG_CHECK_INTERVAL_MS = 20_000;
 
-/** Counts the traffic of all hosts for releases, and has the replicas of failing sites checked. */
+export interface TrafficWatchDeps extends SitesDeps {
+  readonly checkReplicas: (service: Service) => void;
+  readonly checkLockout: (service: Service, responses: ResponsesBySite) => void;
+}
+
+/** Counts the traffic of all hosts for releases, and starts checks of the sites that seem to fail. */
 export class TrafficWatch {
-  readonly #deps: SitesDeps & { readonly checkReplicas: (service: Service) => void };
+  readonly #deps: TrafficWatchDeps;
   readonly #counts = new ReleaseCounts();
   /** By service id. Null until a host has reported. */
   #traffic: ReadonlyMap<string, SeenTraffic> | null = null;
   #polledAtMs = 0;
   readonly #replicasCheckedAtMs = new Map<string, number>();
 
-  constructor(deps: SitesDeps & { readonly checkReplicas: (service: Service) => void }) {
+  constructor(deps: TrafficWatchDeps) {
     this.#deps = deps;
   }
 
@@ -70,8 +78,25 @@ export class TrafficWatch {
       this.#replicasCheckedAtMs.set(id, this.#polledAtMs);
       this.#deps.checkReplicas(service);
     }
+    this.#checkLockouts([...reports.values()].flat(), routes);
     this.#counts.add(view, reports, ownerOf);
     const changes = this.#counts.take(view, clock.nowMs());
     if (changes.length > 0) await store.submit(changes, signal);
+  }
+
+  #checkLockouts(reports: readonly SiteReport[], routes: HostRoutes): void {
+    const bySite = [...groupBy(reports, ({ site }) => site)];
+    const responses = new Map(
+      bySite.map(([site, own]) => [site, own.flatMap(({ last }) => last ?? [])]),
+    );
+    const suspects = [...responses].flatMap(
+      ([site, hosts]) => (isSuspicious(hosts) && routes.ownerOf(site)) || [],
+    );
+    const known = this.#deps.store.view
+      .table("services")
+      .unordered()
+      .filter(({ lockout }) => lockout);
+    for (const service of new Set([...suspects, ...known]))
+      this.#deps.checkLockout(service, responses);
   }
 }

@@ -6,11 +6,14 @@ import {
   FAILED_PATH_CHARS_MAX,
   FAILURES_OF_SITE_MAX,
   type Failure,
+  type LastResponses,
   NO_TRAFFIC,
+  REQUESTS_MIN,
   TRAFFIC_MINUTES,
   type Traffic,
   type TrafficDetails,
 } from "../../model/node/edge-traffic.ts";
+import { BAD_REQUEST, isRedirect, isSuccessStatus } from "../../model/state/site-check.ts";
 import type { SampledRequest } from "./request-log.ts";
 
 const WINDOW_MS = TRAFFIC_MINUTES * MS_PER_MINUTE;
@@ -44,6 +47,8 @@ export class TrafficWindow {
   /** When the last few clients were seen. */
   readonly #clients = new Map<string, number>();
   #scanners: readonly { readonly client: number; readonly atMs: number }[] = [];
+  #responses: readonly Pick<SampledRequest, "client" | "status" | "atMs">[] = [];
+  #hasServed = false;
   #open = 0;
   #isPilingUp = false;
 
@@ -55,6 +60,7 @@ export class TrafficWindow {
     if (requests + errors > 0) this.#slices.push({ requests, errors, atMs });
     this.#isPilingUp = open > this.#open;
     this.#open = open;
+    this.#addResponses(sample, atMs);
     const earlier = this.#failures.length;
     for (const [address, own] of groupBy(sample, ({ client }) => client))
       this.#addClient(address, own, atMs);
@@ -66,6 +72,26 @@ export class TrafficWindow {
       .flatMap(own => own.slice(-FAILURES_OF_CLIENT_MAX))
       .sort((a, b) => a.atMs - b.atMs)
       .slice(-FAILURES_OF_SITE_MAX);
+  }
+
+  #addResponses(sample: readonly SampledRequest[], atMs: number): void {
+    // The proxy's own answers, such as its 400 for an invalid request, say nothing about the program.
+    const own = sample.filter(({ problem }) => problem === "");
+    this.#hasServed ||= own.some(({ status }) => isSuccessStatus(status));
+    const added = own.slice(-REQUESTS_MIN).map(({ client, status }) => ({ client, status, atMs }));
+    this.#responses = [...this.#responses, ...added].slice(-REQUESTS_MIN);
+  }
+
+  #lastResponses(nowMs: number): LastResponses {
+    const recent = this.#responses.filter(({ atMs }) => nowMs - atMs < WINDOW_MS);
+    const refused = recent.filter(({ status }) => status === BAD_REQUEST);
+    return {
+      count: recent.length,
+      badRequests: refused.length,
+      refusedClients: new Set(refused.map(({ client }) => client)).size,
+      redirects: recent.filter(({ status }) => isRedirect(status)).length,
+      hasServed: this.#hasServed,
+    };
   }
 
   #addClient(address: string, requests: readonly SampledRequest[], atMs: number): void {
@@ -98,6 +124,7 @@ export class TrafficWindow {
         this.#scanners.length > 0 ||
         [...this.#clients.values()].filter(atMs => nowMs - atMs < WINDOW_MS).length > 1,
       isPilingUp: this.#isPilingUp,
+      last: this.#lastResponses(nowMs),
     };
   }
 }

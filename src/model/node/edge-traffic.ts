@@ -9,7 +9,7 @@ export const TRAFFIC_SITES_MAX = 600;
 /** A site's name and path are cut off after this many characters. */
 export const TRAFFIC_KEY_MAX = 320;
 /** A few failures of a quiet site say little. */
-const REQUESTS_MIN = 10;
+export const REQUESTS_MIN = 10;
 
 export interface Traffic {
   readonly requests: number;
@@ -32,6 +32,18 @@ export interface Failure {
   readonly isOfProxy: boolean;
 }
 
+/** The last few recent responses of a site. */
+export interface LastResponses {
+  readonly count: number;
+  /** Those with 400. */
+  readonly badRequests: number;
+  /** The number of clients that got them. */
+  readonly refusedClients: number;
+  readonly redirects: number;
+  /** Whether the host has ever seen a 2xx of the site. */
+  readonly hasServed: boolean;
+}
+
 /** What a host knows about a site besides its recent counts. COMPAT(0.5): such hosts send none of it. */
 export interface TrafficDetails {
   /** Since the daemon's start. */
@@ -42,6 +54,8 @@ export interface TrafficDetails {
   readonly hasClients: boolean;
   /** More requests are open than a moment ago. */
   readonly isPilingUp: boolean;
+  /** COMPAT(0.6): absent. */
+  readonly last?: LastResponses;
 }
 
 export type SiteReport = SiteTraffic & Partial<TrafficDetails>;
@@ -73,7 +87,7 @@ export function errorShare({ requests, errors }: Traffic): string {
 
 export function decodeTraffic(value: unknown): readonly SiteReport[] {
   return itemsOf(fieldsOf(value)["sites"], TRAFFIC_SITES_MAX, item => {
-    const { site, total, failures, hasClients, isPilingUp } = fieldsOf(item);
+    const { site, total, failures, hasClients, isPilingUp, last } = fieldsOf(item);
     const counts = { site: boundedText(site), ...decodeCounts(item) };
     if (total === undefined) return counts;
     return {
@@ -82,6 +96,7 @@ export function decodeTraffic(value: unknown): readonly SiteReport[] {
       failures: itemsOf(failures, FAILURES_OF_SITE_MAX, decodeFailure),
       hasClients: hasClients === true,
       isPilingUp: isPilingUp === true,
+      ...(last !== undefined && { last: decodeLastResponses(last) }),
     };
   });
 }
@@ -98,5 +113,16 @@ function decodeFailure(value: unknown): Failure {
     client: countOf(client),
     path: boundedText(path, FAILED_PATH_CHARS_MAX),
     isOfProxy: isOfProxy === true,
+  };
+}
+
+function decodeLastResponses(value: unknown): LastResponses {
+  const { count, badRequests, refusedClients, redirects, hasServed } = fieldsOf(value);
+  return {
+    count: countOf(count),
+    badRequests: countOf(badRequests),
+    refusedClients: countOf(refusedClients),
+    redirects: countOf(redirects),
+    hasServed: hasServed === true,
   };
 }

@@ -21,7 +21,7 @@ import type { PoolUse } from "./pool-use.ts";
 import type { Receiver } from "./receiver-rows.ts";
 import type { Release } from "./release-rows.ts";
 import type { RowMeta } from "./row-meta.ts";
-import type { SiteCheck } from "./site-check.ts";
+import type { Lockout, SiteCheck } from "./site-check.ts";
 import type { Standby } from "./standby-rows.ts";
 import type { DesiredState, TaskState } from "./task-state.ts";
 import type { SlotVolume, VolumeMove } from "./volume-rows.ts";
@@ -328,6 +328,8 @@ export interface Service extends RowMeta {
   readonly scaledTo?: number | null;
   /** The run of this job whose work a restore has taken from the data. Read it with `isUndone`. */
   readonly undoneRun?: string;
+  /** Null or absent unless one of its sites locks its visitors out. */
+  readonly lockout?: Lockout | null;
   /** Null or absent if the service has no schedule. */
   readonly schedule?: ScheduleState | null;
   /** Null or absent if the tasks need not wait for other services. */

@@ -30,6 +30,13 @@ export const CLOSED = 444;
 /** The redirects never end. COMPAT(0.6): its leader takes every number above 505 for an error. */
 export const REDIRECT_LOOP = 1_000;
 
+/** Frameworks give this to every visitor if they do not know the site's name. */
+export const BAD_REQUEST = 400;
+
+export function isRedirect(status: number): boolean {
+  return [301, 302, 303, 307, 308].includes(status);
+}
+
 export function isSuccessStatus(status: number): boolean {
   return status >= 200 && status < 300;
 }
@@ -59,6 +66,12 @@ export function answerText({ site }: Pick<SiteCheck, "site">, status: number): s
   if (status === CLOSED) return `${site} closes the connection`;
   if (status === REDIRECT_LOOP) return `${site} redirects in a loop`;
   return `${site} ${status === NO_ANSWER ? "gives no answer" : `answers with ${status}`}`;
+}
+
+/** A site that has served its visitors gives nearly all of them this status. It begins with 400 or a loop. */
+export interface Lockout {
+  readonly site: string;
+  readonly status: number;
 }
 
 /** What the sites of a project have answered around a release. */

@@ -3,13 +3,18 @@ import { connect as connectHttp2 } from "node:http2";
 import type { Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { withSignal } from "../../base/async.ts";
-import { CLOSED, NO_ANSWER, REDIRECT_LOOP, type SiteCheck } from "../../model/state/site-check.ts";
+import {
+  CLOSED,
+  isRedirect,
+  NO_ANSWER,
+  REDIRECT_LOOP,
+  type SiteCheck,
+} from "../../model/state/site-check.ts";
 import { connectTcp } from "../../sockets/network-namespace.ts";
 import type { SiteTarget } from "../executor.ts";
 
 /** An address for documentation (RFC 5737), because programs give visitors from localhost more rights. */
 const CLIENT = "192.0.2.1";
-const REDIRECTS = [301, 302, 303, 307, 308];
 /** Browsers give up after this many. */
 const REDIRECTS_MAX = 20;
 
@@ -67,7 +72,7 @@ function redirectTarget(
   { site, host, path, otherPaths = [] }: SiteCheck,
   { status, headers: { location } }: Reply,
 ): URL | null {
-  if (!REDIRECTS.includes(status) || location === undefined) return null;
+  if (!isRedirect(status) || location === undefined) return null;
   // Node.js reads headers as Latin-1, and browsers read this one as UTF-8.
   const [target, base] = [Buffer.from(location, "latin1").toString(), `https://${host}${path}`];
   if (!URL.canParse(target, base)) return null;

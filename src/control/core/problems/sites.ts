@@ -13,6 +13,7 @@ import { hasCondition } from "../../../model/state/conditions.ts";
 import { releasesOf } from "../../../model/state/releases.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import { isServing } from "../../../model/state/serving.ts";
+import { answerText, BAD_REQUEST, REDIRECT_LOOP } from "../../../model/state/site-check.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { plural } from "../../../model/text/amounts.ts";
@@ -64,7 +65,9 @@ export function siteProblems(
     const ejected = service === undefined ? [] : ejectionProblems(view, service);
     const hasErrors =
       service !== undefined && ejected.length === 0 && (isFailing(seen) || hasRise(seen));
-    const errors = hasErrors ? [errorProblem(view, service, seen, nowMs)] : [];
+    const lockouts = service === undefined ? [] : lockoutProblems(service, open);
+    const errors =
+      hasErrors && lockouts.length === 0 ? [errorProblem(view, service, seen, nowMs)] : lockouts;
     const all = [...faults.flatMap(faultProblem), ...ejected, ...errors].map((problem): Problem => {
       const follows =
         (isExplained || errors.includes(problem)) && struck.has(stackAt(problem.owner));
@@ -113,6 +116,31 @@ function ejectionProblems(view: StateView, { id, spec }: Service): readonly Prob
       command: losesPackets
         ? "swarmd network doctor"
         : `swarmd service update --force ${spec.Name}`,
+      link: `#/services/${id}`,
+      owner: spec.Name,
+    },
+  ];
+}
+
+const LOCKOUT_ADVICE: Readonly<Record<number, string>> = {
+  [BAD_REQUEST]: ". Check that the program accepts this host name",
+  [REDIRECT_LOOP]: ". Check that X-Forwarded-Proto reaches the program",
+};
+
+/** It has the key of the errors, so receivers hear no "Resolved" when a 500 turns into a 400. */
+function lockoutProblems(
+  { id, spec, lockout }: Service,
+  open: readonly SiteView[],
+): readonly Problem[] {
+  if (!lockout || !open.some(site => routeKey(site) === lockout.site)) return [];
+  return [
+    {
+      key: `errors/${id}`,
+      kind: "site",
+      level: "urgent",
+      text: `${spec.Name} serves almost none of its visitors`,
+      detail: `${answerText(lockout, lockout.status)}${LOCKOUT_ADVICE[lockout.status] ?? ""}`,
+      command: `swarmd logs --since ${TRAFFIC_MINUTES}m ${spec.Name}`,
       link: `#/services/${id}`,
       owner: spec.Name,
     },
