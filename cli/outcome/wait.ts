@@ -37,6 +37,7 @@ export function causesOf({ state, services, sites }: Outcome): readonly Finding[
 
 export function findingText({ state, code, service, text }: Finding): string {
   if (code === "site-broken") return text;
+  if (code === "overdue") return `${service} has missed its deadline: ${text}`;
   if (code === "removed") return `service ${service} was removed`;
   if (code === "replaced") return `another deployment has changed ${service} before the result`;
   return `${service} ${state === "failed" ? "has failed" : "is not ready"}: ${text}`;
@@ -46,7 +47,7 @@ export function findingText({ state, code, service, text }: Finding): string {
 export function tellProgress(progress: Progress, stack: string, outcome: Outcome): void {
   for (const { service, state, code, text } of outcome.services) {
     const line = `${unscoped(stack, service)}: ${text}${state === "succeeded" ? ", ready" : ""}`;
-    if (code !== "removed") progress.tell(line, service);
+    if (code !== "removed" && code !== "overdue") progress.tell(line, service);
   }
   for (const { state, text } of outcome.sites) if (state === "waiting") progress.tell(text);
 }

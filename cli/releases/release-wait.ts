@@ -1,4 +1,5 @@
 import type { ReleaseView } from "../../src/model/answers/stack-views.ts";
+import { keptImageNotes } from "../../src/model/answers/stack-views.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import { composeCommand, undoCommand } from "../../src/model/text/compose-commands.ts";
 import type { CliContext } from "../context.ts";
@@ -89,6 +90,13 @@ function endText(
   outcome: Outcome,
   wayBack: string,
 ): string {
+  if (release?.overdue) {
+    const { service, reason } = release.overdue;
+    return (
+      `Release ${release.number} has missed its deadline: ${reason}\n` +
+      `See the logs: swarmd logs ${service}`
+    );
+  }
   const failed = outcome.code === "release-failed" ? [] : causesOf(outcome);
   const lines = failed.map(findingText);
   const services = release?.failure ? suspectsOf(release) : [failed[0]?.service];
@@ -101,6 +109,7 @@ function endText(
     const place = failed.length === 0 ? "is back at" : "has not fully returned to";
     lines.push(
       `Release ${release.number} has failed. ${stack} ${place} release ${release.returnsTo}.`,
+      ...keptImageNotes(release).map(note => `${note}.`),
     );
     if (release.failure?.jobs?.length)
       lines.push(

@@ -1,4 +1,5 @@
 import {
+  keptImageNotes,
   originText,
   type ReleaseView,
   type RollbackOutcome,
@@ -17,7 +18,8 @@ import { waitForRelease } from "./release-wait.ts";
 /** Changes of other clients have no number until the next release records them. */
 type Row = ReleaseView & { readonly isCurrent: boolean };
 
-function stateText({ state, isCurrent, returnsTo }: Row): string {
+function stateText({ state, isCurrent, returnsTo, overdue }: Row): string {
+  if (overdue) return "overdue";
   if (state === "rolled back") return `rolled back to ${returnsTo}`;
   return state === "deployed" && isCurrent ? "current" : state;
 }
@@ -41,7 +43,11 @@ function columns(nowMs: number, hasTraffic: boolean): readonly Column<Row>[] {
     { name: "State", title: "STATE", of: stateText },
     ...(hasTraffic ? TRAFFIC_COLUMNS : []),
     { name: "Changes", title: "CHANGES", of: row => row.changes.join("; ") },
-    { name: "Error", title: "ERROR", of: row => row.failure?.reason ?? "" },
+    {
+      name: "Error",
+      title: "ERROR",
+      of: row => [row.failure?.reason ?? "", ...keptImageNotes(row)].join("; "),
+    },
   ];
 }
 

@@ -165,7 +165,12 @@ function failureText(
 /** Why the service will not converge, and what to do. */
 function failureLines(finding: Finding, snapshot: Snapshot | undefined): readonly string[] {
   const { state, code, service: name, text } = finding;
-  if (snapshot === undefined || state === "superseded" || code === "hosts-away")
+  if (
+    snapshot === undefined ||
+    state === "superseded" ||
+    code === "hosts-away" ||
+    code === "overdue"
+  )
     return [findingText(finding)];
   if (code === "dependency-failed") return [`${name} ${text}`];
   const { Spec, PreviousSpec, UpdateStatus } = snapshot.service;

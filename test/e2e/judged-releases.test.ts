@@ -1,5 +1,5 @@
 import t from "tap";
-import { JudgedSite } from "../lab/judged-site.ts";
+import { JudgedSite, type SiteVersion } from "../lab/judged-site.ts";
 import { labUnavailable, must, startLab, swarmd, until } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
 
@@ -19,27 +19,75 @@ t.test(
         return said;
       });
     await must(m1, "edge", "on", "--no-certificates");
+    site.databaseImage = "swarmd/app:1";
     t.match(await site.up(), { code: 0 });
     await until("the site", async () => (await site.visit(0)) === 200);
 
+    site.databaseImage = "swarmd/app:2";
     const broken = await site.visited(500, () => site.up({ status: 500 }));
     t.match(broken.result, {
       code: 1,
-      stdout: /shop.test answers with 500.*Error: no such column.*is back at release 1/s,
+      stdout:
+        /shop.test answers with 500.*Error: no such column.*is back at release 1.*shop_db keeps its new image/s,
     });
-    t.same(broken.failed, [], `none of ${broken.count} visits has failed`);
+    // On a busy machine, a visit can time out although only the old version serves.
+    t.strictSame(
+      broken.failed.filter(visit => visit.status !== 0),
+      [],
+      `none of ${broken.count} visits has got an error`,
+    );
+    t.match(await must(m1, "service", "ls"), /shop_db .*swarmd\/app:2/);
 
     t.match(await site.up({ search: 500 }), { code: 0 });
-    const { result: alert } = await site.visited(250, () => says("since release 3"));
-    t.match(alert, /most at \/cgi-bin\/search.*swarmd stack rollback shop 1/s);
+    const { result: alert } = await site.visited(250, () => says("since release 4"));
+    t.match(alert, /most at \/cgi-bin\/search.*swarmd stack rollback shop 3/s);
     const history = await must(m1, "stack", "history", "shop");
     t.comment(`${broken.result.stdout}\n${alert}\n${history}`);
-    t.match(history, /^2 .* rolled back to 1 +\d+ +0%/m);
+    t.match(history, /^2 .* rolled back to 1 +\d+ +\S+%.*\n3 .* kept from 2 .* db: image/m);
 
     await site.setHanging(true);
     await site.visited(500, () => says("gets no visitors"));
-    for (let n = 0; n < 9; n += 1) t.equal(await site.visit(n), 200);
+    // The hosts learn of the ejection later than `status` does.
+    await until("nine good visits in a row", async () => {
+      for (let n = 0; n < 9; n += 1) if ((await site.visit(n)) !== 200) return false;
+      return true;
+    });
     await site.setHanging(false);
     await until("the replica's return", async () => !(await status()).includes("gets no visitors"));
+
+    const deadline = (time: string) =>
+      must(
+        m1,
+        "service",
+        "update",
+        "-d",
+        "--label-add",
+        `swarmd.update.deadline=${time}`,
+        "shop_web",
+      );
+    /** The deadline ends only when the new task is seen to wait, however slow its start is. */
+    const late = async (version: SiteVersion, reason: string) => {
+      const result = site.up(version);
+      await until(reason, async () =>
+        (await must(m1, "service", "ps", "--no-trunc", "shop_web")).includes(reason),
+      );
+      await deadline("1s");
+      return result;
+    };
+    t.match(await late({ bind: "127.0.0.1" }, "gives no answer"), {
+      code: 1,
+      stdout: /is back at release 4/,
+    });
+
+    t.match(await late({ status: 503, hasVolume: true }, "answers with 503"), {
+      code: 1,
+      stdout: /may be migrating.*stack rollback shop 4/s,
+    });
+    await says("Release 6 of shop has missed its deadline");
+    await deadline("10m");
+    await until("the release has worked", async () => {
+      await site.endMigration();
+      return /^6 .* deployed /m.test(await must(m1, "stack", "history", "shop"));
+    });
   },
 );

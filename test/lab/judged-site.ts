@@ -3,22 +3,30 @@ import type { RunResult } from "./run.ts";
 
 export const SITE_NAME = "shop.test";
 
-/** `/` answers with STATUS, and hangs if the file /tmp/hangs exists. `/cgi-bin/search` answers with SEARCH. */
+/**
+ * `/` answers with STATUS, and `/cgi-bin/search` with SEARCH. Both hang if the file /tmp/hangs exists, and
+ * answer with 200 if /tmp/migrated does.
+ */
 const SERVER = String.raw`mkdir -p /www/cgi-bin; cd /www; echo ok >up
 page() {
 cat >cgi-bin/$1 <<END
 #!/bin/sh
 [ -e /tmp/hangs ] && exec sleep 60
+[ -e /tmp/migrated ] && exec printf "HTTP/1.0 200 X\r\n\r\n"
 [ $2 = 200 ] || echo "Error: no such column" >&2
 printf "HTTP/1.0 $2 X\r\nContent-Length: 0\r\n\r\n"
 END
 chmod +x cgi-bin/$1
 }
-page index.cgi $STATUS; page search $SEARCH; exec httpd -f -p 80`;
+page index.cgi $STATUS; page search $SEARCH; exec httpd -f -p $BIND:80`;
 
 export interface SiteVersion {
   readonly status?: number;
   readonly search?: number;
+  /** The address on which it listens. */
+  readonly bind?: string;
+  /** Needs `databaseImage`, whose volume it shares. */
+  readonly hasVolume?: true;
   readonly labels?: Readonly<Record<string, string>>;
 }
 
@@ -26,19 +34,22 @@ export interface SiteVersion {
 export class JudgedSite {
   readonly #lab: Lab;
   #version = 0;
+  /** With an image, the project also has the service `db`, which runs it on a volume. */
+  databaseImage = "";
 
   constructor(lab: Lab) {
     this.#lab = lab;
   }
 
   /** The service of a compose file. Each call gives a new version. */
-  service({ status = 200, search = 200, labels }: SiteVersion) {
+  service({ status = 200, search = 200, bind = "0.0.0.0", hasVolume, labels }: SiteVersion) {
     this.#version += 1;
     return {
       image: "busybox",
       init: true,
       command: ["sh", "-c", SERVER.replaceAll("$", () => "$$")],
-      environment: { STATUS: status, SEARCH: search, VERSION: this.#version },
+      environment: { STATUS: status, SEARCH: search, BIND: bind, VERSION: this.#version },
+      ...(hasVolume && { volumes: ["data:/data"] }),
       healthcheck: { test: "wget -qO- 127.0.0.1/up", interval: "2s" },
       deploy: {
         replicas: 3,
@@ -52,7 +63,18 @@ export class JudgedSite {
     const web = { ...this.service(version), pull_policy: "never", restart: "always" };
     const script =
       'mkdir -p "$0/shop" && cd "$0/shop" && cat >compose.yaml && swarmd compose up 2>&1';
-    const input = JSON.stringify({ services: { web } });
+    const { databaseImage: image } = this;
+    const db = {
+      image,
+      pull_policy: "never",
+      init: true,
+      restart: "always",
+      command: "sleep 9999",
+      volumes: ["data:/data"],
+    };
+    const input = JSON.stringify(
+      image === "" ? { services: { web } } : { services: { web, db }, volumes: { data: {} } },
+    );
     return this.#lab
       .host("m1")
       .tryExec(["sh", "-c", script, this.#lab.dir], { input, timeoutMs: 600_000 });
@@ -92,6 +114,13 @@ export class JudgedSite {
     const result = await work().finally(() => clearInterval(timer));
     const failed = (await Promise.all(visits)).filter(({ status }) => status !== 200);
     return { result, count: visits.length, failed };
+  }
+
+  /** Lets all containers of the site that have started by now answer with 200. */
+  async endMigration(): Promise<void> {
+    const script =
+      "for id in $(docker ps -qf name=shop_web); do docker exec $id touch /tmp/migrated; done";
+    await Promise.all(this.#lab.hosts().map(host => host.tryExec(["sh", "-c", script])));
   }
 
   /** Makes the first replica hang, or answer again. */

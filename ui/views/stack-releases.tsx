@@ -63,7 +63,12 @@ export function StackReleases({ stack, version }: Props) {
     <section aria-label="Releases">
       <h2>Releases</h2>
       {change !== null && <ChangePane change={change} onClose={() => setChange(null)} />}
-      {outside !== null && <p>Changed outside since: {outside.changes.join("; ")}</p>}
+      {outside !== null && (
+        <p>
+          {outside.keptFrom ? `Kept from release ${outside.keptFrom}` : "Changed outside since"}:{" "}
+          {outside.changes.join("; ")}
+        </p>
+      )}
       <table>
         <thead>
           <tr>

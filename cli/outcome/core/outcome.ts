@@ -17,8 +17,14 @@ import {
 
 /** A host may be rebooting, or a task that stops may be about to free its resources. */
 const PLACEMENT_MS = 2 * MS_PER_MINUTE;
-/** These conditions never end without help. */
-const FINAL: readonly ServiceCondition[] = ["paused", "exited", "dependency-failed", "no-host"];
+/** These conditions never end without help, or have outlasted their deadline. */
+const FINAL: readonly ServiceCondition[] = [
+  "paused",
+  "exited",
+  "dependency-failed",
+  "no-host",
+  "overdue",
+];
 
 export interface Outcome {
   readonly state: Exclude<Finding["state"], "warning">;
@@ -72,7 +78,9 @@ function judgeRelease(
 ): Decision | undefined {
   switch (release?.state) {
     case "deploying":
-      return { state: "waiting", code: "deploying" };
+      return release.overdue
+        ? { state: "failed", code: "overdue" }
+        : { state: "waiting", code: "deploying" };
     case "replaced":
       return { state: "superseded", code: "replaced" };
     case "failed":

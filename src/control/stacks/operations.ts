@@ -25,7 +25,7 @@ import {
   outsideChanges,
   servicesOfStack,
 } from "../core/releases/history.ts";
-import { overdueOf, releaseProgressOf } from "../core/releases/progress.ts";
+import { hasFailedSiteCheck, overdueOf, releaseProgressOf } from "../core/releases/progress.ts";
 import { restoresOf } from "../core/releases/restore-progress.ts";
 import { runningJobs } from "../core/releases/running-jobs.ts";
 import { operation } from "../operation.ts";
@@ -108,11 +108,9 @@ function historyOf({ view }: OperationContext, { name }: Named): StackHistory {
 
 /** A proxy in front only passes on the errors of the services behind it. */
 function suspectsOf(view: StateView, release: Release): Pick<ReleaseView, "suspects"> {
-  const { failure, sites, watched, createdAtMs } = release;
+  const { failure, sites, watched } = release;
   if (failure === undefined || watched.every(name => name === failure.service)) return {};
-  const hasFailedCheck = view
-    .tasksOfService(view.serviceByName(failure.service)?.id ?? "")
-    .some(task => task.siteFailure && task.createdAtMs >= createdAtMs);
+  const hasFailedCheck = hasFailedSiteCheck(view, release, failure.service);
   return sites?.failure || hasFailedCheck ? { suspects: watched } : {};
 }
 
@@ -125,7 +123,8 @@ function statusOf(
   );
   const services = servicesOfStack(view, args.name);
   return {
-    release: release === undefined ? null : { ...viewOf(view, release), ...suspectsOf(view, release) },
+    release:
+      release === undefined ? null : { ...viewOf(view, release), ...suspectsOf(view, release) },
     services: services.map(service => {
       const { state, text } = releaseProgressOf(view, service, nowMs);
       return { name: service.spec.Name, state, text };

@@ -19,6 +19,8 @@ export type ServiceCondition =
   | "hosts-away"
   /** A task fails its checks, or has missed the deadline for its start. */
   | "unhealthy"
+  /** Its update has missed the deadline, and still waits for a task that may be migrating. */
+  | "overdue"
   | "crash-loop"
   /** Its update or rollback is paused. */
   | "paused"

@@ -38,7 +38,7 @@ export interface Release extends RowMeta {
   readonly state: ReleaseState;
   /** The release that it repeats, or to which the stack has returned after its failure. */
   readonly returnsTo?: number;
-  /** With the origin `outside`: its only changes are the `keptImages` of the failed release with this number. */
+  /** With the origin `outside`: its only changes are the `keptImages` of this failed release. */
   readonly keptFrom?: number;
   readonly failure?: ReleaseFailure;
   readonly sites?: ReleaseSites;

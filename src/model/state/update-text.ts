@@ -1,3 +1,4 @@
+import type { Service } from "./rows.ts";
 import { isWaitReason } from "./wait-reasons.ts";
 
 /*
@@ -22,9 +23,15 @@ export function saysWaiting(message: string): boolean {
 export function overdueText(reason: string, rollback: string): string {
   return (
     `${reason}. Nothing was stopped, because the new version may be migrating its data. ` +
-    "To go on, wait until it answers, or deploy a fix. " +
+    "To continue, wait until it answers, or deploy a fix. " +
     `To go back, if the old version can still read the data: ${rollback}`
   );
+}
+
+/** Null unless the update of the service is overdue. */
+export function overdueUpdateText({ updateStatus, spec }: Service): string | null {
+  if (!updateStatus?.isOverdue) return null;
+  return overdueText(updateStatus.message, `swarmd service rollback ${spec.Name}`);
 }
 
 export function pausedText(what: "update" | "rollback", reason: string): string {

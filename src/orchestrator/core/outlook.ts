@@ -4,7 +4,7 @@ import { readService } from "../../model/service/read-service.ts";
 import { isScheduled } from "../../model/service/schedule-state.ts";
 import type { Service, Task, UpdateStatus } from "../../model/state/rows.ts";
 import { isTerminal, isWanted } from "../../model/state/task-state.ts";
-import { overdueText, pausedText, withLaterFailure } from "../../model/state/update-text.ts";
+import { overdueUpdateText, pausedText, withLaterFailure } from "../../model/state/update-text.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { DirtyCheck } from "./dirty.ts";
 import { ServiceDraft, type Slot } from "./draft.ts";
@@ -42,10 +42,13 @@ export function hopelessStatus(
 }
 
 /** Docker's API has no state for an overdue update, and its clients stop waiting only at a pause. */
-export function overdueStatus({ updateStatus, spec }: Service): UpdateStatus | null {
-  if (!updateStatus?.isOverdue) return null;
-  const text = overdueText(updateStatus.message, `swarmd service rollback ${spec.Name}`);
-  return paused(pausedText("update", `its deadline: ${text}`), updateStatus.startedAtMs);
+export function overdueStatus(service: Service): UpdateStatus | null {
+  const text = overdueUpdateText(service);
+  if (text === null) return null;
+  return paused(
+    pausedText("update", `its deadline: ${text}`),
+    service.updateStatus?.startedAtMs ?? 0,
+  );
 }
 
 function paused(message: string, startedAtMs: number): UpdateStatus {

@@ -15,12 +15,10 @@ async function updating(): Promise<ProjectCluster> {
     {},
     { Services: [{ ...withReplicas(projectSpec("web"), 2), RollbackConfig: SLOW }] },
   );
-  await cluster
-    .pass(10)
-    .update("web", spec => ({
-      ...withImage(spec, "app:2"),
-      UpdateConfig: { ...SLOW, FailureAction: "rollback" },
-    }));
+  await cluster.pass(10).update("web", spec => ({
+    ...withImage(spec, "app:2"),
+    UpdateConfig: { ...SLOW, FailureAction: "rollback" },
+  }));
   return cluster.pass(10);
 }
 

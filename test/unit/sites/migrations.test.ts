@@ -1,4 +1,8 @@
 import t from "tap";
+import { NO_HISTORY, withObservation } from "../../../cli/outcome/core/history.ts";
+import { NO_REPORTS } from "../../../cli/outcome/core/operation.ts";
+import { outcomeOf } from "../../../cli/outcome/core/outcome.ts";
+import { reportOf } from "../../../src/control/core/services/report.ts";
 import { withImage, withLabel } from "../../../src/model/service/edit-spec.ts";
 import { NO_ANSWER } from "../../../src/model/state/site-check.ts";
 import { SiteWorld } from "../../sim/sites/world.ts";
@@ -10,7 +14,7 @@ import type { ServiceForm } from "../../support/project-cluster.ts";
 const labels = { "swarmd.update.deadline": "100s" };
 const WEB = { volume: "shop_data", labels };
 const DB = { image: "db:1", volume: "shop_db" };
-const WAYS = /To go on, wait.*To go back.*: swarmd stack rollback shop 1$/;
+const WAYS = /To continue, wait.*To go back.*: swarmd stack rollback shop 1$/;
 
 async function shop(web: ServiceForm): Promise<SiteWorld> {
   const world = await SiteWorld.start();
@@ -114,8 +118,16 @@ t.test("an overdue update of one service looks paused to clients, and ends by it
   await world.run(20);
   await world.update("web", spec => withLabel(spec, "team", "a"));
   await world.run(100);
-  const ways = /To go on, wait.*swarmd service rollback shop_web$/;
+  const ways = /To continue, wait.*swarmd service rollback shop_web$/;
   t.match(await shown(), { state: "paused", message: ways });
+  const services = [...world.store.view.table("services").all()].map(one =>
+    reportOf(world.store.view, one, world.clock.nowMs()),
+  );
+  const seen = { services, removed: [], atMs: 0 };
+  t.hasStrict(
+    outcomeOf({ kind: "update", before: NO_REPORTS }, seen, withObservation(NO_HISTORY, seen)),
+    { state: "failed", code: "overdue" },
+  );
   t.match(await world.problems(["update"]), exactly([{ level: "urgent", detail: ways }]));
   world.programs.clear();
   await world.run(20);

@@ -9,7 +9,7 @@ import type { Release } from "../../../model/state/release-rows.ts";
 import { fallbackOf, releasesOf } from "../../../model/state/releases.ts";
 import { authorOf, type Service, type Task } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
-import { overdueText } from "../../../model/state/update-text.ts";
+import { overdueUpdateText } from "../../../model/state/update-text.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import type { RestorePhase } from "../../../model/state/volume-rows.ts";
 import { composeCommand, rollbackCommand } from "../../../model/text/compose-commands.ts";
@@ -77,7 +77,9 @@ function releaseFinding(
   return {
     level: "urgent",
     text: `${name} was rolled back, and release ${returnsTo} fails too`,
-    detail: `${detail}. If the old version of ${listed(broken)} cannot read the data, deploy release ${number} again`,
+    detail:
+      `${detail}. If the old version of ${listed(broken)} cannot read the data, ` +
+      `deploy release ${number} again`,
     command: rollbackCommand(release),
   };
 }
@@ -97,8 +99,9 @@ function hasFailedToReturn(
 
 /** Those of a release are a part of its problem. */
 function overdueUpdates(view: StateView): readonly Problem[] {
-  return [...visibleServices(view)].flatMap(({ id, spec, updateStatus }) => {
-    if (!updateStatus?.isOverdue) return [];
+  return [...visibleServices(view)].flatMap(service => {
+    const [{ id, spec }, detail] = [service, overdueUpdateText(service)];
+    if (detail === null) return [];
     const release = releasesOf(view, stackOf(spec.Labels)).at(-1);
     if (release?.state === "deploying" && release.watched.includes(spec.Name)) return [];
     return {
@@ -106,7 +109,7 @@ function overdueUpdates(view: StateView): readonly Problem[] {
       kind: "update",
       level: "urgent",
       text: `The update of ${spec.Name} has missed its deadline`,
-      detail: overdueText(updateStatus.message, `swarmd service rollback ${spec.Name}`),
+      detail,
       command: `swarmd logs ${spec.Name}`,
       link: `#/services/${id}`,
       owner: spec.Name,

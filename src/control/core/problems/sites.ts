@@ -187,7 +187,8 @@ function failedReturnNotes(
   const ageMs = nowMs - Math.max(release.updatedAtMs, lastStartMs(view, service)) - SETTLING_MS;
   if (!seen.failures.some(({ agoMs }) => agoMs < ageMs)) return [];
   return [
-    `If the old code cannot read the data, deploy release ${release.number} again: ${rollbackCommand(release)}`,
+    `If the old code cannot read the data, deploy release ${release.number} again: ` +
+      rollbackCommand(release),
   ];
 }
 

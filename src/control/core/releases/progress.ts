@@ -41,3 +41,14 @@ export function overdueOf(
   const rollback = target ? rollbackCommand(target) : `swarmd service rollback ${late.service}`;
   return { ...late, reason: overdueText(late.reason, rollback) };
 }
+
+/** Whether the answers of a task that the release has given to the service have failed its update. */
+export function hasFailedSiteCheck(
+  view: StateView,
+  { createdAtMs }: Release,
+  service: string,
+): boolean {
+  return view
+    .tasksOfService(view.serviceByName(service)?.id ?? "")
+    .some(task => task.siteFailure && task.createdAtMs >= createdAtMs);
+}

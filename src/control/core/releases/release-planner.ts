@@ -23,7 +23,7 @@ import { removedParts } from "../../../orchestrator/core/held-versions.ts";
 import { checkReferences } from "../conflicts/references.ts";
 import { isStep, servicesOfStack, withOutsideChanges } from "./history.ts";
 import { type Culprits, sparingData } from "./kept-images.ts";
-import { type ReleaseProgress, releaseProgressOf } from "./progress.ts";
+import { hasFailedSiteCheck, type ReleaseProgress, releaseProgressOf } from "./progress.ts";
 import { runsOfJob } from "./running-jobs.ts";
 import { specsToRestore, stepChanges, stepsBackTo } from "./steps.ts";
 
@@ -83,10 +83,8 @@ export class ReleasePlanner implements Planner, PlannerCache {
     // A service that waits in vain is not the cause.
     const cause = failed.find(({ service }) => !service.startWait) ?? failed[0];
     if (cause !== undefined) {
-      const { id, spec } = cause.service;
-      const isSite = view
-        .tasksOfService(id)
-        .some(task => task.siteFailure && task.createdAtMs >= last.createdAtMs);
+      const { spec } = cause.service;
+      const isSite = hasFailedSiteCheck(view, last, spec.Name);
       const names = failed.flatMap(({ service }) => (service.startWait ? [] : service.spec.Name));
       const culprits = { failed: names, ...(isSite && { site: spec.Name }) };
       return planFailure(view, releases, { service: spec.Name, reason: cause.text }, culprits, ctx);

@@ -6,7 +6,7 @@ import { sameTasks } from "../../../model/service/spec-equality.ts";
 import { findDependency } from "../../../model/service/start-order.ts";
 import type { Service, Task } from "../../../model/state/rows.ts";
 import { isTerminal } from "../../../model/state/task-state.ts";
-import { updateText } from "../../../model/state/update-text.ts";
+import { overdueUpdateText, updateText } from "../../../model/state/update-text.ts";
 import { type StateView, specOfTask } from "../../../model/state/view.ts";
 import { obstacleOf } from "../../../model/state/wait-reasons.ts";
 import { nodeOf } from "../../../orchestrator/core/nodes.ts";
@@ -20,12 +20,14 @@ export function reportOf(view: StateView, service: Service, nowMs: number): Serv
   const verdict = verdictOf(view, service, nowMs);
   const { running, missing, loops } = verdict;
   const shortage = hostShortageOf(view, service);
+  const overdue = overdueUpdateText(service);
   return {
     id,
     name: spec.Name,
     ...(shortage?.isLoss && shortage.away.length > 0
       ? { condition: "hosts-away", text: shortage.text }
       : { condition: conditionOf(view, service, verdict), text: verdict.reason }),
+    ...(overdue !== null && { condition: "overdue", text: overdue }),
     running,
     missing,
     isJob: isJob(service),

@@ -156,7 +156,9 @@ export function statusAfter(service: Service, spec: NamedSpec): UpdateStatus | n
   const goesOn = isUpdating(service) || (status.state === "paused" && isScaling);
   // Without replicas, the update would complete although no task has proven it.
   if (!goesOn || replicas === 0 || isStopped(spec)) return null;
-  return { ...status, firstVersion: firstVersionOfUpdate(service) };
+  // The planner finds out again whether the update is late, because the deadline may have changed.
+  const { isOverdue: _wasOverdue, ...record } = status;
+  return { ...record, firstVersion: firstVersionOfUpdate(service) };
 }
 
 /** Stores a new spec version. A rollback swaps the present spec and the previous one. */

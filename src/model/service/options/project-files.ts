@@ -25,7 +25,7 @@ export function isProjectImage(image: string): boolean {
   return [BUILD_TAG, FILES_TAG].some(tag => givenName(image).endsWith(`:${tag}`));
 }
 
-/** Whether a project has built the image. One from the user's Docker is named after its source, with a hash. */
+/** An image from the user's Docker has the same tag, but is named after its source, with a hash. */
 export function isBuiltImage(image: string): boolean {
   const [repository = "", tag] = givenName(image).split(":");
   return tag === BUILD_TAG && !/-[0-9a-f]{6}$/.test(repository);
