@@ -36,12 +36,10 @@ export function withTexts(texts: ReadonlyMap<string, string>): Plugin {
   };
 }
 
+const SCENARIOS = ["project", "standby", "undo", "outcomes"] as const;
+
 /** Without any, it is the simulation of the whole cluster. */
-export interface Scenario {
-  readonly project?: boolean;
-  readonly standby?: boolean;
-  readonly undo?: boolean;
-}
+export type Scenario = { readonly [Name in (typeof SCENARIOS)[number]]?: boolean };
 
 export interface Simulator {
   /** Starts the simulator with the arguments of `seeds.ts`. */
@@ -71,15 +69,15 @@ export interface CommandResult {
  */
 export async function buildSimulator(
   texts: ReadonlyMap<string, string> = new Map(),
-  { project = false, standby = false, undo = false }: Scenario = {},
+  scenario: Scenario = {},
 ): Promise<Simulator> {
+  const folder = SCENARIOS.find(name => scenario[name]) ?? "";
+  const standIns = scenario.project || scenario.outcomes ? [withStandIns(ROOT)] : [];
   const dir = await mkdtemp(join(tmpdir(), "swarmd-sim-"));
   const outfile = join(dir, "seeds.mjs");
   await build({
     absWorkingDir: ROOT,
-    entryPoints: [
-      join("test/sim", project ? "project" : standby ? "standby" : undo ? "undo" : "", "seeds.ts"),
-    ],
+    entryPoints: [join("test/sim", folder, "seeds.ts")],
     outfile,
     bundle: true,
     platform: "node",
@@ -89,7 +87,7 @@ export async function buildSimulator(
     logLevel: "silent",
     // Only code that no simulation runs loads these.
     external: ["koffi", "*.node", "*/daemon/main.ts"],
-    plugins: [withoutLevel, ...(project ? [withStandIns(ROOT)] : []), withTexts(texts)],
+    plugins: [withoutLevel, ...standIns, withTexts(texts)],
     banner: {
       js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);",
     },

@@ -50,6 +50,9 @@ export class SimClient extends ApiClient {
   ): Promise<T> {
     const { manager, id } = this.#target;
     if (manager === null) throw new NoDaemonError(this.host, "nothing listens");
+    // The real answer is mostly that of the Engine.
+    const Swarm = { NodeID: this.#target.nodeId, LocalNodeState: "active", ControlAvailable: true };
+    if (path === "/info") return { Swarm } as T;
     const closed = new AbortController();
     const forget = this.#caller?.onKill(() =>
       manager.process.after(1, () =>

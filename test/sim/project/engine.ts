@@ -10,7 +10,7 @@ import type { ContainerRef, CreatedContainer } from "../../../src/worker/executo
 import { aNode } from "../../support/rows.ts";
 import { SimExecutor } from "../../support/sim-executor.ts";
 import type { Scene } from "./scene.ts";
-import { behaviourOf, PORT, programOf } from "./shop.ts";
+import { PORT, programOf } from "./shop.ts";
 import { DISK_BYTES, type Folder, type Volumes } from "./volumes.ts";
 
 /** One run of a task's container. */
@@ -56,7 +56,7 @@ export class SimEngine extends SimExecutor {
     if (description === null) throw new Error("a node has a description");
     const onRunning = (work: TaskWork, isRunning: boolean): void =>
       isRunning ? this.#begin(work, hostname) : this.#end(work.assigned.task.id);
-    super({ description, behaviour: behaviourOf, onRunning }, { clock });
+    super({ description, behaviour: scene.behaviourOf, onRunning }, { clock });
     this.volumes = volumes;
     this.#scene = scene;
     this.#clock = clock;
@@ -75,7 +75,7 @@ export class SimEngine extends SimExecutor {
       totalInodes: 0,
       freeInodes: 0,
     };
-    return { ...(await super.describe(signal)), disk };
+    return { ...(await super.describe(signal)), disk, edge: "" };
   }
 
   override async create(work: TaskWork, signal: AbortSignal): Promise<CreatedContainer> {
@@ -139,7 +139,7 @@ export class SimEngine extends SimExecutor {
     const startMs = this.#scene.clock.nowMs();
     const mounts = new Map(volumesOf(work).map(name => [name, this.volumes.create(name).folder]));
     const listensAtMs =
-      startMs + (behaviourOf(work).listensAfterMs?.[PORT] ?? Number.POSITIVE_INFINITY);
+      startMs + (this.#scene.behaviourOf(work).listensAfterMs?.[PORT] ?? Number.POSITIVE_INFINITY);
     const container = {
       ...programOf(work),
       id,

@@ -18,18 +18,11 @@ import { listedBackups } from "./backups.ts";
 import { inject } from "./faults.ts";
 import { checkAtRest, factsOf, leftoversOf } from "./observe.ts";
 import { Scene } from "./scene.ts";
-import { DATABASES, type Edits, MOUNTS } from "./shop.ts";
+import { FIRST_EDITS } from "./shop.ts";
 import { enter } from "./stand-ins/present.ts";
 import { User } from "./user.ts";
 import { Visitors } from "./visitors.ts";
 
-const FIRST: Edits = {
-  version: "good-0",
-  database: DATABASES[0],
-  mount: MOUNTS[0],
-  cache: "tmpfs",
-  token: "first",
-};
 const BUCKET = { Address: "/bucket", Password: "password".repeat(4) };
 /** How long the cluster gets to do something by itself. */
 const GRACE_MS = 90_000;
@@ -51,7 +44,7 @@ export interface Outcome {
 /** Plays the rounds of a project's life in simulated time, and records its history. */
 class Life {
   readonly #scene: Scene;
-  readonly #checkouts = [{ edits: FIRST }, { edits: FIRST }] as const;
+  readonly #checkouts = [{ edits: FIRST_EDITS }, { edits: FIRST_EDITS }] as const;
   /** The first user, between the rounds. */
   readonly #owner: User;
   readonly #visitors: Visitors;

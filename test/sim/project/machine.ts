@@ -41,7 +41,7 @@ export class Machine implements DaemonParts {
   readonly #kernel: SimProcess;
   readonly #store = new MemoryLocalStore();
   #work: HostVolumes | null = null;
-  #bootedAtMs = 0;
+  bootedAtMs = 0;
 
   constructor(host: ManagerHost, scene: Scene) {
     this.host = host;
@@ -86,7 +86,7 @@ export class Machine implements DaemonParts {
 
   powerOn(): void {
     this.isOn = true;
-    this.#bootedAtMs = this.#kernel.clock.nowMs();
+    this.bootedAtMs = this.#kernel.clock.nowMs();
     this.engine.setReachable(true);
     this.host.start();
   }
@@ -120,7 +120,7 @@ export class Machine implements DaemonParts {
     this.#work = work;
     const outbox = new StatusOutbox();
     const agent = new Agent(
-      { nodeId, clusterId: cluster.clusterId, hostname: this.name, bootedAtMs: this.#bootedAtMs },
+      { nodeId, clusterId: cluster.clusterId, hostname: this.name, bootedAtMs: this.bootedAtMs },
       {
         ...basics,
         executor: new GatedExecutor(this.engine, process),
@@ -134,6 +134,8 @@ export class Machine implements DaemonParts {
       ...work.answers,
       ...bucket.answers,
       "get-image": async () => ({ lack: "" }),
+      "site-answers": (question, signal) => agent.siteAnswers(question, signal),
+      "edge-traffic": async () => ({ sites: [] }),
       reach: question => this.#reach(question, session.wasServedBy(question.addr)),
     };
     const session: SessionClient = new SessionClient(

@@ -20,6 +20,7 @@ import { SimBucket } from "./bucket.ts";
 import type { Container } from "./engine.ts";
 import { Machine } from "./machine.ts";
 import { INGRESS } from "./routes.ts";
+import { behaviourOf } from "./shop.ts";
 
 /** Raft has its own simulation. Here its faults are left out, and longer ticks save time. */
 const CALM: Partial<Plan> = {
@@ -51,9 +52,12 @@ export class Scene {
   /** Both since the last rest. */
   readonly commands: Command[] = [];
   readonly restores: Restore[] = [];
+  /** What the programs in the containers do. */
+  readonly behaviourOf: typeof behaviourOf;
   readonly #operator: Operator;
 
-  constructor(seed: number, isTraced: boolean) {
+  constructor(seed: number, isTraced: boolean, programs = behaviourOf) {
+    this.behaviourOf = programs;
     this.chance = new Chance(new SeededRng(seed));
     const trace = { full: isTraced, maxLines: Number.MAX_SAFE_INTEGER };
     this.cluster = new Cluster({ seed, plan: { ...drawPlan(this.chance), ...CALM }, trace });

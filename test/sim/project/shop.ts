@@ -23,6 +23,14 @@ export interface Edits {
   readonly token: string;
 }
 
+export const FIRST_EDITS: Edits = {
+  version: "good-0",
+  database: DATABASES[0],
+  mount: MOUNTS[0],
+  cache: "tmpfs",
+  token: "first",
+};
+
 export function volumeOf(store: Store): string {
   return `shop_${store}`;
 }

@@ -23,8 +23,13 @@ const STAND_INS: Readonly<Record<string, StandIn>> = {
     names:
       "noManifest as copyManifest, noManifest as hasHiddenManifest, noManifest as packManifest",
   },
-  "node:child_process": { by: "programs", names: "spawn", users: /^src\/bucket\/host\/pause/ },
+  "node:child_process": {
+    by: "programs",
+    names: "execFile, spawn",
+    users: /^(src\/bucket\/host\/pause|cli\/hosts\/reboot-host)/,
+  },
   "src/volumes/host/programs.ts": { by: "programs", names: "outputOf, runProgram" },
+  "src/volumes/host/last-write.ts": { by: "programs", names: "lastWriteMs" },
   "src/volumes/host/rsync.ts": {
     by: "programs",
     names: "copyFolder, copyFolder as finishCopy, receiveFolder, sendFolder",
@@ -35,6 +40,8 @@ const STAND_INS: Readonly<Record<string, StandIn>> = {
   "node:crypto": { by: "client", names: "randomBytes", users: /^cli\// },
   "src/system/real.ts": { by: "client", names: "realClock" },
   "src/api/http/json-list.ts": { by: "client", names: "replyList" },
+  "cli/hosts/routes.ts": { by: "ssh", names: "withHost, withOtherManager" },
+  "cli/docker-contexts.ts": { by: "ssh", names: "sshContextsOf" },
   "cli/compose/last-up.ts": { by: "client", names: "failedUp, noteUp" },
   "cli/compose-file/read-bytes.ts": { by: "client", names: "readBytes" },
   "cli/stack/requests/registry-auth.ts": { by: "client", names: "registryAuth" },

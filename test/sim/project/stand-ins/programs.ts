@@ -18,12 +18,16 @@ function run(command: readonly string[]): string {
   if (line.endsWith("restic version")) return "restic 0.14.0";
   if (line.endsWith("command -v rsync")) return "rsync";
   const { volumes } = machineOf(dir);
-  const { records, mtimeMs } = volumes.at(dir).folder;
-  if (command[0] === "du") return `${records.length}\t${Math.floor(mtimeMs / 1_000)}\t${dir}`;
+  const { records } = volumes.at(dir).folder;
+  if (command[0] === "du") return `${records.length}\t${dir}`;
   if (line.endsWith("-mindepth 1 -delete")) volumes.fill(dir, []);
   // The times of single files are not simulated.
   else if (!line.includes("touch")) throw new Error(`not simulated: ${line}`);
   return "";
+}
+
+export async function lastWriteMs(dir: string): Promise<number> {
+  return machineOf(dir).volumes.at(dir).folder.mtimeMs;
 }
 
 export const outputOf: typeof programs.outputOf = async command => run(command);
@@ -76,4 +80,13 @@ export function spawn(_: string, [, , socket = "", limitMs, ...ids]: readonly st
   daemon.after(50, () => stdout.emit("data"));
   const stdin = Object.assign(new EventEmitter(), { write: () => true, end });
   return Object.assign(new EventEmitter(), { stdin, stdout, kill });
+}
+
+/** `host reboot` asks for the boot id of the user's machine. */
+export function execFile(
+  _file: string,
+  _args: readonly string[],
+  done: (error: null, result: object) => void,
+): void {
+  done(null, { stdout: "laptop" });
 }
