@@ -127,6 +127,7 @@ export function ifValid<T>(read: () => T): T | null {
 
 /** Whether a write has found no space. LevelDB, the Engine and other programs only give libc's text. */
 export function isDiskFull(error: unknown): boolean {
+  if (isSwarmError(error) && error.details["isDiskFull"] === true) return true;
   const said = `${errnoOf(error)} ${errorMessage(error)}`;
   if (/ENOSPC|EDQUOT|no space left on device|disk quota exceeded/i.test(said)) return true;
   return error instanceof Error && error.cause !== undefined && isDiskFull(error.cause);

@@ -3,12 +3,13 @@ import { errorMessage } from "../base/errors.ts";
 import { groupBy } from "../base/group-by.ts";
 import { MS_PER_HOUR, MS_PER_MINUTE } from "../base/units.ts";
 import { askNode, type QuestionCarrier } from "../model/node/ask.ts";
+import type { ImageLack } from "../model/node/image-lack.ts";
 import { authOf } from "../model/service/edit-spec.ts";
 import { readService } from "../model/service/read-service.ts";
 import type { StateView } from "../model/state/view.ts";
 import { type DutyDeps, onChanges } from "../state/on-changes.ts";
 import { type ImageOrder, ordersFor } from "./core/orders.ts";
-import { mayHaveCopy, STILL_PULLING } from "./core/registry-copies.ts";
+import { mayHaveCopy } from "./core/registry-copies.ts";
 
 /** Somebody may have pruned the image. */
 const RECHECK_MS = 5 * MS_PER_MINUTE;
@@ -20,10 +21,9 @@ export function orderImage(
   carrier: QuestionCarrier,
   { nodeId, ...wanted }: ImageOrder,
   signal: AbortSignal,
-): Promise<string> {
-  return askNode(carrier, nodeId, { kind: "get-image", ...wanted }, signal).then(
-    ({ lack }) => lack,
-    errorMessage,
+): Promise<ImageLack> {
+  return askNode(carrier, nodeId, { kind: "get-image", ...wanted }, signal).catch(
+    (error: unknown) => ({ lack: errorMessage(error) }),
   );
 }
 
@@ -50,8 +50,8 @@ export async function spreadImages(
   const asked = new Map<string, { readonly dueMs: number; readonly failures: number }>();
 
   const ask = async (key: string, order: ImageOrder): Promise<boolean> => {
-    const lack = await orderImage(carrier, order, signal);
-    if (lack === STILL_PULLING || signal.aborted) return false;
+    const { lack, isPulling } = await orderImage(carrier, order, signal);
+    if (isPulling || signal.aborted) return false;
     const failures = lack === "" ? 0 : (asked.get(key)?.failures ?? 0) + 1;
     asked.set(key, {
       failures,

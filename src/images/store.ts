@@ -247,7 +247,7 @@ export class ImageStore {
     const [needs, has] = [needed, bavail * bsize].map(bytes => `${Math.round(bytes / MB)} MB`);
     const room = `it needs ${needs} in ${folder}, ${has} are free`;
     const text = `${NO_IMAGE_ROOM_TEXT} ${givenName(image)}: ${room}`;
-    throw new SwarmError("resource_exhausted", text);
+    throw new SwarmError("resource_exhausted", text, { isDiskFull: true });
   }
 
   /**

@@ -1,7 +1,6 @@
 import { sleep } from "../base/clock.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import { withLinked } from "../base/linked-controller.ts";
-import { STILL_PULLING } from "../images/core/registry-copies.ts";
 import { type Change, MAX_CHANGES_PER_TRANSACTION } from "../model/state/change.ts";
 import type { Task } from "../model/state/rows.ts";
 import type { VolumeMove } from "../model/state/volume-rows.ts";
@@ -78,10 +77,10 @@ async function fetchImages(move: OpenMove): Promise<void> {
   const { row, jobs, deps, signal } = move;
   for (const question of imageQuestions(deps.store.view, row)) {
     for (;;) {
-      const { lack } = await jobs.ask(row.toId, question, signal);
+      const { lack, isPulling } = await jobs.ask(row.toId, question, signal);
       if (lack === "") break;
       const message = lackText(deps.store.view, row.toId, question.image, lack);
-      if (lack !== STILL_PULLING) throw new SwarmError("failed_precondition", message);
+      if (!isPulling) throw new SwarmError("failed_precondition", message);
       if (move.row.message !== message) await move.patch({ message });
       await sleep(deps.clock, PULL_POLL_MS, signal);
     }

@@ -2,7 +2,7 @@ import { setMaxListeners } from "node:events";
 import { type Deferred, newDeferred, TaskGroup, withSignal } from "../base/async.ts";
 import { sleep } from "../base/clock.ts";
 import { waitAtMost } from "../base/deadline.ts";
-import { assert, errorMessage, SwarmError } from "../base/errors.ts";
+import { assert, errorMessage, isDiskFull, SwarmError } from "../base/errors.ts";
 import { firstOf } from "../base/first-of.ts";
 import type {
   AgentPort,
@@ -227,6 +227,7 @@ export class Agent implements AgentPort {
       timestampMs,
       message: "preparing",
       err,
+      isDiskFull: isDiskFull(error),
     } as const;
     const refused = this.#add({ ...newRecord(assigned), goal, status: rejected });
     refused.report();

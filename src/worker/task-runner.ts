@@ -2,7 +2,7 @@ import { type Deferred, newDeferred } from "../base/async.ts";
 import { Backoff, type BackoffOptions } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { deepEqual } from "../base/deep-equal.ts";
-import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
+import { errorMessage, isDiskFull, isSwarmError, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Rng } from "../base/rng.ts";
 import type { AssignedTask, StatusReporter } from "../model/node/assignment.ts";
@@ -93,6 +93,7 @@ export class TaskRunner implements Partner {
   #failingSinceMs: number | null = null;
   #pulled = false;
   #pullError = "";
+  #isDiskFull = false;
   /** Where the container differs from the service's spec. */
   #note = "";
   #engineLost = false;
@@ -418,6 +419,7 @@ export class TaskRunner implements Partner {
       trouble: this.#trouble(),
       pulled: this.#pulled,
       pullError: this.#pullError,
+      isDiskFull: this.#isDiskFull,
       note: this.#note,
       mayRestart,
       interrupted: container !== null && this.#deps.wasInterrupted(container),
@@ -584,6 +586,7 @@ export class TaskRunner implements Partner {
       if (isSwarmError(error) && error.details["isRequired"] === true) throw error;
       // The image may be on this node. If it is not, `create` fails.
       this.#pullError = errorMessage(error);
+      this.#isDiskFull ||= isDiskFull(error);
     }
   }
 
@@ -597,6 +600,7 @@ export class TaskRunner implements Partner {
   #failed(kind: StepKind, error: unknown): void {
     const failure: StepFailure = { step: kind, kind: failureKind(kind, error), message: "" };
     this.#failure = { ...failure, message: errorMessage(error) };
+    this.#isDiskFull ||= isDiskFull(error);
     this.#failingSinceMs ??= this.#deps.clock.monoMs();
     // The failed step may have changed the container, so it is inspected again.
     if (failure.kind !== "missingImage") this.#container = null;

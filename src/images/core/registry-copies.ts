@@ -10,9 +10,6 @@ import { parseImageReference } from "../../model/text/reference.ts";
 
 const COPIES = "swarmd-copies/";
 
-/** A node's answer to `get-image` while the image is on its way. */
-export const STILL_PULLING = "it is still being pulled";
-
 /** Only a digest says that a manager's image is the one that a service means. */
 export function mayHaveCopy(image: string): boolean {
   return image.includes("@") && !isClusterImage(image);

@@ -64,6 +64,7 @@ export function readTaskStatus(state: TaskState, value: unknown): TaskStatus {
     ...(fields["health"] === "unhealthy" && { health: "unhealthy" }),
     ...(fields["health"] === "notReady" && { health: "notReady" }),
     ...(fields["isAwaitingSites"] === true && { isAwaitingSites: true }),
+    ...(typeof fields["isDiskFull"] === "boolean" && { isDiskFull: fields["isDiskFull"] }),
     ...(listening.length > 0 && { listening }),
   };
 }

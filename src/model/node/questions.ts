@@ -32,6 +32,7 @@ import {
 } from "./edge-requests.ts";
 import { decodeTraffic, type SiteReport } from "./edge-traffic.ts";
 import { decodeFigures, type FiguresPage, type FiguresQuestion, type Period } from "./figures.ts";
+import { type ImageLack, readImageLack } from "./image-lack.ts";
 import { decodeIncidents, type Incident, type IncidentsPage } from "./incidents.ts";
 import { decodeKeptLogs, KEPT_PAGE_BYTES, type KeptLog } from "./kept-logs.ts";
 import {
@@ -284,12 +285,9 @@ const KINDS = {
     decode: value => ({ images: names(fieldsOf(value)["images"], IMAGES_PAGE) }),
   }),
   /** The node pulls the image unless it has it. `lack` says why it still has not. */
-  "get-image": kind<
-    { readonly image: string; readonly registryAuth: string },
-    { readonly lack: string }
-  >({
+  "get-image": kind<{ readonly image: string; readonly registryAuth: string }, ImageLack>({
     timeoutMs: 11_000,
-    decode: value => ({ lack: boundedText(fieldsOf(value)["lack"]) }),
+    decode: readImageLack,
   }),
   /** The node removes as many of these as its disk needs, the longest unused first. */
   "remove-images": kind<{ readonly unneeded: readonly string[] }, Nothing>({

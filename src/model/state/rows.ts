@@ -386,6 +386,8 @@ export interface TaskStatus {
   readonly listening?: readonly number[];
   /** The task has passed its own checks, and has failed one of its `awaitedAnswers`. */
   readonly isAwaitingSites?: true;
+  /** Of a rejected task: whether the disk of its node was full. Read it with `lackedRoom`. */
+  readonly isDiskFull?: boolean;
 }
 
 /** The address that a plain container requests on a network. */

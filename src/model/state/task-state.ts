@@ -84,11 +84,6 @@ export function withReason(reason: string, err: string): string {
   return err === "" ? reason : `${reason}; ${err}`;
 }
 
-/** Whether a text has the error of a task without its image. These are the Engine's words. */
-export function saysNoImage(text: string): boolean {
-  return text.includes("No such image");
-}
-
 /** Begins the error of a node that has no room for an image of the cluster. */
 export const NO_IMAGE_ROOM_TEXT = "not enough disk space for the image";
 

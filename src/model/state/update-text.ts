@@ -38,11 +38,6 @@ export function pausedText(what: "update" | "rollback", reason: string): string 
   return `${what} paused due to ${reason}`;
 }
 
-/** False for a service that is shown as paused because it has failed without an update. */
-export function saysUpdatePaused(message: string): boolean {
-  return message.startsWith("update paused");
-}
-
 export function rolledBackText(reason: string): string {
   return `${ROLLED_BACK} due to ${reason}`;
 }
@@ -62,7 +57,7 @@ export function withLaterFailure(completed: string, reason: string): string {
   return `${completed}, but ${reason}`;
 }
 
-/** The reason in such a message; null for others. */
+/** The reason in such a message; null for others. COMPAT(0.6): its managers give no code for it. */
 export function laterFailureOf(message: string): string | null {
   return /^(?:update|rollback) completed, but (.+)$/s.exec(message)?.[1] ?? null;
 }

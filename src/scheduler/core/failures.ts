@@ -11,10 +11,11 @@ const FAILURE_WINDOW_MS = 5 * 60_000;
 const NO_ROOM_WINDOW_MS = 60 * 60_000;
 
 /** This is the node's fault, so one rejection is enough, and it counts for all spec versions. */
-export function lackedRoom({ status: { state, err } }: Task): boolean {
+export function lackedRoom({ status: { state, err, isDiskFull } }: Task): boolean {
+  if (state !== "rejected") return false;
+  // COMPAT(0.6): its nodes report only the text.
   return (
-    state === "rejected" &&
-    (err.includes(NO_IMAGE_ROOM_TEXT) || err.includes("no space left on device"))
+    isDiskFull ?? (err.includes(NO_IMAGE_ROOM_TEXT) || err.includes("no space left on device"))
   );
 }
 

@@ -84,6 +84,8 @@ export interface MachineInput {
    */
   readonly pulled: boolean;
   readonly pullError: string;
+  /** A step of this task has failed for lack of disk space. */
+  readonly isDiskFull?: boolean;
   /** Where the container differs from the service's spec although it can run; empty if nowhere. */
   readonly note: string;
   /** The Engine or the host went down and ended the running container. */
@@ -171,7 +173,8 @@ function reportState(input: MachineInput, state: TaskState, message: string): De
 /** An error before STARTING rejects the task, a later one fails it (SwarmKit agent/exec). */
 function reportError(input: MachineInput, err: string): Decision {
   const before = compareTaskStates(input.status.state, "starting") < 0;
-  return report(input, { state: before ? "rejected" : "failed", err, pid: 0 });
+  if (!before) return report(input, { state: "failed", err, pid: 0 });
+  return report(input, { state: "rejected", err, pid: 0, isDiskFull: input.isDiskFull === true });
 }
 
 /** Mentions in the status that the Engine is away, and removes this when it answers again. */

@@ -215,7 +215,7 @@ export class DockerExecutor implements Executor {
   }
 
   async getImage({ image, registryAuth }: Question<"get-image">, signal: AbortSignal) {
-    return { lack: await this.#images.lackOf(image, registryAuth, signal) };
+    return this.#images.lackOf(image, registryAuth, signal);
   }
 
   async list(signal: AbortSignal): Promise<readonly FoundContainer[]> {

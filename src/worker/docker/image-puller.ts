@@ -6,8 +6,9 @@ import type { Logger } from "../../base/logger.ts";
 import { remembered } from "../../base/lookups.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import { pullImage } from "../../engine/pull-image.ts";
-import { mayHaveCopy, STILL_PULLING } from "../../images/core/registry-copies.ts";
+import { mayHaveCopy } from "../../images/core/registry-copies.ts";
 import type { ImageTaker } from "../../images/taker.ts";
+import { type ImageLack, STILL_PULLING } from "../../model/node/image-lack.ts";
 import { isClusterImage } from "../../model/service/options/cluster-image.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { registryOf } from "../../model/text/reference.ts";
@@ -77,15 +78,15 @@ export class ImagePuller {
   }
 
   /** Pulls an image that is missing. Returns why it still is, or nothing. A slow pull continues. */
-  async lackOf(image: string, registryAuth: string, signal: AbortSignal): Promise<string> {
+  async lackOf(image: string, registryAuth: string, signal: AbortSignal): Promise<ImageLack> {
     // The Engine does not know the names of the cluster's images.
-    if (!isClusterImage(image) && (await this.#find(image, signal)) !== null) return "";
+    if (!isClusterImage(image) && (await this.#find(image, signal)) !== null) return { lack: "" };
     return withDeadline(this.#deps.clock, "the pull", REGISTRY_PATIENCE_MS, signal, inner =>
       this.pull(image, registryAuth, inner),
     ).then(
-      () => "",
+      () => ({ lack: "" }),
       (error: unknown) =>
-        isSwarmError(error, "deadline_exceeded") ? STILL_PULLING : errorMessage(error),
+        isSwarmError(error, "deadline_exceeded") ? STILL_PULLING : { lack: errorMessage(error) },
     );
   }
 

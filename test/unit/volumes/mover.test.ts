@@ -3,8 +3,8 @@ import { sleep } from "../../../src/base/clock.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { RngIdSource } from "../../../src/base/ids.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
-import { STILL_PULLING } from "../../../src/images/core/registry-copies.ts";
 import { mayTake } from "../../../src/images/core/rights.ts";
+import { STILL_PULLING } from "../../../src/model/node/image-lack.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import type { StreamJob } from "../../../src/model/node/volume-work.ts";
 import { BUCKET_ID } from "../../../src/model/state/bucket-rows.ts";
@@ -247,7 +247,7 @@ t.test("the kept volumes of a removed service still move together", async t => {
 });
 
 for (const [kind, when, lacks] of [
-  ["move", "after a slow pull", [STILL_PULLING, "no room"]],
+  ["move", "after a slow pull", [STILL_PULLING.lack, "no room"]],
   ["move", "after the copy", ["", "no room"]],
   ["restore", "at once", ["no room"]],
 ] as const) {

@@ -73,7 +73,13 @@ t.test("tasks end and fail as in swarm mode", async t => {
   for (const image of Object.keys(node.behaviours)) await node.run(image, { Image: image });
   t.match(await node.reaches("done", "complete"), { message: "finished", exitCode: 0 });
   t.match(await node.reaches("bad", "failed"), { err: "task: non-zero exit (2)", exitCode: 2 });
-  t.match(await node.reaches("nope", "rejected"), { err: "No such image: nope (no registry)" });
+  t.match(await node.reaches("nope", "rejected"), {
+    err: "No such image: nope (no registry)",
+    isDiskFull: false,
+  });
+  node.behaviours["big"] = { imageIsLocal: false, pullError: "no space left on device" };
+  await node.run("big", { Image: "big" });
+  t.match(await node.reaches("big", "rejected"), { isDiskFull: true });
   const own = `own:1@sha384:${"a".repeat(96)}`;
   node.behaviours[own] = {
     imageIsLocal: false,

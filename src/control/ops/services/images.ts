@@ -1,6 +1,5 @@
 import { addTo } from "../../../base/group-by.ts";
 import { ordersFor } from "../../../images/core/orders.ts";
-import { STILL_PULLING } from "../../../images/core/registry-copies.ts";
 import { imagesNeededBy, neededNames } from "../../../images/core/rights.ts";
 import { orderImage } from "../../../images/spread.ts";
 import { isLimited, mayUseImage } from "../../../model/access/projects.ts";
@@ -72,12 +71,12 @@ async function fetchImages(
     );
   const orders = new Map(all.map(order => [`${order.nodeId} ${order.image}`, order]));
   const lacks = [...orders.values()].map(async order => {
-    const reason = await orderImage(askerOf(ctx), order, signal);
+    const { lack: reason, isPulling = false } = await orderImage(askerOf(ctx), order, signal);
     return {
       host: nodeHostname(view, order.nodeId),
       image: givenName(order.image),
       reason,
-      isComing: reason === STILL_PULLING,
+      isComing: isPulling,
     };
   });
   return (await Promise.all(lacks)).filter(({ reason }) => reason !== "");

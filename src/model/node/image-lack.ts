@@ -1,0 +1,19 @@
+import { boundedText, fieldsOf } from "../api/untrusted.ts";
+
+/** A node's answer to `get-image`. */
+export interface ImageLack {
+  /** Why the node lacks the image, for users. Empty if it has the image. */
+  readonly lack: string;
+  /** The image is on its way. */
+  readonly isPulling?: true;
+}
+
+/** COMPAT(0.6): its nodes send only this text, and its managers compare it. */
+export const STILL_PULLING: ImageLack = { lack: "it is still being pulled", isPulling: true };
+
+export function readImageLack(value: unknown): ImageLack {
+  const fields = fieldsOf(value);
+  const lack = boundedText(fields["lack"]);
+  const isPulling = fields["isPulling"] === true || lack === STILL_PULLING.lack;
+  return { lack, ...(isPulling && { isPulling }) };
+}
