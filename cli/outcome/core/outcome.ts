@@ -192,7 +192,12 @@ function judgeSite(
   // The leader has already waited for the sites of a release that returns.
   if (isRollback && release && condition === "silent" && !hasWorked) return "failed";
   const wasStopped = before.services.some(one => one.name === service && one.running === 0);
-  if (!hasWorked && !wasStopped) return "warning";
+  // The operation may be its repair, so it gets the time for a start.
+  const isNewCondition = before.sites?.some(
+    one => one.site === site && one.condition !== condition,
+  );
+  if (!hasWorked && !wasStopped)
+    return isNewCondition && brokenMs < LASTING_ERRORS_MS ? "waiting" : "warning";
   if (hasLastingErrors) return "failed";
   // A program may migrate its data before it answers.
   if (hasWorked && condition !== "unknown")
