@@ -188,17 +188,17 @@ export async function up(
     await recreate(context, { stack: name, chosen, isNamed }, flags);
   }
   if (flags.detach === true && flags.wait !== true) return;
-  const siteNotes = await waitForRelease(context, name, release, { ...flags, before }).finally(
-    async () => {
-      if (moment > 0 && release > 0 && !context.interrupt.aborted)
-        await warnOfLostBackup(
-          context,
-          name,
-          { release, moment },
-          one => outcome.volumes[one] === "",
-        );
-    },
-  );
+  const wayBack = `Its services are restarted. For earlier versions: swarmd stack history ${name}`;
+  const wait = { ...flags, before, wayBack };
+  const siteNotes = await waitForRelease(context, name, release, wait).finally(async () => {
+    if (moment > 0 && release > 0 && !context.interrupt.aborted)
+      await warnOfLostBackup(
+        context,
+        name,
+        { release, moment },
+        one => outcome.volumes[one] === "",
+      );
+  });
   await printAddresses(context, name, flags, siteNotes);
 }
 

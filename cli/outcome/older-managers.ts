@@ -1,5 +1,10 @@
 import { NS_PER_MS } from "../../src/base/units.ts";
-import type { ServiceCondition, ServiceReport } from "../../src/model/answers/service-report.ts";
+import type {
+  ServiceCondition,
+  ServiceReport,
+  SiteReport,
+} from "../../src/model/answers/service-report.ts";
+import type { ReleaseView } from "../../src/model/answers/stack-views.ts";
 import type { NamedVerdict } from "../../src/model/answers/verdict.ts";
 import { SERVICE_DEFAULTS } from "../../src/model/service/defaults.ts";
 import { readService } from "../../src/model/service/read-service.ts";
@@ -11,8 +16,8 @@ import type { Selection } from "./selection.ts";
 import { type Progress, progressOf, readSnapshot, type Snapshot } from "./task-progress.ts";
 
 /**
- * COMPAT(0.6): makes reports from what older managers tell. They say nothing of sites or of other
- * deployments.
+ * COMPAT(0.6): makes reports from what older managers tell. They say little of sites, and nothing
+ * of other deployments.
  */
 
 /** How a manager refuses an unknown route to a project's key and to others, and how a leader does. */
@@ -75,6 +80,8 @@ function reportOf(snapshot: Snapshot, verdict: NamedVerdict | undefined): Servic
     id,
     name,
     condition: failure === null ? ofTasks : isPaused ? "paused" : "exited",
+    ...(isPaused &&
+      verdict && { taskCondition: verdict.missing === 0 ? "monitoring" : "starting" }),
     text: failure ?? verdict?.reason ?? progress.problems.join("; "),
     running: progress.done,
     missing: verdict?.missing ?? progress.tasks.length - progress.done,
@@ -107,4 +114,11 @@ function conditionOf(progress: Progress, verdict: NamedVerdict | undefined): Ser
 function isUnplaced({ Status: { State: state, Err: err = "" } }: ApiTask): boolean {
   const obstacle = obstacleOf({ status: { state, err } });
   return obstacle !== null && obstacle !== "move";
+}
+
+/** The sites that have stayed silent after a rollback. The leader has recorded only a text for each. */
+export function silentSitesOf({ siteNotes = [] }: ReleaseView): readonly SiteReport[] {
+  return siteNotes
+    .filter(text => text.endsWith("gives no answer"))
+    .map(text => ({ site: text, service: "SERVICE", condition: "silent", text, deadlineMs: null }));
 }

@@ -33,10 +33,11 @@ export async function serviceReports(
 export async function siteReports(
   client: ApiClient,
   selection: Selection,
+  { patient = false } = {},
 ): Promise<readonly SiteReport[] | null> {
   if (olderManagers.has(client)) return null;
   if (selection.services?.length === 0) return [];
-  const query = queryOf(selection);
+  const query = { ...queryOf(selection), patient };
   return orNull(client.own("GET /swarmd/v1/reports/sites", { query }), UNKNOWN_ROUTE);
 }
 

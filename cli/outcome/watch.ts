@@ -2,8 +2,9 @@ import type { ServiceReport } from "../../src/model/answers/service-report.ts";
 import type { ReleaseView } from "../../src/model/answers/stack-views.ts";
 import type { CliContext } from "../context.ts";
 import { type History, NO_HISTORY, withObservation } from "./core/history.ts";
-import type { Observation, Operation } from "./core/operation.ts";
+import { type Observation, type Operation, reportFor } from "./core/operation.ts";
 import { type Outcome, outcomeOf } from "./core/outcome.ts";
+import { silentSitesOf } from "./older-managers.ts";
 import { serviceReports, siteReports } from "./reports.ts";
 import type { Selection } from "./selection.ts";
 
@@ -38,15 +39,19 @@ export class OutcomeWatch {
     const context = this.#context;
     const pauseMs = Math.min(SITE_POLL_MS, this.#sitesDueMs - context.nowMs());
     if (pauseMs > 0) await context.sleep(pauseMs);
-    const services = await serviceReports(context.client(), this.#selection);
+    const reports = await serviceReports(context.client(), this.#selection);
+    const services = reports.map(report => reportFor(this.#operation, report));
     const present = new Set(services.flatMap(({ id, name }) => [id, name]));
     const removed = (this.#selection.services ?? [])
       .filter(ref => !present.has(ref))
       .map(ref => this.#history.services.get(ref)?.last.name ?? ref);
     const seen = { services, removed, atMs: context.nowMs(), ...(release && { release }) };
+    const { isRollback, before } = this.#operation;
+    if (isRollback && release && before.sites === undefined)
+      return this.#judge({ ...seen, sites: silentSitesOf(release) });
     const outcome = this.#judge(seen);
     if (outcome.code !== "sites-unchecked") return outcome;
-    const sites = (await siteReports(context.client(), this.#selection)) ?? [];
+    const sites = (await siteReports(context.client(), this.#selection, { patient: true })) ?? [];
     this.#sitesDueMs = context.nowMs() + SITE_POLL_MS;
     return this.#judge({ ...seen, sites });
   }

@@ -97,3 +97,9 @@ export const OPERATION_RULES: Readonly<Record<OperationKind, OperationRules>> = 
   // A service may need more than this data, such as the restore of another volume.
   restore: { ...OF_TASKS, onlyPreserves: false, warns: WITHOUT_NODE },
 };
+
+/** An operation that changes no spec neither waits for an update nor fails with it. */
+export function reportFor({ kind }: Operation, report: ServiceReport): ServiceReport {
+  const { condition, taskCondition = condition } = report;
+  return OPERATION_RULES[kind].changesSpecs ? report : { ...report, condition: taskCondition };
+}

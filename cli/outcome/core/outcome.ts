@@ -120,7 +120,7 @@ function judgeCondition(
   { last, sinceMs, excusedCrashMs }: ServiceHistory,
 ): Pick<Finding, "state" | "code"> {
   const { changesSpecs, fails, failsLater, warns } = OPERATION_RULES[operation.kind];
-  const code = changesSpecs ? last.condition : conditionOfTasks(operation, last);
+  const code = isExempt(operation, last) ? "working" : last.condition;
   const lastedMs = seen.atMs - sinceMs;
   if (code === "working" || code === "monitoring") {
     // Docker's client watches for a whole monitor period, even if no task is new.
@@ -147,19 +147,17 @@ function judgeCondition(
   return { state: hasFailed ? "failed" : "waiting", code };
 }
 
-/** For an operation that changes no spec. It is not blamed for what was wrong before. */
-function conditionOfTasks(operation: Operation, now: ServiceReport): ServiceCondition {
+/** Whether the operation promises no more of the service than it does already. */
+function isExempt(operation: Operation, now: ServiceReport): boolean {
+  const { changesSpecs, onlyPreserves } = OPERATION_RULES[operation.kind];
+  if (now.isJob) return !changesSpecs;
+  if (!onlyPreserves) return false;
   const before = reportBefore(operation, now);
-  if (now.isJob) return "working";
-  if (OPERATION_RULES[operation.kind].onlyPreserves) {
-    if (before === undefined || before.loopedAtMs !== undefined) return "working";
-    const wasShort = before.missing > 0 || before.running === 0;
-    if (wasShort && now.running >= before.running && !hasAllTasks(now)) return "working";
-  }
-  // A paused update keeps its condition, whatever the tasks do.
-  if (now.condition !== "paused" || before?.condition !== "paused") return now.condition;
-  if (now.loopedAtMs !== undefined) return "crash-loop";
-  return now.missing > 0 ? "unplaced" : "working";
+  if (before === undefined || before.loopedAtMs !== undefined) return true;
+  const wasShort = before.missing > 0 || before.running === 0;
+  // A global service wants fewer tasks after a drain.
+  const isNoWorse = now.running >= before.running || now.missing <= before.missing;
+  return wasShort && isNoWorse && !hasAllTasks(now);
 }
 
 /** Whether the operation may leave the service without tasks, as scaling to 0 or a drain does. */

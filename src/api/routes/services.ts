@@ -8,6 +8,7 @@ import type { Exchange } from "../exchange.ts";
 import { replyList } from "../http/json-list.ts";
 import {
   badVersion,
+  boolParam,
   filtersParam,
   strictBoolParam,
   textParam,
@@ -113,8 +114,10 @@ export const SERVICE_ROUTES = [
     method: "GET",
     pattern: "/swarmd/v1/reports/sites",
     operation: "site.reports",
-    query: { services: textParam(), stack: textParam() },
-    help: "Asks the sites that may depend on the selected services, and returns the condition of each.",
+    query: { services: textParam(), stack: textParam(), patient: boolParam },
+    help:
+      "Asks the sites that may depend on the selected services, and returns the condition of each. " +
+      "With `?patient=true`, a site has 30 s for its answer.",
   }),
   operationRoute({
     method: "POST",

@@ -31,6 +31,8 @@ export interface ServiceReport {
   readonly id: string;
   readonly name: string;
   readonly condition: ServiceCondition;
+  /** While an update runs, waits or is paused: the condition of its tasks, whatever their version. */
+  readonly taskCondition?: ServiceCondition;
   /** For users. No decision depends on it. */
   readonly text: string;
   /** Tasks that serve. */

@@ -5,6 +5,7 @@ import { clusterVolumeName } from "../../../cli/compose/volume-names.ts";
 import { otherWord } from "../../../cli/help/other-words.ts";
 import { addCommands, newContext, newProgram } from "../../../cli/program.ts";
 import { logExcerpt } from "../../../cli/releases/log-excerpt.ts";
+import { NO_RUNS } from "../../../src/control/core/releases/steps.ts";
 import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { stopped } from "../../../src/model/service/stopping.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
@@ -265,3 +266,10 @@ t.test(
     t.match((await restore({ rivals: [] })).starts, [/^(?!.*force=(1|true)).*ifOff/]);
   },
 );
+
+t.test("a job that a rollback has left without runs is not said to restart", async t => {
+  const specs = [spec("migrate", { Mode: NO_RUNS })];
+  const { error, updates } = await compose(t, "compose restart migrate", specs);
+  t.match(error?.message, /would run nothing.*swarmd compose up migrate/);
+  t.strictSame(updates, []);
+});

@@ -19,6 +19,7 @@ export function reportOf(view: StateView, service: Service, nowMs: number): Serv
   const { id, spec, updateStatus: update } = service;
   const verdict = verdictOf(view, service, nowMs);
   const { running, missing, loops } = verdict;
+  const hasOpenUpdate = service.startWait ? missing === 0 : update?.completedAtMs === 0;
   const shortage = hostShortageOf(view, service);
   const overdue = overdueUpdateText(service);
   return {
@@ -28,6 +29,7 @@ export function reportOf(view: StateView, service: Service, nowMs: number): Serv
       ? { condition: "hosts-away", text: shortage.text }
       : { condition: conditionOf(view, service, verdict), text: verdict.reason }),
     ...(overdue !== null && { condition: "overdue", text: overdue }),
+    ...(hasOpenUpdate && shortage === null && { taskCondition: taskConditionOf(verdict) }),
     running,
     missing,
     isJob: isJob(service),
@@ -51,6 +53,13 @@ function conditionOf(view: StateView, service: Service, verdict: Verdict): Servi
   if (condition !== "starting" && condition !== "unhealthy") return condition;
   if (needsDownHost(view, service)) return "host-down";
   return lacking.length > 0 && lacking.every(isUnplaced) ? "unplaced" : condition;
+}
+
+function taskConditionOf({ condition, loops, missing, lacking }: Verdict): ServiceCondition {
+  if (loops.length > 0) return "crash-loop";
+  if (missing === 0) return "monitoring";
+  if (lacking.length === 0) return condition === "paused" ? "exited" : "starting";
+  return lacking.every(isUnplaced) ? "unplaced" : "starting";
 }
 
 function isUnplaced(task: Task): boolean {

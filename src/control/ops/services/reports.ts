@@ -8,6 +8,7 @@ import {
   isRefusal,
   mayBeStarting,
   NO_ANSWER,
+  SLOW_ANSWER_MS,
 } from "../../../model/state/site-check.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import { askService } from "../../../sites/answers.ts";
@@ -20,7 +21,7 @@ import { serviceStatus } from "../../core/services/status.ts";
 import { operation } from "../../operation.ts";
 
 /** Longer than a node may take to ask a task. */
-const SITES_TIMEOUT_MS = 20_000;
+const SITES_TIMEOUT_MS = SLOW_ANSWER_MS + 10_000;
 
 /** An empty field selects all. */
 interface Selection {
@@ -57,20 +58,24 @@ function groupsOf({ id, spec }: Service): readonly string[] {
 
 async function reportSites(
   ctx: OperationContext,
-  selection: Selection,
+  { patient, ...selection }: Selection & { readonly patient: boolean },
 ): Promise<readonly SiteReport[]> {
   const all = servicesOfCaller(ctx);
   const groups = new Set(selected(all, selection).flatMap(groupsOf));
   const affected = all.filter(one => groupsOf(one).some(group => groups.has(group)));
-  return (await Promise.all(affected.map(service => sitesOf(ctx, service)))).flat();
+  return (await Promise.all(affected.map(service => sitesOf(ctx, service, patient)))).flat();
 }
 
-async function sitesOf(ctx: OperationContext, service: Service): Promise<readonly SiteReport[]> {
+async function sitesOf(
+  ctx: OperationContext,
+  service: Service,
+  isPatient: boolean,
+): Promise<readonly SiteReport[]> {
   const checks = siteChecks(ctx.view, service.spec);
   if (checks.length === 0) return [];
   const { running, desired } = serviceStatus(ctx.view, service);
   if (desired === 0) return [];
-  const deps = { store: ctx, carrier: askerOf(ctx) };
+  const deps = { store: ctx, carrier: askerOf(ctx), ...(isPatient && { limitMs: SLOW_ANSWER_MS }) };
   const answers = await askService(deps, service, () => true, ctx.signal);
   const { name, updateDeadlineMs } = readService(service.spec);
   const deadlineMs = Number.isFinite(updateDeadlineMs) ? updateDeadlineMs : null;

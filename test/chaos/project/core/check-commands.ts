@@ -10,7 +10,7 @@ import type { Action, FaultKind } from "./plan.ts";
 
 /** How a command that fails says that something has changed, or may have. */
 const ADMITS_CHANGE =
-  /goes on|go on|continu(es|ing)|may have|not known whether|keep trying|^Remov|rolled back|returned to|is back at|has replaced release| on \S+ now|scaled to|returns to release|^Deploying release|keeps its new/im;
+  /goes on|go on|continu(es|ing)|may have|not known whether|keep trying|^Remov|rolled back|returned to|is back at|another deployment has| on \S+ now|scaled to|returns to release|^Deploying release|keeps its new/im;
 
 /** These change nothing that the start-first service needs. */
 const GOOD_RELEASES: readonly Action[] = [
