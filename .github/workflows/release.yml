@@ -11,8 +11,14 @@ jobs:
   test:
     uses: ./.github/workflows/test.yml
 
+  engines:
+    uses: ./.github/workflows/engines.yml
+
+  audit:
+    uses: ./.github/workflows/audit.yml
+
   release:
-    needs: test
+    needs: [test, engines, audit]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:

@@ -27,6 +27,6 @@ jobs:
         with:
           node-version: ${{ matrix.node }}
           cache: npm
-      # CI=true would demand the lab, which needs root on Debian. On such a runner, use .ci/run.
+      # CI=true would demand the lab, which needs root on Debian. engines.yml runs those tests.
       - name: Run the checks, the unit tests and clusters of processes
         run: env -u CI npm test -- --only check,unit,process

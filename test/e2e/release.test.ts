@@ -43,7 +43,7 @@ async function pathWith(name: string, script: string): Promise<string> {
 const noLinter = `needs actionlint: micromamba create -p ${LINTERS} -c conda-forge actionlint shellcheck`;
 
 t.test("actionlint accepts the workflows", { skip: !existsSync(LINTERS) && noLinter }, async t => {
-  const lint = ["actionlint", TEST, RELEASE, "examples/github/deploy.yml"];
+  const lint = ["sh", "-c", "actionlint .github/workflows/*.yml examples/github/deploy.yml"];
   t.equal(await inClone(lint, { PATH: `${LINTERS}/bin:${process.env["PATH"]}` }), "");
 });
 
