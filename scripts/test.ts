@@ -2,7 +2,7 @@ import { rmSync } from "node:fs";
 import { MS_PER_S } from "../src/base/units.ts";
 import { removeProcessLabs } from "../test/process/test-lab.ts";
 import { removeTestLabs } from "../test/support/test-labs.ts";
-import { MachineLanes, type Queues, sumInLanes } from "./test-runner/lanes.ts";
+import { LANES, type Queues, sumInLanes } from "./test-runner/lanes.ts";
 import {
   add,
   describeLeftOut,
@@ -88,21 +88,17 @@ const preparing = preparation(wanted);
 const queues = queuesOf(wanted);
 const steps = [...preparing, ...queues.busy, ...queues.waiting];
 const progress = new Progress(steps, process.stdout);
-const lanes = new MachineLanes();
 const measured: Record<string, number> = {};
-/** They are repeated at the end, because hundreds of lines may follow a failure. */
+/** They are printed again at the end, because hundreds of lines may follow a failure. */
 const failures: string[] = [];
 
-const minutes = expectedMinutes({
-  busy: queues.busy.map(durationOf),
-  waiting: queues.waiting.map(durationOf),
-});
+const minutes = expectedMinutes(steps.map(durationOf), LANES);
 progress.print(`This takes about ${minutes} min if the machine does nothing else.`);
 if (isShort) progress.print("This is a part of the tests. `npm test -- --all` adds the others.");
 // An earlier run may have been killed before it removed its labs and files.
 await clean();
-let sum = await sumInLanes({ busy: preparing, waiting: [] }, lanes, runStep);
-if (sum.failed === 0) sum = add(sum, await sumInLanes(queues, lanes, runStep));
+let sum = await sumInLanes({ busy: preparing, waiting: [] }, LANES, runStep);
+if (sum.failed === 0) sum = add(sum, await sumInLanes(queues, LANES, runStep));
 await clean();
 if (args.includes(SAVE_TIMES) && !signal.aborted) saveTimes(measured);
 if (sum.leftOut.length > 0) process.stdout.write(`\nleft out:\n${describeLeftOut(sum.leftOut)}`);

@@ -1,17 +1,11 @@
 import t from "tap";
-import { type Lanes, nextWidth, sumInLanes } from "../../../scripts/test-runner/lanes.ts";
+import { sumInLanes } from "../../../scripts/test-runner/lanes.ts";
 import type { Outcome } from "../../../scripts/test-runner/outcome.ts";
 import { expectedMinutes } from "../../../scripts/test-runner/times.ts";
 import { type Deferred, newDeferred } from "../../../src/base/async.ts";
 
-const GIB = 1024 ** 3;
-
 function outcome(passed: number, failed: number): Outcome {
   return { passed, failed, leftOut: [{ name: `test ${passed}`, reason: "no lab" }] };
-}
-
-function fixed(width: number): Lanes {
-  return { width, later: () => newDeferred<void>().promise };
 }
 
 t.test("all results count, in any order", async t => {
@@ -22,7 +16,7 @@ t.test("all results count, in any order", async t => {
     Promise.resolve(outcome(100, 0)),
   ];
   const started: number[] = [];
-  const sum = await sumInLanes({ busy: [0, 1, 2], waiting: [] }, fixed(2), async index => {
+  const sum = await sumInLanes({ busy: [0, 1, 2], waiting: [] }, 2, async index => {
     started.push(index);
     if (index === 2) first.resolve(outcome(1, 1));
     return (await answers[index]) ?? outcome(0, 0);
@@ -40,7 +34,7 @@ t.test("one busy step runs beside those that wait", async t => {
     await new Promise(resolve => setImmediate(resolve));
   };
   const queues = { busy: ["unit 1", "unit 2", "unit 3"], waiting: ["lab 1", "lab 2", "lab 3"] };
-  const sum = sumInLanes(queues, fixed(3), name => {
+  const sum = sumInLanes(queues, 3, name => {
     const result = newDeferred<Outcome>();
     ends.set(name, result);
     return result.promise;
@@ -60,21 +54,8 @@ t.test("one busy step runs beside those that wait", async t => {
   t.equal((await sum).passed, 6);
 });
 
-t.test("more steps run while processors are idle", async t => {
-  const width = (processors: number, memoryBytes = 8 * GIB): number =>
-    nextWidth(3, { processors, memoryBytes }, 2, 4);
-  t.equal(width(0.8), 4);
-  t.equal(width(0.2), 3, "with a little idle time the number of steps stays");
-  t.equal(width(0.01), 2);
-  t.equal(width(0.8, GIB), 2, "with little memory fewer steps run");
-  t.equal(nextWidth(4, { processors: 0.8, memoryBytes: 8 * GIB }, 2, 4), 4);
-  t.equal(nextWidth(2, { processors: 0, memoryBytes: 8 * GIB }, 2, 4), 2);
-});
-
-t.test("the expected time depends on processors and on the longest step", async t => {
-  t.equal(expectedMinutes({ busy: [300, 300], waiting: [] }, 2), 5);
-  t.equal(expectedMinutes({ busy: [300, 300], waiting: [] }, 1), 10);
-  t.equal(expectedMinutes({ busy: [300, 300], waiting: [] }, 16), 5);
-  t.equal(expectedMinutes({ busy: [], waiting: [600, 600, 600, 600] }, 2), 17);
-  t.equal(expectedMinutes({ busy: [], waiting: [600, 600, 600, 600] }, 4), 10);
+t.test("the expected time depends on the lanes and on the longest step", async t => {
+  t.equal(expectedMinutes([300, 300], 1), 10);
+  t.equal(expectedMinutes([300, 300], 2), 5);
+  t.equal(expectedMinutes([300, 300], 3), 5);
 });
