@@ -31,6 +31,7 @@ programs() {
   cat <<LIST
 dockerd docker.io
 docker $(docker_cli_package)
+docker-registry docker-registry
 iptables iptables
 nft nftables
 ip iproute2

@@ -4,7 +4,7 @@ import { MS_PER_S } from "../../src/base/units.ts";
 import type { ProjectData } from "../../src/model/answers/project-data.ts";
 import type { MoveView } from "../../src/model/answers/slot-views.ts";
 import type { Lab, LabHost } from "../lab/lab.ts";
-import { importProgram } from "../lab/programs.ts";
+import { publishProgram } from "../lab/programs.ts";
 import { eventually } from "../support/eventually.ts";
 import { untilStandby } from "../support/standbys.ts";
 import { CREATE_ORDERS, writeUndoShop } from "../support/undo-shop.ts";
@@ -95,7 +95,7 @@ export async function measureUndo(lab: Lab, { mb, rounds, peer }: UndoOptions): 
     await eventually(isCopied, { what: "the local copies", ...WAIT });
   };
 
-  await importProgram("postgres", lab.hosts(), ["postgres:15"]);
+  await publishProgram("postgres", lab.host("m1"), "postgres:15");
   const first = `${CREATE_ORDERS}; INSERT INTO orders VALUES (1) ON CONFLICT DO NOTHING`;
   await edit("v1", first);
   await compose("up");

@@ -5,7 +5,7 @@ import { parseArgs } from "node:util";
 import { groupBy } from "../../src/base/group-by.ts";
 import { MS_PER_S } from "../../src/base/units.ts";
 import { Lab, type LabHost, type UpOptions } from "../lab/lab.ts";
-import { importProgram } from "../lab/programs.ts";
+import { publishProgram } from "../lab/programs.ts";
 import { buildSwarmd } from "../support/build.ts";
 import { followersOf, leaderOf, nodesOf } from "../support/e2e.ts";
 import { deployDns, Outside, startResolvers } from "../support/edge/name-servers.ts";
@@ -89,7 +89,7 @@ async function inLab(
     const outside = await Outside.open(lab);
     try {
       for (const name of ["postgres", "nodejs-pg"] as const)
-        await importProgram(name, lab.hosts(), [name]);
+        await publishProgram(name, lab.host("m1"), name);
       await attachDesk(lab);
       await startBalancers(outside, lab.hosts());
       await use(outside);

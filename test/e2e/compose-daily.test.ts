@@ -13,7 +13,7 @@ const TIMEOUT_MS = 180_000;
 const on = (host: string): string =>
   `deploy: { update_config: { monitor: 1ms }, placement: { constraints: [node.hostname==${host}] } }`;
 const FILE = `name: shop
-x-all: &all { image: busybox, pull_policy: never, init: true, restart: always }
+x-all: &all { image: busybox, init: true, restart: always }
 services:
   db:
     <<: *all

@@ -4,7 +4,7 @@ import t, { type Test } from "tap";
 import type { ProjectData } from "../../src/model/answers/project-data.ts";
 import type { MoveView } from "../../src/model/answers/slot-views.ts";
 import type { LabHost } from "../lab/lab.ts";
-import { importProgram, programsUnavailable } from "../lab/programs.ts";
+import { programsUnavailable, publishProgram } from "../lab/programs.ts";
 import type { RunResult } from "../lab/run.ts";
 import { api, httpGet, labUnavailable, leaderOf, must, startLab } from "../support/e2e.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
@@ -44,7 +44,7 @@ t.test("a project goes back as a whole", { skip }, async t => {
     return NumberedWriter.start(m1, { image: "busybox", write, first });
   };
 
-  await importProgram("postgres", lab.hosts(), ["postgres:15"]);
+  await publishProgram("postgres", lab.host("m1"), "postgres:15");
   await edit("v1", CREATE_ORDERS);
   await compose("up");
   await mkdir(join(lab.dir, "bucket"));

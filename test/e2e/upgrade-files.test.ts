@@ -10,7 +10,7 @@ import { buildRelease, RELEASES, releaseUnavailable } from "../support/releases.
 
 const PRESENT = resolve(import.meta.dirname, "../../dist/swarmd.js");
 const FILE = `services:
-  web: {image: busybox, pull_policy: never, init: true, command: sleep 1d, volumes: ["./dist:/dist"]}`;
+  web: {image: busybox, init: true, command: sleep 1d, volumes: ["./dist:/dist"]}`;
 t.setTimeout(NO_TIMEOUT);
 
 for (const release of RELEASES.filter(({ name }) => name.startsWith("0.5.0"))) {

@@ -86,10 +86,8 @@ t.test("the images work", { skip }, async t => {
   );
   t.match(answer, /^[0-9a-f]{12} v2 10\.77\.0\.254\n$/);
   await engine("run -d --name app swarmd/app:3");
-  const stops = performance.now();
   await engine("stop web app");
-  t.ok(performance.now() - stops < 5_000, "both programs end soon after SIGTERM");
-  t.match(await engine("ps -a --format {{.Names}}={{.Status}}"), /app=Exited \(0\)/);
+  t.equal(await engine("inspect -f {{.State.ExitCode}} web app"), "0\n0\n", "SIGTERM ends both");
   await t.rejects(engine("run --rm swarmd/app:fail"), /m1: .* exited with 1: .*app fails/s);
   t.match(await engine("run --rm swarmd/app:done"), /app vdone starts/);
   await engine("rm -f web app");
@@ -238,6 +236,14 @@ t.test("a cut link remains cut after a restart of the host", { skip }, async t =
   t.equal(await host.link(), "down");
   await host.heal();
   await untilPings(lab.host("m1"), host);
+});
+
+t.test("a host pulls what another one has published", { skip }, async t => {
+  const [m1, w1] = [lab.host("m1"), lab.host("w1")];
+  await m1.docker(["tag", "swarmd/app:done", "published:1"]);
+  await t.rejects(w1.docker(["pull", "published:1"]), /proxyconnect .*127\.0\.0\.1:9/);
+  await m1.publish("published:1");
+  t.equal(await w1.docker(["run", "--rm", "published:1"]), "app vdone starts\n");
 });
 
 t.test("a pull from a public registry ends on the host's loopback", { skip }, async t => {

@@ -48,7 +48,7 @@ export class Agency {
 
   /** Deploys project `pN`, or a new version of its site. */
   async deploy(n: number, labels: Readonly<Record<string, string>> = {}): Promise<void> {
-    const common = { image: "busybox", pull_policy: "never", init: true, restart: "always" };
+    const common = { image: "busybox", init: true, restart: "always" };
     this.#version += 1;
     const web = {
       ...common,

@@ -56,6 +56,7 @@ export const VERBS: Readonly<Record<string, VerbSpec>> = {
     hosts: ["HOST"],
     help: "give a host the image postgres:15, made of Debian's packages",
   },
+  publish: { hosts: ["HOST", "IMAGE"], help: "put an image of the host into the lab's registry" },
   down: { hosts: [], help: "end everything and leave nothing" },
   status: {
     hosts: [],

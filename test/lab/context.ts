@@ -22,6 +22,8 @@ export interface LabConfig {
   readonly engines?: Readonly<Record<string, string>>;
   /** Whether each host's API socket stays open while swarmd restarts. */
   readonly holdsSocket?: boolean;
+  /** Whether a registry stands in for Docker Hub. */
+  readonly hasRegistry: boolean;
 }
 
 export interface LabContext {

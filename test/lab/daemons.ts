@@ -6,6 +6,7 @@ import { binPath, engineOf, type LabContext } from "./context.ts";
 import { engineStart } from "./engines.ts";
 import { withHeldSocket } from "./held-socket.ts";
 import { hostPaths, hostScope, planHosts } from "./plan.ts";
+import { mirrorArgs } from "./registry.ts";
 import type { Service } from "./service.ts";
 
 /** The programs of a host and how they are started: the one place that knows their flags. */
@@ -40,6 +41,7 @@ export function engineService(lab: LabContext, host: string): Service {
       ...["--cgroup-parent", `/${hostScope(lab.dir, host)}`],
       ...["-H", `unix://${paths.dockerSocket}`, "-H", "unix:///run/docker.sock"],
       ...start.args,
+      ...(lab.config.hasRegistry ? mirrorArgs(lab) : []),
       ...lab.config.engineArgs,
     ],
     env: { ...start.env, ...withoutInternet(lab) },

@@ -8,11 +8,13 @@ import { makeOwnDisk } from "./own-disk.ts";
 import { type HostPaths, type HostPlan, type HostRole, hostPaths } from "./plan.ts";
 import { boot, cutPower, hostPrefix, runningInit } from "./power.ts";
 import { isStopped, signal, untilStopped } from "./proc.ts";
+import { mirroredName } from "./registry.ts";
 import { describeFailure, plainEnv, type RunOptions, type RunResult, run } from "./run.ts";
 import { endService, mustRun, type Service, servicePid, startService } from "./service.ts";
 
 const PAUSE_TIMEOUT_MS = 20_000;
 const LOAD_TIMEOUT_MS = 60_000;
+const PUSH_TIMEOUT_MS = 600_000;
 
 /** One host of a lab. Every method's error names the host and quotes what was said. */
 export class LabHost {
@@ -125,6 +127,16 @@ export class LabHost {
    */
   docker(args: readonly string[], options: RunOptions = {}): Promise<string> {
     return this.exec(["docker", "-H", `unix://${this.dockerSocketPath}`, ...args], options);
+  }
+
+  /** Puts images of this host into the lab's registry, from which all hosts can pull them. */
+  async publish(...images: readonly string[]): Promise<void> {
+    for (const image of images) {
+      const name = mirroredName(this.#lab, image);
+      await this.docker(["tag", image, name]);
+      await this.docker(["push", name], { timeoutMs: PUSH_TIMEOUT_MS });
+      await this.docker(["rmi", name]);
+    }
   }
 
   /** The host's docker command line to its swarmd; stdout. */

@@ -60,13 +60,12 @@ export class JudgedSite {
   }
 
   async up(version: SiteVersion = {}): Promise<RunResult> {
-    const web = { ...this.service(version), pull_policy: "never", restart: "always" };
+    const web = { ...this.service(version), restart: "always" };
     const script =
       'mkdir -p "$0/shop" && cd "$0/shop" && cat >compose.yaml && swarmd compose up 2>&1';
     const { databaseImage: image } = this;
     const db = {
       image,
-      pull_policy: "never",
       init: true,
       restart: "always",
       command: "sleep 9999",

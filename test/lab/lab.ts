@@ -16,11 +16,12 @@ import { removeLab } from "./down.ts";
 import { preparedUsr } from "./engines.ts";
 import { LabError, UsageError } from "./errors.ts";
 import { LabHost } from "./host.ts";
-import { writeImages } from "./images.ts";
+import { IMAGES, writeImages } from "./images.ts";
 import { block, clientPrefix, createUnderlay, unblock, unblockAll } from "./network.ts";
 import { DEFAULT_NETWORK, planHost, planHosts, socketPathFault } from "./plan.ts";
 import { prepareBoot } from "./power.ts";
 import { checkMachine } from "./preflight.ts";
+import { startRegistry } from "./registry.ts";
 import { type RunOptions, type RunResult, run } from "./run.ts";
 
 export { LabError, UsageError } from "./errors.ts";
@@ -47,6 +48,8 @@ export interface UpOptions {
    * tests of a stopped daemon want, and daemons of the first release need.
    */
   readonly holdsSocket?: boolean;
+  /** False: no registry stands in for Docker Hub, so the hosts have only their own images. */
+  readonly hasRegistry?: boolean;
   /** What the hosts run; SWARMD_BIN, then `dist/swarmd.js` by default. */
   readonly swarmdBin?: string;
   /** Told what is done, as it is done. */
@@ -94,6 +97,10 @@ export class Lab {
       }),
     );
     for (const result of created) if (result.status === "rejected") throw result.reason;
+    if (config.hasRegistry) {
+      await startRegistry(lab);
+      await this.host("m1").publish(...IMAGES.map(({ tag }) => tag));
+    }
     if (config.mode !== "cluster") return;
     await formCluster(this.hosts());
     tell(`${at()}  cluster ready`);
@@ -194,6 +201,7 @@ function configFrom(options: UpOptions): LabConfig {
     engineArgs: options.engineArgs ?? [],
     daemonArgs: options.daemonArgs ?? [],
     network: options.network ?? DEFAULT_NETWORK,
+    hasRegistry: options.hasRegistry ?? true,
     ...(engine && { engine }),
     ...(options.engines && { engines: options.engines }),
     ...(options.holdsSocket && { holdsSocket: true }),

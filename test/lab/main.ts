@@ -50,6 +50,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return 0;
   },
   postgres: onHost("has postgres:15", host => importProgram("postgres", [host], ["postgres:15"])),
+  publish: onHost("image published", (host, { hosts: [, image = ""] }) => host.publish(image)),
   kill: onHost("swarmd killed", host => host.kill()),
   start: onHost("swarmd started", host => host.start()),
   stop: onHost("swarmd stopped", host => host.stop()),

@@ -5,7 +5,10 @@ import { LabError } from "./errors.ts";
 import { plainEnv } from "./run.ts";
 
 /** The programs that a lab runs on this machine. */
-const PROGRAMS = ["dockerd", "docker", "iptables", "nft", "ip", "nsenter", "unshare", "mountpoint"];
+const PROGRAMS = [
+  ...["dockerd", "docker", "docker-registry", "curl"],
+  ...["iptables", "nft", "ip", "nsenter", "unshare", "mountpoint"],
+];
 const CGROUPS = "/sys/fs/cgroup";
 const PROBE_TIMEOUT_MS = 10_000;
 

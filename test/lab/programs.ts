@@ -226,6 +226,12 @@ export async function importProgram(
   );
 }
 
+/** Puts the image of a program into the lab's registry. Only the host that pushes it has it already. */
+export async function publishProgram(program: Program, via: LabHost, tag: string): Promise<void> {
+  await importProgram(program, [via], [tag]);
+  await via.publish(tag);
+}
+
 /** The arguments of the `docker` commands that make an image of the program's archive. */
 export function importCommands(
   program: Program,

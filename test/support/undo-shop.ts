@@ -40,7 +40,6 @@ x-client: &client
 services:
   web:
     image: postgres:15
-    pull_policy: never
     init: true
     restart: always
     command: ${isBroken ? '"false"' : "httpd -f -p 8000 -h /www"}
@@ -51,14 +50,12 @@ services:
     ${deploy("==m3")}
   migrate:
     image: postgres:15
-    pull_policy: never
     init: true
     command: [sh, -c, 'until pg_isready; do sleep 0.2; done; psql -c "${sql}"']
     environment: *client
     depends_on: [db]
   db:
     image: postgres:15
-    pull_policy: never
     restart: always
     environment: { POSTGRES_PASSWORD: secret }
     volumes: ["db:/var/lib/postgresql/data"]

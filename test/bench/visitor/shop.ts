@@ -61,7 +61,7 @@ export async function deployShop(
 ): Promise<() => Promise<unknown>> {
   const swarmd = (...words: readonly string[]) => home.swarmd(words, LONG);
   const file = join(await writeFiles(lab), "../compose.yaml");
-  const common = { volumes: ["./files:/shop:ro"], restart: "always", pull_policy: "never" };
+  const common = { volumes: ["./files:/shop:ro"], restart: "always" };
   const web = {
     ...common,
     image: "nodejs-pg",
