@@ -1,4 +1,5 @@
-import { KERNEL_STAGE, type Stage } from "./stages.ts";
+import { NEWEST_ENGINE } from "../../test/lab/engines.ts";
+import { KERNEL_STAGE, type Stage, withEngine } from "./stages.ts";
 
 /** The levels of a short run. It must end within 10 minutes on two slow cores. */
 const SHORT_LEVELS = ["check", "unit", "process"];
@@ -15,6 +16,7 @@ export const LONG_FILES = [
   "test/process/slow-plan.test.ts",
   "test/process/swarm-tools.test.ts",
   "test/process/wrong-clock.test.ts",
+  "test/unit/cli/outcome-table.test.ts",
   "test/unit/compose/histories.test.ts",
   "test/unit/compose/paths.test.ts",
   "test/unit/control/project-restore.test.ts",
@@ -29,21 +31,23 @@ export const LONG_FILES = [
   "test/unit/volumes/upheaval.test.ts",
 ];
 
-export const SHORT_E2E = e2e("data", "overlay-names");
+export const SHORT_E2E = e2e("core", "data");
 
 /** The levels that CI has whole. */
 const CI_LEVELS = [...SHORT_LEVELS, "integration", "chaos"];
 
 /**
- * CI adds the tests about users' data and traffic. It must end within 55 minutes on a clean machine,
- * so it has none that must first fetch the newest Engine or the disk of the lab's servers.
+ * CI adds the main path, and the tests about users' data and traffic. It must end within 55 minutes on
+ * a clean machine, so it leaves out files whose subject one of these covers, and those that need the
+ * disk of the lab's servers.
  */
 export const CI_E2E = [
   ...SHORT_E2E,
-  ...e2e("access", "attention", "clients", "companions", "containers", "databases", "disks"),
-  ...e2e("moves", "overlay-encrypted", "overlay-faults", "recovery", "standby", "stateful"),
-  ...e2e("edge", "history", "judged-releases", "lost-host", "sick-hosts", "upgrade"),
-  ...e2e("cluster", "order", "without-daemon"),
+  ...e2e("services", "overlay", "overlay-publish", "compose", "compose-undo", "bucket"),
+  ...e2e("access", "attention", "clients", "companions", "containers", "disks", "outcomes"),
+  ...e2e("overlay-encrypted", "overlay-faults", "recovery", "standby", "stateful"),
+  ...e2e("edge", "history", "judged-releases", "sick-hosts", "upgrade", "without-daemon"),
+  ...e2e("core").map(file => withEngine(file, NEWEST_ENGINE)),
 ].sort();
 
 function e2e(...names: readonly string[]): readonly string[] {

@@ -46,6 +46,7 @@ const MAX_FILES = 10;
 const LONG_S = 15;
 /** The end-to-end tests that also run with the newest Engine, and the name of that Engine. */
 const ENGINE_TESTS = [
+  { name: "core", engine: NEWEST_ENGINE },
   { name: "cluster", engine: NEWEST_ENGINE },
   { name: "getting-started", engine: NEWEST_ENGINE },
   { name: "overlay-encrypted", engine: NEWEST_RELEASE },
@@ -210,23 +211,26 @@ export function resultsOf(
   return [...results, { name: guilty, outcome, finished: { code, output: rest, ms } }];
 }
 
-/** Without CI=true, these tests run only if somebody has prepared the Engine. */
 function engineTests(): readonly Step[] {
-  if (IS_CI || isPrepared(NEWEST_RELEASE)) {
-    return [
-      ...ENGINE_TESTS.map(({ name, engine }) => testFile(`test/e2e/${name}.test.ts`, engine)),
-      chaos(
-        `chaos, a project with a standby and the Engine of ${NEWEST_ENGINE}`,
-        "project-newest",
-        ["--project", "--standby", "--minutes", STANDBY_MINUTES],
-        projectUnavailable,
-        { SWARMD_LAB_ENGINE: NEWEST_ENGINE },
-      ),
-    ];
-  }
+  const steps = [
+    ...ENGINE_TESTS.map(({ name, engine }) => testFile(`test/e2e/${name}.test.ts`, engine)),
+    chaos(
+      `chaos, a project with a standby and the Engine of ${NEWEST_ENGINE}`,
+      "project-newest",
+      ["--project", "--standby", "--minutes", STANDBY_MINUTES],
+      projectUnavailable,
+      { SWARMD_LAB_ENGINE: NEWEST_ENGINE },
+    ),
+  ];
+  // With CI=true, the run prepares the Engine itself.
+  if (IS_CI || isPrepared(NEWEST_RELEASE)) return steps;
   const reason = `The newest Engine is not here (\`npm run lab -- prepare ${NEWEST_RELEASE}\`).`;
-  const name = "end-to-end tests with the newest Engine";
-  return [{ name, files: [], run: async () => [leftOut(name, reason)] }];
+  return steps.map(({ name }) => ({ name, files: [], run: async () => [leftOut(name, reason)] }));
+}
+
+/** The name of the step that runs a file with another Engine than this machine's. */
+export function withEngine(file: string, engine: string): string {
+  return `${file} with the Engine of ${engine}`;
 }
 
 function leftOut(name: string, reason: string): Result {
@@ -242,7 +246,7 @@ function testFile(file: string, engine = ""): Step {
   const path = relative("test", file).replace(/\.test\.ts$/, "");
   // Options of mounts use the colon as a separator.
   const owner = `${path}${engine}`.replaceAll(/[/:]/g, "-");
-  const name = engine === "" ? file : `${file} with the Engine of ${engine}`;
+  const name = engine === "" ? file : withEngine(file, engine);
   const step: Step = {
     name,
     files: [file],
