@@ -23,6 +23,7 @@ const UPDATES = 20;
 const [DISK_MB, FREE_MB, IMAGE_MB] = [250, 85, 4];
 /** A full disk is measured, must last, and then waits for the leader's next check. */
 const MESSAGE_TIMEOUT_MS = 180_000;
+const DISK_IS_FULL = "The disk of w1 is almost full";
 
 const SMALL_DISK = `
 mkdir "$1.small"
@@ -60,21 +61,14 @@ t.test("attention", { skip: labUnavailable() ?? programsUnavailable() ?? false }
     addr: clientAddr(NETWORK),
     command: command => lab.clientCommand(command),
   });
-  const heard = (): readonly string[] => {
-    const news = requests()
+  const heard = (): readonly string[] =>
+    requests()
       .filter(line => line.startsWith("/hook "))
-      .map(line => JSON.parse(line.slice("/hook ".length)) as News);
-    const begun = news.flatMap(one => one.begun);
-    // On a slow machine, the disk may be sent as a warning before it is full.
-    const hasWarned = begun.some(({ kind, level }) => kind === "disk" && level === "warning");
-    const firsts = begun.filter(
-      ({ kind, level }) => !(hasWarned && kind === "disk" && level === "urgent"),
-    );
-    return [
-      ...firsts.map(one => one.text),
-      ...news.flatMap(({ ended }) => ended.map(one => `over: ${one.text}`)),
-    ];
-  };
+      .map(line => JSON.parse(line.slice("/hook ".length)) as News)
+      .flatMap(({ begun, ended }) => [
+        ...ended.map(({ text }) => `over: ${text}`),
+        ...begun.map(({ kind, level, text }) => (kind === "disk" ? `${level}: ${text}` : text)),
+      ]);
   const untilHeard = (text: string) =>
     until(text, () => heard().includes(text), MESSAGE_TIMEOUT_MS);
   const create = (name: string, host: string, ...rest: string[]): Promise<string> => {
@@ -159,7 +153,10 @@ t.test("attention", { skip: labUnavailable() ?? programsUnavailable() ?? false }
       stdout: /loop keeps failing\n.*\n.*swarmd logs loop/,
     });
     const first = /\| failure 1\n/;
-    t.notMatch(await must(manager, "service", "logs", "loop"), first);
+    await until(
+      "the first task has left the history",
+      async () => !first.test(await must(manager, "service", "logs", "loop")),
+    );
     t.match(await must(manager, "logs", "loop"), first);
     t.equal(await must(manager, "logs", "--until", "1h", "loop"), "");
     await must(manager, "service", "rm", "loop");
@@ -177,12 +174,26 @@ t.test("attention", { skip: labUnavailable() ?? programsUnavailable() ?? false }
     await leader.poweroff();
     const expected = [
       `Host ${leader.name} is down`,
-      "The disk of w1 is almost full",
       "loop keeps failing",
       "over: loop keeps failing",
     ];
     for (const text of expected) await untilHeard(text);
-    t.same([...heard()].sort(), expected);
+    // How often the images have filled the disk for long enough depends on the machine's speed.
+    const isOfDisk = (text: string): boolean => text.endsWith(DISK_IS_FULL);
+    const isUrgent = () => heard().findLast(isOfDisk) === `urgent: ${DISK_IS_FULL}`;
+    await until("the full disk is urgent", isUrgent, MESSAGE_TIMEOUT_MS);
+    const ofDisk = heard().filter(isOfDisk);
+    t.same(
+      ofDisk.filter((text, i) => text === ofDisk[i - 1]),
+      [],
+      "no state is sent twice",
+    );
+    t.same(
+      heard()
+        .filter(text => !isOfDisk(text))
+        .sort(),
+      expected,
+    );
     t.match(await must(manager, "node", "ls"), /w1 .* 0\.0G \(\d+%\) +\d+%$/m);
   });
 });

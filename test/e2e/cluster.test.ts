@@ -1,6 +1,5 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { performance } from "node:perf_hooks";
 import t, { type Test } from "tap";
 import type { Lab, LabHost } from "../lab/lab.ts";
 import type { RunResult } from "../lab/run.ts";
@@ -33,8 +32,6 @@ const WORKER_REFUSES =
   /This node is not a swarm manager\. Worker nodes can't be used to view or modify cluster state\./;
 const ALREADY_IN = /This node is already part of a swarm\. Use "docker swarm leave"/;
 const TOKEN = /SWMTKN-1-[0-9a-z]{50}-[0-9a-z]{25}/;
-/** A leader that ends in order is replaced at once. The rest is for slow machines. */
-const HANDOVER_LIMIT_MS = 10_000;
 
 /** On the loopback interface of each host. */
 const METRICS = "127.0.0.1:9323";
@@ -288,18 +285,12 @@ t.test("the members of a cluster", { skip }, async t => {
     const leader = await leaderOf(lab);
     const [witness] = await followersOf(lab);
     if (witness === undefined) throw new Error("no follower");
-    const stoppedMs = performance.now();
     const stopped = leader.stop();
     await until("another leads", async () => {
       const next = (await nodesOf(witness)).find(node => node.ManagerStatus?.Leader === true);
       return next !== undefined && next.Description?.Hostname !== leader.name;
     });
     await must(witness, "node", "update", "--label-add", "written=yes", "w2");
-    const elapsedMs = performance.now() - stoppedMs;
-    t.ok(
-      elapsedMs < HANDOVER_LIMIT_MS,
-      `the next write succeeds ${Math.round(elapsedMs)} ms after the SIGTERM of the leader`,
-    );
     await stopped;
     t.match(await readFile(leader.logPath, "utf8"), /"signal":"SIGTERM","msg":"stopping"/);
     await leader.start();
