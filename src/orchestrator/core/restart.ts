@@ -381,7 +381,8 @@ function hasNewer(draft: ServiceDraft, slot: Slot, task: Task): boolean {
   );
 }
 
-function planPromotions(draft: ServiceDraft, key: string, run: RunState): void {
+/** Starts the tasks of the slot that have waited for their delay or for another task. */
+export function planPromotions(draft: ServiceDraft, key: string, run: RunState): void {
   for (const task of wantedOf(draft.slot(key))) {
     if (task.desiredState !== "ready" || isTerminal(task.status.state)) continue;
     promoteWhenDue(draft, task, run);

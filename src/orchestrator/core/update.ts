@@ -28,7 +28,7 @@ import { isScalingDown, nextToUpdate } from "./members.ts";
 import { isUp } from "./nodes.ts";
 import { updatePolicyOf } from "./policy.ts";
 import { staysBesideSuccessor } from "./relocation.ts";
-import { createInSlot, isAway, isExhausted } from "./restart.ts";
+import { createInSlot, isAway, isExhausted, planPromotions } from "./restart.ts";
 import { awaitsRecovery } from "./sick-hosts.ts";
 import { homeOf, keptHomeOf } from "./slot-home.ts";
 import { taskProblemText } from "./task-words.ts";
@@ -58,7 +58,10 @@ export function planUpdate(draft: ServiceDraft, updatable: ReadonlySet<string> |
   const check = new DirtyCheck(draft.view, draft.service);
   const settling = { policy, free: new FreePlaces(draft) };
   for (const { key } of inOrderOfPlaces(draft, check, settling)) {
+    if (wantedOf(draft.slot(key)).length < 2) continue;
     settleSlot(draft, check, settling, key);
+    // The remaining task may have waited only for those that were just ended.
+    if (updatable === null || updatable.has(key)) planPromotions(draft, key, "running");
   }
   const state = draft.service.updateStatus?.state;
   if (state !== undefined && HALTED.has(state)) return;
