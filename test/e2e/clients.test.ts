@@ -18,6 +18,7 @@ import {
   untilRunning,
 } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
+import { exactly } from "../support/exactly.ts";
 
 /** Tests docker-py and dockerode without changes, and stacks of the docker command line. */
 
@@ -64,23 +65,23 @@ async function dockerPy(t: Test, host: LabHost, python: string): Promise<void> {
     swarm: "default",
     token: "SWMTKN-1-",
     history: 4,
-    node: [true, { zone: "a" }],
-    secret: ["py-secret", [409, /secret py-secret already exists/]],
+    node: exactly([true, { zone: "a" }]),
+    secret: exactly(["py-secret", exactly([409, /secret py-secret already exists/])]),
     config: "py-config",
-    network: ["swarm", "overlay"],
-    service: ["py-web", { team: "blue" }, 8181],
-    "in use": [400, /secret 'py-secret' is in use by the following service: py-web/],
+    network: exactly(["swarm", "overlay"]),
+    service: exactly(["py-web", { team: "blue" }, 8181]),
+    "in use": exactly([400, /secret 'py-secret' is in use by the following service: py-web/]),
     scaled: { Warnings: null },
     updated: { Warnings: null },
-    listed: ["py-web"],
+    listed: exactly(["py-web"]),
     logs: true,
-    missing: [404, "service nosuch not found"],
-    stale: [500, /update out of sequence/],
+    missing: exactly([404, "service nosuch not found"]),
+    stale: exactly([500, /update out of sequence/]),
     task: "running",
     exec: "hello\n",
     typed: true,
     archive: true,
-    left: [0, 0, 0],
+    left: exactly([0, 0, 0]),
   });
 }
 
@@ -124,7 +125,7 @@ async function dockerode(t: Test, host: LabHost): Promise<void> {
   await t.rejects(docker.createService(spec), { statusCode: 409, message: /already exists/ });
   await t.rejects(docker.getService("nosuch").inspect(), { statusCode: 404, message: /not found/ });
   const services = { filters: { name: ["js-web"] }, status: true };
-  t.match(await docker.listServices(services), [{ ServiceStatus: { DesiredTasks: 1 } }]);
+  t.match(await docker.listServices(services), exactly([{ ServiceStatus: { DesiredTasks: 1 } }]));
   const logs = await service.logs({ stdout: true, stderr: true });
   t.ok(logs, "the client receives logs as a stream");
   await service.remove();

@@ -16,6 +16,7 @@ import {
   untilRunning,
 } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
+import { exactly } from "../support/exactly.ts";
 
 /** Tests that no fault stops a healthy container: real kills, cuts and losses of power. */
 
@@ -235,7 +236,7 @@ t.test("faults", { skip }, async t => {
     await worker.killEngine();
     await worker.exec(["kill", "-KILL", String(victim?.Status.ContainerStatus?.PID)]);
     await until("one has failed", async () => (await runningOf(leader, "pair")).length < 2);
-    t.match(await runningOf(leader, "pair"), [{ ID: survivor?.ID }]);
+    t.match(await runningOf(leader, "pair"), exactly([{ ID: survivor?.ID }]));
     await worker.startEngine();
     await must(leader, "service", "rm", "pair");
     await whole();

@@ -10,6 +10,7 @@ import { programsUnavailable } from "../lab/programs.ts";
 import { plainEnv, type RunResult } from "../lab/run.ts";
 import { DockerSwarm } from "../support/docker-swarm.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
+import { exactly } from "../support/exactly.ts";
 import { installOnLaptop, serversUnavailable } from "../support/servers.ts";
 import { DEPLOY, logIn, openShop, SECRETS, SHOP_REPLICAS } from "../support/swarm-shop.ts";
 import { testFolder } from "../support/test-labs.ts";
@@ -166,7 +167,7 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
     const logs = await onHosts(`cat ${volumes}/shop_notes/_data/log`);
     t.match(
       logs.filter(Boolean),
-      [/^start\n(stop\nstart\n)*$/],
+      exactly([/^start\n(stop\nstart\n)*$/]),
       `${when}: one writer, on one host`,
     );
     t.equal(logs.filter(Boolean).length, 1);

@@ -9,6 +9,7 @@ import {
   until,
 } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
+import { exactly } from "../support/exactly.ts";
 import {
   askUdp,
   ENOUGH_REQUESTS,
@@ -99,7 +100,7 @@ t.test("IPv6", { skip }, async t => {
     const format = "{{json .Endpoint.VirtualIPs}}";
     const text = await m1.swarmDocker(["service", "inspect", "-f", format, "web"]);
     const vips = (JSON.parse(text) as { Addr: string }[]).map(({ Addr }) => Addr.split("/")[0]);
-    t.match(vips, [/^10\.30\.0\./, /^fd00:30::/]);
+    t.match(vips, exactly([/^10\.30\.0\./, /^fd00:30::/]));
     const shown = await must(m1, "network", "inspect", "--pretty", "blue");
     t.match(shown, `${vips[0]}/24, ${vips[1]}/64`);
     await until("every node says it has what it should", async () => {

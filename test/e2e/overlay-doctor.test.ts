@@ -13,6 +13,7 @@ import {
   untilRunning,
 } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
+import { exactly } from "../support/exactly.ts";
 import { udpSender } from "../support/load.ts";
 
 /** Tests the reports of nodes about blocked connections and wrong rules. */
@@ -77,11 +78,14 @@ t.test("the command line shows the state of the network", { skip }, async t => {
     const found = await examine();
     t.same(ways(found), []);
     t.equal(found.code, 0);
-    t.match(found.report.ways, [
-      { what: "control", tried: 2, open: 2 },
-      { what: "vxlan", tried: 6, open: 6 },
-      { what: "mtu", tried: 6, open: 6 },
-    ]);
+    t.match(
+      found.report.ways,
+      exactly([
+        { what: "control", tried: 2, open: 2 },
+        { what: "vxlan", tried: 6, open: 6 },
+        { what: "mtu", tried: 6, open: 6 },
+      ]),
+    );
   });
 
   await t.test("all nodes have the wanted rules", async t => {
@@ -92,7 +96,7 @@ t.test("the command line shows the state of the network", { skip }, async t => {
         nodes.map(({ hostname, endpoints }) => [hostname, endpoints.length]),
         ["m1", "w1", "w2"].map(host => [host, 1]),
       );
-      t.match(services, [{ name: "web", serving: 3 }]);
+      t.match(services, exactly([{ name: "web", serving: 3 }]));
       for (const { report } of nodes) {
         t.ok((report?.wanted?.backends ?? 0) >= 3);
         t.same(report?.programmed, report?.wanted);

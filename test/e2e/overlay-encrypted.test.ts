@@ -15,6 +15,7 @@ import {
   untilRunning,
 } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
+import { exactly } from "../support/exactly.ts";
 import { sendUdp, startUdpEcho, startUdpFlow, type UdpFlow } from "../support/load.ts";
 import { PAGE, SEEN_RULES } from "../support/overlay-rig.ts";
 
@@ -114,7 +115,11 @@ t.test("an encrypted network", { skip }, async t => {
       "the packets went through the encrypted tunnel",
     );
     t.equal(await seen("plain"), 0);
-    t.match(await mesh(), { generation: generation + ROTATIONS, settled: true, waitingFor: [] });
+    t.match(await mesh(), {
+      generation: generation + ROTATIONS,
+      settled: true,
+      waitingFor: exactly([]),
+    });
     const after = await keysOf(m1);
     t.not(after, before, "the hosts have new private keys");
     t.equal(after.trim().split("\n").length, 1, "the hosts have removed the older keys");

@@ -30,6 +30,7 @@ import { Stages } from "../../src/volumes/host/stages.ts";
 import { isInstalled } from "../lab/preflight.ts";
 import { labUnavailable } from "../support/e2e.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
+import { exactly } from "../support/exactly.ts";
 import { FolderEngine } from "../support/folder-engine.ts";
 import { DESCRIBE_FILES, MAKE_ODD_FILES } from "../support/odd-files.ts";
 import { VirtualClock } from "../support/virtual-clock.ts";
@@ -200,7 +201,11 @@ t.test("a backup comes back with its owners, and the present data is kept", { sk
   );
   const described = sh(DESCRIBE_FILES, source);
   await backUp();
-  t.match(await list(), [{ isForeign: false }], "a backup of 0.3 names no writer, and is its own");
+  t.match(
+    await list(),
+    exactly([{ isForeign: false }]),
+    "a backup of 0.3 names no writer, and is its own",
+  );
   writeFileSync(join(source, "later"), "later");
   const volumes = [{ name: "data", repository, snapshot: (await list())[0]?.id ?? "" }];
   await work.restore({ action: "restore", stageId: "s", volumes }, signal);

@@ -16,6 +16,7 @@ import { NoNetworks } from "../../src/worker/networks.ts";
 import { labUnavailable } from "../support/e2e.ts";
 import { PrivateEngine } from "../support/engine.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
+import { exactly } from "../support/exactly.ts";
 import {
   type ExecutorHarness,
   executorConformance,
@@ -279,7 +280,7 @@ t.test("a real Engine", { skip }, async t => {
     });
     await worker.apply([{ action: "update", kind: "secret", item: secret }, assign(task)]);
     const { ports } = await worker.reaches("p", "running");
-    t.match(ports, [{ TargetPort: 80, Protocol: "tcp", PublishMode: "host" }]);
+    t.match(ports, exactly([{ TargetPort: 80, Protocol: "tcp", PublishMode: "host" }]));
     t.ok((ports[0]?.PublishedPort ?? 0) > 0, "the report has the port that the Engine chose");
     t.match(await worker.inspect("p"), { HostConfig: { Memory: 32 * 1024 * 1024 } });
     t.equal((await readAll(worker, "p")).join(""), "hush 400 70\n");

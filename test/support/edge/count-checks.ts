@@ -6,6 +6,7 @@ import { sleep } from "../../../src/base/clock.ts";
 import { NO_FRONT } from "../../../src/model/state/edge.ts";
 import { realClock } from "../../../src/system/real.ts";
 import { eventually, NO_TIMEOUT } from "../eventually.ts";
+import { exactly } from "../exactly.ts";
 import { answers, echoAt, ProxyRig, visit } from "./proxy-rig.ts";
 
 /** Counts over reloads and restarts. `test/integration/edge-proxy.test.ts` runs this in namespaces of its own. */
@@ -71,9 +72,10 @@ t.test("requests on new and on kept connections are counted within 1 %", async t
 
 t.test("the log has the requests that an old process gets", async t => {
   await visit(`http://${KEPT}/late`, { agent });
-  t.match(await rig.logged(KEPT, ({ path }) => path === "/late"), [
-    { client: "127.0.0.1", status: 200 },
-  ]);
+  t.match(
+    await rig.logged(KEPT, ({ path }) => path === "/late"),
+    exactly([{ client: "127.0.0.1", status: 200 }]),
+  );
 });
 
 t.test("they are served by a release without the successor's socket", async t => {

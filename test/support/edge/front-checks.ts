@@ -8,6 +8,7 @@ import { HEALTH_PATH, NO_FRONT } from "../../../src/model/state/edge.ts";
 import type { EdgeFront } from "../../../src/model/state/rows.ts";
 import { trustedNetworks } from "../../../src/model/state/trusted-proxies.ts";
 import { eventually, NO_TIMEOUT } from "../eventually.ts";
+import { exactly } from "../exactly.ts";
 import { answers, certificate, echoAt, ProxyRig, visit } from "./proxy-rig.ts";
 
 /**
@@ -107,7 +108,7 @@ t.test("a balancer ends TLS", async t => {
     );
   }
   const lines = await rig.logged(BARE, ({ status }) => status === 200);
-  t.match(lines, [{ client: VISITOR }], "the log has the visitor");
+  t.match(lines, exactly([{ client: VISITOR }]), "the log has the visitor");
 });
 
 t.test("nobody else can name an address or a scheme", async t => {

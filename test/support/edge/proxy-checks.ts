@@ -14,6 +14,7 @@ import { ADMIN_SOCKET } from "../../../src/edge/core/haproxy.ts";
 import { ProxyProcess } from "../../../src/edge/proxy-process.ts";
 import { realClock } from "../../../src/system/real.ts";
 import { eventually, NO_TIMEOUT } from "../eventually.ts";
+import { exactly } from "../exactly.ts";
 import {
   answers,
   certificate,
@@ -78,7 +79,7 @@ t.test("programs get the visitor's headers, but not forged addresses", async t =
   });
   t.notMatch(seen.text, "192.0.2.66");
   const lines = await rig.logged(SHOP, ({ path }) => path.startsWith("/cart"));
-  t.match(lines, [{ client: "127.0.0.1", method: "GET", path: /^\/cart$/, status: 200 }]);
+  t.match(lines, exactly([{ client: "127.0.0.1", method: "GET", path: /^\/cart$/, status: 200 }]));
 });
 
 t.test("challenges are answered at both ports, and HTTP leads to HTTPS", async t => {
@@ -88,7 +89,10 @@ t.test("challenges are answered at both ports, and HTTP leads to HTTPS", async t
   }
   const seen = await visit(`http://${SHOP}/a?b`, { headers: { Host: `${SHOP}:80` } });
   t.same(seen, { status: 308, text: `https://${SHOP}/a?b` });
-  t.match(await rig.logged(SHOP, ({ path }) => path === "/a"), [{ status: 308, problem: /^$/ }]);
+  t.match(
+    await rig.logged(SHOP, ({ path }) => path === "/a"),
+    exactly([{ status: 308, problem: /^$/ }]),
+  );
 });
 
 t.test("a request whose program fails is delivered once, answered and logged", async t => {
@@ -154,7 +158,7 @@ t.test("a request waits for a program that does not listen yet", async t => {
   );
   await eventually(() => refusals() >= before + 4, { what: "connections are refused" });
   await routeTo(createServer(program("late")), 6);
-  t.match(await Promise.all([read, write]), [{ text: /^late/ }, { text: /^late/ }]);
+  t.match(await Promise.all([read, write]), exactly([{ text: /^late/ }, { text: /^late/ }]));
   t.same(delivered.filter(line => line.includes("/late/")).sort(), [
     "GET /late/read",
     "POST /late/write",
@@ -164,7 +168,10 @@ t.test("a request waits for a program that does not listen yet", async t => {
 t.test("what the proxy refuses is logged with the reason", async t => {
   const { status, headers } = await visitWithHeaders(`https://${SHOP}/cookies`);
   t.same([status, headers["x-swarmd-own"]], [502, undefined]);
-  t.match(await rig.logged(SHOP, ({ path }) => path === "/cookies"), [{ problem: /above 15 KB/ }]);
+  t.match(
+    await rig.logged(SHOP, ({ path }) => path === "/cookies"),
+    exactly([{ problem: /above 15 KB/ }]),
+  );
   await visit(`https://${SHOP}/`, { headers: { Cookie: "x".repeat(20_000) } });
   t.match(await rig.logged(SHOP, ({ problem }) => /^the request/.test(problem)), { length: 1 });
 });
@@ -188,9 +195,10 @@ t.test("a request ends when its visitor leaves", async t => {
   await Promise.all([waiting, polling]);
   await eventually(() => socket.destroyed, { what: "the program's connection is closed" });
   for (const path of ["/poll", "/unready"]) {
-    t.match(await rig.logged(SHOP, line => line.path === path), [
-      { problem: "the client disconnected" },
-    ]);
+    t.match(
+      await rig.logged(SHOP, line => line.path === path),
+      exactly([{ problem: "the client disconnected" }]),
+    );
   }
 });
 

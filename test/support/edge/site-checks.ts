@@ -7,6 +7,7 @@ import { text } from "node:stream/consumers";
 import t from "tap";
 import { encodePage, PAGE_BYTES_MAX, type SiteLogins } from "../../../src/model/state/edge.ts";
 import { eventually, NO_TIMEOUT } from "../eventually.ts";
+import { exactly } from "../exactly.ts";
 import { browserObstacle, launchBrowser } from "../page-browser.ts";
 import {
   answers,
@@ -71,7 +72,10 @@ t.test("a password", async t => {
   }
   t.equal((await visit(url, { headers: { Authorization: "Basic !" } })).status, 401);
   t.equal((await visit(`http://${STAGING}/`)).status, 308, "nobody is asked over HTTP");
-  t.match(await rig.logged(STAGING, ({ status }) => status === 401), [{ problem: /password/ }]);
+  t.match(
+    await rig.logged(STAGING, ({ status }) => status === 401),
+    exactly([{ problem: /password/ }]),
+  );
   const headers = { Origin: "https://page.example.com", "Access-Control-Request-Method": "PUT" };
   t.same(
     await visit(url, { method: "OPTIONS", headers }),
@@ -152,8 +156,8 @@ t.test("a browser follows the redirect and logs in", { skip: browserObstacle() }
     return [response?.status(), page.url(), await page.textContent("body")];
   };
   const url = `https://${STAGING}/cart?item=7`;
-  t.match(await open("pässword"), [200, url, /^staging \/cart\?item=7 /]);
-  t.match(await open("wrong"), [401, url, /^unauthorized/]);
+  t.match(await open("pässword"), exactly([200, url, /^staging \/cart\?item=7 /]));
+  t.match(await open("wrong"), exactly([401, url, /^unauthorized/]));
 });
 
 t.test("an allow-list, of both families", async t => {
@@ -197,7 +201,10 @@ t.test("maintenance, and its page while no task is ready", async t => {
   await answers(url, "staging");
   const waited = await visitWithHeaders(`${url}unready`);
   t.match(waited, { status: 503, text: shown, headers: retry });
-  t.match(await rig.logged(STAGING, ({ path }) => path === "/unready"), [{ problem: /no task/ }]);
+  t.match(
+    await rig.logged(STAGING, ({ path }) => path === "/unready"),
+    exactly([{ problem: /no task/ }]),
+  );
 });
 
 t.test("a wildcard covers one level, and a full name wins", async t => {

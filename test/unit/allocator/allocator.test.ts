@@ -14,6 +14,7 @@ import { type Network, specRowId, type Task } from "../../../src/model/state/row
 import type { TaskState } from "../../../src/model/state/task-state.ts";
 import { isTerminal } from "../../../src/model/state/task-state.ts";
 import type { IpFamily } from "../../../src/model/text/ip.ts";
+import { exactly } from "../../support/exactly.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { assertProperty } from "../../support/properties.ts";
 import { aNetwork, aService, aStatus, aTask, createService } from "../../support/rows.ts";
@@ -295,7 +296,7 @@ t.test("a published port moves when its service has given it up", async t => {
   new PlannerCaches([planner]).reset(world.store.view);
   const ids = new RngIdSource(new SeededRng(2));
   const early = planner.plan(world.store.view, "proxy", { nowMs: 0, ids });
-  t.match(early.notes, [{ text: /port '80' is already in use by service 'web'/ }]);
+  t.match(early.notes, exactly([{ text: /port '80' is already in use by service 'web'/ }]));
   world.plan();
   t.same([portOf("web"), portOf("proxy")], [undefined, 80]);
 });

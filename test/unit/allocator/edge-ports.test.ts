@@ -6,6 +6,7 @@ import {
 } from "../../../src/allocator/core/ports.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import type { EdgePort, Service } from "../../../src/model/state/rows.ts";
+import { exactly } from "../../support/exactly.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aNode, aService, createService } from "../../support/rows.ts";
 import { DESCRIPTION } from "../../support/sim-node.ts";
@@ -47,12 +48,15 @@ t.test("it gives way to ports that users publish, and keeps the others", async t
   const Ports = [{ TargetPort: 5432, PublishedPort: 61_000 }];
   const db = world.add("db", { EndpointSpec: { Ports } });
   const changes = edgePortsGivingWay(world.store.view, db);
-  t.match(changes, [
-    {
-      id: "shop",
-      fields: { endpoint: { edge: [{ published: 61_002, target: 80 }, had[1]] } },
-    },
-  ]);
+  t.match(
+    changes,
+    exactly([
+      {
+        id: "shop",
+        fields: { endpoint: { edge: exactly([{ published: 61_002, target: 80 }, had[1]]) } },
+      },
+    ]),
+  );
 });
 
 t.test("chosen numbers avoid the ports of the cluster itself", async t => {
@@ -64,10 +68,14 @@ t.test("chosen numbers avoid the ports of the cluster itself", async t => {
   const Ports = [{ TargetPort: 80 }, { TargetPort: 53, Protocol: "udp" }] as const;
   const web = world.add("web", { ...named("a.example"), EndpointSpec: { Ports } });
   t.match(allocatePorts(view, web), {
-    ports: [{ PublishedPort: 30_002 }, { PublishedPort: 30_000 }],
+    ports: exactly([{ PublishedPort: 30_002 }, { PublishedPort: 30_000 }]),
   });
   t.same(allocateEdgePorts(view, web), [{ published: 61_001, target: 80 }]);
   const ports = [{ TargetPort: 80, PublishedPort: 30_001 }];
   const kept = allocatePorts(view, { ...web, endpoint: { ...web.endpoint, ports } });
-  t.match(kept, { ports: [{ PublishedPort: 30_001 }] }, "a service keeps the one that it has");
+  t.match(
+    kept,
+    { ports: exactly([{ PublishedPort: 30_001 }, { PublishedPort: 30_000 }]) },
+    "a service keeps the one that it has",
+  );
 });

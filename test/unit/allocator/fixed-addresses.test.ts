@@ -13,6 +13,7 @@ import type { TaskState } from "../../../src/model/state/task-state.ts";
 import { validateServiceSpec } from "../../../src/model/validation/service.ts";
 import { anId, aSpec, refusal } from "../../support/control-calls.ts";
 import { controlRig } from "../../support/control-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aNetwork, aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -153,7 +154,7 @@ t.test("a task gets the address of its label, which no other task gets", async t
   world.service("web", on(TASK));
   const first = world.task("t1", "web");
   t.match(first?.networks[0], {
-    addresses: ["10.4.0.9/24", "fd00:4::9/64"],
+    addresses: exactly(["10.4.0.9/24", "fd00:4::9/64"]),
     mac: "02:00:00:00:00:09",
   });
   t.match(world.task("t2", "web")?.status, {

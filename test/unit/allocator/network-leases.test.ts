@@ -6,6 +6,7 @@ import { LEASES_PER_NODE_MAX, Leases } from "../../../src/dispatcher/leases.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 import { never, refusal } from "../../support/control-calls.ts";
 import { controlRig } from "../../support/control-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aNetwork, aNode, aStatus, aTask } from "../../support/rows.ts";
 
@@ -54,7 +55,7 @@ t.test("leases are listed, and can be released", async t => {
     { op: "create", table: "tasks", row: aTask({ id: "t1", serviceId: "s1", serviceName: "web" }) },
   );
   const leases = await rig.client.call("lease.list", {}, never);
-  t.match(leases, [{ id: "lease1", nodeId: "w1", address: "10.0.1.9/24" }]);
+  t.match(leases, exactly([{ id: "lease1", nodeId: "w1", address: "10.0.1.9/24" }]));
   t.match(await refusal(rig, "lease.release", { ref: "t1" }), /t1 is a task of service web/);
 
   const daemon = await fakeDaemon(t, {

@@ -4,6 +4,7 @@ import t, { type Test } from "tap";
 import { AuditLog } from "../../../src/api/audit/audit-log.ts";
 import { type LogFields, silentLogger } from "../../../src/base/logger.ts";
 import { joinPages, type LoggedRequest } from "../../../src/model/access/audit-log.ts";
+import { exactly } from "../../support/exactly.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const DAY_MS = 86_400_000;
@@ -88,7 +89,7 @@ t.test("a folder that cannot be written loses lines, and says so once", async t 
     log.add(request(name));
     await log.flushed();
   }
-  t.match(told, [["cannot write the audit log", { error: /EEXIST|ENOTDIR/ }]]);
+  t.match(told, exactly([exactly(["cannot write the audit log", { error: /EEXIST|ENOTDIR/ }])]));
   t.equal(told.length, 1);
   await rm(dir);
   log.add(request("c"));

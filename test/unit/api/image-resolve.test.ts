@@ -1,5 +1,6 @@
 import t from "tap";
 import { NO_OFFERS } from "../../support/control-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { managerRig } from "../../support/manager-rig.ts";
 
 const PATH = "/swarmd/v1/images/resolve";
@@ -28,7 +29,7 @@ t.test("an image is resolved by its registry, or else by the manager", async t =
   t.same(await resolve("db"), { Found: { Image, Platforms, Volumes: ["/data"] }, Reason: "" });
   t.same(await resolve("private:1"), { Found: null, Reason: "denied" });
   t.same(pulls, [[Image, "e30="]], "only what the registry confirms is pulled");
-  t.match(await resolve(FILES), { Found: { Image: FILES, Platforms } });
+  t.match(await resolve(FILES), { Found: { Image: FILES, Platforms: exactly(Platforms) } });
   t.match(await resolve(FILES.replace("/a:", "/b:")), { Found: null });
   t.match(await resolve("shop_web:swarmd-build"), { Found: null });
   t.notMatch(engine.requests.join(), /swarmd-/, "no registry is asked for a made-up name");
@@ -48,7 +49,7 @@ t.test("an archive may lack the layers of the image in use", async t => {
     loadPushed: async () => [{ stream: "Loaded" }],
   };
   t.match((await ask("POST", PATH, { json: { Image: FILES } })).body, {
-    InUse: { Image: FILES, Layers: [DIGEST] },
+    InUse: { Image: FILES, Layers: exactly([DIGEST]) },
   });
   const load = async (base: string, skip: string): Promise<number> =>
     (await ask("POST", `/swarmd/v1/images/layers?${new URLSearchParams({ base, skip })}`)).status;

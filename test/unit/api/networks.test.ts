@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import t from "tap";
 import { noLeader } from "../../../src/control/core/errors.ts";
+import { exactly } from "../../support/exactly.ts";
 import { managerRig, message, SPEC } from "../../support/manager-rig.ts";
 import { aNode, aStatus, aTask } from "../../support/rows.ts";
 
@@ -28,7 +29,7 @@ t.test("the Engine's copy of a cluster network is shown as that network", async 
 
   t.match(
     await list(),
-    [shown, { Name: "bridge" }],
+    exactly([shown, { Name: "bridge" }]),
     "a network of the cluster and its copy in the Engine are one line",
   );
   t.match((await ask("GET", "/networks/back")).body, { ...shown, Containers: local.Containers });
@@ -48,11 +49,14 @@ t.test("the Engine's copy of a cluster network is shown as that network", async 
   const both = `{"network":{"${Id}":true},"label":{"a":true}}`;
   await ask("GET", `/containers/json?filters=${encodeURIComponent(both)}`);
   await ask("POST", `/networks/${Id}/disconnect`, { json: { Container: "c1" } });
-  t.match(asked, [
-    `/containers/json?filters={"network":["${engineId}"]}`,
-    `/containers/json?filters={"network":{"${engineId}":true},"label":{"a":true}}`,
-    `/networks/${engineId}/disconnect`,
-  ]);
+  t.match(
+    asked,
+    exactly([
+      `/containers/json?filters={"network":["${engineId}"]}`,
+      `/containers/json?filters={"network":{"${engineId}":true},"label":{"a":true}}`,
+      `/networks/${engineId}/disconnect`,
+    ]),
+  );
   const nextId = "f".repeat(64);
   engine.json("GET /networks", [{ ...local, Id: nextId }]);
   engine.on(`POST /networks/${nextId}/disconnect`, note);
@@ -87,8 +91,12 @@ t.test("the Engine's copy of a cluster network is shown as that network", async 
     ...started,
     Actor: { ID: "c1", Attributes: { name: "web.1.t" } },
   });
-  t.match(await list(), [{ Name: "bridge" }, shown], "a worker lists the networks that it knows");
-  t.match(await list('{"driver":["overlay"]}'), [shown]);
+  t.match(
+    await list(),
+    exactly([{ Name: "bridge" }, shown]),
+    "a worker lists the networks that it knows",
+  );
+  t.match(await list('{"driver":["overlay"]}'), exactly([shown]));
   t.same(await list('{"scope":["global"]}'), []);
   t.match((await ask("GET", `/networks/${Id}`)).body, { ...shown, Labels: {}, Options: {} });
 });
@@ -183,10 +191,16 @@ t.test("a network lists its containers on all nodes", async t => {
     Services: {
       web: {
         VIP: "10.0.1.2",
-        Ports: ["Target: 80, Publish: 8080"],
-        Tasks: [{ Name: "web.1.t1", EndpointIP: "10.0.1.3", Info: { "Host IP": "10.0.0.9" } }],
+        Ports: exactly(["Target: 80, Publish: 8080"]),
+        Tasks: exactly([
+          { Name: "web.1.t1", EndpointIP: "10.0.1.3", Info: { "Host IP": "10.0.0.9" } },
+        ]),
       },
-      "": { VIP: "<nil>", Ports: [], Tasks: [{ Name: "t2", EndpointIP: "10.0.1.4" }] },
+      "": {
+        VIP: "<nil>",
+        Ports: exactly([]),
+        Tasks: exactly([{ Name: "t2", EndpointIP: "10.0.1.4" }]),
+      },
     },
   });
   t.match(plain, { Labels: null });
@@ -202,10 +216,10 @@ t.test("a network lists its containers on all nodes", async t => {
   engine.json(`GET /networks/${twin.Id}`, twin);
   t.match((await ask("GET", "/networks/back?verbose=true")).body, {
     Labels: {},
-    Peers: [{ Name: "far012345678", IP: "10.0.0.9" }],
+    Peers: exactly([{ Name: "far012345678", IP: "10.0.0.9" }]),
     Services: {
-      web: { Tasks: [{ Name: "web.1.t1", EndpointID: "" }] },
-      "": { Tasks: [{ Name: "one", EndpointID: "e1" }] },
+      web: { Tasks: exactly([{ Name: "web.1.t1", EndpointID: "" }]) },
+      "": { Tasks: exactly([{ Name: "one", EndpointID: "e1" }]) },
     },
   });
 });
@@ -235,9 +249,12 @@ t.test("a task shows its networks as Docker's types have them", async t => {
     Spec: {
       IPv6Enabled: true,
       DriverConfiguration: { Name: "overlay" },
-      IPAMOptions: { Driver: { Name: "default" }, Configs: [range, { Subnet: "fd00:9::/64" }] },
+      IPAMOptions: {
+        Driver: { Name: "default" },
+        Configs: exactly([range, { Subnet: "fd00:9::/64" }]),
+      },
     },
-    IPAMOptions: { Configs: [range, { Subnet: "fd00:9::/64" }] },
+    IPAMOptions: { Configs: exactly([range, { Subnet: "fd00:9::/64" }]) },
   });
 });
 
@@ -249,7 +266,7 @@ t.test("clients that know networks without IPv4 see that the cluster's have it",
   engine.json("GET /networks", []);
   await ask("POST", "/networks/create", { json: { Name: "back", Driver: "overlay" } });
   const network = { Name: "back", EnableIPv4: true, EnableIPv6: false };
-  t.match((await ask("GET", "/networks")).body, [network]);
+  t.match((await ask("GET", "/networks")).body, exactly([network]));
   t.match((await ask("GET", "/networks/back")).body, network);
   t.match((await ask("GET", "/networks/host?scope=swarm")).body, { EnableIPv4: true });
   t.notOk("EnableIPv4" in ((await ask("GET", "/v1.46/networks/back")).body as object));
@@ -263,7 +280,7 @@ t.test("a network of the Engine itself keeps its id for clients", async t => {
   const TaskTemplate = { ContainerSpec: { Image: "app:1" }, Networks: [{ Target: host.Id }] };
   await ask("POST", "/services/create", { json: { Name: "on-host", TaskTemplate } });
   const { body } = await ask("GET", "/services/on-host");
-  t.match(body, { Spec: { TaskTemplate: { Networks: [{ Target: host.Id }] } } });
+  t.match(body, { Spec: { TaskTemplate: { Networks: exactly([{ Target: host.Id }]) } } });
 });
 
 t.test("a missing container is reported before a fault of the network", async t => {
@@ -317,7 +334,7 @@ t.test("networks of the Engine can be used while the cluster has no leader", asy
   engine.json(`DELETE /networks/${own.Id}`, {}, 204);
   engine.json("DELETE /networks/own", {}, 204);
   engine.json("POST /networks/create", { Id: own.Id }, 201);
-  t.match((await ask("GET", "/networks")).body, [own]);
+  t.match((await ask("GET", "/networks")).body, exactly([own]));
   t.match((await ask("GET", "/networks/own")).body, own);
   t.equal((await ask("POST", "/networks/create", { json: { Name: "own" } })).status, 201);
   t.equal((await ask("DELETE", "/networks/own")).status, 204);

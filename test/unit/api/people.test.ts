@@ -12,6 +12,7 @@ import { newKeyPairSync } from "../../../src/pki/keys.ts";
 import { realClock } from "../../../src/system/real.ts";
 import { apiRig, controlRig, SELF_ID } from "../../support/control-rig.ts";
 import { eventually } from "../../support/eventually.ts";
+import { exactly } from "../../support/exactly.ts";
 import { ask, FakeEngine } from "../../support/fake-engine.ts";
 import { freePort } from "../../support/raft-grpc-node.ts";
 
@@ -73,7 +74,7 @@ t.test("a person uses the API until the access is removed", async t => {
   const ada = client(await grant("ada", "admin"));
   const bob = client(await grant("bob", "admin"));
   await eventually(() => ada.ping().then(() => true), { what: "the port" });
-  t.match(await ada.get("/swarmd/v1/access"), [{ name: "ada" }, { name: "bob" }]);
+  t.match(await ada.get("/swarmd/v1/access"), exactly([{ name: "ada" }, { name: "bob" }]));
   const shell = await ada.upgrade("/exec/a/start", {});
   shell.on("error", () => undefined);
   const echoed = new Promise(resolve => shell.once("data", resolve));

@@ -8,6 +8,7 @@ import { SwarmError } from "../../../src/base/errors.ts";
 import type { LogSource } from "../../../src/control/ports.ts";
 import { apiRig, controlRig } from "../../support/control-rig.ts";
 import { eventually } from "../../support/eventually.ts";
+import { exactly } from "../../support/exactly.ts";
 import { ask } from "../../support/fake-engine.ts";
 import { managerRig, message, SPEC } from "../../support/manager-rig.ts";
 import { aService, aStatus, aTask } from "../../support/rows.ts";
@@ -246,9 +247,9 @@ t.test("requests about the cluster work without an Engine", async t => {
   // The docker command reads these for `docker node ls` and `docker stack deploy`.
   const json = { Name: "back", Driver: "overlay" };
   await ask(api.socketPath, "POST", "/networks/create", { json });
-  t.match((await ask(api.socketPath, "GET", "/networks")).body, [json]);
+  t.match((await ask(api.socketPath, "GET", "/networks")).body, exactly([json]));
   t.match((await ask(api.socketPath, "GET", "/info")).body, {
-    Warnings: [/^WARNING: Cannot connect to the Docker Engine/],
+    Warnings: exactly([/^WARNING: Cannot connect to the Docker Engine/]),
     Swarm: { LocalNodeState: "active", ControlAvailable: true },
   });
   const ping = await ask(api.socketPath, "GET", "/_ping");

@@ -8,6 +8,7 @@ import { nodeRow } from "../../../src/daemon/node/member-rows.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { NO_OFFERS, SELF_ID } from "../../support/control-rig.ts";
 import { eventually } from "../../support/eventually.ts";
+import { exactly } from "../../support/exactly.ts";
 import type { Reply } from "../../support/fake-engine.ts";
 import { managerRig, message, SPEC } from "../../support/manager-rig.ts";
 import type { MemoryStore } from "../../support/memory-store.ts";
@@ -45,7 +46,10 @@ t.test("a service can be created, read, updated and removed", async t => {
     "500 rpc error: code = Unknown desc = update out of sequence",
   );
   const list = await ask("GET", '/services?status=1&filters={"label":{"a=b":true}}');
-  t.match(list.body, [{ ServiceStatus: { RunningTasks: 0, DesiredTasks: 1, CompletedTasks: 0 } }]);
+  t.match(
+    list.body,
+    exactly([{ ServiceStatus: { RunningTasks: 0, DesiredTasks: 1, CompletedTasks: 0 } }]),
+  );
   t.same([(await ask("DELETE", "/services/web")).status], [200]);
   t.equal(message(await ask("GET", `/services/${ID}`)), `404 service ${ID} not found`);
 });
@@ -114,7 +118,7 @@ t.test("a spec is returned in Docker's form", async t => {
     },
     EndpointSpec: {
       Mode: "vip",
-      Ports: [{ Protocol: "tcp", TargetPort: 80, PublishMode: "ingress" }],
+      Ports: exactly([{ Protocol: "tcp", TargetPort: 80, PublishMode: "ingress" }]),
     },
     UpdateConfig: {
       Parallelism: 0,
@@ -164,21 +168,24 @@ t.test("tasks, nodes and the swarm have Docker's fields", async t => {
       PortStatus: {},
     },
   });
-  t.match((await ask("GET", "/tasks")).body, [{ ID: "t1" }]);
-  t.match((await ask("GET", "/nodes")).body, [
-    {
-      ID: SELF_ID,
-      Spec: { Role: "manager", Availability: "active", Labels: {} },
-      Status: { State: "ready", Addr: "10.0.0.1" },
-      ManagerStatus: { Leader: true, Reachability: "reachable", Addr: "10.0.0.1:2377" },
-    },
-  ]);
+  t.match((await ask("GET", "/tasks")).body, exactly([{ ID: "t1" }]));
+  t.match(
+    (await ask("GET", "/nodes")).body,
+    exactly([
+      {
+        ID: SELF_ID,
+        Spec: { Role: "manager", Availability: "active", Labels: {} },
+        Status: { State: "ready", Addr: "10.0.0.1" },
+        ManagerStatus: { Leader: true, Reachability: "reachable", Addr: "10.0.0.1:2377" },
+      },
+    ]),
+  );
   t.match((await ask("GET", "/swarm")).body, {
     ID: "cluster",
     Spec: { Name: "default", Orchestration: { TaskHistoryRetentionLimit: 5 } },
     JoinTokens: { Worker: "SWMTKN-1-w", Manager: "SWMTKN-1-m" },
     RootRotationInProgress: false,
-    DefaultAddrPool: ["10.0.0.0/8"],
+    DefaultAddrPool: exactly(["10.0.0.0/8"]),
   });
 });
 
@@ -197,7 +204,7 @@ t.test("a node that has just joined has its host name", async t => {
   store.put({ op: "create", table: "nodes", row: nodeRow(node) });
   const shown = { ID: "n2", Description: { Hostname: "w1" }, Status: { State: "unknown" } };
   t.match((await ask("GET", "/nodes/w1")).body, shown);
-  t.match((await ask("GET", '/nodes?filters={"name":["w1"]}')).body, [shown]);
+  t.match((await ask("GET", '/nodes?filters={"name":["w1"]}')).body, exactly([shown]));
   const description = aNode({ id: "n2" }).description;
   if (description !== null) {
     const fields = { description: { ...description, hostname: "other" } };
@@ -428,7 +435,7 @@ t.test("an image that only this manager has gets the digest of its content", asy
     status: 200,
     body: {
       Descriptor: { digest, size: 5 },
-      Platforms: [{ architecture: "amd64", os: "linux" }],
+      Platforms: exactly([{ architecture: "amd64", os: "linux" }]),
     },
   });
   t.match(await ask("GET", "/distribution/gone:1/json"), {
@@ -446,7 +453,7 @@ t.test("an image that only this manager has gets the digest of its content", asy
   const Image = `team/app:latest@${digest}`;
   const json = { Name: "web", TaskTemplate: { ContainerSpec: { Image } } };
   const { body } = await ask("POST", "/services/create", { json });
-  t.match(body, { Warnings: [`m2 has ${Image}`] });
+  t.match(body, { Warnings: exactly([`m2 has ${Image}`]) });
   engine.json("GET /distribution/team/app/json", { message: "no route" }, 500);
   for (const [Name, image, wanted] of [
     ["own", "team/app", Image],
@@ -457,7 +464,9 @@ t.test("an image that only this manager has gets the digest of its content", asy
     t.equal(storedImage(store, Name), wanted);
   }
   const taskOf = (name: string): unknown => store.view.serviceByName(name)?.spec.TaskTemplate;
-  t.match(taskOf("own"), { Placement: { Platforms: [{ Architecture: "amd64", OS: "linux" }] } });
+  t.match(taskOf("own"), {
+    Placement: { Platforms: exactly([{ Architecture: "amd64", OS: "linux" }]) },
+  });
   const before = taskOf("web");
   const again = { Name: "web", TaskTemplate: { ContainerSpec: { Image: "team/app" } } };
   const path = `/services/web/update?ownImage=true&version=${store.view.serviceByName("web")?.version}`;
@@ -554,7 +563,9 @@ t.test("the daemon looks up the digests of images for old clients", async t => {
   t.equal(await imageOf("new"), "app", "newer clients look up the digest themselves");
   engine.json("GET /distribution/gone:1/json", { message: "no route" }, 500);
   t.match(await create("1.29", "gone", "gone:1"), {
-    Warnings: [/^image gone:1 could not be accessed on a registry to record\nits digest\./],
+    Warnings: exactly([
+      /^image gone:1 could not be accessed on a registry to record\nits digest\./,
+    ]),
   });
   t.equal(await imageOf("gone"), "gone:1");
   const { Version, Spec } = (await ask("GET", "/services/gone")).body as {
@@ -562,7 +573,7 @@ t.test("the daemon looks up the digests of images for old clients", async t => {
     Spec: object;
   };
   const path = `/v1.29/services/gone/update?version=${Version.Index}`;
-  t.match((await ask("POST", path, { json: Spec })).body, { Warnings: [/gone:1/] });
+  t.match((await ask("POST", path, { json: Spec })).body, { Warnings: exactly([/gone:1/]) });
 });
 
 t.test("the answer names fields that have no effect", async t => {
@@ -572,10 +583,10 @@ t.test("the answer names fields that have no effect", async t => {
   const json = { Name: "odd", TaskTemplate: { ContainerSpec, PluginSpec: { Name: "p" } } };
   const effect = "is not supported and has no effect";
   t.match((await ask("POST", "/services/create", { json })).body, {
-    Warnings: [
+    Warnings: exactly([
       `TaskTemplate.ContainerSpec.Mounts.ClusterOptions ${effect}`,
       `TaskTemplate.PluginSpec ${effect}`,
-    ],
+    ]),
   });
 });
 

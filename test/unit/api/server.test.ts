@@ -12,6 +12,7 @@ import { listenOnSocket } from "../../../src/api/http/socket.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { EngineClient } from "../../../src/engine/engine-client.ts";
 import { apiRig, controlRig, SELF_ID } from "../../support/control-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { ask, FakeEngine } from "../../support/fake-engine.ts";
 import { managerRig, message, SPEC } from "../../support/manager-rig.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -106,7 +107,7 @@ t.test("info and version contain the Engine's fields and those of the cluster", 
       LocalNodeState: "active",
       ControlAvailable: true,
       Error: "",
-      RemoteManagers: [{ NodeID: SELF_ID, Addr: "10.0.0.1:2377" }],
+      RemoteManagers: exactly([{ NodeID: SELF_ID, Addr: "10.0.0.1:2377" }]),
       Nodes: 1,
       Managers: 1,
       Cluster: { ID: "cluster" },
@@ -116,7 +117,7 @@ t.test("info and version contain the Engine's fields and those of the cluster", 
   t.match((await ask("GET", "/version")).body, {
     ApiVersion: "1.43",
     MinAPIVersion: "1.12",
-    Components: [{ Name: "swarmd", Version: "0.1.0" }],
+    Components: exactly([{ Name: "swarmd", Version: "0.1.0" }]),
   });
   t.match((await ask("GET", "/swarmd/v1/status")).body, {
     version: "0.1.0",
@@ -132,7 +133,10 @@ t.test("the warnings say what this node cannot do", async t => {
   engine.json("GET /info", { Warnings: ["WARNING: No swap limit support"] });
   lifecycle.info = { ...lifecycle.info, warnings: ["no overlay networks on this node"] };
   t.match((await ask("GET", "/info")).body, {
-    Warnings: ["WARNING: No swap limit support", "WARNING: no overlay networks on this node"],
+    Warnings: exactly([
+      "WARNING: No swap limit support",
+      "WARNING: no overlay networks on this node",
+    ]),
   });
 });
 
@@ -227,20 +231,29 @@ t.test("init and join read Docker's requests", async t => {
   t.same([init.status, init.body], [200, SELF_ID]);
   const join = { ...listen, RemoteAddrs: ["10.0.0.2", "[fd00::1]:99", "fd00::2"], JoinToken: "x" };
   t.equal((await ask("POST", "/swarm/join", { json: join })).status, 200);
-  t.match(lifecycle.asked, [
-    [
-      "init",
-      {
-        listenAddr: "0.0.0.0:2377",
-        dataPathPort: 4789,
-        subnetSize: 24,
-        defaultAddrPool: [],
-        availability: "active",
-        spec: { Orchestration: { TaskHistoryRetentionLimit: 2 }, Raft: { ElectionTick: 10 } },
-      },
-    ],
-    ["join", { remoteAddrs: ["10.0.0.2:2377", "[fd00::1]:99", "[fd00::2]:2377"], joinToken: "x" }],
-  ]);
+  t.match(
+    lifecycle.asked,
+    exactly([
+      exactly([
+        "init",
+        {
+          listenAddr: "0.0.0.0:2377",
+          dataPathPort: 4789,
+          subnetSize: 24,
+          defaultAddrPool: exactly([]),
+          availability: "active",
+          spec: { Orchestration: { TaskHistoryRetentionLimit: 2 }, Raft: { ElectionTick: 10 } },
+        },
+      ]),
+      exactly([
+        "join",
+        {
+          remoteAddrs: exactly(["10.0.0.2:2377", "[fd00::1]:99", "[fd00::2]:2377"]),
+          joinToken: "x",
+        },
+      ]),
+    ]),
+  );
 });
 
 t.test("a manager can leave only by force", async t => {

@@ -1,4 +1,5 @@
 import t from "tap";
+import { exactly } from "../../support/exactly.ts";
 import { managerRig, SPEC } from "../../support/manager-rig.ts";
 import { aStatus, aTask } from "../../support/rows.ts";
 
@@ -12,7 +13,9 @@ t.test("clients are told what a host name does to a running service", async t =>
     const { Version } = (await ask("GET", "/services/web")).body as { Version: { Index: number } };
     return (await ask("POST", `/services/web/update?version=${Version.Index}`, { json })).body;
   };
-  t.match(await update(site("a.example.com")), { Warnings: [/^web gets new tasks, because/] });
+  t.match(await update(site("a.example.com")), {
+    Warnings: exactly([/^web gets new tasks, because/]),
+  });
   t.match(await update(site("b.example.com")), { Warnings: null }, "they are on the network now");
   const row = aTask({ id: "t", serviceId: ID, serviceName: "web", status: aStatus("running") });
   store.put({ op: "create", table: "tasks", row });

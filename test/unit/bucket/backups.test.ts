@@ -19,6 +19,7 @@ import { backupOf } from "../../../src/model/volumes/backups.ts";
 import { newDueTimesReader } from "../../../src/orchestrator/due-times.ts";
 import { volumeWarnings } from "../../../src/volumes/core/warnings.ts";
 import { DataCluster, type DataForm, dataSpec } from "../../support/data-cluster.ts";
+import { exactly } from "../../support/exactly.ts";
 import { elapse } from "../../support/virtual-run.ts";
 
 /** When the leader backs up what, and what a backup means for the tasks of its volume. */
@@ -122,9 +123,16 @@ t.test(
     sim.deploy("web", { volumes: ["uploads"] }).rest();
     lead();
     await pass(1);
-    t.match(done("backup"), [
-      { nodeId: "n1", pauseLimitMs: 5_000, volumes: [{ name: "data" }, { name: "wal" }] },
-    ]);
+    t.match(
+      done("backup"),
+      exactly([
+        {
+          nodeId: "n1",
+          pauseLimitMs: 5_000,
+          volumes: exactly([{ name: "data" }, { name: "wal" }]),
+        },
+      ]),
+    );
     t.notMatch(
       JSON.stringify(done("backup")),
       PASSWORD,
@@ -183,7 +191,10 @@ t.test("labels choose the schedule, the pause and the volumes", async t => {
   );
   lead();
   await pass(1);
-  t.match(done("backup"), [{ pauseLimitMs: 0, before: [{ service: "db", command: "dump" }] }]);
+  t.match(
+    done("backup"),
+    exactly([{ pauseLimitMs: 0, before: exactly([{ service: "db", command: "dump" }]) }]),
+  );
   t.same(
     done("backup")[0]?.volumes.map(({ name }) => name),
     ["data"],
@@ -372,7 +383,10 @@ t.test("kept data without a bucket is a note", async t => {
   const sim = new DataCluster(1).deploy("web", { volumes: ["cache"] }).rest();
   t.same(backupProblems(sim.store.view, []), []);
   sim.deploy("db", { data: "keep" }).rest();
-  t.match(backupProblems(sim.store.view, []), [{ level: "note", detail: /swarmd bucket set/ }]);
+  t.match(
+    backupProblems(sim.store.view, []),
+    exactly([{ level: "note", detail: /swarmd bucket set/ }]),
+  );
   t.same(backupProblems(world(t).sim.store.view, []), []);
 });
 
@@ -506,7 +520,10 @@ t.test("backups do not end silently when an update drops the label", async t => 
   sim.updateService("db", spec);
   await pass(2);
   t.match(warnings("keep"), "db no longer keeps or backs up volume data");
-  t.match(backupProblems(view, []), [{ level: "warning", text: "The backups of data have ended" }]);
+  t.match(
+    backupProblems(view, []),
+    exactly([{ level: "warning", text: "The backups of data have ended" }]),
+  );
   for (const Labels of [{ "swarmd.backup": "off" }, { "swarmd.data": "disposable" }]) {
     sim.updateService("db", { ...spec, Labels });
     t.same(backupProblems(view, []), []);

@@ -14,6 +14,7 @@ import { HOLD_MS } from "../../../src/model/node/backup-work.ts";
 import { BUCKET_ID } from "../../../src/model/state/bucket-rows.ts";
 import { newDueTimesReader } from "../../../src/orchestrator/due-times.ts";
 import { never } from "../../support/control-calls.ts";
+import { exactly } from "../../support/exactly.ts";
 import { ProjectCluster } from "../../support/project-cluster.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { elapse } from "../../support/virtual-run.ts";
@@ -61,7 +62,7 @@ async function backUp(...hosts: readonly Host[]) {
 
 t.test("no part resumes before all have paused, and none pauses for a slow copy", async t => {
   const parts = await backUp({}, { prepareMs: 60_000, pauseMs: 1_000 });
-  t.match(parts, [{ isTogether: true }, { isTogether: true }]);
+  t.match(parts, exactly([{ isTogether: true }, { isTogether: true }]));
   t.ok(Math.min(...parts.map(one => one.resumedMs)) >= Math.max(...parts.map(one => one.pausedMs)));
   t.ok(parts.every(({ pausedMs }) => pausedMs >= 60_000));
 });
@@ -194,7 +195,7 @@ t.test("a project's backups are put together, also from those of 0.4", async t =
   t.same(timesAt(4 * MS_PER_HOUR + 999), [4, 3.0025], "unless it is named");
   t.equal(timesAt(1), undefined);
   const { id, isForeign, ...facts } = at(2);
-  t.match(snapshotsIn([{ id, tags: tagsOf(facts) }]), [facts]);
+  t.match(snapshotsIn([{ id, tags: tagsOf(facts) }]), exactly([facts]));
 });
 
 t.test("retention keeps a release's backup, and the last one moment of a day", async t => {

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { addCommands } from "../../../cli/program.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 
 const FILE = `name: shop
 services:
@@ -90,13 +91,16 @@ t.test("a renamed service does not start beside the old one", async t => {
   const message = /shop_db would write to volume shop_data beside shop_pg/;
   t.match(await compose(t, "up -d", answers), { error: { message }, sent: { length: 0 } });
   const { sent } = await compose(t, "up -d --remove-orphans", answers);
-  t.match(sent, [{ body: { Remove: ["shop_pg"] } }]);
+  t.match(sent, exactly([{ body: { Remove: exactly(["shop_pg"]) } }]));
   t.match(JSON.stringify(sent), /"Known":\[[^\]]*"shop_pg"/, "the leader checks all others");
 });
 
 t.test("up takes numbers of replicas, and is brief without changes", async t => {
   const { sent } = await compose(t, "up -d --scale web=3 web");
-  t.match(sent, [{ body: { Services: [{}, { Mode: { Replicated: { Replicas: 3 } } }] } }]);
+  t.match(
+    sent,
+    exactly([{ body: { Services: exactly([{}, { Mode: { Replicated: { Replicas: 3 } } }]) } }]),
+  );
   const same = { [DEPLOY]: { ...PLAN, release: 0, changes: [], warnings: ["no backup"] } };
   t.match((await compose(t, "up -d", same)).out, /^Project shop.*\n {2}no backup\nNo changes\n$/);
   t.match((await compose(t, "up --dry-run", same)).out, /Cannot fail over/);
@@ -107,7 +111,7 @@ t.test("--no-deps deploys only the named services", async t => {
   const line = "--progress plain up -d --no-deps --quiet-pull --wait-timeout 60 web";
   const { sent, error } = await compose(t, line, { [STACK]: { ...STATUS, specs: [DB] } });
   t.error(error);
-  t.match(sent, [{ body: { Services: { length: 1, 0: { Name: "shop_web" } } } }]);
+  t.match(sent, exactly([{ body: { Services: { length: 1, 0: { Name: "shop_web" } } } }]));
 });
 
 t.test("config lists images and volumes, and writes JSON", async t => {

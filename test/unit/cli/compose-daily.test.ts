@@ -9,6 +9,7 @@ import { NO_RUNS } from "../../../src/control/core/releases/steps.ts";
 import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { stopped } from "../../../src/model/service/stopping.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 
 const FILE = `name: shop
 services:
@@ -79,7 +80,7 @@ t.test("stop begins with the dependents, and start with the dependencies", async
 t.test("a job runs again only if it is named", async t => {
   t.same((await compose(t, "compose restart")).changed, ["db", "web"]);
   const { updates } = await compose(t, "compose restart migrate");
-  t.match(updates, [{ Name: "shop_migrate", TaskTemplate: { ForceUpdate: 1 } }]);
+  t.match(updates, exactly([{ Name: "shop_migrate", TaskTemplate: { ForceUpdate: 1 } }]));
 });
 
 t.test("a wrong name, number or flag changes nothing", async t => {
@@ -119,7 +120,7 @@ t.test("a host that is down is named, and the rest is done", async t => {
   };
   t.match(await compose(t, "compose top", undefined, top), { out: /web +1 +m1 +httpd/, err: down });
   t.match(await compose(t, "compose stop", undefined, { "GET /tasks": [task("web", "n3")] }), {
-    changed: ["web", "db"],
+    changed: exactly(["web", "db"]),
     error: { message: /host m3 is down.*\nThese may still run/ },
   });
   const { seen, error, err } = await compose(t, "compose logs", undefined, tasks);
@@ -263,7 +264,7 @@ t.test(
     t.match(unclear.text, /restore db --at \S+:09.000Z\n.*\n.* restore db --at \S+:02.500Z$/);
     t.match(old.text, /older swarmd.* m3 is off/);
     t.same([unclear.starts, old.starts], [[], []]);
-    t.match((await restore({ rivals: [] })).starts, [/^(?!.*force=(1|true)).*ifOff/]);
+    t.match((await restore({ rivals: [] })).starts, exactly([/^(?!.*force=(1|true)).*ifOff/]));
   },
 );
 

@@ -8,6 +8,7 @@ import { addContainerCommands } from "../../../cli/commands/container.ts";
 import { addServiceReadCommands } from "../../../cli/commands/service-read.ts";
 import { faultText } from "../../../cli/errors.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { FakeEngine } from "../../support/fake-engine.ts";
 
 t.test("cp reports why the container cannot be reached", async t => {
@@ -71,7 +72,7 @@ t.test("exec takes variables as docker does", async t => {
   const { error, err } = await runProgram(daemon.socket, args, addContainerCommands);
   t.equal(error, null);
   t.match(err, /quotes, .* are part of the value, .* not in docker compose: B \(line 3\)/);
-  t.match(daemon.seen[0]?.body, { Env: ["A=file", "B='2'", "A=1", "OWN_VALUE=mine"] });
+  t.match(daemon.seen[0]?.body, { Env: exactly(["A=file", "B='2'", "A=1", "OWN_VALUE=mine"]) });
 });
 
 t.test("a date in logs --since begins in the user's own time zone", async t => {

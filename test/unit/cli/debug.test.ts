@@ -5,6 +5,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { addDebugCommand } from "../../../cli/commands/debug.ts";
 import { fakeDaemon, type Ran, runProgram } from "../../support/cli-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 
 const MARK = "mark-of-what-nobody-may-read";
 
@@ -93,20 +94,26 @@ t.test("an archive contains the faults and no secrets", async t => {
   t.equal(ran.error, null);
   t.equal(ran.err, "", "the report is complete");
   t.equal(statSync(file).mode & 0o777, 0o600);
-  t.match(JSON.parse(read("services.json")), [
-    {
-      Spec: {
-        Labels: ["the.label"],
-        TaskTemplate: {
-          ContainerSpec: { Env: ["PASSWORD"], Image: "app:1" },
-          Placement: { Constraints: ["node.labels.zone", "node.labels.disk"] },
-          LogDriver: { Name: "splunk", Options: ["splunk-token"] },
+  t.match(
+    JSON.parse(read("services.json")),
+    exactly([
+      {
+        Spec: {
+          Labels: exactly(["the.label"]),
+          TaskTemplate: {
+            ContainerSpec: { Env: exactly(["PASSWORD"]), Image: "app:1" },
+            Placement: { Constraints: exactly(["node.labels.zone", "node.labels.disk"]) },
+            LogDriver: { Name: "splunk", Options: exactly(["splunk-token"]) },
+          },
         },
       },
-    },
-  ]);
-  t.match(JSON.parse(read("tasks.json")), [{ ID: "t", Status: { Err: "no room" } }]);
-  t.match(JSON.parse(read("data-path.json")), [{ name: "net", nodes: [{ hostname: "m1" }] }]);
+    ]),
+  );
+  t.match(JSON.parse(read("tasks.json")), exactly([{ ID: "t", Status: { Err: "no room" } }]));
+  t.match(
+    JSON.parse(read("data-path.json")),
+    exactly([{ name: "net", nodes: exactly([{ hostname: "m1" }]) }]),
+  );
   t.same(JSON.parse(read("swarmd.log")), { level: "info", msg: "hello", error: "a fault" });
   const names = Object.keys(ANSWERS).length;
   const files = execFileSync("tar", ["-tzf", file], { encoding: "utf8" }).match(/\.json$/gm);

@@ -3,6 +3,7 @@ import { addEdgeCommands } from "../../../cli/commands/edge.ts";
 import type { EdgeView, SiteView } from "../../../src/model/answers/edge-view.ts";
 import type { SeenRequest } from "../../../src/model/node/edge-requests.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 
 const SITE: SiteView = {
   host: "shop.example.com",
@@ -116,5 +117,5 @@ t.test("each request is printed once, also that of a host whose clock is behind"
 t.test("without a tail, only new requests are printed", async t => {
   const { out, asked } = await followed(t, [[REQUEST], [{ ...REQUEST, atMs: 11_000 }]], "0");
   t.equal(out.split("\n").length, 2);
-  t.match(asked, [/count=1$/, /after=10000/]);
+  t.match(asked, exactly([/count=1$/, /after=10000/]));
 });

@@ -27,6 +27,7 @@ import type { VolumeView } from "../../../src/model/answers/slot-views.ts";
 import type { ContainerSpec, ServiceSpec, TaskSpec } from "../../../src/model/api/service-spec.ts";
 import { FORMER_ID_LABEL } from "../../../src/model/state/old-swarm.ts";
 import { fingerprint } from "../../../src/system/fingerprint.ts";
+import { exactly } from "../../support/exactly.ts";
 
 const META = { Version: { Index: 1 }, CreatedAt: "2026-01-01T00:00:00Z", UpdatedAt: "" };
 const NONE: Choices = { socket: null, without: [], allowEmpty: [], givenSecrets: [] };
@@ -247,9 +248,10 @@ t.test("copies differ only where they must", async t => {
   const Mounts = [{ Type: "bind", Source: "/var/run/docker.sock", Target: "/s" }] as const;
   const agent = service("agent", { Mounts });
   t.same(serviceCopy(agent, swarm({}), { socket: "engine" }), agent.Spec);
-  t.match(serviceCopy(agent, swarm({}), { socket: "swarmd" }).TaskTemplate?.ContainerSpec?.Mounts, [
-    { Source: "/run/swarmd/swarmd.sock", Target: "/s" },
-  ]);
+  t.match(
+    serviceCopy(agent, swarm({}), { socket: "swarmd" }).TaskTemplate?.ContainerSpec?.Mounts,
+    exactly([{ Source: "/run/swarmd/swarmd.sock", Target: "/s" }]),
+  );
 });
 
 t.test("a replica's node is the last one on which it ran", async t => {
@@ -269,15 +271,18 @@ t.test("a replica's node is the last one on which it ran", async t => {
     "the scheduler finds it a node",
   );
   const seen = pastTasks(withVolume("db"), [failed], { newIds, seenUntil: "2026-02" });
-  t.match(seen, [{ NodeID: "" }], "swarmd knows better where the volume is by now");
+  t.match(seen, exactly([{ NodeID: "" }]), "swarmd knows better where the volume is by now");
   t.same(
     past(task("db", 1, "a"), task("db", 1, "b", "running starting")),
     continues,
     "start-first",
   );
   t.same(past(task("db", 1, "", "running pending")), []);
-  t.match(past(failed), [{ State: "failed", Continues: false }]);
-  t.match(past(task("db", 1, "gone", "shutdown complete")), [{ NodeID: "", State: "complete" }]);
+  t.match(past(failed), exactly([{ State: "failed", Continues: false }]));
+  t.match(
+    past(task("db", 1, "gone", "shutdown complete")),
+    exactly([{ NodeID: "", State: "complete" }]),
+  );
 });
 
 t.test(

@@ -9,6 +9,7 @@ import {
   type Peer,
 } from "../../../cli/hosts/firewall.ts";
 import { type Ran, runProgram } from "../../support/cli-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 
 /** The output of `showFirewalls` with ufw 0.36.2 and firewalld 1.3.3, without the unused zones. */
 const [UFW = "", FIREWALLD = ""] = ["ufw", "firewalld"].map(name =>
@@ -28,7 +29,10 @@ t.test("ufw gets rules only for what is closed", async t => {
   ]);
   t.match(commands(UFW, "203.0.113.9").join("\n"), /^.* port 4789 .*$/, "a rule with a comment");
   t.match(commands(UFW, "10.1.0.2").join("\n"), /^.* port 2377 .*$/, "a rule for a network");
-  t.match(commands(UFW, "203.0.113.10"), [/prepend .* 2377 /, /prepend .* 4789,51820,51821 /]);
+  t.match(
+    commands(UFW, "203.0.113.10"),
+    exactly([/prepend .* 2377 /, /prepend .* 4789,51820,51821 /]),
+  );
   t.same(commands(UFW, "10.0.0.2", "203.0.113.8"), [], "the private device is open");
   t.same(commands(UFW, EVERYBODY), ["ufw allow 443/tcp"]);
   t.same(commands(UFW.replace("deny (incoming)", "allow (incoming)"), "203.0.113.8"), []);

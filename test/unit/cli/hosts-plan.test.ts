@@ -17,6 +17,7 @@ import {
 } from "../../../cli/hosts/core/plan.ts";
 import { hostWarnings, publicJoiners } from "../../../cli/hosts/core/warnings.ts";
 import { planRows } from "../../../cli/hosts/core/words.ts";
+import { exactly } from "../../support/exactly.ts";
 import { assertProperty } from "../../support/properties.ts";
 
 const NO_WISH: Wish = { managers: null, apiAddr: null, network: null, build: null };
@@ -150,25 +151,28 @@ t.test("a host joins with the address from which it reaches a manager", async t 
     ...NO_WISH,
     network: "10.9.0.0/16",
   });
-  t.match(faults, [{ host: "root@h4", cause: /no address in 10.9.0.0\/16, only 203/ }]);
+  t.match(faults, exactly([{ host: "root@h4", cause: /no address in 10.9.0.0\/16, only 203/ }]));
   t.equal(faults.length, 1, "members keep their addresses");
 });
 
 t.test("a second host is a worker, and a third makes both managers", async t => {
   const [one, two] = [member(1, true), member(2, false)];
-  t.match(plans([fresh(1), fresh(2)]), [/create the cluster/, /join as worker/]);
+  t.match(plans([fresh(1), fresh(2)]), exactly([/create the cluster/, /join as worker/]));
   t.same(plans([one, two], clusterOf(one, two)), ["nothing to do", "nothing to do"]);
   const more = plans([one, two, fresh(3)], clusterOf(one, two));
-  t.match(more, ["nothing to do", "become a manager", /join as manager/]);
+  t.match(more, exactly(["nothing to do", "become a manager", /join as manager/]));
 });
 
 t.test("workers that are not listed are promoted, unless they cannot or should not be", async t => {
   const cluster = clusterOf(member(1, true), member(2, false));
   const third = [fresh(3)];
-  t.match(planRows(planOf(third, cluster, {}), third), [
-    ["root@h3", /Debian/, /join as manager/],
-    ["h2", "(not listed)", "become a manager"],
-  ]);
+  t.match(
+    planRows(planOf(third, cluster, {}), third),
+    exactly([
+      exactly(["root@h3", /Debian/, /join as manager/]),
+      exactly(["h2", "(not listed)", "become a manager"]),
+    ]),
+  );
   const asWorker = ["install Docker Engine, install swarmd, join as worker at 10.0.0.3"];
   const nodes = cluster.nodes.map(node => ({ ...node, isUsable: node.role === "manager" }));
   t.same(plans(third, { ...cluster, nodes }), asWorker, "a worker that is down or drained");
@@ -184,10 +188,10 @@ t.test("all managers get the port for remote users, also later ones", async t =>
   t.same(plans(seen, cluster, { apiAddr }), ["nothing to do", open, "nothing to do", open]);
   const later = { ...cluster, remembered: { managers: null, apiAddr } };
   t.same(plans(seen, later), ["nothing to do", "nothing to do", "nothing to do"]);
-  t.match(plans([fresh(5)], later, { managers: 5 }), [
-    `manager at 10.0.0.5, ${open}`,
-    `become a manager, ${open}`,
-  ]);
+  t.match(
+    plans([fresh(5)], later, { managers: 5 }),
+    exactly([`manager at 10.0.0.5, ${open}`, `become a manager, ${open}`]),
+  );
 });
 
 t.test("programs that run are left alone", async t => {
@@ -198,7 +202,7 @@ t.test("programs that run are left alone", async t => {
     engine: { ...facts.engine, state: "stopped" },
     swarmd: { ...facts.swarmd, state: "", nodeId: "" },
   });
-  t.match(plans([stopped]), [/^start Docker Engine, start swarmd, create/]);
+  t.match(plans([stopped]), exactly([/^start Docker Engine, start swarmd, create/]));
 });
 
 t.test("hosts of another build are upgraded, the leader last", async t => {
@@ -244,7 +248,7 @@ t.test("a host that cannot be used is named with cause and cure, and others go o
   for (const [changes, cause, cure] of cases) {
     const seen = [one, fresh(2), fresh(3, changes)];
     const { usable, faults } = sortOut(seen, clusterOf(one), NO_WISH);
-    t.match(faults, [{ host: "root@h3", cause, cure }], String(cause));
+    t.match(faults, exactly([{ host: "root@h3", cause, cure }]), String(cause));
     t.equal(usable.length, 2);
   }
 });
@@ -304,8 +308,14 @@ t.test("facts are read from the script's lines, whatever a program prints", asyn
     clockAheadMs: 10_000,
     freeBytes: 1_024_000,
     engine: { state: "running", version: "28.0.1", isInSwarm: true },
-    addresses: [{ cidr: "10.0.0.1/24" }, { address: "10.9.0.1", cidr: "10.9.0.1/32" }],
-    swarmd: { version: "0.2.0", apiAddr: "0.0.0.0:2376", state: "", nodeId: "", managers: [] },
+    addresses: exactly([{ cidr: "10.0.0.1/24" }, { address: "10.9.0.1", cidr: "10.9.0.1/32" }]),
+    swarmd: {
+      version: "0.2.0",
+      apiAddr: "0.0.0.0:2376",
+      state: "",
+      nodeId: "",
+      managers: exactly([]),
+    },
   });
 });
 
@@ -321,7 +331,7 @@ t.test("the plan knows who joins at a public address", async t => {
 
 t.test("an Engine that is a snap gets a warning", async t => {
   const { engine } = parseFacts('engineInfo={"DockerRootDir":"/var/snap/docker/common/x"}', 0);
-  t.match(hostWarnings([member(1, true), fresh(2, { engine })]), [/root@h2 is a snap/]);
+  t.match(hostWarnings([member(1, true), fresh(2, { engine })]), exactly([/root@h2 is a snap/]));
 });
 
 t.test("an Engine with the nftables back end gets a warning", async t => {
@@ -334,7 +344,7 @@ t.test("an Engine with the nftables back end gets a warning", async t => {
   };
   t.same(warningsWith("iptables+firewalld"), []);
   for (const driver of ["nftables", "nftables+firewalld"])
-    t.match(warningsWith(driver), [/on root@h1 uses nftables.*DOCKER-USER/s]);
+    t.match(warningsWith(driver), exactly([/on root@h1 uses nftables.*DOCKER-USER/s]));
 });
 
 t.test("new hosts with a system that was not tested get one warning for each system", async t => {
@@ -358,7 +368,7 @@ t.test("an upgrade adds no host, and promotes none", async t => {
   const members = [member(1, true), member(2, false), member(3, false)];
   const [seen, cluster] = [[...members, fresh(4)], clusterOf(...members)];
   const { plan, faults } = planUpgrade(seen, cluster, "next");
-  t.match(faults, [{ host: "root@h4", cause: /no node of this cluster/ }]);
+  t.match(faults, exactly([{ host: "root@h4", cause: /no node of this cluster/ }]));
   t.same(
     planRows(plan, seen).map(row => row.at(-1)),
     ["upgrade swarmd", "upgrade swarmd", "upgrade swarmd", "skipped"],

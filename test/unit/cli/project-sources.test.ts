@@ -26,6 +26,7 @@ import { contentDigest } from "../../../src/images/content.ts";
 import { FILES_MAX_BYTES } from "../../../src/model/service/options/project-files.ts";
 import { tarEntries } from "../../../src/worker/project-files/image-reader.ts";
 import { runProgram } from "../../support/cli-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 
 function aProject(t: Test, files: Readonly<Record<string, string>>): string {
   const dir = mkdtempSync(join(tmpdir(), "swarmd project "));
@@ -100,7 +101,7 @@ t.test("the same files give the same image", async t => {
     covered: ["modules", "env", "new/cache", "link/x"],
   };
   const packed = await packFiles(source, dir, "arm64");
-  t.match(packed, { bytes: 3, leftOut: [".git"] });
+  t.match(packed, { bytes: 3, leftOut: exactly([".git"]) });
   const archive = await unpacked(await packed.archive());
   const layer = archive.get("layer.tar 644") ?? Buffer.alloc(0);
   const files = [...(await unpacked(Readable.from([layer])))].map(
@@ -118,7 +119,9 @@ t.test("the same files give the same image", async t => {
     "files/run 755=r",
   ]);
   const Layers = [`sha256:${createHash("sha256").update(layer).digest("hex")}`];
-  t.match(JSON.parse(String(archive.get("config.json 644"))), { rootfs: { diff_ids: Layers } });
+  t.match(JSON.parse(String(archive.get("config.json 644"))), {
+    rootfs: { diff_ids: exactly(Layers) },
+  });
   const Config = { Cmd: null, Env: null, Labels: null, User: "", Volumes: null, WorkingDir: "" };
   t.equal(
     packed.image,
@@ -268,7 +271,7 @@ t.test("images are built and files are packed first, and sent once", async t => 
   t.match(await up({ images: [WEB], files }), {
     error: null,
     err: "Building web\nweb | #5 0.1 step t\n",
-    lines: ["web: built, send up to 2 KiB", "./conf: send 3 B"],
+    lines: exactly(["web: built, send up to 2 KiB", "./conf: send 3 B"]),
     isEarly: false,
     ready: { [WEB.name]: ready },
     sent: { [WEB.name]: ready, "shop/conf:swarmd-files": { image: /@sha384:/ } },
@@ -276,7 +279,7 @@ t.test("images are built and files are packed first, and sent once", async t => 
   t.equal(loaded.size, 2);
   const held = new Map([["shop_web", { name: WEB.name, ready }]]);
   const again = await up({ images: [WEB], files }, { held, quiet: true });
-  t.match(again, { err: /^$/, lines: ["web: built, unchanged", "./conf: unchanged"] });
+  t.match(again, { err: /^$/, lines: exactly(["web: built, unchanged", "./conf: unchanged"]) });
   const [ownTag] = /shop_web:swarmd-build-\w+/.exec(again.calls[1] ?? "") ?? [];
   t.same(again.calls.slice(1), [
     `build --build-arg TOKEN --tag=${WEB.name} --tag=${ownTag} --tag=shop-web -- web`,
@@ -313,14 +316,14 @@ t.test("no older image replaces the one that runs", async t => {
   t.match(await deploy("always"), refused);
   t.match(await deploy("missing", running, holding("mine:1", "mine:1@sha256:b")), refused);
   t.match(await deploy("missing", { ...running, pulled: "mine:1@sha256:b" }), {
-    requests: ["mine:1@sha256:b auth"],
-    lines: [/keeps its image, as mine:1 cannot be pulled: denied/],
+    requests: exactly(["mine:1@sha256:b auth"]),
+    lines: exactly([/keeps its image, as mine:1 cannot be pulled: denied/]),
     sent: { "mine:1": running.ready },
   });
   // The digest tells the manager of this test in which year the image was built.
   const sent = (year: number): string => `shop_sent:swarmd-build@sha384:${String(year).repeat(24)}`;
   t.match(await deploy("missing", holding("mine:1", sent(2027))), {
-    lines: [/keeps its image, as mine:1 of this machine is older/],
+    lines: exactly([/keeps its image, as mine:1 of this machine is older/]),
     sent: { "mine:1": { image: sent(2027) } },
   });
   t.match(await deploy("missing", holding("nowhere:1", sent(2025))), {
@@ -328,7 +331,7 @@ t.test("no older image replaces the one that runs", async t => {
   });
   t.equal(loaded.size, 0);
   t.match(await deploy("missing", holding("mine:1", sent(2025))), {
-    lines: [/of this machine, as no registry gives it \(denied\), send/],
+    lines: exactly([/of this machine, as no registry gives it \(denied\), send/]),
   });
 });
 
@@ -337,7 +340,7 @@ t.test("images are built for the commonest architecture", async t => {
   const ran = await up({ images: [WEB] });
   t.match(ran.calls[1], /--platform=linux\/arm64 /);
   t.match(ran, {
-    lines: [/built/, "images are built for arm64, and do not run on the hosts with amd64"],
+    lines: exactly([/built/, "images are built for arm64, and do not run on the hosts with amd64"]),
   });
   t.match((await up({ images: [{ ...WEB, platform: "linux/amd64" }] })).calls[1], /=linux\/amd64 /);
 });
@@ -417,7 +420,7 @@ t.test("an image that is not built comes from its registry, or else from this ma
   t.same([...kept.requests, ...kept.calls], []);
   t.match(await up(images("db:1", "always"), { held }), {
     sent: { "db:1": { image: "db:1@sha256:d" } },
-    requests: ["db:1 auth"],
+    requests: exactly(["db:1 auth"]),
   });
   t.match(await up(images("db:1", "never")), {
     sent: { "db:1": { image: /^db:1$/ } },

@@ -8,6 +8,7 @@ import { sendImage } from "../../../cli/compose/send-image.ts";
 import { tarEntries } from "../../../src/worker/project-files/image-reader.ts";
 import { tar } from "../../lab/tar.ts";
 import { runProgram } from "../../support/cli-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 
 /** Its second layer returns at the top, where Engine 20.10 saves it as a link. */
 const LAYERS = ["base", "empty", "new", "empty"];
@@ -61,7 +62,7 @@ t.test("the layers that the manager has are left out", async t => {
 
 t.test("the whole image follows if its new layers are not enough", async t => {
   t.match(await send(t, ["base"], true), {
-    loads: ["1: 234m", "all: 1234m"],
+    loads: exactly(["1: 234m", "all: 1234m"]),
     err: /sending all layers of app:1.*no layer/,
     error: null,
   });

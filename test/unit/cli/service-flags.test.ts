@@ -5,6 +5,7 @@ import t from "tap";
 import { addServiceWriteCommands } from "../../../cli/commands/service-write.ts";
 import type { CliContext } from "../../../cli/context.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 
 const OLD_OPTION = "no-new-privileges";
 
@@ -183,8 +184,8 @@ t.test("a later value of a flag replaces an earlier one as in docker", async t =
   };
   const twice = "--env A=1 --env B=2 --env A=3 --ulimit nofile=1 --ulimit nofile=2".split(" ");
   t.match(await containerOf("create", "-d", "--no-resolve-image", ...twice, "app:1"), {
-    Env: ["A=3", "B=2"],
-    Ulimits: [{ Name: "nofile", Soft: 2, Hard: 2 }],
+    Env: exactly(["A=3", "B=2"]),
+    Ulimits: exactly([{ Name: "nofile", Soft: 2, Hard: 2 }]),
   });
   const checked = await containerOf("update", "-d", "--health-retries", "3", "web");
   t.same(checked, { Healthcheck: { Retries: 3 } }, "the image's check applies again");

@@ -12,6 +12,7 @@ import { addServiceWriteCommands } from "../../../cli/commands/service-write.ts"
 import { addStackCommands } from "../../../cli/commands/stack.ts";
 import { addSwarmCommands } from "../../../cli/commands/swarm.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 
 const KEY = "SWMKEY-1-abc";
 const SPEC = { Name: "default", Raft: { SnapshotInterval: 10_000 }, CAConfig: { ForceRotate: 2 } };
@@ -50,7 +51,9 @@ t.test("init sends the values of its flags", async t => {
     Spec: {
       CAConfig: {
         NodeCertExpiry: 48 * 3.6e12,
-        ExternalCAs: [{ Protocol: "cfssl", URL: "https://ca:1", Options: { profile: "x" } }],
+        ExternalCAs: exactly([
+          { Protocol: "cfssl", URL: "https://ca:1", Options: { profile: "x" } },
+        ]),
       },
       Dispatcher: { HeartbeatPeriod: 2e9 },
       Raft: { KeepOldSnapshots: 2, SnapshotInterval: 500 },
@@ -223,7 +226,7 @@ t.test("networks can have all options of docker", async t => {
     IPAM: {
       Driver: "default",
       Options: { a: "b" },
-      Config: [{ Subnet: "10.1.0.0/16", AuxiliaryAddresses: { r: "10.1.0.9" } }],
+      Config: exactly([{ Subnet: "10.1.0.0/16", AuxiliaryAddresses: { r: "10.1.0.9" } }]),
     },
   });
   await run("connect", "--alias", "x", "--ip", "10.1.0.7", "--link", "db:db", "n", "web");

@@ -28,6 +28,7 @@ import {
 import type { FeedObjects } from "../../../src/feed/core/objects.ts";
 import { Picture } from "../../../src/feed/core/picture.ts";
 import { runProgram } from "../../support/cli-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 
 const NOW = Date.parse("2026-01-02T03:04:05Z");
 const GIB = 2 ** 30;
@@ -129,7 +130,7 @@ t.test("a task on a host that is down does not count as running", async t => {
   const one = picture();
   one.apply({ kind: "put", type: "task", object: task("lost", { nodeId: "w2" }) });
   t.match(summary(one), /, 1 tasks running$/);
-  t.match(serviceTable(one, NOW).rows, [{ cells: ["web", "replicated", "1/2"] }]);
+  t.match(serviceTable(one, NOW).rows, exactly([{ cells: /^web,replicated,1\/2,/ }]));
 });
 
 t.test("top counts the tasks that should run as `service ls` does", async t => {
@@ -148,11 +149,14 @@ t.test("top counts the tasks that should run as `service ls` does", async t => {
   ]) {
     one.apply({ kind: "put", type: "task", object });
   }
-  t.match(serviceTable(one, NOW).rows, [
-    { ref: "agent", isBad: false, cells: ["agent", "global", "1/1"] },
-    { ref: "dump", isBad: false, cells: ["dump", "replicated-job", "0/0"] },
-    { ref: "web", isBad: true },
-  ]);
+  t.match(
+    serviceTable(one, NOW).rows,
+    exactly([
+      { ref: "agent", isBad: false, cells: /^agent,global,1\/1,/ },
+      { ref: "dump", isBad: false, cells: /^dump,replicated-job,0\/0,/ },
+      { ref: "web", isBad: true },
+    ]),
+  );
 });
 
 t.test("each step of a task is an event with a reason", async t => {
@@ -402,9 +406,10 @@ t.test("top describes a task", async t => {
   );
   t.match(details, /\nBefore +failed [^:]+:\n +non-zero exit \(1\)/);
   t.match(press(screen, { name: "escape" }, row).screen, { list: "tasks" });
-  t.match(taskDetails(one, "nosuch", { nowMs: NOW, columns: 40 }).rows, [
-    { cells: ["State", "gone"] },
-  ]);
+  t.match(
+    taskDetails(one, "nosuch", { nowMs: NOW, columns: 40 }).rows,
+    exactly([{ cells: exactly(["State", "gone"]) }]),
+  );
 });
 
 t.test("top shows the whole reason of the selected task", async t => {
@@ -495,6 +500,6 @@ t.test("top acts, and ends at once", async t => {
   });
   t.equal(error, null);
   t.equal(step, steps.length, shown);
-  t.match(sent, [{ Mode: { Replicated: { Replicas: 4 } } }]);
+  t.match(sent, exactly([{ Mode: { Replicated: { Replicas: 4 } } }]));
   t.ok(pauses <= 200, "after `q` no wait keeps the program running");
 });

@@ -7,6 +7,7 @@ import { errorMessage } from "../../../src/base/errors.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { HostRoutes } from "../../../src/model/service/host-routes.ts";
 import { type Ran, runProgram } from "../../support/cli-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { type ManagerRig, managerRig } from "../../support/manager-rig.ts";
 
 /** Deploys changed files of one stack to a manager. */
@@ -231,7 +232,7 @@ t.test("an update is sent again if only the version of the service has changed",
   const other = { Spec: { Name: "st_a", Labels: { other: "user" } } };
   t.match(
     await run(other),
-    [1, /out of sequence/],
+    exactly([1, /out of sequence/]),
     "the deployment does not overwrite the change of another client",
   );
 });

@@ -21,6 +21,7 @@ import {
   parseSize,
 } from "../../../src/model/text/quantities.ts";
 import { type Ran, runProgram } from "../../support/cli-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { assertProperty } from "../../support/properties.ts";
 import { RecordingSwarm, type SwarmWorld } from "../../support/recording-swarm.ts";
 
@@ -111,7 +112,7 @@ t.test("keys that docker's command line loses are kept", async t => {
   const create = swarm.requests.find(({ path }) => path === "/services/create");
   t.match(create?.body, {
     TaskTemplate: {
-      ContainerSpec: { OomScoreAdj: -5, Ulimits: [{ Name: "core", Soft: 0, Hard: 0 }] },
+      ContainerSpec: { OomScoreAdj: -5, Ulimits: exactly([{ Name: "core", Soft: 0, Hard: 0 }]) },
     },
   });
 });
@@ -121,7 +122,7 @@ t.test("an image can be mounted", async t => {
   const { swarm } = await deploy(t, `services: {a: {image: a, volumes: [${volume}]}}`);
   const create = swarm.requests.find(({ path }) => path === "/services/create");
   const mount = { Type: "image", Source: "b", Target: "/b", ImageOptions: { Subpath: "c" } };
-  t.match(create?.body, { TaskTemplate: { ContainerSpec: { Mounts: [mount] } } });
+  t.match(create?.body, { TaskTemplate: { ContainerSpec: { Mounts: exactly([mount]) } } });
 });
 
 const SHOP = `
@@ -139,7 +140,7 @@ t.test("network_mode makes a companion", async t => {
   t.match(body, {
     Name: "st_log",
     Labels: { "swarmd.with": "app" },
-    TaskTemplate: { Networks: [] },
+    TaskTemplate: { Networks: exactly([]) },
   });
   const refused = async (keys: string, why: RegExp): Promise<void> => {
     const other = await deploy(t, `${SHOP}  log: { image: log, ${keys} }`);
@@ -363,17 +364,20 @@ t.test("a later file replaces a port, and loses none of another protocol", async
     file("two", "'127.0.0.1:80:81', '[::1]:80:81'"),
   ];
   const loaded = await loadStackFiles({ files, verb: "config" }, deps);
-  t.match(loaded.services["a"]?.["ports"], [
-    ...[{ target: 5 }, { target: 6 }],
-    ...[
-      { published: 53, protocol: "tcp" },
-      { published: 53, protocol: "udp" },
-    ],
-    ...[
-      { target: 81, host_ip: "127.0.0.1" },
-      { target: 81, host_ip: "::1" },
-    ],
-  ]);
+  t.match(
+    loaded.services["a"]?.["ports"],
+    exactly([
+      ...[{ target: 5 }, { target: 6 }],
+      ...[
+        { published: 53, protocol: "tcp" },
+        { published: 53, protocol: "udp" },
+      ],
+      ...[
+        { target: 81, host_ip: "127.0.0.1" },
+        { target: 81, host_ip: "::1" },
+      ],
+    ]),
+  );
 });
 
 t.test("limits of a service apply to its deployment", async t => {
@@ -385,7 +389,7 @@ t.test("limits of a service apply to its deployment", async t => {
   t.equal(ran.error, null);
   const lines = ran.out.split("\n").map(line => line.trim());
   const limits = ['cpus: "0.5"', 'memory: "67108864"', "pids: 100", "reservations:"];
-  t.match(lines.slice(lines.indexOf("limits:") + 1), limits);
+  t.strictSame(lines.slice(lines.indexOf("limits:") + 1).slice(0, limits.length), limits);
   t.ok(lines.includes('memory: "1073741824"'), "the limit below `deploy` has priority");
   t.notMatch(ran.out, /_limit/);
   const deployed = await deploy(t, file);
@@ -519,7 +523,7 @@ t.test("!reset and !override change the values of earlier files", async t => {
     base,
     "services: {a: {ports: !override ['81:81'], deploy: !override {replicas: 1}}}",
   );
-  t.match(other["ports"], [{ published: 81 }]);
+  t.match(other["ports"], exactly([{ published: 81 }]));
   t.equal((other["ports"] as readonly unknown[]).length, 1);
   t.same(other["deploy"], { replicas: 1 });
   const alias = "x-none: &none !reset null\nservices: {a: {deploy: *none}}";
@@ -673,11 +677,11 @@ t.test("relative paths begin at the folder of the first file", async t => {
   const one = join(dir, "one.yml");
   const both = await loadStackFiles({ files: [one, "-"], verb: "config" }, deps);
   t.match(both.services, {
-    a: { volumes: [{ source: join(dir, "x") }] },
-    b: { volumes: [{ source: join(dir, "../y") }] },
+    a: { volumes: exactly([{ source: join(dir, "x") }]) },
+    b: { volumes: exactly([{ source: join(dir, "../y") }]) },
   });
   const alone = await loadStackFiles({ files: ["-"], verb: "config" }, deps);
-  t.match(alone.services, { b: { volumes: [{ source: "/y" }] } });
+  t.match(alone.services, { b: { volumes: exactly([{ source: "/y" }]) } });
 });
 
 t.test("credentials can come from a helper", async t => {

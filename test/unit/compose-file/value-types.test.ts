@@ -1,6 +1,7 @@
 import t from "tap";
 import { planServices } from "../../../cli/compose-file/core/convert-service.ts";
 import { loadStackFiles } from "../../../cli/compose-file/files.ts";
+import { exactly } from "../../support/exactly.ts";
 
 /** Returns the specs of the services, and the warnings. */
 async function planned(text: string): Promise<{ readonly specs: unknown; readonly told: string }> {
@@ -61,7 +62,7 @@ networks: {n: {attachable: "yes"}}
 t.test("swap can be without a limit", async t => {
   for (const value of ["-1", "'-1'"]) {
     const { specs } = await planned(`services: {a: {image: a, memswap_limit: ${value}}}`);
-    t.match(specs, [{ TaskTemplate: { Resources: { SwapBytes: -1 } } }]);
+    t.match(specs, exactly([{ TaskTemplate: { Resources: { SwapBytes: -1 } } }]));
   }
 });
 

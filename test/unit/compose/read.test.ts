@@ -1,5 +1,6 @@
 import t from "tap";
 import { loadStackFiles } from "../../../cli/compose-file/files.ts";
+import { exactly } from "../../support/exactly.ts";
 import { type Files, readIn, writeProject } from "../../support/project-files.ts";
 
 const APP = "services:\n  app:\n    image: app:$TAG\n";
@@ -17,8 +18,8 @@ t.test("the files that were read are listed", async t => {
   t.has(await readIn(directory, { told }), {
     name: "shop",
     directory,
-    files: ["compose.yaml", "compose.override.yaml", "base/b.yaml"],
-    envFiles: [".env"],
+    files: exactly(["compose.yaml", "compose.override.yaml", "base/b.yaml"]),
+    envFiles: exactly([".env"]),
   });
   t.same(told, ["Using compose.yaml, and ignoring docker-compose.yml"]);
 });
@@ -59,7 +60,7 @@ t.test("named services bring their profiles and dependencies, and nothing else",
 t.test("lost parts of a command, and unset variables, are named", async t => {
   const told: string[] = [];
   await readIn(writeProject(t, { "compose.yaml": `${APP}    command: a $TAG && b` }), { told });
-  t.match(told, [/^The variable TAG is not set/, /^service app: command ends at &&/]);
+  t.match(told, exactly([/^The variable TAG is not set/, /^service app: command ends at &&/]));
   t.equal(told.length, 2);
 });
 
@@ -142,7 +143,11 @@ t.test("a stack names what only a project does", async t => {
   t.equal(services["app"]?.["image"], "app:1");
   t.match(
     told.filter(line => line.includes("swarmd compose up")),
-    [/does not support build\./, /does not send conf, \.\.\/data:/, /\.env, which sets TAG\./],
+    exactly([
+      /does not support build\./,
+      /does not send conf, \.\.\/data:/,
+      /\.env, which sets TAG\./,
+    ]),
   );
 });
 
@@ -165,10 +170,13 @@ t.test("a stack names the services that mount the Engine's socket", async t => {
       warn: line => void told.push(line),
     },
   );
-  t.match(told.sort(), [
-    `A stack does not send ${cwd}: each host`,
-    /^Service cron mounts docker\.sock, .* \/run\/swarmd\/swarmd\.sock:\/d\.sock$/,
-    /^Service proxy mounts docker\.sock, .* \/run\/swarmd\/swarmd\.sock:\/var\/run\/docker\.sock$/,
-  ]);
+  t.match(
+    told.sort(),
+    exactly([
+      `A stack does not send ${cwd}: each host`,
+      /^Service cron mounts docker\.sock, .* \/run\/swarmd\/swarmd\.sock:\/d\.sock$/,
+      /^Service proxy mounts docker\.sock, .* \/run\/swarmd\/swarmd\.sock:\/var\/run\/docker\.sock$/,
+    ]),
+  );
   t.equal(told.length, 3);
 });

@@ -7,6 +7,7 @@ import {
   normalizeServiceSpec,
   validateServiceSpec,
 } from "../../../src/model/validation/service.ts";
+import { exactly } from "../../support/exactly.ts";
 import {
   type Files,
   FROM_DISK,
@@ -96,14 +97,14 @@ t.test("identical builds are one image, also for a service that only names it", 
   });
   t.has(admin, {
     platform: "linux/amd64",
-    build: { flags: ["--build-context", "base=docker-image://shop/app"] },
+    build: { flags: exactly(["--build-context", "base=docker-image://shop/app"]) },
   });
   t.strictSame(pulled, { name: "other", services: ["shop_pulled"], pull: "always" });
   t.has(spec("cron"), {
     Labels: { "com.docker.stack.image": "shop_web:swarmd-build", "swarmd.compose": "true" },
     TaskTemplate: {
       ContainerSpec: { Image: `shop_web:swarmd-build${PIN}` },
-      Placement: { Platforms: PLATFORMS },
+      Placement: { Platforms: exactly(PLATFORMS) },
     },
   });
   t.same(request.Secrets, [], "a secret of a build stays on this machine");
@@ -170,10 +171,10 @@ services:
     sources.files.map(({ shown, covered }) => [shown, ...covered]),
     [["./app.ini"], ["./none"], ["./proxy.conf"], ["./site", "uploads"]],
   );
-  t.has(localData, [{ shown: "./pg", why: "it has a database" }]);
+  t.has(localData, exactly([{ shown: "./pg", why: "it has a database" }]));
   t.has(
     notes.paths.find(({ shown }) => shown === "./none"),
-    { is: "missing", services: ["proxy"] },
+    { is: "missing", services: exactly(["proxy"]) },
   );
   t.equal(spec("app").Labels?.["swarmd.data"], "keep");
   t.equal(spec("static").Labels?.["swarmd.data"], undefined);
@@ -200,7 +201,7 @@ t.test(
       "volume shop_app-app-node-modules-1 /app/node_modules",
     ]);
     t.same(mounts("proxy"), ["image shop_files/conf /conf ro"]);
-    t.has(sources.files[0], { shown: "./", covered: ["node_modules"] });
+    t.has(sources.files[0], { shown: "./", covered: exactly(["node_modules"]) });
   },
 );
 
@@ -297,7 +298,7 @@ networks: {default: {driver: bridge, internal: true}, proxy: {external: true}, l
   t.same(spec("cache").TaskTemplate?.Networks?.[0]?.Aliases, ["shop-cache-1", "cache"]);
   t.equal(spec("exporter").Labels?.["swarmd.with"], inner);
   t.equal(spec("app").Labels?.["swarmd.after"], inner);
-  t.has(request.Networks, [{ Name: "shop_default", Driver: "overlay", Internal: true }]);
+  t.has(request.Networks, exactly([{ Name: "shop_default", Driver: "overlay", Internal: true }]));
   t.same(externalNetworks, ["proxy"]);
 });
 

@@ -9,6 +9,7 @@ import { serviceSpecDto } from "../../../src/model/service/spec-json.ts";
 import { fillProjects } from "../../support/access-samples.ts";
 import { anId, aSpec, create, never, refused, update } from "../../support/control-calls.ts";
 import { type ControlRig, controlRig, SELF_ID } from "../../support/control-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { aStatus, aTask } from "../../support/rows.ts";
 import { DESCRIPTION } from "../../support/sim-node.ts";
 
@@ -374,8 +375,8 @@ t.test("people inspect a shared network, and see their own tasks on it", async t
   }
   const status = await as(rig, "view shop").client.call("network.status", { ref: "edge" }, never);
   t.match(status, {
-    services: [{ name: "shop_web" }],
-    nodes: [{ endpoints: [{ taskId: "shop_web" }] }],
+    services: exactly([{ name: "shop_web" }]),
+    nodes: exactly([{ endpoints: exactly([{ taskId: "shop_web" }]) }]),
   });
   t.notMatch(JSON.stringify(status), /blog/);
 });
@@ -408,7 +409,7 @@ t.test("a tool's image takes nothing over without Docker's socket", async t => {
   const Labels = { "swarm.cronjob.enable": "true", "swarm.cronjob.schedule": "* * * * *" };
   await create(rig, aSpec("blog_job", { Labels }));
   const jobs = await as(rig, "view blog").client.call("cron.list", { ref: "" }, never);
-  t.match(jobs, [{ note: /handled by service \(hidden\)/ }]);
+  t.match(jobs, exactly([{ note: /handled by service \(hidden\)/ }]));
 });
 
 t.test("operate can send back what it reads, and set the canary phase of updates", async t => {

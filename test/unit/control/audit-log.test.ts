@@ -3,6 +3,7 @@ import { SwarmError } from "../../../src/base/errors.ts";
 import type { LoggedRequest } from "../../../src/model/access/audit-log.ts";
 import { never } from "../../support/control-calls.ts";
 import { controlRig, SELF_ID } from "../../support/control-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { aNode } from "../../support/rows.ts";
 
 t.test(
@@ -51,10 +52,13 @@ t.test(
       [`1 ${SELF_ID}`, "2 m2", `3 ${SELF_ID}`],
     );
     t.equal(until, null);
-    t.match(silent, [
-      { host: "m3", problem: /older swarmd/ },
-      { host: "m4", problem: "the node has no session" },
-    ]);
+    t.match(
+      silent,
+      exactly([
+        { host: "m3", problem: /older swarmd/ },
+        { host: "m4", problem: "the node has no session" },
+      ]),
+    );
     t.same(asked[0], { kind: "requests", ...filter });
   },
 );

@@ -12,6 +12,7 @@ import { slotVolumeId } from "../../../src/model/volumes/slot-volumes.ts";
 import { anId, create, never, refusal } from "../../support/control-calls.ts";
 import { controlRig, SELF_ID } from "../../support/control-rig.ts";
 import { type DataForm, dataSpec } from "../../support/data-cluster.ts";
+import { exactly } from "../../support/exactly.ts";
 import { aNode, aStatus, aTask } from "../../support/rows.ts";
 
 /** What the operations of the bucket refuse, and where a restore goes. */
@@ -160,7 +161,11 @@ t.test("after the loss of a host, all volumes of the service go to one node", as
     never,
     rig.warn,
   );
-  t.match(plan, { to: "w2", silentHosts: ["w1"], volumes: [{ name: "data" }, { name: "wal" }] });
+  t.match(plan, {
+    to: "w2",
+    silentHosts: exactly(["w1"]),
+    volumes: exactly([{ name: "data" }, { name: "wal" }]),
+  });
   t.match(rig.warnings[0], /has 1 B, and an earlier one has 100 B/);
   t.equal(rig.store.view.table("moves").size, 0);
   rig.bucket.snapshots = [aSnapshot(2, GIB)];
@@ -262,7 +267,7 @@ t.test("several volumes come back from one moment, with one move", async t => {
   };
   rig.bucket.ofWal = [aSnapshot(1)];
   t.same(await plan({}), ["data@2"]);
-  t.match(rig.warnings, [/present data stays in wal.* swarmd volume restore data,wal/]);
+  t.match(rig.warnings, exactly([/present data stays in wal.* swarmd volume restore data,wal/]));
   t.same(await plan({ others: ["wal"] }), ["data@1", "wal@1"]);
   await t.rejects(plan({ others: ["other"] }), /no service keeps both data and other/);
   rig.loseHost();
@@ -276,7 +281,10 @@ t.test("several volumes come back from one moment, with one move", async t => {
   rig.bucket.partialId = aSnapshot(2).id;
   t.same(await plan({}), ["data@1", "wal@1"], "0.3 has saved a part of the files");
   await rig.client.call("volume.restore", { ...RESTORE, force: true }, never);
-  t.match([...rig.store.view.table("moves").all()], { length: 1, 0: { names: ["data", "wal"] } });
+  t.match([...rig.store.view.table("moves").all()], {
+    length: 1,
+    0: { names: exactly(["data", "wal"]) },
+  });
 });
 
 t.test("a restore says so if a volume never had a backup", async t => {
@@ -314,7 +322,7 @@ t.test(
     const original = rig.bucket.writer;
     rig.store.put({ op: "patch", table: "bucket", id: "bucket", fields: { writer: 5 } });
     t.same([await isPausedAfterSet(), rig.bucket.writer], [true, original], "a drill");
-    t.match(rig.warnings, [/from a drill, or from this cluster's original/]);
+    t.match(rig.warnings, exactly([/from a drill, or from this cluster's original/]));
     await rig.client.call("bucket.resume", { force: true }, never);
     t.same([await isPausedAfterSet(), rig.bucket.writer], [false, 5]);
   },

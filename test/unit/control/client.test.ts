@@ -9,6 +9,7 @@ import type { LeaderTransport } from "../../../src/control/ports.ts";
 import { controlHandlers, RpcLeaderTransport } from "../../../src/control/rpc.ts";
 import type { LogMessage, LogRequest } from "../../../src/model/node/assignment.ts";
 import { type ControlRig, controlRig, SELF_ID } from "../../support/control-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { aNode } from "../../support/rows.ts";
 import { swarmEvents } from "../../support/swarm-events.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -458,10 +459,10 @@ t.test("followed logs go on with the next leader, without gaps and repetitions",
     return got;
   };
   t.equal(await outcome(clock, read()), '["old","one","two"]');
-  t.match(asked, [
-    [2, options],
-    [3, { follow: true, tail: -1, sinceMs: startMs }],
-  ]);
+  t.match(
+    asked,
+    exactly([exactly([2, options]), exactly([3, { follow: true, tail: -1, sinceMs: startMs }])]),
+  );
 });
 
 t.test("logs that are not followed end with their error", async t => {

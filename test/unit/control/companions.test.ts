@@ -4,6 +4,7 @@ import type { Change } from "../../../src/model/state/change.ts";
 import { featuresIn } from "../../../src/model/validation/state-features.ts";
 import { anId, aSpec, create, never, refused, update } from "../../support/control-calls.ts";
 import { type ControlRig, controlRig } from "../../support/control-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { aNetwork, aNode, aStatus, aTask } from "../../support/rows.ts";
 
 const WITH_APP = { "swarmd.with": "app" };
@@ -142,8 +143,8 @@ t.test("a plan places companions beside their main tasks", async t => {
   }
   const args = { id: anId(), ref: "", spec: companion(), fallbackName: "" };
   const { nodes, waiting } = await rig.client.call("service.plan", args, never);
-  t.match(nodes, [{ nodeId: "w1", kept: 0, added: 2, removed: 0 }]);
-  t.match(waiting, [{ tasks: 1, reason: "waits for app.3 to run" }]);
+  t.match(nodes, exactly([{ nodeId: "w1", kept: 0, added: 2, removed: 0 }]));
+  t.match(waiting, exactly([{ tasks: 1, reason: "waits for app.3 to run" }]));
 });
 
 t.test("managers of the first release cannot read companions", async t => {

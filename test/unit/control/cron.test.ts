@@ -11,6 +11,7 @@ import type { Change } from "../../../src/model/state/change.ts";
 import { featuresIn } from "../../../src/model/validation/state-features.ts";
 import { aSpec, create, never, refusal, refused, update } from "../../support/control-calls.ts";
 import { type ControlRig, controlRig } from "../../support/control-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { aStatus, aTask } from "../../support/rows.ts";
 import { swarmEvents } from "../../support/swarm-events.ts";
 
@@ -42,7 +43,11 @@ const serviceOf = (rig: ControlRig, id: string) => rig.store.view.table("service
 t.test("a service on a schedule starts when it is due, or by hand", async t => {
   const rig = controlRig();
   const id = await create(rig, job("backup", DAILY));
-  t.match(serviceOf(rig, id), { jobIteration: 0, jobLastExecutionMs: 0, schedule: { runs: [] } });
+  t.match(serviceOf(rig, id), {
+    jobIteration: 0,
+    jobLastExecutionMs: 0,
+    schedule: { runs: exactly([]) },
+  });
   const before = await cronJob(rig, "backup");
   t.match(before, { expression: "0 3 * * *", timezone: "UTC", last: null, note: "" });
   t.equal((before?.nextMs ?? 0) % 86_400_000, 3 * 3_600_000);
@@ -95,10 +100,10 @@ t.test("a plan shows the nodes and the time of the next run", async t => {
     return rig.client.call("service.plan", args, never);
   };
   const planned = await plan(job("backup", DAILY));
-  t.match(planned, { nodes: [{ kept: 0, added: 1, removed: 0 }], waiting: [] });
+  t.match(planned, { nodes: exactly([{ kept: 0, added: 1, removed: 0 }]), waiting: exactly([]) });
   t.match(planText(planned, (planned.nextRunMs ?? 0) - 7_200_000), /\nnext run in 2 hours\n$/);
   await create(rig, job("backup", DAILY));
-  t.match(await plan(job("backup", DAILY), "backup"), { nodes: [{ kept: 0, added: 1 }] });
+  t.match(await plan(job("backup", DAILY), "backup"), { nodes: exactly([{ kept: 0, added: 1 }]) });
   t.notOk("nextRunMs" in (await plan(job("once", {}))));
 });
 
@@ -144,7 +149,10 @@ t.test("a run that fails again and again is shown, and another one can be starte
   t.match(failing, { last: { result: "running", failing: true } });
   t.equal(failing?.note, "failed and is being retried: backup: task: non-zero exit (1)");
   await rig.client.call("cron.run", { ref: "backup" }, never);
-  t.match(serviceOf(rig, id)?.schedule, { failed: 1, runs: [{ failed: false }, { failed: true }] });
+  t.match(serviceOf(rig, id)?.schedule, {
+    failed: 1,
+    runs: exactly([{ failed: false }, { failed: true }]),
+  });
 });
 
 t.test("invalid labels of schedules are refused", async t => {

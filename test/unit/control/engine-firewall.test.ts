@@ -2,6 +2,7 @@ import t from "tap";
 import { hostProblems } from "../../../src/control/core/problems/hosts.ts";
 import { readNodeDescription } from "../../../src/model/node/node-report.ts";
 import { nodeDescription } from "../../../src/worker/docker/answers.ts";
+import { exactly } from "../../support/exactly.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aNode } from "../../support/rows.ts";
 
@@ -27,7 +28,10 @@ function linesWith(FirewallBackend: { readonly Driver: string } | null): readonl
 }
 
 t.test("an Engine with the nftables back end has a note", async t => {
-  t.match(linesWith({ Driver: "nftables" }), [/^note: .* on w1 uses nftables.*DOCKER-USER/]);
+  t.match(
+    linesWith({ Driver: "nftables" }),
+    exactly([/^note: .* on w1 uses nftables.*DOCKER-USER/]),
+  );
   t.same(linesWith({ Driver: "iptables" }), []);
   t.same(linesWith(null), []);
 });

@@ -16,6 +16,7 @@ import { ExternalCa } from "../../../src/tls/external-ca.ts";
 import { joinRequest } from "../../../src/tls/join.ts";
 import type { CaBackend, NewNode } from "../../../src/tls/ports.ts";
 import { CfsslStandIn } from "../../support/cfssl.ts";
+import { exactly } from "../../support/exactly.ts";
 import { TestCa, TestIdentitySource, testIds, testRng } from "../../support/test-ca.ts";
 
 const { signal } = new AbortController();
@@ -55,9 +56,12 @@ t.test("an external CA signs for the requested node and role", async t => {
     );
     const hosts = [`swarm-${role}`, asked.name.nodeId];
     t.match(server.requests.at(-1), {
-      hosts: role === "manager" ? [...hosts, "swarm-ca"] : hosts,
+      hosts: role === "manager" ? exactly([...hosts, "swarm-ca"]) : exactly(hosts),
       certificate_request: asked.csrPem,
-      subject: { CN: asked.name.nodeId, names: [{ OU: `swarm-${role}`, O: ca.clusterId }] },
+      subject: {
+        CN: asked.name.nodeId,
+        names: exactly([{ OU: `swarm-${role}`, O: ca.clusterId }]),
+      },
       profile: "",
     });
   }
@@ -127,7 +131,7 @@ t.test("an external CA signs the next root certificate", async t => {
   t.match(server.requests.at(-1), {
     profile: "CA",
     subject: { CN: "swarm-ca" },
-    extensions: [{ id: "2.5.29.19", critical: true, value: "30030101ff" }],
+    extensions: exactly([{ id: "2.5.29.19", critical: true, value: "30030101ff" }]),
   });
 });
 
@@ -214,7 +218,11 @@ t.test("nodes join only through the external CA if there is one", async t => {
     const joined = await join();
     t.equal(joined.identity.role, "worker");
     t.equal(server.requests.length, before + 1, "the external CA was asked");
-    t.match(cluster.nodes, [{ rootGeneration: 0 }], "the node has the generation of its root");
+    t.match(
+      cluster.nodes,
+      exactly([{ rootGeneration: 0 }]),
+      "the node has the generation of its root",
+    );
     t.equal(cluster.nodes.length, 1);
     server.answer = { status: 200, body: '{"success":false,"errors":["no"]}' };
     await t.rejects(join(), { message: /external CA at .* issued no certificate: it refused/ });

@@ -5,6 +5,7 @@ import type { EdgeView } from "../../../src/model/answers/edge-view.ts";
 import { newAccessRoot, signServer } from "../../../src/pki/access.ts";
 import { aSpec, create, never, refusal, refused, update } from "../../support/control-calls.ts";
 import { type ControlRig, controlRig } from "../../support/control-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { testRng } from "../../support/test-ca.ts";
 
 const SETTINGS = {
@@ -64,7 +65,7 @@ t.test("settings that are not given stay", async t => {
   const before = account();
   const constraints = ["node.labels.edge == true"];
   const view = await rig.client.call("edge.on", { constraints }, never);
-  t.match(view, { authority: SETTINGS.authority, constraints });
+  t.match(view, { authority: SETTINGS.authority, constraints: exactly(constraints) });
   t.equal(account(), before);
   await rig.client.call("edge.on", { authority: "https://other.example/dir" }, never);
   t.not(account(), before, "another authority gets an account with a new key");

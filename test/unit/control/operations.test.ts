@@ -13,6 +13,7 @@ import {
   user,
 } from "../../support/control-calls.ts";
 import { controlRig, SELF_ID } from "../../support/control-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { aStatus, aTask } from "../../support/rows.ts";
 
 t.test("a new service has a row and the first version of its spec", async t => {
@@ -45,7 +46,7 @@ t.test("the allocator gets only services that need addresses or ports", async t 
   await update(rig, "web", aSpec("web"));
   t.match(
     row(id),
-    { allocated: false, endpoint: { ports } },
+    { allocated: false, endpoint: { ports: exactly(ports) } },
     "the allocator has to free the ports of the old spec",
   );
   t.match(

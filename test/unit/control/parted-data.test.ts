@@ -2,6 +2,7 @@ import t from "tap";
 import { problemsOf } from "../../../src/control/core/problems/problems.ts";
 import { unmountedDirectory } from "../../../src/model/service/database-servers.ts";
 import { DataCluster, dataSpec } from "../../support/data-cluster.ts";
+import { exactly } from "../../support/exactly.ts";
 import { ProjectCluster, type ServiceForm } from "../../support/project-cluster.ts";
 
 t.test("the plan names the data that a renamed volume leaves behind", async t => {
@@ -45,5 +46,5 @@ t.test("status names a database whose kept volume is beside its directory", asyn
     return problemsOf(sim.store.view, facts).filter(({ kind }) => kind === "data");
   };
   t.same(problems("/data/16"), []);
-  t.match(problems("/other"), [{ level: "urgent", text: "db loses its database" }]);
+  t.match(problems("/other"), exactly([{ level: "urgent", text: "db loses its database" }]));
 });

@@ -9,6 +9,7 @@ import { ACCESS_FEATURE } from "../../../src/model/validation/state-features.ts"
 import { newKeyPairSync } from "../../../src/pki/keys.ts";
 import { aSpec, create, never } from "../../support/control-calls.ts";
 import { controlRig, SELF_ID } from "../../support/control-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const KNOWN = { code: "unauthenticated" };
@@ -124,7 +125,10 @@ function listening(apiAddr = "0.0.0.0:2376") {
 t.test("a person gets a certificate for a key, and may have several", async t => {
   const { add, client, store, clock } = listening();
   const first = await add("ada");
-  t.match(first, { hosts: ["tcp://10.0.0.1:2376"], rights: [{ role: "view", project: "" }] });
+  t.match(first, {
+    hosts: exactly(["tcp://10.0.0.1:2376"]),
+    rights: exactly([{ role: "view", project: "" }]),
+  });
   const certificate = new X509Certificate(first.certificatePem);
   t.equal(certificate.subject, "CN=ada");
   t.ok(certificate.verify(new X509Certificate(first.rootPem).publicKey));

@@ -6,6 +6,7 @@ import type { ServicePlan, TasksPlan } from "../../../src/model/answers/service-
 import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { anId, aSpec, create, never, refused } from "../../support/control-calls.ts";
 import { type ControlRig, controlRig, SELF_ID } from "../../support/control-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { aNode, aStatus, aTask } from "../../support/rows.ts";
 
 const GIB = 2 ** 30;
@@ -64,7 +65,7 @@ t.test("a plan of a new service changes nothing", async t => {
   const digest = rig.store.digest();
   const result = await plan(rig, replicas(4));
   t.same(counts(result), ["w1 0 2 0", "w2 0 1 0", "w3 0 1 0"]);
-  t.match(result, { service: "web", waiting: [], unfinished: false });
+  t.match(result, { service: "web", waiting: exactly([]), unfinished: false });
   t.equal(rig.store.submits, submits);
   t.equal(rig.store.digest(), digest);
 });
@@ -84,7 +85,7 @@ t.test("a drained node's tasks go elsewhere, or wait for room", async t => {
     rig.client.call("node.plan", { ref: "w1", availability }, never);
   const full = await planned("drain");
   t.same(counts(full), ["w1 0 0 1", "w2 1 0 0", "w3 1 0 0"]);
-  t.match(full.waiting, [{ tasks: 1, reason: /^no suitable node/ }]);
+  t.match(full.waiting, exactly([{ tasks: 1, reason: /^no suitable node/ }]));
   rig.store.put({ op: "create", table: "nodes", row: aNode({ id: "w4" }) });
   const free = await planned("drain");
   t.same(counts(free), ["w1 0 0 1", "w2 1 0 0", "w3 1 0 0", "w4 0 1 0"]);
@@ -124,7 +125,7 @@ t.test("a plan names the reason for tasks without a node", async t => {
   const rig = rigWithWorkers();
   const result = await plan(rig, replicas(5, reserving(5 * GIB)));
   t.same(counts(result), ["w1 0 1 0", "w2 0 1 0", "w3 0 1 0"]);
-  t.match(result.waiting, [{ tasks: 2, nodes: [] }]);
+  t.match(result.waiting, exactly([{ tasks: 2, nodes: exactly([]) }]));
   t.match(
     result.waiting[0]?.reason,
     /^no suitable node \(insufficient resources on 3 nodes.*5 GiB memory requested, at most 3 GiB free/,
@@ -148,7 +149,10 @@ t.test("a plan of a global service names the unsuitable nodes", async t => {
   const spec = aSpec("agent", { Mode: { Global: {} }, ...reserving(2 * GIB) });
   const result = await plan(rig, spec);
   t.same(counts(result), ["w1 0 1 0", "w3 0 1 0"]);
-  t.match(result.waiting, [{ tasks: 1, nodes: ["w2"], reason: /^insufficient resources/ }]);
+  t.match(
+    result.waiting,
+    exactly([{ tasks: 1, nodes: exactly(["w2"]), reason: /^insufficient resources/ }]),
+  );
   t.match(planText(result), /\n1 task \(w2\): insufficient resources/);
 });
 
@@ -166,7 +170,7 @@ t.test("a plan of an update covers all its steps", async t => {
   await running(rig, spec, ["w1", "w2", "w3"]);
   const result = await plan(rig, replicas(3, { UpdateConfig, ...reserving(6 * GIB) }), "web");
   t.same(counts(result), ["w1 0 1 1", "w2 0 1 1", "w3 0 1 1"]);
-  t.match(result, { waiting: [], unfinished: false });
+  t.match(result, { waiting: exactly([]), unfinished: false });
 });
 
 t.test("a plan says if an update cannot finish", async t => {
@@ -174,7 +178,7 @@ t.test("a plan says if an update cannot finish", async t => {
   await running(rig, replicas(3), ["w1", "w2", "w3"]);
   const result = await plan(rig, replicas(3, reserving(64 * GIB, "2")), "web");
   t.same(counts(result), ["w1 0 0 1", "w2 1 0 0", "w3 1 0 0"]);
-  t.match(result, { unfinished: true, waiting: [{ tasks: 1 }] });
+  t.match(result, { unfinished: true, waiting: exactly([{ tasks: 1 }]) });
   t.match(planText(result), /the update would not continue until these tasks have a node\n$/);
 });
 
@@ -214,5 +218,5 @@ t.test("a plan considers the waiting tasks of other services", async t => {
   rig.store.put({ op: "create", table: "tasks", row });
   const result = await plan(rig, replicas(3, reserving(8 * GIB)));
   t.equal(result.nodes.length, 2);
-  t.match(result.waiting, [{ tasks: 1 }]);
+  t.match(result.waiting, exactly([{ tasks: 1 }]));
 });

@@ -17,6 +17,7 @@ import { ENGINE_LOST_TEXT } from "../../../src/worker/core/task-machine.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 import { aSpec } from "../../support/control-calls.ts";
 import { DataCluster } from "../../support/data-cluster.ts";
+import { exactly } from "../../support/exactly.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -137,7 +138,10 @@ t.test(
     t.same(waiting.after(1.9).lines(), ["note: web has 0 of 1 task: no room"]);
     t.same(waiting.after(0.1).lines(), ["urgent: web has 0 of 1 task: no room"]);
     const unready = aStatus("running", { health: "notReady", err: "answered 503" });
-    t.match(new Cluster().add({ status: unready }).after(2).lines(), [/^urgent: .*answered 503$/]);
+    t.match(
+      new Cluster().add({ status: unready }).after(2).lines(),
+      exactly([/^urgent: .*answered 503$/]),
+    );
     t.same(new Cluster().addFailed().after(20).lines(), [
       "urgent: web has 0 of 1 task: exit code 3",
     ]);
@@ -152,20 +156,20 @@ t.test("a crash loop", async t => {
   const denied = { status: aStatus("rejected", { err: "pull access denied" }) };
   const rejected = new Cluster().addFailed(denied).addFailed(denied).addFailed(denied);
   const pulling = { status: aStatus("preparing"), runningSinceMs: 0 };
-  t.match(rejected.add(pulling).lines(), [/denied. .* deploy again$/]);
+  t.match(rejected.add(pulling).lines(), exactly([/denied. .* deploy again$/]));
   const upFor = (minutes: number, crashedAfterMs: number): readonly string[] => {
     const cluster = new Cluster().after(5);
     const nowMs = cluster.clock.nowMs();
     for (let i = 0; i < 3; i += 1) cluster.addFailed({ runningSinceMs: nowMs - crashedAfterMs });
     return cluster.add({ runningSinceMs: nowMs }).after(minutes).lines();
   };
-  t.match(upFor(0.4, 1_000), [/keeps failing/]);
-  t.match(upFor(0.6, 1_000), [/^note/], "or has clearly outlasted those that crashed");
-  t.match(upFor(1.9, 60_000), [/keeps failing/]);
-  t.match(looping().add({ specVersion: 2 }).lines(), [/^note/], "and with an update");
-  t.match(new Cluster().addFailed().add({ fastFailures: 7 }).lines(), [/keeps failing/]);
+  t.match(upFor(0.4, 1_000), exactly([/keeps failing/]));
+  t.match(upFor(0.6, 1_000), exactly([/^note/]), "or has clearly outlasted those that crashed");
+  t.match(upFor(1.9, 60_000), exactly([/keeps failing/]));
+  t.match(looping().add({ specVersion: 2 }).lines(), exactly([/^note/]), "and with an update");
+  t.match(new Cluster().addFailed().add({ fastFailures: 7 }).lines(), exactly([/keeps failing/]));
   const spread = new Cluster().addFailed().addFailed({ slot: 2 }).addFailed({ slot: 3 }).add();
-  t.match(spread.lines(), [/^note/], "three replicas that fail once are none");
+  t.match(spread.lines(), exactly([/^note/]), "three replicas that fail once are none");
   const spec = aSpec("web", { Labels: { "swarmd.run": "started" } });
   t.same(
     new Cluster({ spec }).addFailed().after(5).lines(),
@@ -184,7 +188,7 @@ t.test("the advice of rejected tasks ends when a later one starts", async t => {
     const runningSinceMs = state === "running" ? cluster.clock.nowMs() : 0;
     return cluster.add({ status: aStatus(state), runningSinceMs, fastFailures: 3 }).lines();
   };
-  t.match(next("preparing"), [/keeps failing/]);
+  t.match(next("preparing"), exactly([/keeps failing/]));
   t.same([...next("starting"), ...next("running")], []);
 });
 
@@ -195,7 +199,10 @@ t.test("a program that exits with 0 as soon as it starts is a crash loop too", a
       cluster.addFailed({ status: aStatus("complete"), runningSinceMs });
     return cluster.add().lines();
   };
-  t.match(restarted(new Cluster(), 500), [/^urgent: web keeps failing: it exits with code 0/]);
+  t.match(
+    restarted(new Cluster(), 500),
+    exactly([/^urgent: web keeps failing: it exits with code 0/]),
+  );
   t.same(restarted(new Cluster(), 60_000), [], "a worker that ends after some work is none");
   const spec = aSpec("web");
   const TaskTemplate = { ...spec.TaskTemplate, RestartPolicy: { Delay: 60e9 } };
@@ -234,10 +241,14 @@ t.test("a step that has completed and is not restarted is not missing", async t 
   };
   t.same(ended(5_000), []);
   t.same(ended(3_600_000), []);
-  t.match(ended(86_400_000), [/^urgent: web has 0 of 1 task/], "a worker that was stopped is");
+  t.match(
+    ended(86_400_000),
+    exactly([/^urgent: web has 0 of 1 task/]),
+    "a worker that was stopped is",
+  );
   t.match(
     ended(3_600_000, { listening: [5432] }),
-    [/^urgent: web has 0 of 1 task/],
+    exactly([/^urgent: web has 0 of 1 task/]),
     "a server that was stopped is",
   );
 });
@@ -248,16 +259,22 @@ t.test("a host that is away is the cause of what its services lack", async t => 
       .add({ desiredState: "shutdown", status: aStatus("shutdown") })
       .add({ nodeId: "", status: aStatus("pending", { err: "no room" }) })
       .after(2);
-  t.match(stranded().setNode("w1", { status: DOWN }).problems(), [
-    { kind: "host", text: "Host w1 is down", detail: "heartbeat failure; short of tasks: web" },
-    { kind: "tasks", cause: "down" },
-  ]);
+  t.match(
+    stranded().setNode("w1", { status: DOWN }).problems(),
+    exactly([
+      { kind: "host", text: "Host w1 is down", detail: "heartbeat failure; short of tasks: web" },
+      { kind: "tasks", cause: "down" },
+    ]),
+  );
   t.match(stranded().setNode("w1", { status: DOWN, isHostOn: true }).problems()[0], {
     detail: "may still run",
     command: "systemctl restart swarmd",
   });
   const spec = { Role: "worker", Availability: "drain" } as const;
-  t.match(stranded().setNode("w1", { spec }).problems(), [{ kind: "tasks", cause: "drain" }]);
+  t.match(
+    stranded().setNode("w1", { spec }).problems(),
+    exactly([{ kind: "tasks", cause: "drain" }]),
+  );
   t.equal(stranded().problems()[0]?.cause, undefined);
 });
 
@@ -292,11 +309,16 @@ t.test("managers", async t => {
   ]);
   t.match(cluster.lines({ managers: managers(["m1", "m2"]) })[0], /no leader: .*managers: m1; m2/);
   t.notMatch(cluster.lines({ managers: managers(["m1", "m2"]) }).join(), "cannot lose another");
-  t.match(cluster.problems({ managers: managers([], ["m1", "m2"]) }), [
-    { level: "warning", kind: "managers", command: "swarmd node promote w1" },
-  ]);
+  t.match(
+    cluster.problems({ managers: managers([], ["m1", "m2"]) }),
+    exactly([{ level: "warning", kind: "managers", command: "swarmd node promote w1" }]),
+  );
   cluster.store.put(...["m2", "m3"].map(id => ({ op: "delete", table: "nodes", id }) as const));
-  t.match(cluster.lines({ managers: managers([], ["m1"]) }), [/^note/], "two hosts have no choice");
+  t.match(
+    cluster.lines({ managers: managers([], ["m1"]) }),
+    exactly([/^note/]),
+    "two hosts have no choice",
+  );
 });
 
 t.test("disks", async t => {
@@ -312,7 +334,7 @@ t.test("disks", async t => {
   t.same(linesWith(10 * GIB, 50), [
     "warning: The disk of w1 is almost full: 90% used, 10 GiB free",
   ]);
-  t.match(linesWith(50 * GIB, 0), [/^urgent: .*100% of its inodes/]);
+  t.match(linesWith(50 * GIB, 0), exactly([/^urgent: .*100% of its inodes/]));
 });
 
 t.test("of a manager that is away while its node is ready, the full disk is named", async t => {
@@ -321,9 +343,12 @@ t.test("of a manager that is away while its node is ready, the full disk is name
   const cluster = new Cluster()
     .add()
     .setNode("m3", { description: description && { ...description, disk } });
-  t.match(cluster.lines({ managers: managers(["m3"]) }), [
-    /^urgent: The disk of m3 .* its manager is unreachable; the cluster cannot lose another/,
-  ]);
+  t.match(
+    cluster.lines({ managers: managers(["m3"]) }),
+    exactly([
+      /^urgent: The disk of m3 .* its manager is unreachable; the cluster cannot lose another/,
+    ]),
+  );
 });
 
 t.test("a run holds up its schedule from the first skipped time until it ends", async t => {
@@ -335,9 +360,12 @@ t.test("a run holds up its schedule from the first skipped time until it ends", 
       .add()
       .lines();
   };
-  t.match(linesOf(120_000), [
-    /^warning: A run of web holds up its schedule: it began at 00:01.* 00:02.* was skipped/,
-  ]);
+  t.match(
+    linesOf(120_000),
+    exactly([
+      /^warning: A run of web holds up its schedule: it began at 00:01.* 00:02.* was skipped/,
+    ]),
+  );
   t.same(linesOf(0), [], "an earlier run has caused that");
   t.same(linesOf(120_000, 130_000), []);
 });
@@ -349,7 +377,7 @@ t.test("updates, runs and data", async t => {
       .lines();
   t.same(linesOf("paused", "why"), ["urgent: The update of web is paused: why"]);
   const automatic = completedText("rollback", rolledBackText("a crash"));
-  t.match(linesOf("rollback_completed", automatic), [/was rolled back: .*a crash$/]);
+  t.match(linesOf("rollback_completed", automatic), exactly([/was rolled back: .*a crash$/]));
   t.same(
     linesOf("rollback_completed", completedText("rollback", "manually requested rollback")),
     [],
@@ -382,7 +410,7 @@ t.test("sites, certificates and keys", async t => {
   t.same(cluster.lines({ sites: [SITE] }), ["urgent: a.test has a problem: 5xx"]);
   t.match(
     cluster.lines({ sites: [{ ...SITE, running: 0 }] }),
-    [/^note/],
+    exactly([/^note/]),
     "its service is the problem",
   );
 
@@ -391,9 +419,9 @@ t.test("sites, certificates and keys", async t => {
     const notAfterMs = nowMs + left * MS_PER_DAY;
     return { certificates: [{ nodeId, notBeforeMs: notAfterMs - days * MS_PER_DAY, notAfterMs }] };
   };
-  t.match(cluster.lines(span("", 3650, 20)), [/root certificate .* 20 days left/]);
+  t.match(cluster.lines(span("", 3650, 20)), exactly([/root certificate .* 20 days left/]));
   t.same(cluster.lines(span("w1", 90, 20)), [], "the node renews it by itself");
-  t.match(cluster.lines(span("w1", 90, 8)), [/not renewed: w1/]);
+  t.match(cluster.lines(span("w1", 90, 8)), exactly([/not renewed: w1/]));
 
   const addKey = (id: string): void => {
     const expiresAtMs = cluster.clock.nowMs() + 365 * MS_PER_DAY;
@@ -418,12 +446,15 @@ t.test("sites, certificates and keys", async t => {
 
 t.test("an Engine that does not answer is a problem of its host", async t => {
   const cluster = new Cluster().add({ status: aStatus("running", { err: ENGINE_LOST_TEXT }) });
-  t.match(cluster.lines(), [/^urgent: Docker Engine on w1 does not answer/]);
+  t.match(cluster.lines(), exactly([/^urgent: Docker Engine on w1 does not answer/]));
 
   const { description, spec } = aNode({ id: "w1" });
   const lost = description && { ...description, isEngineLost: true as const };
   const empty = new Cluster({ spec: aSpec("web", { Mode: { Replicated: { Replicas: 0 } } }) });
-  t.match(empty.setNode("w1", { description: lost }).lines(), [/^urgent: Docker Engine on w1/]);
+  t.match(
+    empty.setNode("w1", { description: lost }).lines(),
+    exactly([/^urgent: Docker Engine on w1/]),
+  );
   t.same(empty.setNode("w1", { spec: { ...spec, Availability: "drain" } }).lines(), []);
 });
 
@@ -433,7 +464,7 @@ t.test("a host that reports the need for a reboot has a note", async t => {
     needsReboot: true,
   });
   const cluster = new Cluster().add().setNode("w1", { description });
-  t.match(cluster.lines(), [/^note: Host w1 needs a reboot/]);
+  t.match(cluster.lines(), exactly([/^note: Host w1 needs a reboot/]));
 });
 
 t.test("a receiver that fails is a problem", async t => {
@@ -465,13 +496,16 @@ t.test("only the newest release of a stack counts", async t => {
 t.test("backups", async t => {
   const problemsWith = (fields: object) =>
     new Cluster().add().problems({ backups: [{ ...BACKUP, ...fields }] });
-  t.match(problemsWith({}), [{ kind: "backup", owner: "shop_db", detail: "late" }]);
-  t.match(problemsWith({ isLost: true }), [{ cause: "down" }]);
+  t.match(problemsWith({}), exactly([{ kind: "backup", owner: "shop_db", detail: "late" }]));
+  t.match(problemsWith({ isLost: true }), exactly([{ cause: "down" }]));
   t.same(problemsWith({ problem: "" }), []);
   const paused = (pauseMs: number) =>
     problemsWith({ problem: "", pauseLimitMs: 5_000, last: { atMs: 0, bytes: 1, pauseMs } });
   t.same(paused(2_500), []);
-  t.match(paused(2_600), [{ level: "note", text: /paused it for 2.6 s/, detail: /fail at 5 s/ }]);
+  t.match(
+    paused(2_600),
+    exactly([{ level: "note", text: /paused it for 2.6 s/, detail: /fail at 5 s/ }]),
+  );
 });
 
 t.test("a dead host and its services name the restore of a volume that has a backup", async t => {

@@ -21,6 +21,7 @@ import { acceptTorn, commandToRepeat } from "../../../src/model/volumes/project-
 import { type MoveStep, patchMove } from "../../../src/orchestrator/core/move-planner.ts";
 import { mayDestroy } from "../../../src/volumes/core/guard.ts";
 import { refused } from "../../support/control-calls.ts";
+import { exactly } from "../../support/exactly.ts";
 import { ProjectCluster, projectSpec, type ServiceForm } from "../../support/project-cluster.ts";
 
 /** The leader's decisions in the undo of a project. The test does the work of the nodes. */
@@ -165,7 +166,8 @@ t.test(
     t.match((await shop.history()).at(-1), /^3 rollback, deployed/);
 
     t.match(await shop.undo(), { returnsTo: 2 }, "the undo is undone");
-    t.match(shop.parts, [{ backups: [{ copyOf: /^shop_\w+\./ }] }]);
+    const fromCopy = { backups: exactly([{ copyOf: /^shop_\w+\./ }]) };
+    t.match(shop.parts, exactly([fromCopy, fromCopy]));
     const [{ toId: node = "", backups: [{ copyOf: name = "" } = {}] = [] } = {}] = shop.parts;
     t.match(
       mayDestroy(shop.store.view, { action: "remove", nodeId: node, name }),
@@ -241,16 +243,18 @@ t.test("after an order it waits for the host, and a user who gives up starts not
   t.match(await refused(cancel()), /about to end/);
   shop.setNode(second?.toId ?? "", "down", "active");
   t.same(shop.pass(60).runs(), []);
-  t.match(restoreProblems(shop.store.view), [
-    { level: "urgent", detail: /is down.*volume cancel/ },
-  ]);
+  t.match(
+    restoreProblems(shop.store.view),
+    exactly([{ level: "urgent", detail: /is down.*volume cancel/ }]),
+  );
   await cancel();
   shop.setNode(second?.toId ?? "", "ready", "active");
   shop.clock.advance(7_200_000);
   t.same(shop.pass(10).runs(), []);
-  t.match(restoreProblems(shop.store.view), [
-    { command: "swarmd compose -p shop rollback --data 1" },
-  ]);
+  t.match(
+    restoreProblems(shop.store.view),
+    exactly([{ command: "swarmd compose -p shop rollback --data 1" }]),
+  );
   t.match(await refused(shop.up(version(2))), /failed half-way.*rollback --data 1/s);
   t.match(await refused(shop.rollBack()), /failed half-way/);
   t.notOk(isAtRest(shop.store.view, "shop_db"), "such data gets no backup");
@@ -265,7 +269,11 @@ t.test("restore keeps the code, and a later rollback passes it by", async t => {
   await shop.release(2);
   t.match(await shop.undo({ to: null }), {
     returnsTo: 0,
-    notes: [/stay at release 2, but this backup is from release 1.*rollback --data 1/],
+    notes: exactly([
+      /stay at release 2, but this backup is from release 1.*rollback --data 1/,
+      /not recorded which code had run/,
+      /may lack the work of migrate/,
+    ]),
   });
   t.same(shop.fill().install().pass(20).runs(), V2);
   t.match(await shop.rollBack(), { returnsTo: 1 });
@@ -448,9 +456,10 @@ t.test("the advice after a failure half-way names the same data", async t => {
   shop.install(first && [first]).setNode(second?.toId ?? "", "down", "active");
   await shop.pass(60).call("move.cancel", { name: second?.names[0] ?? "" });
   shop.setNode(second?.toId ?? "", "ready", "active");
-  t.match(restoreProblems(shop.store.view), [
-    { command: `--data 1 --at ${new Date(atMs).toISOString()}` },
-  ]);
+  t.match(
+    restoreProblems(shop.store.view),
+    exactly([{ command: `--data 1 --at ${new Date(atMs).toISOString()}` }]),
+  );
   t.match(
     await shop.pass(10).undo({ to: 1, atMs }),
     { atMs },
@@ -525,7 +534,7 @@ t.test("a scheduled run delays the stop by two minutes, or until the user's cons
       ["remove"],
     );
     shop.busy.clear();
-    t.match(restoreProblems(shop.store.view), [{ text: /shop is stopped/ }]);
+    t.match(restoreProblems(shop.store.view), exactly([{ text: /shop is stopped/ }]));
     t.same(shop.install().pass(20).runs(), V1);
   }
 });
@@ -542,13 +551,16 @@ t.test("only a user's consent accepts mixed data, and not a stop or a removal", 
   const [first, second] = shop.fill().parts;
   shop.install(first && [first]).setNode(second?.toId ?? "", "down", "active");
   await shop.pass(60).call("move.cancel", { name: second?.names[0] ?? "" });
-  t.match(restoreProblems(shop.pass(5).store.view), [{ text: /failed half-way/ }]);
+  t.match(restoreProblems(shop.pass(5).store.view), exactly([{ text: /failed half-way/ }]));
   for (const name of Object.keys(version(1)))
     await shop.call("service.remove", { ref: `shop_${name}` });
   t.match(shop.pass(20).progress, { phase: "torn" });
   await shop.call("stack.consent", { name: "shop", mixedData: true, interruptJobs: false });
   t.match(shop.progress, { phase: "accepted" });
-  t.match(shop.store.view.table("moves").unordered(), [{ acceptedBy: "admin" }]);
+  t.match(
+    shop.store.view.table("moves").unordered(),
+    exactly([{ acceptedBy: "admin" }, { acceptedBy: "admin" }]),
+  );
 });
 
 t.test("a restore of the newest backup asks if a volume has been emptied", async t => {
@@ -632,7 +644,7 @@ t.test("a rollback to code whose migration was undone says so", async t => {
   await shop.release(2);
   await shop.undo();
   t.match(await shop.fill().install().pass(20).rollBack(2), {
-    warnings: [/may lack the work of migrate/],
+    warnings: exactly([/may lack the work of migrate/]),
   });
 });
 

@@ -14,6 +14,7 @@ import { EDGE_ID } from "../../../src/model/state/edge.ts";
 import { servicePlanner } from "../../../src/orchestrator/core/service-planner.ts";
 import { SCHEDULER_KEY, Scheduler } from "../../../src/scheduler/core/scheduler.ts";
 import { never, refused } from "../../support/control-calls.ts";
+import { exactly } from "../../support/exactly.ts";
 import { ProjectCluster, projectSpec, type ServiceForm } from "../../support/project-cluster.ts";
 import { aNetwork, aStatus } from "../../support/rows.ts";
 
@@ -52,9 +53,12 @@ t.test("a renamed service starts after the old one has ended, also in a rollback
   await cluster.up({ postgres: writer("db:2") }, { Remove: ["shop_db"] });
   t.same(cluster.pass(10).runs(), ["db db:1"]);
   const { view } = cluster.store;
-  t.match(view.tasksOfService(view.serviceByName("shop_postgres")?.id ?? ""), [
-    { status: { err: "waits for the end of shop_db, which still uses volume shop_data" } },
-  ]);
+  t.match(
+    view.tasksOfService(view.serviceByName("shop_postgres")?.id ?? ""),
+    exactly([
+      { status: { err: "waits for the end of shop_db, which still uses volume shop_data" } },
+    ]),
+  );
   cluster.changeLeader();
   t.same(cluster.pass(2).runs(), ["db db:1"]);
   cluster.busy.delete("db:1");
@@ -261,7 +265,10 @@ t.test("the plan notes data without a bucket, and a proxy that may miss the serv
     {},
     { Services: [joined("db", writer("db:1"))], isPlan: true },
   );
-  t.match(warnings, [/no backup.*swarmd bucket set/, /network proxy reads Docker's socket/]);
+  t.match(
+    warnings,
+    exactly([/no backup.*swarmd bucket set/, /network proxy reads Docker's socket/]),
+  );
   t.same((await cluster.up({ web: {} }, { isPlan: true })).warnings, []);
 });
 
@@ -317,7 +324,7 @@ t.test("a job counts from its assignment on, and a drain lets it finish", async 
   const [task] = cluster.pass(2).store.view.table("tasks").unordered();
   cluster.setNode(task?.nodeId ?? "", "ready", "drain");
   cluster.pass(5).busy.clear();
-  t.match(await cluster.pass(5).history(), [/^1 compose up, deployed/]);
+  t.match(await cluster.pass(5).history(), exactly([/^1 compose up, deployed/]));
 });
 
 for (const state of ["assigned", "accepted", "preparing", "ready"] as const) {
@@ -368,7 +375,7 @@ t.test("a job whose retry starts during the commit of a deployment is spared", a
   const cluster = new ProjectCluster();
   const { store } = cluster;
   const retry = await planOfRetry(cluster);
-  t.match(retry, [{ fields: { desiredState: "complete" } }]);
+  t.match(retry, exactly([{ fields: { desiredState: "complete" } }]));
   const submit = store.submit.bind(store);
   store.submit = (changes, signal) => {
     store.put(...retry);
@@ -421,7 +428,11 @@ for (const [how, end] of Object.entries(ENDS_OF_A_JOB)) {
       scheduler.reset(view);
       return scheduler.plan(view, SCHEDULER_KEY, { nowMs: 0, ids: NO_IDS }).changes;
     };
-    t.match(scheduled(), [{ fields: { status: { state: "assigned" } } }], "it would get one");
+    t.match(
+      scheduled(),
+      exactly([{ fields: { status: { state: "assigned" } } }]),
+      "it would get one",
+    );
     await end(cluster);
     t.same(scheduled(), []);
   });
@@ -440,7 +451,7 @@ t.test("a release does not wait for the times of a clock that was ahead", async 
   const cluster = new ProjectCluster();
   await cluster.up({ web: {} });
   cluster.pass(2).changeLeader(-3_600_000);
-  t.match(await cluster.pass(10).history(), [/^1 compose up, deployed/]);
+  t.match(await cluster.pass(10).history(), exactly([/^1 compose up, deployed/]));
 });
 
 t.test("after a clock is set back, a deadline counts from the start of the watch", async t => {

@@ -5,6 +5,7 @@ import { neededImages } from "../../../src/images/core/rights.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { STACK_LABEL } from "../../../src/model/state/stack-names.ts";
 import { refused } from "../../support/control-calls.ts";
+import { exactly } from "../../support/exactly.ts";
 import { ProjectCluster, projectSpec } from "../../support/project-cluster.ts";
 import { aNetwork, aStatus } from "../../support/rows.ts";
 
@@ -91,7 +92,7 @@ t.test(
     const cluster = await deployed();
     await cluster.up(shop("2", "2", "bad"));
     t.same(cluster.pass().started.slice(4), ["migrate:bad"]);
-    t.match(await cluster.history(), [/deployed/, /rolled back/]);
+    t.match(await cluster.history(), exactly([/deployed/, /rolled back/]));
     await cluster.up(shop("2"));
     t.same(cluster.pass().runs(), ["db db:1", "web web:2", "worker worker:2"]);
   },
@@ -104,7 +105,7 @@ t.test("a first release that fails stays, and a deployment starts it again", asy
     once: { image: "once:bad", restart: "none" as const },
   };
   await cluster.up(project);
-  t.match(await cluster.pass().history(), [/1 compose up, failed/]);
+  t.match(await cluster.pass().history(), exactly([/1 compose up, failed/]));
   t.same((await cluster.up(project)).changes, ["once: restart", "web: restart"]);
   await cluster.pass().up({ web: {} }, { Remove: ["shop_once"] });
   t.match((await cluster.pass(15).history()).at(-1), /^3 compose up, deployed/);
@@ -120,11 +121,10 @@ t.test("a service that exits with 0 is done, and no rollback repeats it", async 
     cluster.pass();
   }
   await cluster.rollBack();
-  t.match(await cluster.pass().history(), [
-    /deployed/,
-    /deployed/,
-    /3 rollback, deployed: web: image web:1$/,
-  ]);
+  t.match(
+    await cluster.pass().history(),
+    exactly([/deployed/, /deployed/, /3 rollback, deployed: web: image web:1$/]),
+  );
   t.same(
     cluster.started.filter(image => image.startsWith("step")),
     ["step:1", "step:2"],
@@ -136,7 +136,7 @@ t.test("a worker that exits with 0 at once, again and again, is not deployed", a
   await cluster.up({ worker: { image: "worker:step" } });
   await cluster.pass().up({ worker: { image: "worker:1" } });
   await cluster.pass(15).up({ worker: { image: "worker:step" } });
-  t.match(await cluster.pass(15).history(), [/failed/, /deployed/, /rolled back/]);
+  t.match(await cluster.pass(15).history(), exactly([/failed/, /deployed/, /rolled back/]));
   t.same(cluster.runs(), ["worker worker:1"]);
 });
 
@@ -147,7 +147,7 @@ t.test("a program that runs at intervals works between its runs", async t => {
     cluster.pass(15).clock.advance(300_000);
     t.same(serviceProblems(cluster.store.view, cluster.clock.nowMs()), []);
   }
-  t.match(await cluster.history(), [/deployed/, /deployed/]);
+  t.match(await cluster.history(), exactly([/deployed/, /deployed/]));
 });
 
 t.test("a service that has done its work does not run again, however long it took", async t => {
@@ -163,14 +163,14 @@ t.test("a service that has done its work does not run again, however long it too
   cluster.pass(2).clock.advance(3_600_000);
   t.match(await cluster.up(steps), { release: 0 });
   await cluster.up({ ...steps, web: {} });
-  t.match(await cluster.pass(10).history(), [/deployed/, /deployed: web: new$/]);
+  t.match(await cluster.pass(10).history(), exactly([/deployed/, /deployed: web: new$/]));
   t.equal(cluster.started.length, 3);
 });
 
 t.test("a server that exits with 0 and is not restarted has failed", async t => {
   const cluster = new ProjectCluster();
   await cluster.up({ web: { image: "step:1", restart: "on-failure", startsFirst: true } });
-  t.match(await cluster.pass(10).history(), [/^1 compose up, failed/]);
+  t.match(await cluster.pass(10).history(), exactly([/^1 compose up, failed/]));
 });
 
 t.test('restart "no" does not keep a service from leaving a drained host', async t => {
@@ -187,7 +187,10 @@ t.test("a plan warns of a secret that closes a site", async t => {
     const web = { labels: { "swarmd.host.users": "users" } };
     return (await new ProjectCluster().up({ web }, { Secrets, isPlan: true })).warnings;
   };
-  t.match(await warnings("ann:$apr1$x$y"), [/shop_web are closed, because line 1 .* has a hash/]);
+  t.match(
+    await warnings("ann:$apr1$x$y"),
+    exactly([/shop_web are closed, because line 1 .* has a hash/]),
+  );
   t.same(await warnings("ann:secret"), []);
 });
 
@@ -210,11 +213,11 @@ t.test("a stack deploy that fails stays, and nothing returns to it", async t => 
   const problems = () => releaseProblems(cluster.store.view, cluster.clock.nowMs());
   await changeOutside(cluster, "worker", "worker:bad");
   await cluster.call("stack.record", { name: "shop" });
-  t.match(await cluster.pass().history(), [/deployed/, /^2 stack deploy, failed: worker/]);
-  t.match(problems(), [{ level: "urgent" }]);
+  t.match(await cluster.pass().history(), exactly([/deployed/, /^2 stack deploy, failed: worker/]));
+  t.match(problems(), exactly([{ level: "urgent" }]));
   await cluster.up(shop("1", "bad"));
   t.same(cluster.pass().runs(), FIRST);
-  t.match(problems(), [{ level: "warning" }]);
+  t.match(problems(), exactly([{ level: "warning" }]));
   t.match(await cluster.up(shop("1")), { changes: { length: 0 } });
   cluster.pass();
   t.same(problems(), []);
@@ -231,7 +234,7 @@ t.test("a service that follows its load is ready with the replicas that it has",
   const status = await cluster
     .pass()
     .call("stack.status", { name: "shop", release: 0, withSpecs: false });
-  t.match(status.services, [{ state: "ready", text: "3/3 running" }]);
+  t.match(status.services, exactly([{ state: "ready", text: "3/3 running" }]));
 });
 
 t.test("the plan names a rule for a service that does not exist", async t => {
@@ -246,7 +249,7 @@ t.test("changes of other clients are shown, and a failure returns to them", asyn
   t.equal((await cluster.pass().history())[1], "outside: worker: image worker:hotfix");
   await cluster.up(shop("2", "bad"));
   t.same(cluster.pass().runs(), ["db db:1", "web web:1", "worker worker:hotfix"]);
-  t.match(await cluster.history(), [/^1 /, /^2 outside, deployed/, /^3 .*rolled back/]);
+  t.match(await cluster.history(), exactly([/^1 /, /^2 outside, deployed/, /^3 .*rolled back/]));
 });
 
 t.test("nothing returns to a change from outside that has not worked", async t => {
@@ -258,7 +261,7 @@ t.test("nothing returns to a change from outside that has not worked", async t =
     await changeOutside(cluster, "worker", "worker:bad");
     await cluster.pass(seconds).up(shop("1", "bad"));
     t.same(cluster.pass().runs(), FIRST);
-    t.match(await cluster.history(), [/^1 /, `2 outside, ${state}`, /^3 .*rolled back/]);
+    t.match(await cluster.history(), exactly([/^1 /, `2 outside, ${state}`, /^3 .*rolled back/]));
   }
 });
 
@@ -275,7 +278,11 @@ t.test("a failed release leaves the changes from outside that it has not touched
       cluster.store.put({ op: "taskStatus", id, status });
     await cluster.pass(1).up({ web: { ...shop("1", "bad").web, after: "" } });
     t.same(cluster.pass().runs(), ["db db:2", "web web:hotfix", "worker worker:1"]);
-    t.match(await cluster.history(), [/^1 /, `2 outside, ${state}`, /^3 .*rolled back/]);
+    const unproven = state === "failed" ? ["outside: db: image db:2; web: image web:hotfix"] : [];
+    t.match(
+      await cluster.history(),
+      exactly([/^1 /, `2 outside, ${state}`, /^3 .*rolled back/, ...unproven]),
+    );
   }
 });
 
@@ -286,7 +293,7 @@ t.test("a release does not wait for the task of a global service on a paused nod
   await up("agent:1");
   cluster.pass(10).setNode("n1", "ready", "pause");
   await up("agent:2");
-  t.match(await cluster.pass(20).history(), [/deployed/, /deployed/]);
+  t.match(await cluster.pass(20).history(), exactly([/deployed/, /deployed/]));
   t.same(cluster.runs(), ["agent agent:1", "agent agent:2", "agent agent:2"]);
 });
 
@@ -294,12 +301,15 @@ t.test("a release neither fails for a service that others broke, nor adopts it",
   const cluster = await deployed();
   await changeOutside(cluster, "worker", "worker:bad");
   await cluster.pass(15).up({ web: shop("2").web });
-  t.match(await cluster.pass(15).history(), [
-    /^1 /,
-    /^2 outside, failed/,
-    /^3 compose up, deployed/,
-    "outside: worker: image worker:bad",
-  ]);
+  t.match(
+    await cluster.pass(15).history(),
+    exactly([
+      /^1 /,
+      /^2 outside, failed/,
+      /^3 compose up, deployed/,
+      "outside: worker: image worker:bad",
+    ]),
+  );
   t.same((await cluster.rollBack()).changes, ["web: image web:1"], "a rollback undoes the release");
   t.same((await cluster.pass(15).rollBack()).changes, ["web: image web:2"], "and then itself");
   await changeOutside(cluster.pass(15), "web", "web:hotfix");
@@ -311,7 +321,10 @@ t.test("a release whose service another client changes at once was not seen work
   const cluster = await deployed();
   await cluster.up(shop("1", "bad"));
   await changeOutside(cluster, "web", "web:hotfix");
-  t.match(await cluster.pass(15).history(), [/deployed/, /^2 compose up, replaced/, /^outside/]);
+  t.match(
+    await cluster.pass(15).history(),
+    exactly([/deployed/, /^2 compose up, replaced/, /^outside/]),
+  );
   t.match(await cluster.rollBack(), { returnsTo: 1 });
 });
 
@@ -354,7 +367,10 @@ t.test("a changed secret gets a new version, and the old one returns with a roll
     return atob(secrets().get(ref?.SecretID ?? "")?.spec.Data ?? "");
   };
   await up("one");
-  t.match(await up("two"), { objects: ["secret shop_key"], changes: ["web: secrets"] });
+  t.match(await up("two"), {
+    objects: exactly(["secret shop_key"]),
+    changes: exactly(["web: secrets"]),
+  });
   t.match((await cluster.rollBack()).warnings?.join(), "secret shop_key gets its earlier content");
   t.equal(content(), "one");
   t.same((await up("one")).changes, [], "the same content restarts nothing");
@@ -376,7 +392,7 @@ t.test("services with paths of a host stay on the host that has the data", async
   cluster.paths.set(second, ["/srv/db"]).set(third, ["/srv/db"]);
   t.match(await refused(up()), /\/srv\/db has data on .* and .*constraints/);
   cluster.paths.delete(second);
-  t.match(await up(), { host: third, newPaths: [] });
+  t.match(await up(), { host: third, newPaths: exactly([]) });
   cluster.paths.clear();
   t.match(await cluster.pass().up({ db: { bind: "/srv/db" } }, { OnOneHost: ["shop_db"] }), {
     release: 0,
@@ -400,12 +416,12 @@ t.test("a volume of docker compose is taken over, unless it is in use or exists 
   cluster.strangers.set(`${third}/shop_db`, ["shop-db-1"]);
   t.match(await refused(up()), /container shop-db-1 on .* uses volume shop_db/);
   t.match(await up({ isPlan: true }), {
-    obstacles: [/container shop-db-1 on .* uses volume shop_db/],
-    changes: ["db: new"],
+    obstacles: exactly([/container shop-db-1 on .* uses volume shop_db/]),
+    changes: exactly(["db: new"]),
   });
   cluster.strangers.clear();
   t.same((await up()).volumes, { shop_db: third });
-  t.match(cluster.pass().running(serviceOf(cluster, "db").id), [{ nodeId: third }]);
+  t.match(cluster.pass().running(serviceOf(cluster, "db").id), exactly([{ nodeId: third }]));
 });
 
 t.test("a project gives a user no right that its services alone would not", async t => {
@@ -448,7 +464,7 @@ t.test("a deployment starts a server that was stopped, but no long step again", 
   }
   await cluster.pass(1).up(services);
   t.same(cluster.pass(15).runs(), ["db app:1"]);
-  t.match(await cluster.history(), [/deployed/, /deployed/]);
+  t.match(await cluster.history(), exactly([/deployed/, /deployed/]));
 });
 
 t.test("the history has who deployed which commit", async t => {

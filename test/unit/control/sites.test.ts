@@ -7,6 +7,7 @@ import { EDGE_ID } from "../../../src/model/state/edge.ts";
 import type { SiteCertificate, TaskStatus } from "../../../src/model/state/rows.ts";
 import { aSpec, create, never, refused } from "../../support/control-calls.ts";
 import { controlRig } from "../../support/control-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
 
@@ -112,7 +113,7 @@ t.test("metrics and the list of tasks have the same reason", async t => {
     `swarmd_site_up{site="${HOST}",service="shop",problem="the name has no address"} 0`,
   );
   const tasks = await rig.client.call("task.list", { filters: {} }, never);
-  t.match(tasks, [{ siteProblem: `https://${HOST}: the name has no address` }]);
+  t.match(tasks, exactly([{ siteProblem: `https://${HOST}: the name has no address` }]));
 });
 
 t.test("labels of Traefik give names when the cluster understands them", async t => {
@@ -132,7 +133,7 @@ t.test("labels of Traefik give names when the cluster understands them", async t
     rig.client.call("labels.understand", { foreign }, never);
   await rig.client.call("edge.on", { authority: "https://ca.example/dir" }, never);
   await create(rig, traefik("shop", HOST));
-  t.match(await shown(), [/^not in use: swarmd update --foreign-labels traefik$/]);
+  t.match(await shown(), exactly([/^not in use: swarmd update --foreign-labels traefik$/]));
   const { note } = await understand("traefik");
   t.match(note, /^traefik: .*for name in shop; do swarmd service update --force \$name; done$/);
   t.same(await shown(), [`${HOST} shop`, ""]);

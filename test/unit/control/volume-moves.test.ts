@@ -15,6 +15,7 @@ import { runProgram } from "../../support/cli-rig.ts";
 import { anId, create, never, refusal, refused } from "../../support/control-calls.ts";
 import { apiRig, type ControlRig, controlRig, SELF_ID } from "../../support/control-rig.ts";
 import { type DataForm, dataSpec } from "../../support/data-cluster.ts";
+import { exactly } from "../../support/exactly.ts";
 import { upgrade } from "../../support/memory-store.ts";
 import { aNode, aStatus, aTask } from "../../support/rows.ts";
 
@@ -70,7 +71,13 @@ const movesIn = ({ store }: ControlRig) => store.view.table("moves").unordered()
 t.test("a plan names size, services and pause, and starts nothing", async t => {
   const rig = await world();
   const [offer] = await rig.client.call("volume.move", { ...MOVE, to: "", isPlan: true }, never);
-  t.match(offer, { volumes: ["data"], from: "w1", to: "w2", bytes: GIB, services: ["db"] });
+  t.match(offer, {
+    volumes: exactly(["data"]),
+    from: "w1",
+    to: "w2",
+    bytes: GIB,
+    services: exactly(["db"]),
+  });
   t.ok((offer?.lastCopyMs ?? 0) > 0);
   t.same(movesIn(rig), []);
 });
@@ -94,7 +101,7 @@ t.test("a move names the old copy that it replaces, and no pause if nothing runs
   const { out } = await command(t, rig, "volume move --yes --detach data w2");
   t.equal(out, "Moving data (1 GiB) from w1 to w2. This replaces the old data of w2/data.\n");
   t.equal((await command(t, rig, "volume cancel w1/data")).error, null);
-  t.match(movesIn(rig), [{ phase: "failed" }]);
+  t.match(movesIn(rig), exactly([{ phase: "failed" }]));
 });
 
 t.test("a copy with data is named if the one in use is empty, unless a move left it", async t => {
@@ -164,7 +171,7 @@ t.test("of many requests at once one starts a move, and it can be canceled", asy
   t.equal(answers.filter(text => /is being moved/.test(text)).length, 9);
   t.match(await refusal(rig, "volume.remove", { node: "w2", name: "data" }), /is being moved/);
   t.equal(await refusal(rig, "move.cancel", { name: "data" }), "done");
-  t.match(movesIn(rig), [{ phase: "failed", message: /canceled by/ }]);
+  t.match(movesIn(rig), exactly([{ phase: "failed", message: /canceled by/ }]));
   t.match(await refusal(rig, "move.cancel", { name: "data" }), /^404/);
 });
 
@@ -217,7 +224,7 @@ t.test("another copy is not used while a node that is down may still write", asy
   rig.store.put({ op: "patch", table: "nodes", id: "w1", fields: { status } });
   t.match(await refusal(rig, "volume.use", args), /w1 is down and may still run db/);
   t.equal(await refusal(rig, "volume.use", { ...args, force: true }), "done");
-  t.match(movesIn(rig), [{ kind: "use", toId: "w2", phase: "stopping" }]);
+  t.match(movesIn(rig), exactly([{ kind: "use", toId: "w2", phase: "stopping" }]));
 });
 
 t.test(
@@ -225,13 +232,17 @@ t.test(
   async t => {
     const rig = await world({ data: "keep", volumes: ["data", "conf"] });
     const node = rig.store.view.table("nodes").get("w2");
-    t.match(node && splitWarnings(rig.store.view, ["data"], node), [
-      /^db will wait until volume conf is on node w2, too: swarmd volume move conf w2/,
-    ]);
+    t.match(
+      node && splitWarnings(rig.store.view, ["data"], node),
+      exactly([/^db will wait until volume conf is on node w2, too: swarmd volume move conf w2/]),
+    );
     t.same(node && splitWarnings(rig.store.view, ["data", "conf"], node), []);
     const status = { state: "down", message: "", addr: "" } as const;
     rig.store.put({ op: "patch", table: "nodes", id: "w1", fields: { status } });
-    t.match(node && splitWarnings(rig.store.view, ["data"], node), [/too: its host is away/]);
+    t.match(
+      node && splitWarnings(rig.store.view, ["data"], node),
+      exactly([/too: its host is away/]),
+    );
   },
 );
 
@@ -249,7 +260,7 @@ t.test("an import replaces no data of a running service", async t => {
   t.match(await refusal(rig, "volume.prepareImport", { ...args, name: "../x" }), /not a valid/);
   rig.hosts["w1"] = { volumes: [aVolume("data", { isEmpty: true })] };
   t.equal(await refusal(rig, "volume.finishImport", args), "done");
-  t.match(movesIn(rig), [{ kind: "import", needsEmpty: true }]);
+  t.match(movesIn(rig), exactly([{ kind: "import", needsEmpty: true }]));
 });
 
 t.test("a service is refused if no node can have all its kept volumes", async t => {
@@ -290,9 +301,9 @@ t.test("a node that is made active while its data moves is not drained afterward
   const rig = await world();
   await rig.client.call("node.moveData", { ref: "w1", id: "move", isPlan: false }, never);
   await command(t, rig, "node update --label-add rack=1 w1");
-  t.match(movesIn(rig), [{ drains: true }]);
+  t.match(movesIn(rig), exactly([{ drains: true }]));
   await command(t, rig, "node update --availability active w1");
-  t.match(movesIn(rig), [{ drains: false, phase: "copying" }]);
+  t.match(movesIn(rig), exactly([{ drains: false, phase: "copying" }]));
 });
 
 t.test("a drain leaves no volume behind whose users wait for a kept one", async t => {

@@ -15,6 +15,7 @@ import { featuresIn } from "../../../src/model/validation/state-features.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 import { anId, create, never, refusal, refused, update } from "../../support/control-calls.ts";
 import { type ControlRig, controlRig } from "../../support/control-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { aNode, aStatus, aTask } from "../../support/rows.ts";
 
 const Labels = { "swarmd.stateful": "true" };
@@ -67,12 +68,15 @@ t.test("a replica is released when it waits for its node", async t => {
   nodeBecomes(rig, "down");
   t.match(await release("db.1"), /node w1 is down and may still run db.1: make sure/);
   const tie = await rig.client.call("slot.get", { ref: "db.1" }, never);
-  t.match(tie, { hostname: "w1", volumes: ["data-1"], mayRun: true });
+  t.match(tie, { hostname: "w1", volumes: exactly(["data-1"]), mayRun: true });
   t.equal(await release("db.1", true), "done");
   const { view } = rig.store;
   t.equal(view.table("tasks").get("t1")?.status.state, "orphaned");
   t.equal(view.table("volumes").get("w1/data-1")?.releasedTask, "t1");
-  t.match(await rig.client.call("volume.list", {}, never), [{ name: "data-1", state: "left" }]);
+  t.match(
+    await rig.client.call("volume.list", {}, never),
+    exactly([{ name: "data-1", state: "left" }]),
+  );
 });
 
 t.test("a volume can be removed by its name, unless a replica uses it", async t => {
@@ -92,7 +96,10 @@ t.test("a volume can be removed by its name, unless a replica uses it", async t 
     fields: { pendingDelete: true },
   });
   taskEnds(rig, "shutdown");
-  t.match(await rig.client.call("volume.list", {}, never), [{ service: "db", state: "left" }]);
+  t.match(
+    await rig.client.call("volume.list", {}, never),
+    exactly([{ service: "db", state: "left" }]),
+  );
   t.same(asked, [], "removing the service removes no volume");
   t.equal(await refusal(rig, "volume.remove", args), "done");
   t.same(asked, [{ kind: "remove-volume", name: "data-1" }]);
@@ -130,13 +137,16 @@ t.test("a plan of a drain names the volumes for which replicas would wait", asyn
   const rig = await world();
   rig.store.put({ op: "create", table: "nodes", row: aNode({ id: "w2" }) });
   const plan = await rig.client.call("node.plan", { ref: "w1", availability: "drain" }, never);
-  t.match(plan.waiting, [
-    {
-      tasks: 1,
-      reason: "waits for node w1 (drained), because it has volume data-1",
-      nodes: ["w1"],
-    },
-  ]);
+  t.match(
+    plan.waiting,
+    exactly([
+      {
+        tasks: 1,
+        reason: "waits for node w1 (drained), because it has volume data-1",
+        nodes: exactly(["w1"]),
+      },
+    ]),
+  );
 });
 
 t.test(
@@ -170,7 +180,7 @@ t.test(
       },
     };
     const plan = await rig.client.call("service.plan", { ...args, spec }, never);
-    t.match(plan, { waiting: [], nodes: [{ added: 1 }] });
+    t.match(plan, { waiting: exactly([]), nodes: exactly([{ added: 1 }]) });
   },
 );
 

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import t from "tap";
 import { DaemonProgram } from "../../support/daemon-program.ts";
 import { NO_TIMEOUT } from "../../support/eventually.ts";
+import { exactly } from "../../support/exactly.ts";
 
 t.setTimeout(NO_TIMEOUT);
 
@@ -12,7 +13,11 @@ t.test("SIGUSR1 logs a report, and opens no debugger", async t => {
   daemon.signal("SIGUSR1");
   const report = await daemon.logged("process report");
   t.match(report["handles"], { [`pipe ${daemon.socketPath}`]: 1 });
-  t.match(report, { heap: { usedMemory: Number }, usage: { rss: Number }, stack: [String] });
+  t.match(report, {
+    heap: { usedMemory: Number },
+    usage: { rss: Number },
+    stack: /at processReport /,
+  });
   t.notMatch(JSON.stringify(report), /PATH/, "the report contains no environment variables");
   t.notMatch(daemon.log, /Debugger/);
 });
@@ -29,7 +34,7 @@ t.test("SIGHUP reads the settings again", async t => {
   daemon.writeSettings({ "log-level": "warn", "raft-tick-ms": 200 });
   daemon.signal("SIGHUP");
   t.match(await daemon.logged("some changed settings need a restart of the daemon"), {
-    settings: ["raft-tick-ms"],
+    settings: exactly(["raft-tick-ms"]),
   });
   daemon.writeSettings({ "log-level": "debug", "node-generic-resource": ["gpu=1"] });
   daemon.signal("SIGHUP");

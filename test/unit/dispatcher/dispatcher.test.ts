@@ -21,6 +21,7 @@ import type {
 } from "../../../src/rpc/gen/swarmd/v1/dispatcher.ts";
 import { NO_LINE } from "../../../src/rpc/log-lines.ts";
 import { eventually } from "../../support/eventually.ts";
+import { exactly } from "../../support/exactly.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { assertProperty } from "../../support/properties.ts";
 import { aCluster, aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
@@ -775,10 +776,13 @@ t.test("a reader that follows gets each line once, also after a node has reconne
       body?.$case === "logSubscribe" ? [JSON.parse(body.value.subscriptionJson)] : [],
     );
   await eventually(() => asked().length === 2, { what: "the questions" });
-  t.match(asked(), [
-    { taskIds: ["t1"], options: { tail: -1, sinceMs: 6 } },
-    { taskIds: ["t2"], options },
-  ]);
+  t.match(
+    asked(),
+    exactly([
+      { taskIds: exactly(["t1"]), options: { tail: -1, sinceMs: 6 } },
+      { taskIds: exactly(["t2"]), options },
+    ]),
+  );
   for (const [at, text] of [
     ["6000001", "two"],
     ["6000002", "three"],

@@ -15,6 +15,7 @@ import type { Change } from "../../../src/model/state/change.ts";
 import type { OverlayChange } from "../../../src/model/state/overlay.ts";
 import type { TaskStatus } from "../../../src/model/state/rows.ts";
 import type { StateStore } from "../../../src/state/ports.ts";
+import { exactly } from "../../support/exactly.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { assertProperty } from "../../support/properties.ts";
 import { aService, aStatus, aTask, createService } from "../../support/rows.ts";
@@ -103,7 +104,7 @@ t.test("each node gets its few changes at once, and only its own", async t => {
   rig.store.put(assigned("t1", "n1"), assigned("t2", "n1"));
   t.same(rig.told, [{ nodeId: "n1", atMs: 0, taskIds: ["t1", "t2"] }]);
   rig.store.put(assigned("t3", "n2"));
-  t.match(rig.told[1], { nodeId: "n2", taskIds: ["t3"] });
+  t.match(rig.told[1], { nodeId: "n2", taskIds: exactly(["t3"]) });
   rig.store.put({ op: "taskStatus", id: "t1", status: aStatus("running") });
   t.equal(rig.told.length, 2, "a node is not told what it has reported itself");
 });
@@ -141,9 +142,9 @@ t.test("only the node whose message fails loses its session", async t => {
   });
   rig.store.put(assigned("t1", "n1"), assigned("t2", "n2"));
   t.ok(broken.closed);
-  t.match(rig.told, [{ nodeId: "n2", taskIds: ["t2"] }]);
+  t.match(rig.told, exactly([{ nodeId: "n2", taskIds: exactly(["t2"]) }]));
   rig.store.put(assigned("t3", "n2"));
-  t.match(rig.told[1], { taskIds: ["t3"] });
+  t.match(rig.told[1], { taskIds: exactly(["t3"]) });
 });
 
 t.test("no node gets a message after the end of the term", async t => {

@@ -20,6 +20,7 @@ import {
 } from "../../../src/model/state/task-state.ts";
 import { OverlayTable } from "../../../src/overlay/core/table.ts";
 import { eventually } from "../../support/eventually.ts";
+import { exactly } from "../../support/exactly.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { assertProperty } from "../../support/properties.ts";
 import {
@@ -173,7 +174,9 @@ t.test("a node gets only the networks of its tasks", async t => {
   const rows = n1.table.network("net1");
   t.match(
     [...(rows?.services.values() ?? [])],
-    [{ serviceId: "web", vip: "10.0.1.2", aliases: ["alias"], ports: [] }],
+    exactly([
+      { serviceId: "web", vip: "10.0.1.2", aliases: exactly(["alias"]), ports: exactly([]) },
+    ]),
   );
   t.same(n1.servers("net1"), ["10.0.1.5"]);
 
@@ -194,7 +197,13 @@ t.test("a node gets only the networks of its tasks", async t => {
   world.store.put({ op: "patch", table: "services", id: "web", fields: { pendingDelete: true } });
   t.match(
     n1.table.network("net1")?.services.get("net1/web"),
-    { name: "", aliases: [], formerNames: ["web", "alias"], vip: "", ports: [] },
+    {
+      name: "",
+      aliases: exactly([]),
+      formerNames: exactly(["web", "alias"]),
+      vip: "",
+      ports: exactly([]),
+    },
     "a removed service keeps its names for its last tasks, and no virtual address",
   );
   world.store.put({ op: "patch", table: "tasks", id: "t5", fields: { desiredState: "remove" } });
@@ -248,7 +257,7 @@ t.test("every node has the ingress network, with its ports", async t => {
   t.same(n2.table.networkIds(), ["ing"]);
   t.match(n2.table.network("ing")?.services.get("ing/web"), {
     vip: "",
-    ports: [{ protocol: "tcp", published: 8_080, target: 80 }],
+    ports: exactly([{ protocol: "tcp", published: 8_080, target: 80 }]),
   });
   const waits = { allocated: false, specVersion: 2 };
   world.store.put({ op: "patch", table: "services", id: "web", fields: waits });

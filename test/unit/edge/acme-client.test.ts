@@ -7,6 +7,7 @@ import { newKeyPairSync } from "../../../src/pki/keys.ts";
 import { realClock } from "../../../src/system/real.ts";
 import { never } from "../../support/control-calls.ts";
 import { StrictAuthority } from "../../support/edge/strict-authority.ts";
+import { exactly } from "../../support/exactly.ts";
 import { testRng } from "../../support/test-ca.ts";
 
 const HOST = "shop.example.com";
@@ -87,7 +88,7 @@ t.test("an account gets a new address, and is registered again if it was lost", 
   await client.open("b@shop.example.com", never, binding);
   t.match(authority.requests.at(-1), {
     path: "/accounts",
-    jws: { payload: { contact: ["mailto:b@shop.example.com"] } },
+    jws: { payload: { contact: exactly(["mailto:b@shop.example.com"]) } },
   });
   authority.forgetAccounts();
   authority.bindings.set("id1", secret);

@@ -4,6 +4,7 @@ import { readNodeDescription } from "../../../src/model/node/node-report.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import { aSpec, create, never } from "../../support/control-calls.ts";
 import { controlRig, SELF_ID } from "../../support/control-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 
 const LOG = `- shop.example.com > 1000 192.0.2.1 200 512 12 -- GET shop.example.com /a
 - shop.example.com > 2000 192.0.2.1 200 512 12 -- GET other.example.com /b
@@ -14,21 +15,27 @@ broken line
 
 t.test("the newest requests to one name", async t => {
   const question = { host: "shop.example.com", afterMs: 0, count: 2 };
-  t.match(readRequests(LOG, question), [
-    {
-      atMs: 3000,
-      client: "2001:db8::1",
-      method: "POST",
-      path: '/with space "%c3',
-      status: 503,
-      bytes: 217,
-      durationMs: 15_003,
-      problem: "no task accepted the connection",
-    },
-    { atMs: 4000, status: 0, durationMs: 7, problem: "the client disconnected" },
-  ]);
-  t.match(readRequests(LOG, { ...question, count: 9 }), [{ path: "/a", problem: "" }, {}, {}]);
-  t.match(readRequests(LOG, { ...question, afterMs: 3000 }), [{ path: "/c" }]);
+  t.match(
+    readRequests(LOG, question),
+    exactly([
+      {
+        atMs: 3000,
+        client: "2001:db8::1",
+        method: "POST",
+        path: '/with space "%c3',
+        status: 503,
+        bytes: 217,
+        durationMs: 15_003,
+        problem: "no task accepted the connection",
+      },
+      { atMs: 4000, status: 0, durationMs: 7, problem: "the client disconnected" },
+    ]),
+  );
+  t.match(
+    readRequests(LOG, { ...question, count: 9 }),
+    exactly([{ path: "/a", problem: "" }, {}, {}]),
+  );
+  t.match(readRequests(LOG, { ...question, afterMs: 3000 }), exactly([{ path: "/c" }]));
 });
 
 t.test("a long log is read whole, in pages that fit into an answer", async t => {

@@ -12,6 +12,7 @@ import { STACK_LABEL } from "../../../src/model/state/stack-names.ts";
 import { OWN_FEATURES } from "../../../src/model/validation/state-features.ts";
 import { aSpec, create, never, refusal, refused } from "../../support/control-calls.ts";
 import { controlRig } from "../../support/control-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
 
 const HOST = "shop.example.com";
@@ -71,7 +72,7 @@ t.test("a redirected name has an owner and a certificate, and a wildcard orders 
   const rig = await cluster();
   await rig.client.call("edge.on", { front: { noCertificates: false } }, never);
   rig.serve("shop", { "swarmd.host": `*.${HOST},${HOST}`, "swarmd.host.redirect": `www.${HOST}` });
-  t.match(rig.sent("new", `www.${HOST}`), { routes: [{ path: "", redirect: HOST }] });
+  t.match(rig.sent("new", `www.${HOST}`), { routes: exactly([{ path: "", redirect: HOST }]) });
   const rival = aSpec("blog", { Labels: { "swarmd.host": `www.${HOST}` } });
   t.match(await refused(create(rig, rival)), /belongs to service shop/);
   t.same(planOrders(rig.store.view, 0).due, [HOST, `www.${HOST}`]);
@@ -109,7 +110,7 @@ t.test("an update warns of a secret that closes the site", async t => {
   const spec = aSpec("web", { Labels: { "swarmd.host.users": "users" } });
   const rest = { fallbackName: "", registryAuth: "", registryAuthFrom: "", rollback: "" };
   t.match(await rig.client.call("service.update", { ref, version, spec, ...rest }, never), {
-    warnings: [/service web are closed, because line 1 of secret users has a hash/],
+    warnings: exactly([/service web are closed, because line 1 of secret users has a hash/]),
   });
 });
 
@@ -134,7 +135,7 @@ t.test("a stack finds its own secret by the short name, and none of another stac
     "swarmd.host": "spy.example",
     "swarmd.host.users": "blog_users",
   });
-  t.match(rig.sent("new"), { routes: [{ users: { hashes: [/:bo:b>$/] } }] });
+  t.match(rig.sent("new"), { routes: exactly([{ users: { hashes: exactly([/:bo:b>$/]) } }]) });
   t.match(rig.shown("spy.example")?.problem, /^closed/);
 });
 
@@ -174,7 +175,7 @@ t.test("the settings for a proxy in front", async t => {
   t.match(await wrong({ proxyProtocol: true }), /--proxy-protocol needs .* add --trusted/);
   await rig.client.call("edge.on", { front: { trusted: ["10.1.2.3/16", "cloudflare"] } }, never);
   const { front } = await rig.client.call("edge.on", { front: { trustedOnly: true } }, never);
-  t.match(front, { trusted: ["10.1.0.0/16", "cloudflare"], noCertificates: true });
+  t.match(front, { trusted: exactly(["10.1.0.0/16", "cloudflare"]), noCertificates: true });
   t.match(JSON.stringify(rig.sent("new", EDGE_ID)), /"10.1.0.0\/16",.*"2606:4700::\/32"/);
   t.notMatch(rig.sent("new", EDGE_ID), { isDrained: true });
   const { spec } = aNode({ id: "new" });
@@ -248,7 +249,7 @@ t.test("rules in labels of Traefik count after the labels are switched on again"
     });
   }
   await rig.client.call("labels.understand", { foreign: ["traefik"] }, never);
-  t.match(rig.sent("new"), { routes: [{ allow: ["192.0.2.7/32"] }] });
+  t.match(rig.sent("new"), { routes: exactly([{ allow: exactly(["192.0.2.7/32"]) }]) });
 });
 
 t.test("a host that loses packets keeps its visitors if the others need its data", async t => {

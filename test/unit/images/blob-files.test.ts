@@ -17,6 +17,7 @@ import {
   IntrospectionService,
 } from "../../../src/rpc/gen/containerd/introspection.ts";
 import { realClock } from "../../../src/system/real.ts";
+import { exactly } from "../../support/exactly.ts";
 import { writtenArchive } from "../../support/written-archive.ts";
 
 const LARGE = Buffer.alloc(300_001, "large");
@@ -121,13 +122,13 @@ t.test("an image for several processors, without the layers that a node has", as
     { Config: nameOf(config), RepoTags: ["app:2"], Layers: [nameOf(base), nameOf(last)] },
   ]);
   t.match(JSON.parse(String(whole["index.json"])), {
-    manifests: [
+    manifests: exactly([
       {
         digest: id,
         mediaType: "index",
         annotations: { "io.containerd.image.name": "docker.io/library/app:2" },
       },
-    ],
+    ]),
   });
   const part = await writtenArchive(await filesOfBlobs(content, image, "app:2", 1));
   const { [nameOf(base)]: _base, ...others } = whole;

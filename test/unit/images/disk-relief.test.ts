@@ -39,9 +39,12 @@ t.test("a node under pressure may remove what no service or rollback needs", asy
     stop.signal,
   );
   await elapse(clock, 1);
-  t.match(
+  t.strictSame(
     orders.slice(2).sort(),
-    [["fine", ["app:1"]]],
+    [
+      ["fine", ["app:1"]],
+      ["full", ["app:1"]],
+    ],
     "so is a leader that cannot record its disk",
   );
 });

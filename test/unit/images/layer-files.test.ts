@@ -7,6 +7,7 @@ import t, { type Test } from "tap";
 import { pack } from "tar-stream";
 import type { ImageAnswer } from "../../../src/images/content.ts";
 import { filesOfImage, layersOf, truncatedFile } from "../../../src/images/layer-files.ts";
+import { exactly } from "../../support/exactly.ts";
 import { writtenArchive } from "../../support/written-archive.ts";
 
 const BLOCK_BYTES = 512;
@@ -121,7 +122,7 @@ t.test("an image from the files of an Engine, byte by byte", async t => {
   t.equal(`sha256:${sha256(manifest)}`, manifests[0].digest);
   t.match(JSON.parse(String(manifest)), {
     config: { digest: image.Id },
-    layers: digests.map(digest => ({ digest, size: files[nameOf(digest)]?.length })),
+    layers: exactly(digests.map(digest => ({ digest, size: files[nameOf(digest)]?.length }))),
   });
   const [first = "", second = ""] = digests.map(nameOf);
   const { [first]: _first, [second]: _second, ...others } = files;
@@ -157,5 +158,5 @@ t.test("files that a power cut has truncated are found", async t => {
   t.same(await Promise.all(layers.map(truncatedFile)), [null, null, null]);
   const paths = ["l0/link", "l1/diff/many/2/100", "l2/diff/last/file"];
   for (const path of paths) writeFileSync(join(root, "overlay2", path), "");
-  t.match(await Promise.all(layers.map(truncatedFile)), paths);
+  t.match(await Promise.all(layers.map(truncatedFile)), exactly(paths));
 });

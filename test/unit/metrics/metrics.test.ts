@@ -31,6 +31,7 @@ import type { MetricsTls } from "../../../src/metrics/tls-files.ts";
 import type { TaskState } from "../../../src/model/state/task-state.ts";
 import type { RaftStatus } from "../../../src/raft/core/types.ts";
 import { eventually } from "../../support/eventually.ts";
+import { exactly } from "../../support/exactly.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -310,7 +311,10 @@ t.test("an unhealthy node names the reasons", async t => {
     { healthy: true, engine: false, reasons: [] },
     "a manager without an Engine counts as healthy",
   );
-  t.match(readinessOf(alone), { healthy: false, reasons: [/Docker Engine .* does not answer/] });
+  t.match(readinessOf(alone), {
+    healthy: false,
+    reasons: exactly([/Docker Engine .* does not answer/]),
+  });
   t.same(readinessOf(healthOf(well)), healthOf(well));
   const reasons = (facts: object): string => healthOf({ ...well, ...facts }).reasons.join("|");
   t.match(reasons({ hasLeader: false }), /^no leader is known/);
@@ -510,7 +514,7 @@ t.test("replaced certificates are used if they match", async t => {
   await eventually(() => said.length > 0, { what: "the fault" });
   t.match(
     said,
-    [/cannot be used; keeping the old one/],
+    exactly([/cannot be used; keeping the old one/]),
     "a key that does not fit is reported, and the old certificate stays",
   );
   t.match(await ask(port, "/livez", trusting(old)), { status: 200 });
@@ -518,7 +522,7 @@ t.test("replaced certificates are used if they match", async t => {
   copyFileSync(next.key, own.key);
   clock.advance(10_000);
   await eventually(() => said.length > 1, { what: "the new certificate" });
-  t.match(said.slice(1), [/reloaded/]);
+  t.match(said.slice(1), exactly([/reloaded/]));
   t.match(await ask(port, "/livez", trusting(next)), { status: 200 });
   await t.rejects(ask(port, "/livez", trusting(old)));
 });
@@ -570,7 +574,7 @@ t.test("an empty file does not replace the authorities", async t => {
   writeFileSync(clientCa, "");
   clock.advance(10_000);
   await eventually(() => said.length > 0, { what: "the fault" });
-  t.match(said, [/--http-client-ca contains no certificate/]);
+  t.match(said, exactly([/--http-client-ca contains no certificate/]));
   const ca = readFileSync(own.cert);
   const as = { ca, cert: readFileSync(client.cert), key: readFileSync(client.key) };
   t.match(await ask(port, "/livez", as), { status: 200 });

@@ -2,6 +2,7 @@ import t from "tap";
 import { NetworkTables } from "../../../src/dispatcher/core/network-tables.ts";
 import { specOfTask } from "../../../src/model/state/view.ts";
 import { containerConfig } from "../../../src/worker/core/container-config.ts";
+import { exactly } from "../../support/exactly.ts";
 import { aNetwork, aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
 import { aWorld, settle } from "../../support/scheduler-world.ts";
 
@@ -43,6 +44,6 @@ t.test("a container and the DNS have the same host name after the node got anoth
   tables.reset(store.view);
   t.match(
     tables.everythingOf("net1").filter(({ kind }) => kind === "endpoint"),
-    [{ item: { hostname: "db-old-1" } }],
+    exactly([{ item: { hostname: "db-old-1" } }]),
   );
 });

@@ -25,6 +25,7 @@ import {
 import { HostRequirements } from "../../../src/worker/docker/host-requirements.ts";
 import { aSpec, create, never, refused, update } from "../../support/control-calls.ts";
 import { controlRig } from "../../support/control-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { assertProperty } from "../../support/properties.ts";
 import { refusalOf } from "../../support/refusal.ts";
 import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
@@ -318,7 +319,7 @@ t.test("hosts look for devices before a task needs them", async t => {
   t.same(plan.nodes.map(({ hostname }) => hostname).sort(), ["silent", "w1"]);
   t.match(
     plan.waiting.map(({ reason }) => reason),
-    [`missing device on 1 node: ${SERIAL} not found on w2`, /^swarmd too old/],
+    exactly([`missing device on 1 node: ${SERIAL} not found on w2`, /^swarmd too old/]),
   );
   asked.length = 0;
   await create(rig, privileged("b", { "swarmd.shm-size": "1g" }));

@@ -4,6 +4,7 @@ import t from "tap";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { containerConfig } from "../../../src/worker/core/container-config.ts";
+import { exactly } from "../../support/exactly.ts";
 import { assertProperty } from "../../support/properties.ts";
 import { SPECS } from "../../support/random-specs.ts";
 import { readingOf } from "../../support/service-reading.ts";
@@ -55,7 +56,7 @@ t.test("no setting is missing, whatever the client left out", async t => {
 
 t.test("an empty list of networks leaves those of the older field", async t => {
   const spec: ServiceSpec = { TaskTemplate: { Networks: [] }, Networks: [{ Target: "host" }] };
-  t.match(readService(spec).networks, [{ Target: "host" }]);
+  t.match(readService(spec).networks, exactly([{ Target: "host" }]));
   const work = { assigned: aTask({ spec }), node: NODE, files: [], registryAuth: "" };
   t.match(
     containerConfig(work, []).HostConfig,

@@ -2,6 +2,7 @@ import t from "tap";
 import type { Labels } from "../../../src/model/api/service-spec.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { readRule } from "../../../src/model/service/traefik-rule.ts";
+import { exactly } from "../../support/exactly.ts";
 
 const ON = { "traefik.enable": "true" };
 const HTTP = "traefik.http.routers.shop-http";
@@ -140,10 +141,17 @@ t.test("an allow-list is read if it covers the whole service", async t => {
     [`${HTTPS}.middlewares`]: "office@swarm",
     [`${list}.sourceRange`]: "10.1.0.0/16, ::1",
   };
-  t.match(readService({ Labels }).traefikRoutes, [
-    { refusal: /^$/, allow: ["10.1.0.0/16", "::1/128"] },
-  ]);
-  t.match(routesOf({ ...Labels, [`${list}.ipStrategy.depth`]: "2" }), [/middleware office/]);
+  t.match(
+    readService({ Labels }).traefikRoutes,
+    exactly([{ refusal: /^$/, allow: exactly(["10.1.0.0/16", "::1/128"]) }]),
+  );
+  t.match(
+    routesOf({ ...Labels, [`${list}.ipStrategy.depth`]: "2" }),
+    exactly([/middleware office/]),
+  );
   const open = { "traefik.http.routers.open.rule": "Host(`open.example.com`)" };
-  t.match(routesOf({ ...Labels, ...open }), [/different addresses/, /different addresses/]);
+  t.match(
+    routesOf({ ...Labels, ...open }),
+    exactly([/different addresses/, /different addresses/]),
+  );
 });

@@ -12,6 +12,7 @@ import { type Line, watchQuorum } from "../../../src/notify/quorum-watch.ts";
 import type { CallWebhook } from "../../../src/notify/webhook.ts";
 import { aSpec } from "../../support/control-calls.ts";
 import { controlRig } from "../../support/control-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -431,7 +432,7 @@ t.test("users add, test, list and remove receivers, and never see a URL again", 
   world.answers.set("ops", async () => ({ status: 404, retryAfter: "" }));
   t.equal((await test()).failure?.message, "HTTP status 404");
   const listed = await rig.client.call("receiver.list", {}, signal);
-  t.match(listed, [{ name: "ops", host: "ops", format: "json" }]);
+  t.match(listed, exactly([{ name: "ops", host: "ops", format: "json" }]));
   t.notMatch(JSON.stringify(listed), /token|pw/);
   await rig.client.call("receiver.remove", { name: "ops" }, signal);
   await t.rejects(test(), { code: "not_found" });

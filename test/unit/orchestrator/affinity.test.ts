@@ -4,6 +4,7 @@ import { isSwarmError } from "../../../src/base/errors.ts";
 import { randomInt } from "../../../src/base/rng.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
 import { isWanted } from "../../../src/model/state/task-state.ts";
+import { exactly } from "../../support/exactly.ts";
 import { PoolCluster } from "../../support/pool-cluster.ts";
 import { assertProperty } from "../../support/properties.ts";
 
@@ -97,7 +98,7 @@ t.test("no rule makes a task leave its data", t => {
   pool.put("db", { volume: "db", image: "v2", labels: { [NEAR]: "cache" } });
   pool.rest();
   t.same(pool.nodesOf("db"), []);
-  t.match(pool.waiting("db"), [/waits for node n1.*no task of service cache/]);
+  t.match(pool.waiting("db"), exactly([/waits for node n1.*no task of service cache/]));
   t.end();
 });
 

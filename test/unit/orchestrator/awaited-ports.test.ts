@@ -4,6 +4,7 @@ import { EXPOSE_LABEL } from "../../../src/model/service/options/exposed-ports.t
 import type { Task } from "../../../src/model/state/rows.ts";
 import { OWN_FEATURES } from "../../../src/model/validation/state-features.ts";
 import { compareByAge } from "../../../src/orchestrator/core/draft.ts";
+import { exactly } from "../../support/exactly.ts";
 import { ProjectCluster, projectSpec, type ServiceForm } from "../../support/project-cluster.ts";
 import { aNetwork, aStatus } from "../../support/rows.ts";
 
@@ -98,7 +99,7 @@ t.test("an added replica awaits the ports of the others", async t => {
   const cluster = await deployed();
   const Services = [{ ...projectSpec("web", WEB), Mode: { Replicated: { Replicas: 2 } } }];
   await cluster.up({}, { Services });
-  t.match(newest(cluster), { slot: 2, awaitedPorts: [80] });
+  t.match(newest(cluster), { slot: 2, awaitedPorts: exactly([80]) });
   t.same(cluster.pass(10).runs(), ["web app:1", "web app:1"]);
 });
 
@@ -120,7 +121,7 @@ t.test("so does its successor, if an update comes before it listens", async t =>
     tasks.filter(({ slot }) => slot === 2).map(task => task.awaitedPorts),
     [[80], [80]],
   );
-  t.match(newest(cluster), { slot: 2, awaitedAnswers: [{ host: "a.test" }] });
+  t.match(newest(cluster), { slot: 2, awaitedAnswers: exactly([{ host: "a.test" }]) });
 });
 
 t.test(

@@ -5,6 +5,7 @@ import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec
 import { isTerminal, isWanted } from "../../../src/model/state/task-state.ts";
 import { specOfTask } from "../../../src/model/state/view.ts";
 import { checkPlan } from "../../../src/orchestrator/core/plan-check.ts";
+import { exactly } from "../../support/exactly.ts";
 import { assertProperty } from "../../support/properties.ts";
 import { aTask } from "../../support/rows.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
@@ -136,7 +137,12 @@ t.test("after any history each main task has one companion beside it", async t =
       )
     );
   });
-  assertProperty(property, { numRuns: 60 });
+  const mode = { Replicated: { Replicas: 2 } };
+  const alone = { image: "a:1", mode, order: "stop-first", parallelism: 1 } as const;
+  assertProperty(property, {
+    numRuns: 60,
+    examples: [[0, [{ kind: "time", ms: 1 }, { kind: "renew" }, { kind: "alone", wish: alone }]]],
+  });
   t.end();
 });
 
@@ -159,6 +165,9 @@ t.test("a plan never separates a companion from its main task", async t => {
     return checkPlan(sim.store.view, [{ op: "create", table: "tasks", row: aTask(own) }]);
   };
   const elsewhere = main?.nodeId === "n1" ? "n2" : "n1";
-  t.match(faultsOf({ mainTaskId: "none" }), [/which does not run/]);
-  t.match(faultsOf({ mainTaskId: main?.id, nodeId: elsewhere }), [/is on another node/]);
+  t.match(faultsOf({ mainTaskId: "none" }), exactly([/which does not run/]));
+  t.match(
+    faultsOf({ mainTaskId: main?.id, nodeId: elsewhere }),
+    exactly([/is on another node/, /gets 2 live tasks/]),
+  );
 });

@@ -17,6 +17,7 @@ import { Stalls } from "../../../src/orchestrator/stalls.ts";
 import { Scheduler } from "../../../src/scheduler/core/scheduler.ts";
 import type { StateStore } from "../../../src/state/ports.ts";
 import { eventually } from "../../support/eventually.ts";
+import { exactly } from "../../support/exactly.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -381,7 +382,7 @@ t.test("after a stall, planning pauses, also in the next term", async t => {
   await h.until("it has planned both keys", () => startsMs.length === 3);
   await h.stop();
   const fields = { planner: "slow", key: "first", service: "web", pauseMs: 45_000 };
-  t.has(logged, [fields, fields]);
+  t.has(logged, exactly([fields, fields]));
   t.ok((startsMs[1] ?? 0) >= termMs + 45_000);
   t.equal(logged.length, 2, "one whole pause is enough");
 });

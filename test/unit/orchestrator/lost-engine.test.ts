@@ -1,6 +1,7 @@
 import t from "tap";
 import { MS_PER_HOUR } from "../../../src/base/units.ts";
 import { ENGINE_STOPPED_TEXT } from "../../../src/model/state/task-state.ts";
+import { exactly } from "../../support/exactly.ts";
 import { PoolCluster } from "../../support/pool-cluster.ts";
 import { aStatus } from "../../support/rows.ts";
 
@@ -58,7 +59,7 @@ t.test("a task with a volume waits for the Engine, also without a label", async 
   setEngine(pool, home, true);
   failTasks(pool, home);
   waitLong(pool);
-  t.match(pool.waiting("db"), [`waits for node ${home} (its Engine does not answer)`]);
+  t.match(pool.waiting("db"), exactly([`waits for node ${home} (its Engine does not answer)`]));
   setEngine(pool, home, false);
   pool.rest();
   t.same(pool.nodesOf("db"), [home]);

@@ -3,6 +3,7 @@ import t from "tap";
 import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
 import { servicePlanner } from "../../../src/orchestrator/core/service-planner.ts";
+import { exactly } from "../../support/exactly.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { assertProperty } from "../../support/properties.ts";
 import { aNetwork, aService, aStatus, aTask, createService } from "../../support/rows.ts";
@@ -181,5 +182,8 @@ t.test("a new service need not wait for the address of a removed one on a lost h
   t.same(sim.running("new"), [], "the old task has not ended");
   sim.setNode(nodeId, "down", "active");
   rest(sim);
-  t.match(sim.running("new"), [{ networks: [{ addresses: ["10.9.0.77/24"] }] }]);
+  t.match(
+    sim.running("new"),
+    exactly([{ networks: exactly([{ addresses: exactly(["10.9.0.77/24"]) }]) }]),
+  );
 });

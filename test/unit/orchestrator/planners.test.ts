@@ -14,6 +14,7 @@ import { nodeHealthPlanner } from "../../../src/orchestrator/core/node-health.ts
 import { checkPlan } from "../../../src/orchestrator/core/plan-check.ts";
 import { reaperPlanner } from "../../../src/orchestrator/core/reaper.ts";
 import { servicePlanner } from "../../../src/orchestrator/core/service-planner.ts";
+import { exactly } from "../../support/exactly.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { assertProperty } from "../../support/properties.ts";
 import {
@@ -543,8 +544,8 @@ t.test("a task leaves a node that has changed while its constraint was lifted", 
   sim.updateService("web", free);
   sim.setLabel("n1", "off", "1");
   sim.settle();
-  t.match(sim.store.view.tasksOfNode("n1"), [{ desiredState: "running" }]);
+  t.match(sim.store.view.tasksOfNode("n1"), exactly([{ desiredState: "running" }]));
   sim.updateService("web", bound);
   sim.settle();
-  t.match(sim.store.view.tasksOfNode("n1"), [{ desiredState: "shutdown" }]);
+  t.match(sim.store.view.tasksOfNode("n1"), exactly([{ desiredState: "shutdown" }]));
 });

@@ -6,6 +6,7 @@ import {
   reasonToSkip,
   type TaskMove,
 } from "../../../src/orchestrator/core/rebalance.ts";
+import { exactly } from "../../support/exactly.ts";
 import { PoolCluster, type ServiceSketch } from "../../support/pool-cluster.ts";
 import { assertProperty } from "../../support/properties.ts";
 import { aStatus } from "../../support/rows.ts";
@@ -73,7 +74,7 @@ t.test("single replicas move if they start first, and data never does", async t 
   const reasons = ["alone", "db", "packed", "a"].map(name =>
     reasonToSkip(pool.sim.store.view, pool.service(name)),
   );
-  t.match(reasons, [/would stop first/, /has data/, /binpack/, /moving already/]);
+  t.match(reasons, exactly([/would stop first/, /has data/, /binpack/, /moving already/]));
 });
 
 t.test("if a new task fails, the other tasks stay", async t => {

@@ -10,6 +10,7 @@ import { hostProblems } from "../../../src/control/core/problems/hosts.ts";
 import { handOverOf } from "../../../src/control/core/tasks/hand-over.ts";
 import { REBOOT_LABEL } from "../../../src/model/state/reboot.ts";
 import type { Availability } from "../../../src/model/state/rows.ts";
+import { exactly } from "../../support/exactly.ts";
 import { PoolCluster } from "../../support/pool-cluster.ts";
 import { aStatus } from "../../support/rows.ts";
 
@@ -121,7 +122,7 @@ t.test("a host that an interrupted reboot has left drained is a problem", async 
   const managers = [{ nodeId: "n1", leader: true, voter: true, reachable: true }];
   const problems = () => hostProblems(pool.sim.store.view, { managers, backups: [] }, []);
   become(pool, "n1", "drain");
-  t.match(problems(), [{ level: "warning", command: /^swarmd host reboot / }]);
+  t.match(problems(), exactly([{ level: "warning", command: /^swarmd host reboot / }]));
   become(pool, "n1", "active");
   t.same(problems(), []);
 });

@@ -12,6 +12,7 @@ import {
   SCALING_INTERVAL_MS,
 } from "../../../src/orchestrator/autoscaler.ts";
 import { AdviceHistory, advise, QUIET_MS } from "../../../src/orchestrator/core/scaling.ts";
+import { exactly } from "../../support/exactly.ts";
 import { PoolCluster, type ServiceSketch } from "../../support/pool-cluster.ts";
 import { assertProperty } from "../../support/properties.ts";
 import { elapse } from "../../support/virtual-run.ts";
@@ -196,7 +197,7 @@ t.test("a deployment keeps the number, and no replica goes during its update", a
     Spec: { Mode: { Replicated: { Replicas: 4 } } },
   });
   const asked = { ...service.spec, Mode: { Replicated: { Replicas: 7 } } };
-  t.match(replicasWarnings(service, asked), [/change label swarmd.scale/]);
+  t.match(replicasWarnings(service, asked), exactly([/change label swarmd.scale/]));
   t.same(replicasWarnings(service, service.spec), []);
   t.same(await rig.steps(3 * QUIET_ROUNDS), [4, 2]);
 });

@@ -5,6 +5,7 @@ import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
 import { isWanted } from "../../../src/model/state/task-state.ts";
 import { DataCluster } from "../../support/data-cluster.ts";
+import { exactly } from "../../support/exactly.ts";
 import { assertProperty } from "../../support/properties.ts";
 import { aCluster } from "../../support/rows.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
@@ -104,6 +105,6 @@ t.test("a failed update never returns to a removed secret", async t => {
   });
   t.match(failedRotation(1)?.spec.TaskTemplate?.ContainerSpec, {
     Image: "a:1",
-    Secrets: [{ SecretID: "key2" }],
+    Secrets: exactly([{ SecretID: "key2" }]),
   });
 });

@@ -31,6 +31,7 @@ import { ipv6Problem, type PlanFacts, planNetwork } from "../../../src/overlay/c
 import { diffNetwork, nothingYet, type Programmed } from "../../../src/overlay/core/program.ts";
 import { nextSlots } from "../../../src/overlay/core/slots.ts";
 import { OverlayTable } from "../../../src/overlay/core/table.ts";
+import { exactly } from "../../support/exactly.ts";
 import { FakeKernel } from "../../support/fake-kernel.ts";
 import { assertProperty } from "../../support/properties.ts";
 
@@ -258,7 +259,8 @@ for (const [ingress, dual] of [false, true].flatMap(a => [false, true].map(b => 
           scratch.apply(diffNetwork(nothingYet(plan.tunnel), plan, true).batch);
           t.same(observed(kernel), observed(scratch));
           const again = diffNetwork(programmed ?? nothingYet(plan.tunnel), plan, false);
-          if (programmed !== null) t.match(again.batch, { nft: "", ipAdd: [], ipDelete: [] });
+          if (programmed !== null)
+            t.match(again.batch, { nft: "", ipAdd: exactly([]), ipDelete: exactly([]) });
         },
       ),
       { numRuns: 100 },

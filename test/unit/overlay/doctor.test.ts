@@ -27,6 +27,7 @@ import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import { decodeProbe, encodeProbe, SizeSearch } from "../../../src/overlay/core/probe.ts";
 import { Prober } from "../../../src/overlay/reports/prober.ts";
 import { Answers } from "../../../src/worker/session/answers.ts";
+import { exactly } from "../../support/exactly.ts";
 import { managerRig } from "../../support/manager-rig.ts";
 import { assertProperty } from "../../support/properties.ts";
 import { aNetwork, aNode, aStatus, aTask } from "../../support/rows.ts";
@@ -96,7 +97,11 @@ t.test("the largest packet that passes is found to the byte", async t => {
   const blocked = new SizeSearch(1_422);
   t.same(blocked.sizes, [64, 1_422]);
   blocked.nextRound();
-  t.match(blocked, { reached: 0, sizes: [] }, "if no packet arrives, the search for a size ends");
+  t.match(
+    blocked,
+    { reached: 0, sizes: exactly([]) },
+    "if no packet arrives, the search for a size ends",
+  );
 });
 
 t.test("test packets", async t => {
@@ -148,7 +153,7 @@ t.test(
       answersOf(lost, (from, to) => from === 1 && to === 2),
       [],
     );
-    t.match(oneWay.findings, [{ what: "vxlan", from: "h1", to: "h2" }]);
+    t.match(oneWay.findings, exactly([{ what: "vxlan", from: "h1", to: "h2" }]));
     t.match(oneWay.findings[0]?.problem, /UDP port 4789/);
     t.match(oneWay.findings[0]?.advice, /from 10\.77\.0\.1 to 10\.77\.0\.2/);
     const hosts = SETUP.hosts.map(host => ({ ...host, translated: host.index === 2 }));
@@ -169,11 +174,17 @@ t.test("a small MTU, a closed control port and dead tunnels are found", async t 
     plain: [2, 3].map(index => ({ index, reachedBytes: index === 3 ? 1_304 : 1_500 })),
   };
   const mtu = diagnose(SETUP, answersOf({ 1: small }), []);
-  t.match(mtu.findings, [{ what: "mtu", from: "h1", to: "h3", problem: /up to 1304 bytes/ }]);
+  t.match(
+    mtu.findings,
+    exactly([{ what: "mtu", from: "h1", to: "h3", problem: /up to 1304 bytes/ }]),
+  );
   const closed = { control: [{ nodeId: "n1", problem: "connect ECONNREFUSED" }] };
-  t.match(diagnose(SETUP, answersOf({ 2: closed }), []).findings, [
-    { what: "control", from: "h2", to: "h1", problem: /ECONNREFUSED/, advice: /TCP port 2377/ },
-  ]);
+  t.match(
+    diagnose(SETUP, answersOf({ 2: closed }), []).findings,
+    exactly([
+      { what: "control", from: "h2", to: "h1", problem: /ECONNREFUSED/, advice: /TCP port 2377/ },
+    ]),
+  );
   const sealed = {
     sealed: [2, 3].map(index => ({ index, reachedBytes: index === 3 ? 0 : 1_500 })),
   };
@@ -184,14 +195,14 @@ t.test("a small MTU, a closed control port and dead tunnels are found", async t 
   );
   t.match(
     mesh.findings.filter(({ what }) => what === "wireguard"),
-    [{ from: "h1", to: "h3", advice: /UDP ports 51820 and 51821/ }],
+    exactly([{ from: "h1", to: "h3", advice: /UDP ports 51820 and 51821/ }]),
   );
 });
 
 t.test("faults that a host knows itself are findings", async t => {
   const troubles = ["published ports do not answer on this node: nftables v0.9.3"];
   const { findings } = diagnose(SETUP, answersOf({ 2: { troubles } }), []);
-  t.match(findings, [{ what: "node", from: "h2", to: "", problem: troubles[0] }]);
+  t.match(findings, exactly([{ what: "node", from: "h2", to: "", problem: troubles[0] }]));
   const { troubles: _none, ...ofOlderRelease } = probeOf(1);
   t.same(decodeProbeReport(ofOlderRelease).troubles, []);
 });
@@ -200,7 +211,7 @@ t.test("a host that does not take part is a single finding", async t => {
   const answers = answersOf({});
   answers.set("n3", { probe: "the node did not answer within 8000 ms", heard: null });
   const report = diagnose(SETUP, answers, []);
-  t.match(report.findings, [{ what: "node", from: "h3", to: "" }]);
+  t.match(report.findings, exactly([{ what: "node", from: "h3", to: "" }]));
   t.same(
     report.hosts.map(({ probed }) => probed),
     [true, true, false],
@@ -236,16 +247,23 @@ const REPORT: NetworkReport = {
 t.test("the state of a node is compared with the wanted one", async t => {
   const even = { sent: 7, programmed: 7 };
   t.same(dataPathProblems(even, TOLD, REPORT), []);
-  t.match(dataPathProblems(null, TOLD, "the node has no session"), [/no session/]);
-  t.match(dataPathProblems({ sent: 7, programmed: 5 }, TOLD, REPORT), [/up to 5 of 7/]);
+  t.match(dataPathProblems(null, TOLD, "the node has no session"), exactly([/no session/]));
+  t.match(dataPathProblems({ sent: 7, programmed: 5 }, TOLD, REPORT), exactly([/up to 5 of 7/]));
   const other = { ...TOLD, digest: "0", endpoints: 4 };
-  t.match(dataPathProblems(even, other, REPORT), [
-    /0 endpoints, 0 serving instead of 0 services, 4 /,
-  ]);
+  t.match(
+    dataPathProblems(even, other, REPORT),
+    exactly([/0 endpoints, 0 serving instead of 0 services, 4 /]),
+  );
   const behind = { ...REPORT, programmed: { ...PROGRAM, backends: 2 } };
-  t.match(dataPathProblems(even, TOLD, behind), ["2 backends are programmed instead of 3"]);
-  t.match(dataPathProblems(even, TOLD, { ...REPORT, programmed: null }), [/not programmed/]);
-  t.match(dataPathProblems(even, TOLD, { ...REPORT, told: null }), [/has not received/]);
+  t.match(
+    dataPathProblems(even, TOLD, behind),
+    exactly(["2 backends are programmed instead of 3"]),
+  );
+  t.match(
+    dataPathProblems(even, TOLD, { ...REPORT, programmed: null }),
+    exactly([/not programmed/]),
+  );
+  t.match(dataPathProblems(even, TOLD, { ...REPORT, told: null }), exactly([/has not received/]));
 });
 
 t.test("summaries depend on the rows, not on their order", async t => {
@@ -355,7 +373,7 @@ t.test("the API probes all hosts in three phases", async t => {
   const reply = await rig.ask("POST", "/swarmd/v1/network-doctor");
   t.equal(reply.status, 200);
   t.match(reply.body, {
-    findings: [{ problem: /was started without them/ }, { what: "node", from: "h4" }],
+    findings: exactly([{ problem: /was started without them/ }, { what: "node", from: "h4" }]),
   });
   const kinds = asker.asked.map(([, kind]) => kind);
   t.same(
@@ -394,7 +412,10 @@ t.test("a node answers all questions, and not too many at once", async t => {
   await settle();
   t.equal(begun, 16);
   resolve({ fine: true });
-  t.match(await Promise.all(all), Array(40).fill({ answerJson: '{"fine":true}', error: "" }));
+  t.match(
+    await Promise.all(all),
+    exactly(Array(40).fill({ answerJson: '{"fine":true}', error: "" })),
+  );
 });
 
 t.test("a slow node works on a question for as long as the manager waits", async t => {
@@ -421,7 +442,10 @@ t.test("questions without an answer make way for others", async t => {
   await settle();
   clock.advance(20_000);
   t.match(await next, { answerJson: "{}" });
-  t.match(await Promise.all(hung), Array(16).fill({ error: /did not finish within 20 s/ }));
+  t.match(
+    await Promise.all(hung),
+    exactly(Array(16).fill({ error: /did not finish within 20 s/ })),
+  );
 });
 
 t.test("a probe that cannot be opened leaves nothing on the host", async t => {

@@ -13,6 +13,7 @@ import type { NetworkPlan } from "../../../src/overlay/core/plan.ts";
 import { Flows } from "../../../src/overlay/kernel/flows.ts";
 import { HostCommands } from "../../../src/system/host-commands.ts";
 import { realClock } from "../../../src/system/real.ts";
+import { exactly } from "../../support/exactly.ts";
 
 /** UDP flows that lead to no task any more are found and deleted; all others stay. */
 
@@ -179,7 +180,7 @@ t.test("a search that fails is reported once, and the next one works", async t =
   commands.fault = "conntrack: Operation not permitted";
   await release();
   await release();
-  t.match(warnings, [/UDP clients .* may still send to tasks that have gone/]);
+  t.match(warnings, exactly([/UDP clients .* may still send to tasks that have gone/]));
   commands.fault = "";
   commands.entries = entry(1, "10.0.1.7");
   await release();

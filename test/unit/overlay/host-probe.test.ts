@@ -2,6 +2,7 @@ import t from "tap";
 import type { Commands } from "../../../src/base/commands.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { HostProbe } from "../../../src/overlay/host-probe.ts";
+import { exactly } from "../../support/exactly.ts";
 
 /** A host with all programs, except for the removed ones. */
 class Host implements Commands {
@@ -69,7 +70,7 @@ t.test("an nft that cannot publish ports is named, and networks go on", { skip }
       facts.publishing,
       /^nftables v0\.9\.3 .* Install a newer nftables, at least 0\.9\.8, .*syntax/,
     );
-    t.match(facts.warnings, [/^no published ports: nftables v0\.9\.3/]);
+    t.match(facts.warnings, exactly([/^no published ports: nftables v0\.9\.3/]));
     t.equal(facts.ipv6, true);
   }
 });

@@ -7,6 +7,7 @@ import { AuditFindings } from "../../../src/overlay/audit-findings.ts";
 import type { HostRules } from "../../../src/overlay/core/nft.ts";
 import { OverlayCounters } from "../../../src/overlay/counters.ts";
 import { HostProgram } from "../../../src/overlay/kernel/host-rules.ts";
+import { exactly } from "../../support/exactly.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const NO_TABLE = "Error: No such file or directory";
@@ -171,7 +172,7 @@ t.test("the Engine's firewall rules are missed after two audits", async t => {
     "a missing chain of the Engine is not a warning yet, because the Engine may be restarting",
   );
   await program.audit();
-  t.match(program.warnings, [/iptables -F/]);
+  t.match(program.warnings, exactly([/iptables -F/]));
   nft.filter = [...engine];
   await program.audit();
   t.same(program.warnings, []);
@@ -225,7 +226,7 @@ t.test("the Engine's firewall rules are missed also if their chains have gone", 
   t.same(await warningsWith("-P FORWARD ACCEPT"), [], "an Engine need not use iptables");
   t.same(await warningsWith(...engine), []);
   // The state after `nft flush ruleset`.
-  t.match(await warningsWith("-P FORWARD ACCEPT"), [/Restart the Engine/]);
+  t.match(await warningsWith("-P FORWARD ACCEPT"), exactly([/Restart the Engine/]));
   t.same(await warningsWith(...engine), []);
 });
 
@@ -239,7 +240,7 @@ t.test("a policy that cuts off the containers of an Engine with nftables is name
   nft.engineTable = "table ip docker-bridges {}";
   publish(80);
   await program.sync();
-  t.match(await warningsWith("-P FORWARD DROP"), [/iptables -P FORWARD ACCEPT/]);
+  t.match(await warningsWith("-P FORWARD DROP"), exactly([/iptables -P FORWARD ACCEPT/]));
   t.same(await warningsWith("-P FORWARD ACCEPT"), []);
   t.same(await warningsWith("-P FORWARD DROP", "-A FORWARD -i docker+ -j ACCEPT"), []);
 });

@@ -6,6 +6,7 @@ import { SwarmError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { IDLE_LEASE_MS, type LeaseRow, LocalLeases } from "../../../src/overlay/leases.ts";
 import { LocalState } from "../../../src/overlay/local-state.ts";
+import { exactly } from "../../support/exactly.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
 interface World {
@@ -117,7 +118,10 @@ t.test("an unknown lease of this node is released", async t => {
   w.clock.advance(1);
   await w.leases.audit();
   t.same(w.released, ["lost"]);
-  t.match(w.found, [/^net: 10\.4\.0\.9 was held for a container that is not here: it is released/]);
+  t.match(
+    w.found,
+    exactly([/^net: 10\.4\.0\.9 was held for a container that is not here: it is released/]),
+  );
 });
 
 t.test("a lease stays with its container if the node lost its list of leases", async t => {
@@ -140,7 +144,7 @@ t.test("a container whose lease is gone gets another, or is reported", async t =
   await audits(w);
   t.same(w.rows, [{ taskId: "row-ipv4-again", networkId: "net", addr: "10.4.0.7" }]);
   t.same([...w.state.leases.values()], ["row-ipv4-again"]);
-  t.match(w.found, [/10\.4\.0\.7 was not leased for its container: it is now/]);
+  t.match(w.found, exactly([/10\.4\.0\.7 was not leased for its container: it is now/]));
   w.rows.length = 0;
   w.taken.add("10.4.0.7");
   await audits(w);

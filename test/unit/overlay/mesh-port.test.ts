@@ -4,6 +4,7 @@ import { FIRST_MESH } from "../../../src/model/state/mesh.ts";
 import { MESH_ID, type OverlayChange } from "../../../src/model/state/overlay.ts";
 import { AUDIT_INTERVAL_MS } from "../../../src/overlay/upkeep/data-path-auditor.ts";
 import { eventually } from "../../support/eventually.ts";
+import { exactly } from "../../support/exactly.ts";
 import { endOverlay, HostTables, overlayNode, SELF } from "../../support/overlay-node.ts";
 import { aTask } from "../../support/tasks.ts";
 
@@ -93,7 +94,7 @@ t.test("addresses and routes of the mesh come back after somebody deleted them",
   overlay.apply({ changes, isComplete: true });
   await overlay.programmed();
   const whole = [...commands.lines].sort();
-  t.match(whole, [/^addr replace 169.254.192.1/, /^route replace 169.254.192.2/]);
+  t.match(whole, exactly([/^addr replace 169.254.192.1/, /^route replace 169.254.192.2/]));
   const stop = new AbortController();
   const running = overlay.run(stop.signal);
   // The kernel deletes the routes of an address with it.

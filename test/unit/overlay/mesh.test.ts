@@ -28,6 +28,7 @@ import {
 } from "../../../src/overlay/core/mesh.ts";
 import { MeshKeys } from "../../../src/overlay/mesh/mesh-keys.ts";
 import { eventually } from "../../support/eventually.ts";
+import { exactly } from "../../support/exactly.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { assertProperty } from "../../support/properties.ts";
 import { aCluster, aNetwork, aNode } from "../../support/rows.ts";
@@ -88,7 +89,10 @@ t.test("only differences are written to a device, because others lose packets", 
   t.notMatch(joined.added, /Interface|h2g1/);
   t.same(meshChanges(shown(both), configOf(n2)), { removed: [key("h3g1")], added: "" });
   const moved = meshChanges(shown(both), configOf({ ...n2, addr: "10.77.0.9" }, n3));
-  t.match(moved, { removed: [], added: /^\[Peer\]\n.*h2g1[^[]*Endpoint = 10.77.0.9:51820[^[]*$/s });
+  t.match(moved, {
+    removed: exactly([]),
+    added: /^\[Peer\]\n.*h2g1[^[]*Endpoint = 10.77.0.9:51820[^[]*$/s,
+  });
   const port = meshChanges(shown(both).replace("51820", "40123"), both);
   t.match(port.added, /^\[Interface\]\n[^[]*ListenPort = 51820\n$/);
 });

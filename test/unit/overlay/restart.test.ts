@@ -6,6 +6,7 @@ import { hostMac, UPLINK } from "../../../src/overlay/core/names.ts";
 import { OverlayTable } from "../../../src/overlay/core/table.ts";
 import { AUDIT_INTERVAL_MS } from "../../../src/overlay/upkeep/data-path-auditor.ts";
 import { eventually } from "../../support/eventually.ts";
+import { exactly } from "../../support/exactly.ts";
 import {
   endOverlay,
   HostTables,
@@ -179,7 +180,7 @@ t.test("a network that cannot be repaired does not keep others from it", async t
     };
     await eventually(isRepaired, { what: `repairs without ${refused}` });
   }
-  t.match(overlay.troubles(), [/^the network one does not work .* no space left/]);
+  t.match(overlay.troubles(), exactly([/^the network one does not work .* no space left/]));
   stop.abort();
   await running;
 });

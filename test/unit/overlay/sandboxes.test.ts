@@ -8,6 +8,7 @@ import { Namespaces } from "../../../src/overlay/kernel/namespaces.ts";
 import { Sandboxes } from "../../../src/overlay/kernel/sandboxes.ts";
 import { LocalState } from "../../../src/overlay/local-state.ts";
 import { homeNamespace } from "../../../src/sockets/network-namespace.ts";
+import { exactly } from "../../support/exactly.ts";
 
 /** The devices of a container, as `ip` lists and renames them. */
 class OneContainer implements Commands {
@@ -103,7 +104,7 @@ t.test("an unfinished device is removed before the next one is created", async t
   await t.rejects(sandboxes.plugInto(planOf("a"), end("va"), into), /File exists/);
   commands.fails = false;
   await sandboxes.plugInto(planOf("b"), end("vb"), into);
-  t.match(commands.unplugged, [/swarmd-a link del va$/]);
+  t.match(commands.unplugged, exactly([/swarmd-a link del va$/]));
   t.same([...commands.devices], ["lo", "eth0"]);
 });
 
@@ -122,7 +123,7 @@ t.test("a container that cannot be connected again does not keep others from it"
   commands.broken = `${dir}/broken`;
   t.equal(await repairs.plugAgain(planOf("a")), false, "the next audit must try again");
   t.same([...commands.devices], ["lo", "eth0"]);
-  t.match(commands.unplugged, [/link del vbroken$/]);
+  t.match(commands.unplugged, exactly([/link del vbroken$/]));
   commands.broken = "";
   t.equal(await repairs.plugAgain(planOf("a")), true);
 });

@@ -4,6 +4,7 @@ import { dirname } from "node:path";
 import t from "tap";
 import ts from "typescript";
 import { NO_TIMEOUT } from "../../support/eventually.ts";
+import { exactly } from "../../support/exactly.ts";
 import { RELEASES } from "../../support/releases.ts";
 
 /**
@@ -28,13 +29,12 @@ function tracked(): string[] {
   return listed.split("\n").filter(path => path !== "");
 }
 
+function parse(path: string, text: string): SourceFile {
+  return { path, text, tree: ts.createSourceFile(path, text, ts.ScriptTarget.ES2023) };
+}
+
 function load(paths: readonly string[]): SourceFile[] {
-  const files: SourceFile[] = [];
-  for (const path of paths) {
-    const text = readFileSync(path, "utf8");
-    files.push({ path, text, tree: ts.createSourceFile(path, text, ts.ScriptTarget.ES2023) });
-  }
-  return files;
+  return paths.map(path => parse(path, readFileSync(path, "utf8")));
 }
 
 const all = tracked().filter(path => /\.tsx?$/.test(path) && !GENERATED.test(path));
@@ -138,6 +138,49 @@ t.test("property tests have fixed seeds", async t => {
     [],
     "use assertProperty (test/support/properties.ts)",
   );
+});
+
+/** The lists in a pattern that would also accept more items. `found` is what it is compared with. */
+function openLists(pattern: ts.Node, found?: ts.Node): readonly ts.Node[] {
+  const within = (nodes: readonly ts.Node[]) => nodes.flatMap(node => openLists(node));
+  if (ts.isObjectLiteralExpression(pattern)) return within(pattern.properties);
+  if (ts.isPropertyAssignment(pattern)) return openLists(pattern.initializer);
+  if (ts.isConditionalExpression(pattern)) return within([pattern.whenTrue, pattern.whenFalse]);
+  if (ts.isArrayLiteralExpression(pattern)) {
+    const items = found && ts.isArrayLiteralExpression(found) ? found.elements : undefined;
+    if (items?.length !== pattern.elements.length || items.some(ts.isSpreadElement))
+      return [pattern];
+    return pattern.elements.flatMap((item, i) => openLists(item, items[i]));
+  }
+  if (!ts.isCallExpression(pattern)) return [];
+  const { expression: callee, arguments: args } = pattern;
+  if (ts.isPropertyAccessExpression(callee))
+    return /^(map|flatMap|filter|fill)$/.test(callee.name.text) ? [pattern] : [];
+  const isClosed = ts.isIdentifier(callee) && callee.text === "exactly";
+  return isClosed
+    ? args.filter(ts.isArrayLiteralExpression).flatMap(list => within(list.elements))
+    : [];
+}
+
+function looseAssertions(file: SourceFile): readonly string[] {
+  const lists: ts.Node[] = [];
+  visit(file.tree, node => {
+    if (!ts.isCallExpression(node)) return;
+    const isLoose = /^t\.((match|has)(Strict)?|resolveMatch|rejects|throws)$/;
+    const [found, pattern] = node.arguments;
+    if (pattern && isLoose.test(node.expression.getText(file.tree)))
+      lists.push(...openLists(pattern, found));
+  });
+  return lists.map(list => `${file.path}:${lineOf(file, list)}`);
+}
+
+t.test("an extra item in a list fails its assertion", async t => {
+  t.same(tests.flatMap(looseAssertions), [], "use t.strictSame, or test/support/exactly.ts");
+  for (const pattern of ["[]", "{ a: [/b/] }", "exactly([{ a: [] }])", "names.map(f)"])
+    t.same(looseAssertions(parse("a.ts", `t.match(found, ${pattern})`)), ["a.ts:1"], pattern);
+  t.match(["ab"], exactly([/a/]));
+  for (const other of [[], ["b"], ["ab", "c"], undefined]) t.notMatch(other, exactly([/a/]));
+  t.notMatch(["a"], exactly([]));
 });
 
 t.test("no key object comes from generateKeyPairSync", async t => {

@@ -13,6 +13,7 @@ import type {
   RaftInitialState,
   SnapshotMeta,
 } from "../../../src/raft/core/types.ts";
+import { exactly } from "../../support/exactly.ts";
 import { bytes, TEST_CONFIG, TestCluster, voters } from "../../support/raft-cluster.ts";
 
 const CONF = voters(1, 2, 3);
@@ -214,7 +215,7 @@ t.test(
     node.core.applied(4);
     node.core.compact(snapshot(4, 2), 4);
     node.step("app-resp", { from: 3, term: 2, index: 3, reject: true });
-    t.match(node.drain(), [{ kind: "snap", to: 3 }]);
+    t.match(node.drain(), exactly([{ kind: "snap", to: 3 }]));
     const stateOf3 = (): unknown => node.core.status().progress.find(({ id }) => id === 3)?.state;
     node.step("app-resp", { from: 3, term: 2, index: 1 });
     t.same(node.drain(), [], "the member gets no second snapshot");
@@ -232,7 +233,7 @@ t.test("an append before the commit index gets the commit index as its answer", 
   const initial = { snapshot: snapshot(5, 1), applied: 5, entries: [entry(6, 1)] };
   const node = new Lone({ ...initial, hardState: { term: 1, vote: 0, commit: 6 } });
   node.step("app", { index: 2, logTerm: 1, entries: [entry(3, 1)], commit: 3 });
-  t.match(node.drain(), [{ kind: "app-resp", index: 6, reject: false }]);
+  t.match(node.drain(), exactly([{ kind: "app-resp", index: 6, reject: false }]));
 });
 
 t.test("a follower commits only entries that match the leader's", async t => {
@@ -261,7 +262,7 @@ t.test("a snapshot of entries that the log has only moves the commit index", asy
 t.test("a pre-candidate with an old term learns the new one", async t => {
   const node = new Lone({ hardState: { term: 5, vote: 0, commit: 0 } });
   node.step("pre-vote", { term: 3 });
-  t.match(node.drain(), [{ kind: "pre-vote-resp", term: 5, reject: true }]);
+  t.match(node.drain(), exactly([{ kind: "pre-vote-resp", term: 5, reject: true }]));
 });
 
 t.test("a read fails when the leader loses its role", async t => {
@@ -328,10 +329,13 @@ t.test("a commit index is sent again if its message may be lost", async t => {
   node.lead();
   node.acknowledge();
   node.step("app-resp", { from: 3, term: 2, index: 2 });
-  t.match(node.drain(), [{ kind: "app", to: 3, index: 2, commit: 3 }]);
+  t.match(node.drain(), exactly([{ kind: "app", to: 3, index: 2, commit: 3 }]));
   node.core.reportUnreachable(3);
   node.step("app-resp", { from: 3, term: 2, index: 3 });
-  t.match(node.drain(), [{ kind: "app", to: 3, index: 3, commit: 3, entries: [] }]);
+  t.match(
+    node.drain(),
+    exactly([{ kind: "app", to: 3, index: 3, commit: 3, entries: exactly([]) }]),
+  );
 });
 
 t.test("an entry of an earlier term is not committed by counting copies (Figure 8)", async t => {

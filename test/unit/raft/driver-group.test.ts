@@ -6,6 +6,7 @@ import { silentLogger } from "../../../src/base/logger.ts";
 import { randomInt, SeededRng } from "../../../src/base/rng.ts";
 import { MAX_ENTRY_BYTES } from "../../../src/raft/driver/options.ts";
 import { nextTurn } from "../../../src/raft/driver/turns.ts";
+import { exactly } from "../../support/exactly.ts";
 import { HeldClock } from "../../support/held-clock.ts";
 import { ListMachine } from "../../support/list-machine.ts";
 import { outcomeOf, peerOf, RaftGroup } from "../../support/raft-group.ts";
@@ -38,7 +39,11 @@ t.test("members join as learners, and become voters when they have caught up", a
   const { driver } = group.member(1);
   await group.settle(driver.addMember(peerOf(2), group.never));
   await group.pass(3000);
-  t.match(driver.status().conf, { voters: [1], learners: [2] }, "a silent member stays a learner");
+  t.match(
+    driver.status().conf,
+    { voters: exactly([1]), learners: exactly([2]) },
+    "a silent member stays a learner",
+  );
   await group.propose("alone");
   await group.start(2, "join");
   await group.until(() => driver.status().conf.voters.length === 2, "promotion");
@@ -74,7 +79,7 @@ t.test("a learner is not promoted if another member answers at its address", asy
   await group.start(2, "join");
   await group.settle(driver.addMember({ ...peerOf(2), addr: peerOf(1).addr }, group.never));
   await group.pass(3000);
-  t.match(driver.status().conf, { voters: [1], learners: [2] });
+  t.match(driver.status().conf, { voters: exactly([1]), learners: exactly([2]) });
   await group.settle(driver.addMember(peerOf(2), group.never));
   await group.until(() => driver.status().conf.voters.length === 2, "promotion at its address");
   await group.stopAll();

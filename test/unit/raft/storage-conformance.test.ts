@@ -6,6 +6,7 @@ import { LevelRaftStorage } from "../../../src/raft/storage/level-storage.ts";
 import { EMPTY_BATCH, type RaftStorage } from "../../../src/raft/storage/raft-storage.ts";
 import { AesGcmSealer } from "../../../src/raft/storage/sealer.ts";
 import { realClock } from "../../../src/system/real.ts";
+import { exactly } from "../../support/exactly.ts";
 import { MemoryDisk, MemoryRaftStorage } from "../../support/memory-raft-storage.ts";
 import { assertProperty } from "../../support/properties.ts";
 
@@ -91,7 +92,7 @@ for (const [name, place] of Object.entries(PLACES)) {
         identity: IDENTITY,
         hardState: NO_HARD_STATE,
         snapshot: null,
-        entries: [],
+        entries: exactly([]),
       });
       await again.close();
     });
@@ -147,7 +148,7 @@ for (const [name, place] of Object.entries(PLACES)) {
       await again.close();
       const third = open();
       const end = await third.open(IDENTITY);
-      t.match(end, { snapshot: last, entries: [] });
+      t.match(end, { snapshot: last, entries: exactly([]) });
       await third.append({ ...EMPTY_BATCH, entries: entries(19, 19, 3) });
       await third.close();
     });

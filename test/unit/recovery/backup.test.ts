@@ -17,6 +17,7 @@ import { encodeTransaction } from "../../../src/state/core/transaction-codec.ts"
 import { ReplicatedStore } from "../../../src/state/store.ts";
 import { realClock } from "../../../src/system/real.ts";
 import { IdentityStore } from "../../../src/tls/identity-store.ts";
+import { exactly } from "../../support/exactly.ts";
 import { managerRig, message } from "../../support/manager-rig.ts";
 import { outcomeOf } from "../../support/raft-group.ts";
 import { aCluster } from "../../support/rows.ts";
@@ -167,7 +168,7 @@ t.test("a restored cluster has only this node, with a new certificate", async t 
   } as const;
   const options = { dataDir, state, availability: "active", backup } as const;
   const prepared = await prepareRestoredGroup(options, deps);
-  t.match(prepared.state, { raftJoined: true, managers: ["10.9.9.9:2377"] });
+  t.match(prepared.state, { raftJoined: true, managers: exactly(["10.9.9.9:2377"]) });
   await identity.replace(prepared.credentials);
   t.match(identity.current(), { role: "manager", clusterId: ca.clusterId });
   const { raftId } = prepared.state;
@@ -178,7 +179,10 @@ t.test("a restored cluster has only this node, with a new certificate", async t 
     { dir, identity: { raftId, clusterId: ca.clusterId } },
     { ...DEPS, sealer, nextTurn },
   );
-  t.match([...group.view.table("members").all()], [{ raftId, nodeId, addr: "10.9.9.9:2377" }]);
+  t.match(
+    [...group.view.table("members").all()],
+    exactly([{ raftId, nodeId, addr: "10.9.9.9:2377" }]),
+  );
   t.equal(group.view.table("members").size, 1);
   t.match(group.view.table("nodes").get(nodeId), { spec: { Role: "manager" } });
   t.same(
@@ -205,14 +209,17 @@ t.test("backups are sent and received through the API", async t => {
     { headers, text: "some file" },
   );
   t.equal(restored.status, 200);
-  t.match(rig.lifecycle.asked, [
-    ["backup", "geheim"],
-    [
-      "restore",
-      { advertiseAddr: "eth1", listenAddr: "", passphrase: "geheim", force: true },
-      "some file",
-    ],
-  ]);
+  t.match(
+    rig.lifecycle.asked,
+    exactly([
+      exactly(["backup", "geheim"]),
+      exactly([
+        "restore",
+        { advertiseAddr: "eth1", listenAddr: "", passphrase: "geheim", force: true },
+        "some file",
+      ]),
+    ]),
+  );
   const bad = await rig.ask("GET", "/swarmd/v1/backup", {
     headers: { "X-Swarmd-Passphrase": "" },
   });

@@ -29,6 +29,7 @@ import { encodeTransaction } from "../../../src/state/core/transaction-codec.ts"
 import { ReplicatedStore } from "../../../src/state/store.ts";
 import { realClock } from "../../../src/system/real.ts";
 import { eventually } from "../../support/eventually.ts";
+import { exactly } from "../../support/exactly.ts";
 import { MemoryNetwork, MemoryRaftTransport } from "../../support/memory-raft-transport.ts";
 import { RaftGroup } from "../../support/raft-group.ts";
 import { aCluster, aNode, aTask } from "../../support/rows.ts";
@@ -116,16 +117,25 @@ t.test("a new group keeps everything except the members", async t => {
   store.apply({ index: 6, data: transaction([{ op: "create", table: "tasks", row: task }]) });
   const group = { index: 2_000, nowMs: 3_000, founder: FOUNDER };
   const image = new Map(imageOfNewGroup(store.view, group).tables);
-  t.match(image.get("members"), [{ id: "8", ...FOUNDER, version: 2_000 }]);
+  t.match(image.get("members"), exactly([{ id: "8", ...FOUNDER, version: 2_000 }]));
   t.equal(image.get("members")?.length, 1);
   const roles = image.get("nodes")?.map(row => [row.id, row]);
-  t.match(roles, [
-    ["m1", { spec: { Role: "manager" }, certRole: "manager", status: { state: "ready" } }],
-    ["m2", { spec: { Role: "worker", Availability: "active" }, status: { state: "unknown" } }],
-    ["w1", { spec: { Role: "worker" } }],
-  ]);
-  t.match(image.get("tasks"), [{ id: "t1", nodeId: "m2", createdAtMs: 1_000 }]);
-  t.match(image.get("secrets"), [{ id: "s1" }]);
+  t.match(
+    roles,
+    exactly([
+      exactly([
+        "m1",
+        { spec: { Role: "manager" }, certRole: "manager", status: { state: "ready" } },
+      ]),
+      exactly([
+        "m2",
+        { spec: { Role: "worker", Availability: "active" }, status: { state: "unknown" } },
+      ]),
+      exactly(["w1", { spec: { Role: "worker" } }]),
+    ]),
+  );
+  t.match(image.get("tasks"), exactly([{ id: "t1", nodeId: "m2", createdAtMs: 1_000 }]));
+  t.match(image.get("secrets"), exactly([{ id: "s1" }]));
   const versions = [...image.values()].flat().map(row => row.version);
   t.ok(
     versions.every(version => version === 2_000),
@@ -136,7 +146,7 @@ t.test("a new group keeps everything except the members", async t => {
   const fresh = new Map(imageOfNewGroup(store.view, { ...group, founder }, row).tables);
   t.match(
     fresh.get("nodes")?.map(node => node.id),
-    ["m1", "m2", "w1", "m9"],
+    exactly(["m1", "m2", "w1", "m9"]),
   );
   t.match(fresh.get("nodes")?.[0], { id: "m1", spec: { Role: "worker" } });
 });
@@ -156,7 +166,11 @@ t.test("a restored state has the address and the keys that it was read with", as
   const tables = new Map(imageOfNewGroup(store.view, group).tables);
   const [restored] = tables.get("bucket") ?? [];
   t.same(restored, { ...restored, ...access, isPaused: true, writer: 3_000 });
-  t.match(tables.get("cluster"), [{ bucketWriter: 3_000 }], "also for a bucket that is set later");
+  t.match(
+    tables.get("cluster"),
+    exactly([{ bucketWriter: 3_000 }]),
+    "also for a bucket that is set later",
+  );
 });
 
 t.test("the log of a member becomes a group with one member, which leads at once", async t => {

@@ -7,6 +7,7 @@ import { type Planner, PlannerCaches } from "../../../src/model/state/planner.ts
 import { companionPlanner } from "../../../src/orchestrator/core/companions.ts";
 import { servicePlanner } from "../../../src/orchestrator/core/service-planner.ts";
 import { Scheduler } from "../../../src/scheduler/core/scheduler.ts";
+import { exactly } from "../../support/exactly.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aNode, aService, aStatus, createService } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -106,7 +107,7 @@ t.test("the room of a later or restarted companion stays free", async t => {
   world.plan();
   t.same(world.show("log"), ["1 n1"]);
   t.equal(world.store.view.tasksOfService("log").length, 2, "the companion has a second task");
-  t.match(world.show("bbb"), [/insufficient resources/]);
+  t.match(world.show("bbb"), exactly([/insufficient resources/]));
 });
 
 t.test("nodes of an earlier release get no companions", async t => {
@@ -115,5 +116,5 @@ t.test("nodes of an earlier release get no companions", async t => {
   world.addService("app", 1, 0);
   world.addService("log", 1, 0, "app");
   world.plan();
-  t.match(world.show("app"), [/swarmd too old for companions on 1 node/]);
+  t.match(world.show("app"), exactly([/swarmd too old for companions on 1 node/]));
 });

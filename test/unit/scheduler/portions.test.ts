@@ -14,6 +14,7 @@ import {
   type PlanLimits,
   SCHEDULER_KEY,
 } from "../../../src/scheduler/core/scheduler.ts";
+import { exactly } from "../../support/exactly.ts";
 import { assertProperty } from "../../support/properties.ts";
 import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
 import {
@@ -170,7 +171,7 @@ t.test(
     const first = planOnce(world);
     t.match(
       first,
-      { changes: [], wakeAtMs: world.clock.nowMs() },
+      { changes: exactly([]), wakeAtMs: world.clock.nowMs() },
       "the first portion changes nothing and continues at once",
     );
     const active = { Role: "worker", Availability: "active" } as const;

@@ -3,6 +3,7 @@ import { releasesOf } from "../../../src/model/state/releases.ts";
 import { CLOSED, NO_ANSWER, REDIRECT_LOOP } from "../../../src/model/state/site-check.ts";
 import { wrongVerdicts } from "../../sim/sites/good-releases.ts";
 import { SiteWorld } from "../../sim/sites/world.ts";
+import { exactly } from "../../support/exactly.ts";
 
 const BROKEN = { image: "app:500", startsFirst: true } as const;
 
@@ -97,7 +98,7 @@ t.test("a first release, an attempt at a fix and a rollback are not judged", asy
   const world = await shop(0, "app:500");
   t.match(world.release, {
     state: "deployed",
-    sites: { notes: ["shop.example.com answers with 500"] },
+    sites: { notes: exactly(["shop.example.com answers with 500"]) },
   });
   world.programs.set("app:half-fixed", () => 500);
   for (const step of [
@@ -140,9 +141,10 @@ t.test("errors of a fifth of few visitors name the release, which stays", async 
   // As with each new figure of its disk.
   world.store.put({ op: "patch", table: "nodes", id: "n1", fields: {} });
   const text = "Visitors of shop_web get errors since release 2";
-  t.match(await world.problems(), [
-    { text, detail: /most at \/search/, command: "swarmd stack rollback shop 1" },
-  ]);
+  t.match(
+    await world.problems(),
+    exactly([{ text, detail: /most at \/search/, command: "swarmd stack rollback shop 1" }]),
+  );
   t.equal(world.release?.state, "deployed");
   const [first, second] = releasesOf(world.store.view, "shop").map(({ traffic }) => traffic);
   t.ok(first && first.requests >= 15 && first.errors === 0, JSON.stringify(first));
@@ -175,7 +177,7 @@ t.test("a hung replica gets no visitors until it answers, but most replicas stay
       .map(({ slot }) => slot);
   };
   t.same(await hang(2), [2]);
-  t.match(await world.problems(), [{ text: /^shop_web.2 on \S+ gets no visitors/ }]);
+  t.match(await world.problems(), exactly([{ text: /^shop_web.2 on \S+ gets no visitors/ }]));
   t.same(await hang(1, 2), [2]);
   t.same(await hang(1, 2, 3), []);
   t.same(await hang(3), [3]);

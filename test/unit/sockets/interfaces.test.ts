@@ -2,6 +2,7 @@ import { execFile } from "node:child_process";
 import { resolve } from "node:path";
 import { promisify } from "node:util";
 import t from "tap";
+import { exactly } from "../../support/exactly.ts";
 
 const PRINT = resolve(import.meta.dirname, "../../support/print-interfaces.ts");
 const skip = process.getuid?.() === 0 ? false : "needs root";
@@ -31,7 +32,7 @@ t.test("the host's addresses are those that Node.js reads", { skip }, async t =>
   ]);
   t.same(own, node);
   t.match(own, {
-    "lo:second": [{ address: "192.0.2.7", prefixBits: 27, internal: true }],
+    "lo:second": exactly([{ address: "192.0.2.7", prefixBits: 27, internal: true }]),
     asleep: undefined,
   });
 });

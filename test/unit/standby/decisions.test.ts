@@ -14,12 +14,13 @@ import { Places } from "../../../src/standby/core/places.ts";
 import { standbyNotes } from "../../../src/standby/core/plan-notes.ts";
 import { missingStandbys, purposeOf } from "../../../src/standby/core/purpose.ts";
 import { DataCluster, type DataForm, dataSpec } from "../../support/data-cluster.ts";
+import { exactly } from "../../support/exactly.ts";
 import { aNode } from "../../support/rows.ts";
 import { DB, Scene } from "../../support/standby-scene.ts";
 
 t.test("volumes that services share have one standby, and their tasks know them", async t => {
   const scene = new Scene();
-  t.match(scene.row, { homeId: "n1", names: ["data", "files"] });
+  t.match(scene.row, { homeId: "n1", names: exactly(["data", "files"]) });
   t.same(missingStandbys(scene.store.view), []);
   t.same(scene.wanted("web")[0]?.standbyVolumes, ["data", "files"]);
   t.equal(
@@ -30,9 +31,10 @@ t.test("volumes that services share have one standby, and their tasks know them"
     undefined,
   );
   t.equal(scene.obstacle, "");
-  t.match(standbyFamilies(scene.store.view)[0]?.samples, [
-    { labels: { volume: "data", node: "n2" }, value: 1 },
-  ]);
+  t.match(
+    standbyFamilies(scene.store.view)[0]?.samples,
+    exactly(["data", "files"].map(volume => ({ labels: { volume, node: "n2" }, value: 1 }))),
+  );
 });
 
 t.test("a standby follows its services", async t => {
@@ -96,7 +98,7 @@ t.test("a failover takes all volumes and services, and then rests for an hour", 
     ]),
   );
   t.same([scene.where("db"), scene.where("web")], ["n2", "n2"]);
-  t.match(scene.row, { homeId: "n2", isArmed: false, copy: null, nodeIds: ["n1"] });
+  t.match(scene.row, { homeId: "n2", isArmed: false, copy: null, nodeIds: exactly(["n1"]) });
   t.match(
     scene.problems,
     /warning: data \(and 1 more\) failed over to n2 with the data of [\d:]+ UTC: newer data stays on node n1/,

@@ -12,6 +12,7 @@ import { Lease } from "../../../src/standby/lease.ts";
 import { Leftovers } from "../../../src/standby/leftovers.ts";
 import { Rounds } from "../../../src/standby/rounds.ts";
 import { Upkeep } from "../../../src/standby/upkeep.ts";
+import { exactly } from "../../support/exactly.ts";
 import { DB, Scene } from "../../support/standby-scene.ts";
 import { drive } from "../../support/virtual-run.ts";
 
@@ -77,10 +78,13 @@ t.test("without the label, copies go on until the pool's free space lets the dat
   await step();
   t.same(moves(), []);
   t.not(scene.row.copy?.round, "r");
-  t.match(problems(), [/^warning: data no longer needs the pool of n1, .*: node n1 has no room/]);
+  t.match(
+    problems(),
+    exactly([/^warning: data no longer needs the pool of n1, .*: node n1 has no room/]),
+  );
   report("n1", { roomBytes: GIB });
   await step();
-  t.match(moves(), [{ kind: "unpool" }]);
+  t.match(moves(), exactly([{ kind: "unpool" }]));
   t.same(problems(), []);
 });
 
@@ -96,7 +100,7 @@ t.test("volumes leave if only services without the label have used some for long
   await pass(2);
   await step();
   await step();
-  t.match(moves(), [{ kind: "unpool" }]);
+  t.match(moves(), exactly([{ kind: "unpool" }]));
 });
 
 t.test("a volume without a standby leaves the pool, and stops no task elsewhere", async t => {
@@ -110,7 +114,7 @@ t.test("a volume without a standby leaves the pool, and stops no task elsewhere"
   await pass(5);
   await sweep();
   const [move] = moves();
-  t.match(move, { kind: "unpool", toId: "n2", names: ["old"] });
+  t.match(move, { kind: "unpool", toId: "n2", names: exactly(["old"]) });
   const setPhase = (phase: "stopping" | "failed") =>
     scene.store.put({ op: "patch", table: "moves", id: move?.id ?? "", fields: { phase } });
   setPhase("stopping");
@@ -147,10 +151,13 @@ t.test("a pool that lacks room is a problem that says what fills it", async t =>
   report("n1", { largest, shortage: "full" });
   report("n2", { largest, stopped: ["s"] });
   report("n3", { stopped: ["s"] });
-  t.match(problems(), [
-    /^urgent: The pool of n1 is full: \/docker\/swarmd-pool.img has .*the largest: data \([^,]*\)\. Delete/,
-    /^warning: The pool of n2 has no room for the copy of data: .*the largest: the copy of data /,
-  ]);
+  t.match(
+    problems(),
+    exactly([
+      /^urgent: The pool of n1 is full: \/docker\/swarmd-pool.img has .*the largest: data \([^,]*\)\. Delete/,
+      /^warning: The pool of n2 has no room for the copy of data: .*the largest: the copy of data /,
+    ]),
+  );
   t.equal(problems().length, 2);
 });
 

@@ -13,6 +13,7 @@ import { Lease } from "../../../src/standby/lease.ts";
 import { Rounds } from "../../../src/standby/rounds.ts";
 import { Upkeep } from "../../../src/standby/upkeep.ts";
 import { possibleRejoins } from "../../../src/volumes/core/rejoin.ts";
+import { exactly } from "../../support/exactly.ts";
 import { aNode } from "../../support/rows.ts";
 import { DB, Scene } from "../../support/standby-scene.ts";
 import { drive } from "../../support/virtual-run.ts";
@@ -199,7 +200,7 @@ t.test("the standby stays if its label is missing only while a stack is removed"
   await step();
   t.same(moves(), []);
   await step();
-  t.match(moves(), [{ kind: "unpool" }]);
+  t.match(moves(), exactly([{ kind: "unpool" }]));
 });
 
 t.test("the volumes stay in the pool if the label returns while they are measured", async t => {
@@ -511,7 +512,7 @@ t.test("a former standby keeps its copy if it has rounds of a state that is lost
     "it has joined again",
   );
   t.match(await jobsAfterReturn("8_later"), {
-    jobs: ["n2 promote", "n2 discard", "n2 drop-rounds"],
+    jobs: exactly(["n2 promote", "n2 discard", "n2 drop-rounds"]),
     problems:
       /warning: .* may lack writes that its former standby on n2 has.*volume export n2\/data.before/,
   });

@@ -33,6 +33,7 @@ import {
   stopped,
   write,
 } from "../../support/chaos-history.ts";
+import { exactly } from "../../support/exactly.ts";
 
 const CREATED = write("service/app", "w1", { action: "create", shape: SHAPE });
 
@@ -51,12 +52,15 @@ t.test("acknowledged writes", async t => {
 
   await t.test("an acknowledged object exists", async t => {
     t.same(broken([CREATED], { "service/app": "w1" }), []);
-    t.match(broken([CREATED], {}), [{ rule: WRITE_RULE, text: /app is absent at m2.*"w1"/ }]);
+    t.match(
+      broken([CREATED], {}),
+      exactly([{ rule: WRITE_RULE, text: /app is absent at m2.*"w1"/ }]),
+    );
     const updated = [CREATED, write("service/app", "w2", later)];
     t.same(broken(updated, { "service/app": "w2" }), []);
     t.match(
       broken(updated, { "service/app": "w1" }),
-      [{ rule: WRITE_RULE }],
+      exactly([{ rule: WRITE_RULE }]),
       "a lost update is a violation",
     );
   });
@@ -66,7 +70,7 @@ t.test("acknowledged writes", async t => {
     t.same(broken(removed, {}), []);
     t.match(
       broken(removed, { "service/app": "w1" }),
-      [{ rule: WRITE_RULE }],
+      exactly([{ rule: WRITE_RULE }]),
       "a removed object that exists again is a violation",
     );
   });
@@ -74,17 +78,17 @@ t.test("acknowledged writes", async t => {
   await t.test("a refused object does not exist", async t => {
     const created = write("secret/s", "w1", { ...refused, action: "create" });
     t.same(broken([created], {}), []);
-    t.match(broken([created], { "secret/s": "w1" }), [{ rule: WRITE_RULE }]);
+    t.match(broken([created], { "secret/s": "w1" }), exactly([{ rule: WRITE_RULE }]));
     const updated = [CREATED, write("service/app", "w2", refused)];
-    t.match(broken(updated, { "service/app": "w2" }), [{ rule: WRITE_RULE }]);
+    t.match(broken(updated, { "service/app": "w2" }), exactly([{ rule: WRITE_RULE }]));
   });
 
   await t.test("an object with an unknown write has the old or the new value", async t => {
     const updated = [CREATED, write("service/app", "w2", unknown)];
     t.same(broken(updated, { "service/app": "w1" }), []);
     t.same(broken(updated, { "service/app": "w2" }), []);
-    t.match(broken(updated, { "service/app": "w3" }), [{ rule: WRITE_RULE }]);
-    t.match(broken(updated, {}), [{ rule: WRITE_RULE }]);
+    t.match(broken(updated, { "service/app": "w3" }), exactly([{ rule: WRITE_RULE }]));
+    t.match(broken(updated, {}), exactly([{ rule: WRITE_RULE }]));
   });
 
   await t.test("an unknown update cannot take effect after an acknowledged one", async t => {
@@ -94,7 +98,7 @@ t.test("acknowledged writes", async t => {
       write("service/app", "w3", { startMs: 3_000 }),
     ];
     t.same(broken(updated, { "service/app": "w3" }), []);
-    t.match(broken(updated, { "service/app": "w2" }), [{ rule: WRITE_RULE }]);
+    t.match(broken(updated, { "service/app": "w2" }), exactly([{ rule: WRITE_RULE }]));
   });
 
   await t.test("an unknown removal can take effect later", async t => {
@@ -111,13 +115,19 @@ t.test("acknowledged writes", async t => {
     const one = write("service/app", "w2", { startMs: 2_000, base: 7 });
     const two = write("service/app", "w3", { startMs: 2_000, base: 7 });
     const final = { "service/app": "w3" };
-    t.match(broken([CREATED, one, two], final), [{ rule: WRITE_RULE, text: /app version 7/ }]);
+    t.match(
+      broken([CREATED, one, two], final),
+      exactly([{ rule: WRITE_RULE, text: /app version 7/ }]),
+    );
     t.same(broken([CREATED, { ...one, outcome: "unknown" }, two], final), []);
     t.same(broken([CREATED, one, { ...two, base: 8 }], final), []);
   });
 
   await t.test("an object without a request is a fault", async t => {
-    t.match(broken([], { "config/x": "w9" }), [{ rule: WRITE_RULE, text: /only be absent/ }]);
+    t.match(
+      broken([], { "config/x": "w9" }),
+      exactly([{ rule: WRITE_RULE, text: /only be absent/ }]),
+    );
   });
 
   await t.test("a read that returns an unknown write proves it", async t => {
@@ -127,7 +137,7 @@ t.test("acknowledged writes", async t => {
       read("service/app", "w2", { startMs: 3_000 }),
     ];
     t.same(broken(seen, { "service/app": "w2" }), []);
-    t.match(broken(seen, { "service/app": "w1" }), [{ rule: WRITE_RULE }]);
+    t.match(broken(seen, { "service/app": "w1" }), exactly([{ rule: WRITE_RULE }]));
   });
 });
 
@@ -140,8 +150,8 @@ t.test("reads are linearizable", async t => {
   const final = { "service/app": "w2" };
   t.same(broken(after("w2"), final), []);
   t.same(broken(after(undefined), final), [], "a read without an answer is not a violation");
-  t.match(broken(after("w1"), final), [{ rule: READ_RULE, text: /through m3 gave "w1"/ }]);
-  t.match(broken(after(null), final), [{ rule: READ_RULE, text: /gave absent/ }]);
+  t.match(broken(after("w1"), final), exactly([{ rule: READ_RULE, text: /through m3 gave "w1"/ }]));
+  t.match(broken(after(null), final), exactly([{ rule: READ_RULE, text: /gave absent/ }]));
 });
 
 const LOSS = fault(
@@ -160,8 +170,8 @@ t.test("a minority refuses writes promptly", async t => {
   const inside = { startMs: 11_000, endMs: 16_000, via: "m3" };
   const refused = { ...inside, outcome: "refused" } as const;
   t.same(rules([write("config/p", "w1", refused)]), []);
-  t.match(rules([write("config/p", "w1", inside)]), [/^G8.*was granted though/]);
-  t.match(rules([read("config/p", "w1", inside)]), [/^G8.*was granted though/]);
+  t.match(rules([write("config/p", "w1", inside)]), exactly([/^G8.*was granted though/]));
+  t.match(rules([read("config/p", "w1", inside)]), exactly([/^G8.*was granted though/]));
   t.same(
     rules([write("config/p", "w1", { ...inside, endMs: 20_500 })]),
     [],
@@ -173,10 +183,10 @@ t.test("a minority refuses writes promptly", async t => {
     "a write that began before the loss is not a violation",
   );
   const slow = { ...refused, endMs: inside.startMs + PROMPT_MS + 1 };
-  t.match(rules([write("config/p", "w1", slow)]), [/answered after 12001 ms/]);
+  t.match(rules([write("config/p", "w1", slow)]), exactly([/answered after 12001 ms/]));
   t.match(
     rules([write("config/p", "w1", { ...slow, via: "m2" })]),
-    [/answered/],
+    exactly([/answered/]),
     "a manager that is cut off must answer in time",
   );
   t.same(
@@ -664,20 +674,23 @@ t.test("containers from an Engine's events", async t => {
   await t.test("a requested stop", async t => {
     const log = new ContainerLog();
     started(log);
-    t.match(log.records, [{ host: "w1", service: "app", generation: 4, end: null }]);
+    t.match(log.records, exactly([{ host: "w1", service: "app", generation: 4, end: null }]));
     log.event("w1", said("kill", 190));
     log.event("w1", said("die", 200, { exitCode: "137" }));
     log.event("w1", said("destroy", 300));
-    t.match(log.records, [{ end: { fromMs: 200, toMs: 200, exitCode: 137, asked: true } }]);
+    t.match(
+      log.records,
+      exactly([{ end: { fromMs: 200, toMs: 200, exitCode: 137, asked: true } }]),
+    );
   });
 
   await t.test("a container that ended by itself", async t => {
     const log = new ContainerLog();
     started(log);
     log.event("w2", said("die", 150));
-    t.match(log.records, [{ end: null }], "the end on another host does not count");
+    t.match(log.records, exactly([{ end: null }]), "the end on another host does not count");
     log.event("w1", said("die", 200, { exitCode: "3" }));
-    t.match(log.records, [{ end: { exitCode: 3, asked: false } }]);
+    t.match(log.records, exactly([{ end: { exitCode: 3, asked: false } }]));
     log.event("w1", { ...said("start", 1), attributes: { name: "not a task" }, containerId: "x" });
     t.equal(log.records.length, 1);
   });
@@ -686,25 +699,25 @@ t.test("containers from an Engine's events", async t => {
     const log = new ContainerLog();
     started(log);
     log.snapshot("w1", [alive], times);
-    t.match(log.records, [{ end: null }]);
+    t.match(log.records, exactly([{ end: null }]));
     log.snapshot("w1", [{ ...alive, running: false, finishedMs: 700, exitCode: 255 }], times);
-    t.match(log.records, [{ end: { fromMs: 700, toMs: 700, exitCode: 255 } }]);
+    t.match(log.records, exactly([{ end: { fromMs: 700, toMs: 700, exitCode: 255 } }]));
     const gone = new ContainerLog();
     started(gone);
     gone.snapshot("w2", [], times);
     t.match(
       gone.records,
-      [{ end: null }],
+      exactly([{ end: null }]),
       "the list of another host says nothing about the container",
     );
     gone.snapshot("w1", [], times);
-    t.match(gone.records, [{ end: { fromMs: 500, toMs: 1_000, exitCode: null } }]);
+    t.match(gone.records, exactly([{ end: { fromMs: 500, toMs: 1_000, exitCode: null } }]));
     const young = new ContainerLog();
     started(young);
     young.snapshot("w1", [], { heardMs: 50, fromMs: 90, toMs: 110 });
     t.match(
       young.records,
-      [{ end: null }],
+      exactly([{ end: null }]),
       "a container that began after the request for the list may be missing in it",
     );
   });
@@ -712,7 +725,7 @@ t.test("containers from an Engine's events", async t => {
   await t.test("a start whose event is missing", async t => {
     const log = new ContainerLog();
     log.snapshot("w1", [alive, { ...alive, id: "c2", running: false, startedMs: 0 }], times);
-    t.match(log.records, [{ id: "c1", taskId: "t1", startedMs: 100, end: null }]);
+    t.match(log.records, exactly([{ id: "c1", taskId: "t1", startedMs: 100, end: null }]));
     t.equal(log.records.length, 1, "a container that has never started does not count");
   });
 });

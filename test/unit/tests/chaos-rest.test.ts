@@ -8,6 +8,7 @@ import {
   type TaskSeen,
   unrest,
 } from "../../chaos/core/converged.ts";
+import { exactly } from "../../support/exactly.ts";
 
 /** Checks a quiet cluster, and the finding for each wrong detail. */
 
@@ -147,9 +148,12 @@ t.test("global services run once on each node", async t => {
   const service = { ...SERVICE, mode: "global", replicas: 0, workersOnly: true } as const;
   t.same(unrest(seen({ services: [service], tasks }), HOSTS), []);
   const everywhere = { ...service, workersOnly: false };
-  t.match(unrest(seen({ services: [everywhere], tasks }), HOSTS), [/2 wanted, not 5/]);
+  t.match(unrest(seen({ services: [everywhere], tasks }), HOSTS), exactly([/2 wanted, not 5/]));
   const same = tasks.map(one => ({ ...one, nodeId: "id-w1" }));
-  t.match(unrest(seen({ services: [service], tasks: same }), HOSTS), [/two tasks in one slot/]);
+  t.match(
+    unrest(seen({ services: [service], tasks: same }), HOSTS),
+    exactly([/two tasks in one slot/]),
+  );
 });
 
 t.test("managers are compared object by object", async t => {
@@ -181,7 +185,7 @@ t.test("managers are compared object by object", async t => {
         ["m3", b],
       ]),
     ),
-    [/\/tasks y: m1 and m3 do not agree/, /\/tasks z: m1 and m3/],
+    exactly([/\/tasks y: m1 and m3 do not agree/, /\/tasks z: m1 and m3/]),
   );
   const less = new Map([["x", "1"]]);
   t.match(
@@ -192,6 +196,6 @@ t.test("managers are compared object by object", async t => {
         ["m2", less],
       ]),
     ),
-    [/y: m1 and m2/],
+    exactly([/y: m1 and m2/]),
   );
 });

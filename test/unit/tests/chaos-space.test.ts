@@ -1,6 +1,7 @@
 import t from "tap";
 import { checkSpace } from "../../chaos/project/core/check-space.ts";
 import type { ProjectHistory, Runaway, Visit } from "../../chaos/project/core/history.ts";
+import { exactly } from "../../support/exactly.ts";
 
 const FREE = { before: 1_000, failed: 70, after: 900 };
 const RUNAWAY: Runaway = {
@@ -33,8 +34,11 @@ function findings(runaway: Partial<Runaway>, ...failedAtMs: readonly number[]): 
 
 t.test("the rule of space refuses each wrong history", async t => {
   t.same(findings({}, 110_000), []);
-  t.match(findings({}, 50_000), [/but no disk was full/]);
-  t.match(findings({ freeMb: { ...FREE, failed: 500 } }), [/while its disk had 500 MB free/]);
-  t.match(findings({ freeMb: { ...FREE, after: 300 } }), [/300 MB after its deletion/]);
-  t.match(findings({ wasNamed: false }), [/has not named the full pool/]);
+  t.match(findings({}, 50_000), exactly([/but no disk was full/]));
+  t.match(
+    findings({ freeMb: { ...FREE, failed: 500 } }),
+    exactly([/while its disk had 500 MB free/]),
+  );
+  t.match(findings({ freeMb: { ...FREE, after: 300 } }), exactly([/300 MB after its deletion/]));
+  t.match(findings({ wasNamed: false }), exactly([/has not named the full pool/]));
 });

@@ -1,5 +1,6 @@
 import t from "tap";
 import { checkBlame } from "../../chaos/project/core/check-blame.ts";
+import { exactly } from "../../support/exactly.ts";
 
 function findings(kind: string, blamed: string[], visits: object[] = []) {
   const span = { startMs: 0, endMs: 100_000 };
@@ -10,8 +11,8 @@ function findings(kind: string, blamed: string[], visits: object[] = []) {
 
 t.test("the sick host must be named, and no other", async t => {
   t.same(findings("hung-disk", ["m2"]), []);
-  t.match(findings("hung-disk", []), [/status does not name it/]);
-  t.match(findings("hung-disk", ["m2", "m3"]), [/blames m3, which is healthy/]);
+  t.match(findings("hung-disk", []), exactly([/status does not name it/]));
+  t.match(findings("hung-disk", ["m2", "m3"]), exactly([/blames m3, which is healthy/]));
 });
 
 t.test("a hung proxy must be named only if visitors keep failing", async t => {
@@ -20,5 +21,5 @@ t.test("a hung proxy must be named only if visitors keep failing", async t => {
     error: "timeout",
   }));
   t.same(findings("hung-proxy", [], failed.slice(0, 3)), []);
-  t.match(findings("hung-proxy", [], failed), [/status does not name it/]);
+  t.match(findings("hung-proxy", [], failed), exactly([/status does not name it/]));
 });

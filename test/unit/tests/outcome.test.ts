@@ -8,6 +8,7 @@ import {
   outputsOfFiles,
 } from "../../../scripts/test-runner/outcome.ts";
 import { resultsOf } from "../../../scripts/test-runner/stages.ts";
+import { exactly } from "../../support/exactly.ts";
 
 const NO_LAB = "This machine has no Docker Engine.";
 
@@ -77,15 +78,22 @@ t.test("a file that ends the process has failed, and only this one", async t => 
   const end = endOfFile({ file: "a.test.ts", code: 0, ms: 1 });
   const first = `ok 1 - up\n# { total: 1, pass: 1 }\n${end}\n`;
   const results = resultsOf(files, { code: 3, output: `${first}ok 1 - down\n`, ms: 9 });
-  t.match(results, [
-    { name: "a.test.ts", outcome: { passed: 1, failed: 0 } },
-    { name: "b.test.ts", outcome: { passed: 0, failed: 1 }, finished: { output: "ok 1 - down\n" } },
-  ]);
+  t.match(
+    results,
+    exactly([
+      { name: "a.test.ts", outcome: { passed: 1, failed: 0 } },
+      {
+        name: "b.test.ts",
+        outcome: { passed: 0, failed: 1 },
+        finished: { output: "ok 1 - down\n" },
+      },
+    ]),
+  );
   t.equal(results.length, 2, "the file that did not run has no result yet");
   const late = resultsOf(["a.test.ts"], { code: 1, output: `${first}Error: late\n`, ms: 9 });
   t.match(
     late,
-    [{ name: "a.test.ts", outcome: { failed: 1 } }],
+    exactly([{ name: "a.test.ts", outcome: { failed: 1 } }]),
     "an error after the last test counts as a failure",
   );
 });

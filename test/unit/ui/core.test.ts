@@ -25,6 +25,7 @@ import { settingsOf } from "../../../ui/core/settings.ts";
 import { certificateText } from "../../../ui/core/site-text.ts";
 import { stacksOf } from "../../../ui/core/stacks.ts";
 import { bytes } from "../../../ui/core/text.ts";
+import { exactly } from "../../support/exactly.ts";
 import { aNode, aService, aStatus, aTask } from "../../support/rows.ts";
 
 const META = { version: 1, createdAtMs: 0, updatedAtMs: 0 };
@@ -352,7 +353,7 @@ t.test("a rollout does not count a host on which the service has ended", async t
   t.match(service && rolloutOf(service, spec, tasks), {
     done: 1,
     all: 1,
-    steps: [{ text: "All tasks are updated, and the last one is being monitored" }],
+    steps: exactly([{ text: "All tasks are updated, and the last one is being monitored" }]),
   });
 });
 
@@ -390,10 +391,13 @@ t.test("log lines are read from any chunks, without colours", async t => {
     const lines = [];
     for (let i = 0; i < bytes.length; i += size)
       lines.push(...reader.push(bytes.subarray(i, i + size)));
-    t.match(lines, [
-      { taskId: "t1", text: "grün <b>", isError: false, time: /^2026/ },
-      { taskId: "t1", text: "", isError: true },
-    ]);
+    t.match(
+      lines,
+      exactly([
+        { taskId: "t1", text: "grün <b>", isError: false, time: /^2026/ },
+        { taskId: "t1", text: "", isError: true },
+      ]),
+    );
   }
 });
 

@@ -10,6 +10,7 @@ import { UiServer } from "../../../cli/ui/server.ts";
 import { answerStack } from "../../../cli/ui/stacks.ts";
 import { specChanges } from "../../../src/model/service/spec-changes.ts";
 import { runProgram } from "../../support/cli-rig.ts";
+import { exactly } from "../../support/exactly.ts";
 import { CONTAINER_ID, PageCluster } from "../../support/page-cluster.ts";
 
 const TOKEN = "t".repeat(43);
@@ -129,7 +130,10 @@ t.test("only listed reads reach the daemon, and changes need --write", async t =
   t.same(allowed([...reads, ...writes, ...never], true), [...reads, ...writes]);
   const world = await World.start(t);
   const managers = JSON.parse((await world.ask("/api/swarmd/v1/managers", BEARER)).text);
-  t.match(managers, [{ leader: true, lagEntries: 0 }, { leader: false, lagEntries: 4 }, {}]);
+  t.match(
+    managers,
+    exactly([{ leader: true, lagEntries: 0 }, { leader: false, lagEntries: 4 }, {}]),
+  );
   const refused = await world.ask("/api/services/web/update?version=1", BEARER, "POST");
   t.match(refused, { status: 403, text: /--write allows changes/ });
 });
@@ -239,8 +243,8 @@ t.test("a stack is planned without a change, deployed as planned, and removed", 
     answerStack(client, { stack: "shop", action, file: text, prune });
   const planned = await ask("plan", file("web"));
   t.match(planned, {
-    created: ["network shop_default", "config shop_motd"],
-    services: [{ name: "shop_web", before: null, after: { Name: "shop_web" } }],
+    created: exactly(["network shop_default", "config shop_motd"]),
+    services: exactly([{ name: "shop_web", before: null, after: { Name: "shop_web" } }]),
   });
   t.same([names(), store.view.table("configs").size], [[], 0], "a plan changes nothing");
   await ask("deploy", file("web"));
@@ -257,10 +261,7 @@ t.test("a stack is planned without a change, deployed as planned, and removed", 
   const moved = await ask("plan", file("api"), true);
   t.match(
     moved.services.map(({ name, before, after }) => [name, before === null, after === null]),
-    [
-      ["shop_web", false, true],
-      ["shop_api", true, false],
-    ],
+    exactly([exactly(["shop_web", false, true]), exactly(["shop_api", true, false])]),
   );
   t.same(names(), ["shop_web"]);
   await ask("remove");

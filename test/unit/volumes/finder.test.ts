@@ -7,6 +7,7 @@ import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import type { FoundVolume } from "../../../src/model/node/volume-work.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
 import { VolumeFinder, type VolumeFinderDeps } from "../../../src/volumes/finder.ts";
+import { exactly } from "../../support/exactly.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
 import { advanceUntil, elapse } from "../../support/virtual-run.ts";
 
@@ -87,12 +88,13 @@ t.test("a replica waits for an Engine that is away, and says so", async t => {
   sim.addService("s1", db(1));
   sim.plan();
   await elapse(sim.clock, 5_000);
-  t.match(tasks(), [
-    { nodeId: "", status: { err: "waits for an answer about its volumes from n3" } },
-  ]);
+  t.match(
+    tasks(),
+    exactly([{ nodeId: "", status: { err: "waits for an answer about its volumes from n3" } }]),
+  );
   engines.set("n3", [{ name: "db-1", changedAtMs: 1 }]);
   await found();
-  t.match(tasks(), [{ nodeId: "n3", volumeNote: "" }]);
+  t.match(tasks(), exactly([{ nodeId: "n3", volumeNote: "" }]));
 });
 
 t.test(
@@ -115,9 +117,10 @@ t.test(
     await found("s2");
     t.ok(sim.clock.monoMs() < 5_000, "its volume was recorded on another node");
     await found();
-    t.match(tasks(), [
-      { nodeId: "", volumeNote: /^starts with a new, empty volume: node n3 did not/ },
-    ]);
+    t.match(
+      tasks(),
+      exactly([{ nodeId: "", volumeNote: /^starts with a new, empty volume: node n3 did not/ }]),
+    );
     t.ok(sim.clock.monoMs() < 35_000);
   },
 );
@@ -133,5 +136,5 @@ t.test("a new leader asks again", async t => {
   engines.set("n1", [{ name: "db-1", changedAtMs: 1 }]);
   lead();
   await found();
-  t.match(tasks(), [{ nodeId: "n1" }]);
+  t.match(tasks(), exactly([{ nodeId: "n1" }]));
 });

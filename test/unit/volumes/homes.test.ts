@@ -5,6 +5,7 @@ import { homesOf } from "../../../src/model/volumes/homes.ts";
 import { keptVolumes } from "../../../src/volumes/core/listing.ts";
 import { returnChanges } from "../../../src/volumes/core/rejoin.ts";
 import { DataCluster, type DataForm, dataSpec } from "../../support/data-cluster.ts";
+import { exactly } from "../../support/exactly.ts";
 import { aStatus } from "../../support/rows.ts";
 
 /** The table of docs/data.md, with the real planners. */
@@ -179,7 +180,7 @@ t.test("a kept volume that has vanished is required, unless its service is new",
   const sim = withDb({ data: "keep" });
   sim.deploy("db", { data: "keep", replicas: 0 }).rest().volumes.clear();
   sim.deploy("db", { data: "keep" }).settle();
-  t.match(sim.wanted("db"), [{ nodeId: "n2", requiredVolumes: ["data"] }]);
+  t.match(sim.wanted("db"), exactly([{ nodeId: "n2", requiredVolumes: exactly(["data"]) }]));
   sim.remove("db").rest().volumes.clear();
   t.equal(sim.deploy("db", { data: "keep" }).where("db"), "n1");
 });

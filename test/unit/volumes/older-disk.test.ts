@@ -6,6 +6,7 @@ import { newBackup } from "../../../src/bucket/core/bucket-view.ts";
 import { olderDiskProblems } from "../../../src/control/core/problems/volumes.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import { watchDisks } from "../../../src/volumes/disk-stamps.ts";
+import { exactly } from "../../support/exactly.ts";
 import { Scene } from "../../support/standby-scene.ts";
 import { drive } from "../../support/virtual-run.ts";
 
@@ -45,9 +46,10 @@ t.test("an older disk keeps the newer backups until the user has chosen", async 
   backUp();
   t.same(problems(), []);
   await goBack();
-  t.match(problems(), [
-    { level: "urgent", detail: /data.*files/, command: "swarmd volume restore data" },
-  ]);
+  t.match(
+    problems(),
+    exactly([{ level: "urgent", detail: /data.*files/, command: "swarmd volume restore data" }]),
+  );
   t.match(backupSource(scene.store.view, "data").obstacle, "older than the last backup");
   scene.move(["data", "files"], "", "n1");
   t.same(problems(), []);
@@ -56,7 +58,7 @@ t.test("an older disk keeps the newer backups until the user has chosen", async 
 t.test("without a newer backup, it is only reported", async t => {
   const { scene, goBack, problems } = await watched(t);
   await goBack();
-  t.match(problems(), [{ level: "warning", command: "swarmd volume use n1/data" }]);
+  t.match(problems(), exactly([{ level: "warning", command: "swarmd volume use n1/data" }]));
   t.notMatch(backupSource(scene.store.view, "data").obstacle, "last backup");
 });
 

@@ -9,6 +9,7 @@ import { doubtAbout } from "../../../src/model/volumes/trust.ts";
 import { isReplaceable } from "../../../src/volumes/core/guard.ts";
 import { VolumeMarker } from "../../../src/volumes/marker.ts";
 import { DataCluster, type DataForm } from "../../support/data-cluster.ts";
+import { exactly } from "../../support/exactly.ts";
 import { aStatus } from "../../support/rows.ts";
 import { elapse } from "../../support/virtual-run.ts";
 
@@ -283,7 +284,7 @@ t.test("a task that had its node, and no container yet, does not start", async t
   old.sim.failOne();
   old.sim.clock.advance(10_000);
   old.sim.settle();
-  t.match(old.sim.wanted("db"), [{ nodeId: "n1", status: { state: "assigned" } }]);
+  t.match(old.sim.wanted("db"), exactly([{ nodeId: "n1", status: { state: "assigned" } }]));
   const saved = old.sim.saved();
   await old.move("n1", "n2");
   t.equal(await old.restore(t, saved).where(), WAITS + ON_N2);

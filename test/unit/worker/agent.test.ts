@@ -10,6 +10,7 @@ import { DISCONNECTED_TEXT, ENGINE_LOST_TEXT } from "../../../src/worker/core/ta
 import { EngineOutage } from "../../../src/worker/engine-outage.ts";
 import { ENGINE_LOST_REPORT_MS, STILL_LOST_EVERY_MS } from "../../../src/worker/engine-watch.ts";
 import { RESTART_WINDOW_MS } from "../../../src/worker/task-runner.ts";
+import { exactly } from "../../support/exactly.ts";
 import { DESCRIPTION, SimNode, startedNode } from "../../support/sim-node.ts";
 import { assign, aTask, unassign } from "../../support/tasks.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -928,7 +929,7 @@ t.test("a damaged container of a task that must end is stopped and removed at on
   await node.want({ id: "a", task: { desiredState: "shutdown" } });
   await node.apply([unassign("b")]);
   await elapse(node.clock, 1_000);
-  t.match(node.agent.tasks(), [{ status: { state: "shutdown", err: /was damaged/ } }]);
+  t.match(node.agent.tasks(), exactly([{ status: { state: "shutdown", err: /was damaged/ } }]));
   t.same([node.agent.tasks().length, node.calls("stop"), node.calls("remove")], [1, 2, 2]);
   await node.stop();
 });

@@ -8,6 +8,7 @@ import { DiskProbe } from "../../../src/worker/conditions/disk-probe.ts";
 import { memoryProbe } from "../../../src/worker/conditions/memory-probe.ts";
 import { HostMonitor } from "../../../src/worker/conditions/monitor.ts";
 import { withFailedProbes } from "../../../src/worker/conditions/reporting.ts";
+import { exactly } from "../../support/exactly.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { drive, elapse, settle } from "../../support/virtual-run.ts";
 
@@ -101,6 +102,6 @@ t.test("failed probes reach the leader while describing the host hangs", async t
   await agent.describe();
   disk.resolve({ hostname: "new" });
   await settle();
-  t.match(await Promise.all(late), [{ hostname: "new" }]);
+  t.match(await Promise.all(late), exactly([{ hostname: "new" }]));
   t.equal(asked, 2, "no further call has waited for the disk");
 });

@@ -22,6 +22,7 @@ import { pullQuery } from "../../../src/worker/docker/image-ref.ts";
 import { MemoryFolder } from "../../../src/worker/docker/memory-folder.ts";
 import { TaskFileStore } from "../../../src/worker/docker/task-files.ts";
 import { LevelLocalStore, type TaskRecord } from "../../../src/worker/local-store.ts";
+import { exactly } from "../../support/exactly.ts";
 import { assertProperty } from "../../support/properties.ts";
 import { assign, aTask, unassign } from "../../support/tasks.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -356,7 +357,7 @@ t.test("the worker's database", async t => {
   const again = await LevelLocalStore.open(path);
   t.match(
     await again.load(),
-    [{ goal: "running", status: { state: "ready" } }],
+    exactly([{ goal: "running", status: { state: "ready" } }]),
     "the last goal and the last status are stored",
   );
   t.equal(await again.loadDescription(), null);

@@ -1,5 +1,6 @@
 import t from "tap";
 import { portsInTable } from "../../../src/worker/core/start-up.ts";
+import { exactly } from "../../support/exactly.ts";
 import { startedNode } from "../../support/sim-node.ts";
 import { elapse } from "../../support/virtual-run.ts";
 
@@ -21,7 +22,7 @@ t.test("a task runs when it listens on all awaited ports, also after a restart",
   t.match(node.statuses.get("a"), { state: "starting", err: /not listen on port 443,/ });
   await elapse(node.clock, 7_000);
   const running = node.statuses.get("a");
-  t.has(running, { state: "running", err: "", listening: [80, 443] });
+  t.has(running, { state: "running", err: "", listening: exactly([80, 443]) });
   await node.stop();
   await node.start();
   await elapse(node.clock, 5_000);

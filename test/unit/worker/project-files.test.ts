@@ -30,6 +30,7 @@ import { TaskFileStore } from "../../../src/worker/docker/task-files.ts";
 import { NoNetworks } from "../../../src/worker/networks.ts";
 import { manifestPathOf, packManifest } from "../../../src/worker/project-files/manifest-place.ts";
 import { ProjectFiles } from "../../../src/worker/project-files/project-files.ts";
+import { exactly } from "../../support/exactly.ts";
 import { FakeEngine } from "../../support/fake-engine.ts";
 import { aTask } from "../../support/tasks.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -275,7 +276,7 @@ t.test("what a container wrote stays, and the task says so", async t => {
   if (isRoot)
     t.match(
       [data, join(data, "plain")].map(path => lstatSync(path).uid),
-      [33, 33],
+      exactly([33, 33]),
     );
   t.equal(await deploy(image), note, "also for later tasks");
 });
@@ -329,10 +330,13 @@ t.test("a single file is mounted by a hard link beside its volume", async t => {
   const version = (text: string): string => imageOf([{ name: "files", mode: 0o644, text }]);
   await deploy(version("1"));
   const Source = join(dir, "volume/swarmd-files/file");
-  t.match(state.mounts, [
-    { Type: "bind", Source, Target: "/app", ReadOnly: false },
-    { Type: "volume", Source: "v", Target: "/.swarmd/v", ReadOnly: true },
-  ]);
+  t.match(
+    state.mounts,
+    exactly([
+      { Type: "bind", Source, Target: "/app", ReadOnly: false },
+      { Type: "volume", Source: "v", Target: "/.swarmd/v", ReadOnly: true },
+    ]),
+  );
   await deploy(version("2"));
   t.equal(readFileSync(Source, "utf8"), "2");
   writeFileSync(Source, "c");

@@ -16,6 +16,7 @@ import type {
 import { SessionClient } from "../../../src/worker/session/client.ts";
 import { ClockCheck } from "../../../src/worker/session/clock-check.ts";
 import { StatusOutbox } from "../../../src/worker/session/status-outbox.ts";
+import { exactly } from "../../support/exactly.ts";
 import { aStatus } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { settle } from "../../support/virtual-run.ts";
@@ -284,10 +285,13 @@ t.test("a node says when its clock and the leader's begin and cease to differ", 
   const check = new ClockCheck({ manager: "m1:2377" }, { clock, logger });
   for (const aheadMs of [500, -3_900_000, -3_901_000, 0]) check.compare(clock.nowMs() - aheadMs);
   check.compare(0);
-  t.match(lines, [
-    [/clock differs from the leader's/, { manager: "m1:2377", aheadSeconds: -3_900 }],
-    [/agrees with the leader's again/, { aheadSeconds: 0 }],
-  ]);
+  t.match(
+    lines,
+    exactly([
+      exactly([/clock differs from the leader's/, { manager: "m1:2377", aheadSeconds: -3_900 }]),
+      exactly([/agrees with the leader's again/, { aheadSeconds: 0 }]),
+    ]),
+  );
   t.equal(lines.length, 2);
   t.end();
 });

@@ -13,6 +13,7 @@ import {
   type RunningContainer,
   UsageMeter,
 } from "../../../src/worker/usage-meter.ts";
+import { exactly } from "../../support/exactly.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { drive } from "../../support/virtual-run.ts";
 
@@ -50,10 +51,13 @@ t.test(
     t.same(await read(), { host: busy, tasks: [{ taskId: "t1", ...busy }] });
     running.set("t2", container("c2")).set("t3", container("ended"));
     clock.advance(5_000);
-    t.match((await read()).tasks, [
-      { taskId: "t1", cpus: 1 },
-      { taskId: "t2", cpus: 0 },
-    ]);
+    t.match(
+      (await read()).tasks,
+      exactly([
+        { taskId: "t1", cpus: 1 },
+        { taskId: "t2", cpus: 0 },
+      ]),
+    );
   },
 );
 
@@ -114,7 +118,7 @@ t.test("a reader that leaves does not spoil the answer for others", async t => {
   const second = meter.read(never);
   leaves.abort(new Error("gone"));
   await t.rejects(first, { message: "gone" });
-  t.match(await drive(clock, second), { tasks: [{ taskId: "t1" }] });
+  t.match(await drive(clock, second), { tasks: exactly([{ taskId: "t1" }]) });
 });
 
 t.test("invalid values of a node do not spoil the answer", async t => {
