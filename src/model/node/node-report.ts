@@ -65,6 +65,7 @@ export function readTaskStatus(state: TaskState, value: unknown): TaskStatus {
     ...(fields["health"] === "notReady" && { health: "notReady" }),
     ...(fields["isAwaitingSites"] === true && { isAwaitingSites: true }),
     ...(typeof fields["isDiskFull"] === "boolean" && { isDiskFull: fields["isDiskFull"] }),
+    ...(fields["isInterrupted"] === true && { isInterrupted: true }),
     ...(listening.length > 0 && { listening }),
   };
 }

@@ -225,6 +225,8 @@ export interface UpdateStatus {
   readonly message: string;
   /** Read it with `firstVersionOfUpdate`. Present if the spec has changed and the update went on. */
   readonly firstVersion?: number;
+  /** Read it with `isAutomaticRollback`. */
+  readonly isAutomatic?: true;
   /** The other tasks wait for the first new one (`swarmd.update.canary`). */
   readonly isOnTrial?: true;
   /** A task that may be migrating has missed the deadline. The update waits, and `message` says for what. */
@@ -386,6 +388,8 @@ export interface TaskStatus {
   readonly listening?: readonly number[];
   /** The task has passed its own checks, and has failed one of its `awaitedAnswers`. */
   readonly isAwaitingSites?: true;
+  /** Read it with `wasInterrupted`. */
+  readonly isInterrupted?: true;
   /** Of a rejected task: whether the disk of its node was full. Read it with `lackedRoom`. */
   readonly isDiskFull?: boolean;
 }

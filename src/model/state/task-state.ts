@@ -66,15 +66,15 @@ export const INTERRUPTED_TEXT = "the Docker Engine or the host was restarted";
 /** The same while the Engine is still away. */
 export const ENGINE_STOPPED_TEXT = "the Docker Engine has stopped";
 
-/**
- * Whether the task's container ended with the Engine or the host. That is not a failure of the task.
- * The text tells, because nodes of all versions report it.
- */
+/** Whether the task's container ended with the Engine or the host. That is not a failure of the task. */
 export function wasInterrupted(status: {
   readonly state: TaskState;
   readonly err: string;
+  readonly isInterrupted?: true;
 }): boolean {
   if (status.state !== "failed") return false;
+  if (status.isInterrupted) return true;
+  // COMPAT(0.6): its nodes report only the text.
   return status.err.endsWith(INTERRUPTED_TEXT) || status.err.endsWith(ENGINE_STOPPED_TEXT);
 }
 

@@ -1,8 +1,8 @@
-import type { Service } from "./rows.ts";
+import type { Service, UpdateStatus } from "./rows.ts";
 import { isWaitReason } from "./wait-reasons.ts";
 
 /*
- * The messages of updates. Docker's API and the stored rows have only this one text for what has
+ * The messages of updates. Docker's API and older rows have only this one text for what has
  * happened, so each form is written and recognised here. Running clusters have stored these forms.
  */
 
@@ -42,8 +42,10 @@ export function rolledBackText(reason: string): string {
   return `${ROLLED_BACK} due to ${reason}`;
 }
 
-export function isAutomaticRollback(message: string): boolean {
-  return message.replace(/^rollback completed; /, "").startsWith(ROLLED_BACK);
+/** Whether the failure action of an update has started this rollback. */
+export function isAutomaticRollback({ isAutomatic, message }: UpdateStatus): boolean {
+  // COMPAT(0.6): its leader has stored only the text.
+  return isAutomatic ?? message.replace(/^rollback completed; /, "").startsWith(ROLLED_BACK);
 }
 
 /** The message of an automatic rollback, `before`, stays after its end, for the reason in it. */

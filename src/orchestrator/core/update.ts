@@ -201,12 +201,13 @@ function startUpdate(draft: ServiceDraft): void {
 
 function setState(draft: ServiceDraft, state: UpdateState, message: string): void {
   const completed = state === "completed" || state === "rollback_completed";
-  const { startedAtMs = draft.nowMs, firstVersion } = draft.service.updateStatus ?? {};
+  const { startedAtMs = draft.nowMs, firstVersion, isAutomatic } = draft.service.updateStatus ?? {};
   draft.setService({
     updateStatus: {
       state,
       startedAtMs,
       ...(firstVersion !== undefined && { firstVersion }),
+      ...(isAutomatic && state.startsWith("rollback") && { isAutomatic }),
       completedAtMs: completed ? draft.nowMs : 0,
       message,
     },
@@ -279,6 +280,7 @@ function rollBack(draft: ServiceDraft, reason: string): void {
     allocated: draft.service.allocated && sameAddresses(spec, previousSpec),
     updateStatus: {
       state: "rollback_started",
+      isAutomatic: true,
       startedAtMs: draft.nowMs,
       completedAtMs: 0,
       message,

@@ -171,9 +171,13 @@ function reportState(input: MachineInput, state: TaskState, message: string): De
 }
 
 /** An error before STARTING rejects the task, a later one fails it (SwarmKit agent/exec). */
-function reportError(input: MachineInput, err: string): Decision {
+function reportError(
+  input: MachineInput,
+  err: string,
+  facts: Partial<StatusChange> = {},
+): Decision {
   const before = compareTaskStates(input.status.state, "starting") < 0;
-  if (!before) return report(input, { state: "failed", err, pid: 0 });
+  if (!before) return report(input, { state: "failed", err, pid: 0, ...facts });
   return report(input, { state: "rejected", err, pid: 0, isDiskFull: input.isDiskFull === true });
 }
 
@@ -189,7 +193,7 @@ function outageChange(input: MachineInput): Partial<StatusChange> | null {
 function giveUp(input: MachineInput): Decision {
   return isEndingGoal(input.goal)
     ? report(input, SHUT_DOWN)
-    : report(input, { state: "failed", err: ENGINE_STOPPED_TEXT, pid: 0 });
+    : report(input, { state: "failed", err: ENGINE_STOPPED_TEXT, pid: 0, isInterrupted: true });
 }
 
 /**
@@ -388,7 +392,9 @@ function ended(input: MachineInput, container: ContainerView): Decision {
   if (container.phase === "created") {
     return reportError(input, container.error || "the task's container is no longer running");
   }
-  return reportError(input, input.interrupted ? INTERRUPTED_TEXT : LOST_TEXT);
+  return input.interrupted
+    ? reportError(input, INTERRUPTED_TEXT, { isInterrupted: true })
+    : reportError(input, LOST_TEXT);
 }
 
 /**
@@ -401,6 +407,10 @@ function finish(input: MachineInput, container: ContainerView): Decision {
     return report(input, { ...seen, state: "shutdown", message: "shutdown", err: "" });
   }
   const cause = exitCause(input, container);
+  if (cause === "" && input.interrupted) {
+    const err = exitText(container.exitCode, INTERRUPTED_TEXT);
+    return report(input, { ...seen, state: "failed", err, isInterrupted: true });
+  }
   if (container.exitCode === 0 && cause === "") {
     return report(input, { ...seen, state: "complete", message: "finished", err: "" });
   }
@@ -412,8 +422,7 @@ function exitCause(input: MachineInput, container: ContainerView): string {
   if (input.stopReason === "unhealthy")
     return input.checks.isLive ? UNHEALTHY_TEXT : input.checks.why;
   if (container.error !== "") return container.error;
-  if (container.oomKilled) return "out of memory";
-  return input.interrupted ? INTERRUPTED_TEXT : "";
+  return container.oomKilled ? "out of memory" : "";
 }
 
 function exitText(exitCode: number, cause: string): string {

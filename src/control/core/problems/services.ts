@@ -36,7 +36,7 @@ function failedUpdate({ spec, updateStatus }: Service): Finding | null {
   if (updateStatus === null) return null;
   const { state, message } = updateStatus;
   const isPaused = state === "paused" || state === "rollback_paused";
-  if (!isPaused && !isAutomaticRollback(message)) return null;
+  if (!isPaused && !isAutomaticRollback(updateStatus)) return null;
   const what = state === "rollback_paused" ? "rollback" : "update";
   return {
     kind: "update",
