@@ -128,12 +128,15 @@ function otherCopyAdvice(name: string): string {
 
 /** How to return to the data that these moves have set aside. */
 export function replacedDataAdvice(moves: readonly MoveView[]): string {
-  const aside = moves.map(asideRefs).join(" ").trim();
-  if (aside === "") return otherCopyAdvice(moves[0]?.volumes[0] ?? "VOLUME");
-  return (
-    `The earlier data is in ${aside}. To return to it, stop the services, and run: ` +
-    "swarmd volume export COPY | swarmd volume import VOLUME"
+  const commands = moves.flatMap(({ to, volumes, keptAs = [] }) =>
+    keptAs.map(copy => {
+      // The name of a copy has only the beginning of a very long name.
+      const name = volumes.find(one => copy.startsWith(`${one}.before-`)) ?? "VOLUME";
+      return `swarmd volume export ${to}/${copy} | swarmd volume import ${to}/${name}`;
+    }),
   );
+  if (commands.length === 0) return otherCopyAdvice(moves[0]?.volumes[0] ?? "VOLUME");
+  return ["To return to the earlier data, stop its services, and run:", ...commands].join("\n  ");
 }
 
 export interface MoveFlags extends WaitFlags {

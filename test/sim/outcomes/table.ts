@@ -111,7 +111,7 @@ export const ROWS: readonly Row[] = [
     command: "volume restore",
     args: "--yes shop_data",
     after: ["compose backup"],
-    wayBack: /The earlier data is in \S+before/,
+    wayBack: /volume export \S+before\S+ \| swarmd volume import m\d\/shop_data$/,
   },
   { command: "node drain", args: "--yes --wait FRONT", wayBack: ACTIVATE },
   { command: "node drain", args: "--yes --wait --move-data HOME", wayBack: ACTIVATE },
