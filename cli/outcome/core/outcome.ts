@@ -25,6 +25,7 @@ const FINAL: readonly ServiceCondition[] = [
   "no-host",
   "overdue",
 ];
+const OF_HOSTS: readonly ReasonCode[] = ["host-down", "hosts-away"];
 
 export interface Outcome {
   readonly state: Exclude<Finding["state"], "warning">;
@@ -64,8 +65,13 @@ type Decision = Pick<Outcome, "state" | "code">;
 
 /** Undefined if nothing stands against success. */
 function decisive(findings: readonly Finding[]): Decision | undefined {
+  // A host that is down does not keep the command from finishing its work on the others.
+  const isBusy = findings.some(({ state }) => state === "waiting");
+  const due = findings.filter(
+    one => !(isBusy && one.state === "failed" && OF_HOSTS.includes(one.code)),
+  );
   for (const state of ["superseded", "failed", "waiting"] as const) {
-    const found = findings.find(one => one.state === state);
+    const found = due.find(one => one.state === state);
     if (found !== undefined) return { state, code: found.code };
   }
   return undefined;

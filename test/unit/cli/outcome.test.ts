@@ -167,3 +167,9 @@ t.test("only a new rollback fails an operation", async t => {
     "0 s: succeeded, working",
   );
 });
+
+t.test("a restart with a host that is down first waits for the other hosts", async t => {
+  const at = (s: number): Reports =>
+    shop("working", service("db", "host-down"), service("web", s < 30 ? "starting" : "working"));
+  t.equal(endOf("start", at), "30 s: failed, host-down");
+});
