@@ -154,7 +154,7 @@ t.test("the daily work on a compose project", { skip }, async t => {
     const stderr = /host w1 is down/;
     for (const [line, code, stdout] of [
       ["logs", 1, /line-of-web/],
-      ["ps", 0, /^db +busybox +0\/1/m],
+      ["ps", 0, /^db +busybox:latest +0\/1/m],
       ["top", 0, /^web /m],
       ["stats --no-stream", 0, /shop_web.1/],
       ["exec db true", 1, /^$/],
