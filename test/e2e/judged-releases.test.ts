@@ -89,5 +89,11 @@ t.test(
       await site.endMigration();
       return /^6 .* deployed /m.test(await must(m1, "stack", "history", "shop"));
     });
+
+    t.match(await site.up({ status: 400, search: 400 }), {
+      code: 0,
+      stdout: /shop.test answers with 400, unlike before the release/,
+    });
+    await site.visited(250, () => says("shop_web serves almost none of its visitors"));
   },
 );

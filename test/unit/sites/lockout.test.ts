@@ -1,4 +1,5 @@
 import t from "tap";
+import { isUnexamined } from "../../../src/control/core/problems/kinds.ts";
 import { REDIRECT_LOOP } from "../../../src/model/state/site-check.ts";
 import { SiteWorld } from "../../sim/sites/world.ts";
 import { exactly } from "../../support/exactly.ts";
@@ -65,4 +66,17 @@ t.test("errors that turn into 400 stay one problem without a break", async t => 
     await world.run(10);
   }
   t.match([...keys], exactly([/^errors\/\w+$/]));
+});
+
+t.test("the alert of a release does not end while its stack locks visitors out", async t => {
+  const world = await serving();
+  const alert = { kind: "release", key: "release/shop/1" } as const;
+  const now = { managers: [], listed: [], nowMs: world.clock.nowMs() };
+  const lasts = () => isUnexamined({ ...now, view: world.store.view }, alert);
+  world.programs.set("app:1", () => 400);
+  await world.run(30);
+  t.equal(lasts(), true);
+  world.programs.clear();
+  await world.run(15);
+  t.equal(lasts(), false);
 });

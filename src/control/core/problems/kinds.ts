@@ -6,6 +6,7 @@ import { releasesOf } from "../../../model/state/releases.ts";
 import { isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { isUpdating } from "../../../orchestrator/core/update.ts";
+import { servicesOfStack } from "../releases/history.ts";
 import { verdictOf } from "../services/verdict.ts";
 import type { ProblemFacts } from "./problems.ts";
 
@@ -143,6 +144,8 @@ function mayLackTasks(now: Observation, [, id = ""]: KeyParts): boolean {
 
 function hasNoWorkingSuccessor(now: Observation, [, stack = "", number]: KeyParts): boolean {
   const since = releasesOf(now.view, stack).filter(one => one.number >= Number(number));
-  if (since.some(({ state }) => state === "deployed")) return false;
+  // A release counts as deployed even if its site refuses all visitors.
+  if (since.some(({ state }) => state === "deployed"))
+    return servicesOfStack(now.view, stack).some(({ lockout }) => lockout);
   return isListed(now, `release/${stack}/`) || since.at(-1)?.state === "deploying";
 }
