@@ -173,3 +173,29 @@ t.test("a restart with a host that is down first waits for the other hosts", asy
     shop("working", service("db", "host-down"), service("web", s < 30 ? "starting" : "working"));
   t.equal(endOf("start", at), "30 s: failed, host-down");
 });
+
+t.test("a takeover waits for what ran in swarm mode, through its monitor period", async t => {
+  const only = (condition: ServiceCondition): Reports => ({
+    services: [service("web", condition)],
+  });
+  const end = (at: (second: number) => ServiceCondition, before: ServiceCondition = "working") =>
+    endOf("takeover", s => only(at(s)), only(before));
+  t.equal(
+    end(s => (s < 90 ? "starting" : "monitoring")),
+    "95 s: succeeded, working",
+  );
+  t.equal(
+    end(s => (s < 4 ? "monitoring" : "exited")),
+    "4 s: failed, exited",
+  );
+  t.equal(
+    end(s => (s < 4 ? "monitoring" : "crash-loop")),
+    "no end",
+    "the timeout ends it",
+  );
+  t.equal(
+    end(() => "unplaced", "unplaced"),
+    "0 s: succeeded, working",
+    "it did not run there",
+  );
+});

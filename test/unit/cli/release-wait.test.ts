@@ -1,6 +1,7 @@
 import t from "tap";
 import { addCommands } from "../../../cli/program.ts";
 import { taskToBlame } from "../../../cli/releases/failure-log.ts";
+import { waitForRelease } from "../../../cli/releases/release-wait.ts";
 import type { ApiTask } from "../../../cli/types.ts";
 import { fakeDaemon, type Ran, runProgram } from "../../support/cli-rig.ts";
 
@@ -35,4 +36,32 @@ t.test("with a leader of 0.6, a rollback fails if its site gives no answer", asy
   t.match(silent.error?.message, "shop has started, but shop.test gives no answer");
   const { error, err } = await rollBack("shop.test answers with 500");
   t.strictSame([error, err], [null, "warning: shop.test answers with 500\n"]);
+});
+
+t.test("a release that fails at its proxy shows the log of the changed service", async t => {
+  const failure = { service: "shop_nginx", reason: "shop.test answers with 500" };
+  const release = { number: 2, state: "failed", atMs: 0, failure, suspects: ["shop_web"] };
+  const { socket, seen } = await fakeDaemon(t, {
+    "GET /swarmd/v1/stacks/shop": { release },
+    "GET /swarmd/v1/reports/services": [{ id: "web", name: "shop_web", condition: "working" }],
+    "GET /tasks": () => [
+      {
+        ID: /shop_\w+/.exec(seen.at(-1)?.url ?? "")?.[0],
+        CreatedAt: "2026-01-01T00:00:00Z",
+        Status: { State: "running" },
+        Spec: { ContainerSpec: { TTY: true } },
+      },
+    ],
+    "GET /tasks/shop_nginx/logs": "GET / 500",
+    "GET /tasks/shop_web/logs": "Error: no such column",
+  });
+  const { err, error } = await runProgram(socket, [], (program, context) => {
+    program.action(async () => void (await waitForRelease(context, "shop", 2, {})));
+  });
+  t.strictSame(err.trimEnd().split("\n"), [
+    "The release of web has failed: shop.test answers with 500",
+    "Log of web:",
+    '  | "Error: no such column"',
+  ]);
+  t.match(error?.message, /as they are.\nSee the logs: swarmd logs shop_web$/);
 });
