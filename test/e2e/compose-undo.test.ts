@@ -63,7 +63,7 @@ t.test("a project goes back as a whole", { skip }, async t => {
 
   t.match(
     await compose("backup"),
-    /shop_db: backed up .* pause.*\nshop_uploads: .*\nTo export .* --at \S+Z\nshop is backed up/,
+    /shop_db: backed up .* pause.*\nshop_uploads: .*\nshop_web-var-.*\nTo export .* --at \S+Z\nshop is backed up/,
   );
 
   await edit("v2", DROP);
