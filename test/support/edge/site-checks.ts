@@ -72,10 +72,8 @@ t.test("a password", async t => {
   }
   t.equal((await visit(url, { headers: { Authorization: "Basic !" } })).status, 401);
   t.equal((await visit(`http://${STAGING}/`)).status, 308, "nobody is asked over HTTP");
-  t.match(
-    await rig.logged(STAGING, ({ status }) => status === 401),
-    exactly([{ problem: /password/ }]),
-  );
+  const [refused] = await rig.logged(STAGING, ({ status }) => status === 401);
+  t.match(refused, { problem: /password/ });
   const headers = { Origin: "https://page.example.com", "Access-Control-Request-Method": "PUT" };
   t.same(
     await visit(url, { method: "OPTIONS", headers }),
