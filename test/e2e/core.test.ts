@@ -99,6 +99,7 @@ t.test("the core", { skip: labUnavailable() ?? false }, async t => {
       "two replicas have stopped",
       async () => (await disturbances(lab, replicas)).length === 2,
     );
+    await until("their successors run", async () => (await containers("web")).length === 4);
     const leader = await leaderOf(lab);
     await leader.kill();
     const next = await leaderOf(lab);
