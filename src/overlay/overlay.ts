@@ -9,6 +9,7 @@ import type { Rng } from "../base/rng.ts";
 import type { AssignedTask } from "../model/node/assignment.ts";
 import type { AttachedNetwork } from "../model/node/name-resolution.ts";
 import type { OverlayNetwork } from "../model/state/overlay.ts";
+import { withoutPrefix } from "../model/state/overlay.ts";
 import type { AskedAddress, OverlayCapability } from "../model/state/rows.ts";
 import { canonicalIp, familyOf } from "../model/text/ip.ts";
 import { sendPackets } from "../sockets/network-namespace.ts";
@@ -509,6 +510,12 @@ export class Overlay implements DataPath {
 
   started(assigned: AssignedTask): Promise<void> {
     return this.#attachments.started(assigned);
+  }
+
+  knowsAddresses({ task }: AssignedTask): boolean {
+    return task.networks.every(({ networkId, addresses }) =>
+      addresses.every(address => this.#attachments.isTasks(networkId, withoutPrefix(address))),
+    );
   }
 
   quiesce(assigned: AssignedTask, signal: AbortSignal): Promise<void> {

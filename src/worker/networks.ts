@@ -30,6 +30,8 @@ export interface TaskNetworks {
   programmed(): Promise<void>;
   /** Prepares the networks of a task on this node and its Engine. */
   prepare(assigned: AssignedTask, signal: AbortSignal): Promise<PreparedNetworks>;
+  /** False if the daemon was killed before it saved the task's addresses, until managers send them. */
+  knowsAddresses(assigned: AssignedTask): boolean;
   /**
    * Called after the container was started and before the task counts as running. It may be called
    * again for the same process.
@@ -62,6 +64,10 @@ export class NoNetworks implements TaskNetworks {
   async prepare(): Promise<PreparedNetworks> {
     const text = `overlay networks are not available on this node: ${this.#why}`;
     throw new SwarmError("failed_precondition", text);
+  }
+
+  knowsAddresses(): boolean {
+    return true;
   }
 
   async started(): Promise<void> {

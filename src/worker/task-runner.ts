@@ -501,7 +501,7 @@ export class TaskRunner implements Partner {
       inspect: () => this.#inspect(signal),
       pull: () => this.#pull(signal),
       create: () => this.#create(signal),
-      start: () => executor.start(id, this.#deps.workOf(assigned), signal).then(this.#unknown),
+      start: () => this.#startContainer(signal),
       restart: async () => {
         const work = this.#deps.workOf(assigned);
         await executor.stop(id, stopGraceMs(assigned), signal);
@@ -526,6 +526,20 @@ export class TaskRunner implements Partner {
   readonly #unknown = (): void => {
     this.#container = null;
   };
+
+  async #startContainer(signal: AbortSignal): Promise<void> {
+    const { executor, networks } = this.#deps;
+    const { assigned } = this.#record;
+    const knowsAddresses = networks.knowsAddresses(assigned);
+    try {
+      await executor.start(this.containerId, this.#deps.workOf(assigned), signal);
+    } catch (error) {
+      if (knowsAddresses) throw error;
+      // The task is not at fault, and must not fail its update. The next session brings the addresses.
+      throw new SwarmError("unavailable", errorMessage(error), {}, error);
+    }
+    this.#unknown();
+  }
 
   async #inspect(signal: AbortSignal): Promise<void> {
     const news = this.#news;

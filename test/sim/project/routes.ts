@@ -38,6 +38,10 @@ export class Routes implements TaskNetworks {
     return { endpoints: [], nameservers: [] };
   }
 
+  knowsAddresses(): boolean {
+    return true;
+  }
+
   /** Rules and requests take no time. */
   readonly programmed = (): Promise<void> => Promise.resolve();
   readonly started = this.programmed;

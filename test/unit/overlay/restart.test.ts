@@ -128,6 +128,15 @@ t.test("a node that lost its data uses the networks that its Engine still has", 
   await endOverlay(overlay);
 });
 
+t.test("a node does not know an address that managers have not sent", async t => {
+  const { overlay } = await overlayNode(t, { commands: new HostTables(), wireguard: "none" });
+  overlay.apply({ changes: [SELF_ROW, plainNetwork("open", 1)], isComplete: true });
+  const networks = [{ networkId: "open", addresses: ["10.0.1.5/24"], aliases: [] }];
+  t.equal(overlay.knowsAddresses(aTask({ task: { networks } })), false);
+  t.equal(overlay.knowsAddresses(aTask({})), true, "a task without networks");
+  await endOverlay(overlay);
+});
+
 t.test("a node that lost its list of containers gets it from its Engine", async t => {
   const sandbox = t.testdir();
   const endpoint = { id: "e1", addr: "10.0.1.5", mac: "02:42:0a:00:01:05", sandbox };

@@ -784,6 +784,22 @@ t.test("a task that never became ready has its log while it stops", async t => {
   await node.stop();
 });
 
+t.test("a start that fails while the node lacks the task's addresses is repeated", async t => {
+  const node = await startedNode();
+  const start = node.executor.start.bind(node.executor);
+  let attempts = 0;
+  node.networks.knowsAddresses = () => attempts > 0;
+  node.executor.start = async (...args) => {
+    attempts += 1;
+    if (attempts !== 2) throw new SwarmError("failed_precondition", "remote: no manager answers");
+    return start(...args);
+  };
+  await node.want({ id: "a" });
+  t.match(await node.reaches("a", "running"), { message: "started" });
+  await node.want({ id: "b" });
+  t.match(await node.reaches("b", "failed"), { err: /^starting container failed/ }, "with them");
+});
+
 t.test("a task runs when its networks are complete, also after a crash", async t => {
   const node = await startedNode();
   let isComplete = false;
