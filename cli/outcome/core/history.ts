@@ -13,7 +13,7 @@ export interface ServiceHistory {
   /** Its first report after the change. */
   readonly first: ServiceReport;
   readonly last: ServiceReport;
-  /** Since when it has its present condition. The end of the monitor period is no change. */
+  /** Since when it has its present condition. The end of the monitor period does not count. */
   readonly sinceMs: number;
   /** A crash loop up to this crash says nothing about the operation. */
   readonly excusedCrashMs: number;
