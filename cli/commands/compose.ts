@@ -56,7 +56,7 @@ export function addComposeCommands(program: Command, context: CliContext): void 
   accepted(group.command("up"), "--build", "--no-color", "--quiet-build", "--quiet-pull")
     .description("Build, send and deploy the project, and wait until it runs")
     .argument("[service...]")
-    .option("-d, --detach", "do not wait until the services are ready")
+    .option("-d, --detach", "wait only until the new containers have started")
     .option("--dry-run", "build, check and show the plan, but change nothing")
     .option("--force-recreate", "also replace the containers of services that have not changed")
     .addOption(interruptJobsFlag())

@@ -1,8 +1,21 @@
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import { readService } from "../../src/model/service/read-service.ts";
 import { orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
 import { withAuth } from "./prepare.ts";
+
+/** The services that get an image of a registry which the project does not run yet. */
+export function withNewRegistryImage(
+  wanted: readonly ServiceSpec[],
+  deployed: readonly ServiceSpec[],
+): readonly ServiceSpec[] {
+  const running = new Set(deployed.map(spec => readService(spec).image));
+  return wanted.filter(spec => {
+    const { image, isClusterImage } = readService(spec);
+    return !isClusterImage && image.includes("@") && !running.has(image);
+  });
+}
 
 /** Waits until the managers have the images of these services. Warns if one cannot get an image. */
 export async function fetchImages(

@@ -67,6 +67,14 @@ async function hostForData(context: CliContext): Promise<string> {
   return names.includes(hostname()) ? hostname() : first;
 }
 
+export function refuseObstacles({ obstacles: [obstacle] = [] }: DeployOutcome): void {
+  if (obstacle === undefined) return;
+  throw new CliError(
+    `${obstacle}. Stop it first, for example with docker compose down, which keeps the volume.\n` +
+      "To send images and files while it still runs: swarmd compose up --no-start",
+  );
+}
+
 export function refuseSecondWriter(
   wanted: readonly ServiceSpec[],
   deployed: readonly ServiceSpec[],

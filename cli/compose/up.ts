@@ -1,10 +1,10 @@
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
-import { readService, type ServiceSettings } from "../../src/model/service/read-service.ts";
+import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import type { Provenance } from "../../src/model/state/release-rows.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
-import { NO_REPORTS } from "../outcome/core/operation.ts";
+import { NO_REPORTS, type Reports } from "../outcome/core/operation.ts";
 import { reportsBefore } from "../outcome/reports.ts";
 import { patiently } from "../patience.ts";
 import { afterJobs, type JobWaitFlags, waitForJobs } from "../releases/job-wait.ts";
@@ -18,19 +18,21 @@ import { lostHosts } from "./core/lost-hosts.ts";
 import { projectPlanText, unchangedText } from "./core/plan-text.ts";
 import type { Project } from "./core/project.ts";
 import { isGlobal, servicesOf, withServices } from "./core/services.ts";
+import type { Shares } from "./core/shares.ts";
 import { fullName } from "./core/translate.ts";
-import { fetchImages } from "./fetch-images.ts";
+import { fetchImages, withNewRegistryImage } from "./fetch-images.ts";
 import { tasksWithWarnings } from "./hosts.ts";
 import { recreate } from "./lifecycle.ts";
 import { copyDirectories, refuseReplacement } from "./move-in.ts";
 import { openProject, type ProjectFlags, sharesWithOriginal, specNamed, statusOf } from "./open.ts";
-import { type PrepareFlags, prepare, withAuth } from "./prepare.ts";
+import { type PreparedProject, type PrepareFlags, prepare, withAuth } from "./prepare.ts";
 import {
   askToTakeOver,
   checkDatabasePorts,
   checkLostHosts,
   checkNetworks,
   importLines,
+  refuseObstacles,
   refuseSecondWriter,
 } from "./up-checks.ts";
 
@@ -55,151 +57,210 @@ export interface UpFlags extends PrepareFlags, JobWaitFlags {
   readonly onRelease?: (name: string, release: number) => Promise<void>;
 }
 
-/** `swarmd compose up`. */
+/** A project whose images are built and whose files are packed. */
+interface Draft extends PreparedProject {
+  readonly project: Project;
+  /** The services that the user has named. */
+  readonly named: readonly string[];
+  readonly deployed: readonly NamedSpec[];
+  /** The full names of all services, in the file or deployed. */
+  readonly known: readonly string[];
+  /** The deployed services that are not in the file: those that stay, and those that go. */
+  readonly orphans: readonly string[];
+  readonly removed: readonly string[];
+  readonly shares: Shares | null;
+  readonly provenance: Provenance;
+}
+
+/** A draft that the leader would accept. */
+interface Plan extends Draft {
+  readonly outcome: DeployOutcome;
+  readonly inputs: ReturnType<typeof checkedInputs>;
+  /** How to bring the data that is not sent. */
+  readonly imports: readonly string[];
+}
+
+interface Deployment {
+  /** 0: nothing has changed. */
+  readonly release: number;
+  /** The moment of the backup before it. 0: there is none. */
+  readonly moment: number;
+  readonly before: Reports;
+}
+
+/** `swarmd compose up`. No service changes before `deploy`. */
 export async function up(
   context: CliContext,
   projectFlags: ProjectFlags,
   services: readonly string[],
   flags: UpFlags,
 ): Promise<void> {
-  const opened = withScales(await openProject(context, projectFlags, services), flags.scale ?? []);
-  const isAlone = flags.deps === false && services.length > 0;
-  const project = isAlone ? { ...opened, selected: new Set(services) } : opened;
+  const draft = await prepareDraft(context, projectFlags, services, flags);
+  const plan = await check(context, draft, flags);
+  if (flags.dryRun === true) return;
+  if (flags.start === false) return sendAhead(context, plan, flags);
+  const request = await send(context, plan, flags);
+  const deployment = await deploy(context, plan, request, flags);
+  await wait(context, plan, deployment, flags);
+}
+
+async function prepareDraft(
+  context: CliContext,
+  projectFlags: ProjectFlags,
+  named: readonly string[],
+  flags: UpFlags,
+): Promise<Draft> {
+  const opened = withScales(await openProject(context, projectFlags, named), flags.scale ?? []);
+  const isAlone = flags.deps === false && named.length > 0;
+  const project = isAlone ? { ...opened, selected: new Set(named) } : opened;
   const { name } = project;
   await flags.onRelease?.(name, 0);
   if (Object.keys(project.file.services).length === 0) {
     throw new CliError(`project ${name} has no service without a profile: add --profile`);
   }
-  const { specs } = await statusOf(context, name);
+  const { specs: deployed } = await statusOf(context, name);
   const absent = [...opened.selected].filter(
-    one => !project.selected.has(one) && specNamed(name, specs, one) === undefined,
+    one => !project.selected.has(one) && specNamed(name, deployed, one) === undefined,
   );
   if (absent.length > 0) {
     throw new CliError(
-      `${services.join(", ")} would wait for ${absent.join(", ")}: leave out --no-deps`,
+      `${named.join(", ")} would wait for ${absent.join(", ")}: leave out --no-deps`,
     );
   }
-  if (specs.length > 0)
-    await tasksWithWarnings(
-      context,
-      name,
-      specs.map(({ Name }) => Name),
-    );
+  const names = deployed.map(({ Name }) => Name);
+  if (names.length > 0) await tasksWithWarnings(context, name, names);
   // Before the builds, during which the user may go on working.
   const provenance = provenanceOf(project.directory);
-  const { planned, lines, send } = await prepare(context, project, specs, flags);
-  const inFile = new Set([...planned.serviceNames.values(), ...planned.inactive]);
-  const orphans = specs.map(({ Name = "" }) => Name).filter(one => !inFile.has(one));
-  const Remove = flags.removeOrphans === true ? orphans : [];
-  const deploy = async (request: StackRequest, query: DeployQuery): Promise<DeployOutcome> => {
-    const body = await withAuth(context, { ...request, Remove, Known: [...inFile, ...orphans] });
-    return context
-      .client()
-      .own("POST /swarmd/v1/stacks/{name}/deploy", { params: { name }, query, body });
-  };
-  await checkNetworks(context, planned.externalNetworks);
-  const outcome = await patiently(context, () => deploy(planned.request, { plan: true }));
-  const wanted = planned.request.Services ?? [];
-  const Inputs = checkedInputs(project, outcome.inputs, { wanted, deployed: specs });
-  const { directories = [] } = outcome;
+  const prepared = await prepare(context, project, deployed, flags);
+  const { serviceNames, inactive } = prepared.planned;
+  const inFile = new Set([...serviceNames.values(), ...inactive]);
+  const others = names.filter(one => !inFile.has(one));
+  const [orphans, removed] = flags.removeOrphans === true ? [[], others] : [others, []];
+  const known = [...inFile, ...others];
   const shares = await sharesWithOriginal(context, projectFlags, project);
-  const staying = orphans.filter(one => !Remove.includes(one));
-  const lost = lostHosts(specs, wanted, Remove);
-  const plan = { project, translation: planned, sources: lines, outcome, shares, orphans: staying };
+  return { ...prepared, project, named, deployed, known, orphans, removed, shares, provenance };
+}
+
+/** Prints the leader's plan, and refuses or asks if it could do harm. */
+async function check(context: CliContext, draft: Draft, flags: UpFlags): Promise<Plan> {
+  const { project, planned, deployed, orphans } = draft;
+  const { dryRun = false, takeOver = false, yes = false } = flags;
+  const wanted = planned.request.Services ?? [];
+  await checkNetworks(context, planned.externalNetworks);
+  const outcome = await patiently(context, () =>
+    submit(context, draft, planned.request, { plan: true }),
+  );
+  const inputs = checkedInputs(project, outcome.inputs, { wanted, deployed });
+  const lost = lostHosts(deployed, wanted, draft.removed);
+  const facts = { ...draft, translation: planned, sources: draft.lines, outcome };
   const isSame =
     outcome.objects.length + outcome.changes.length + (outcome.obstacles?.length ?? 0) === 0;
   context.out(
-    isSame && flags.dryRun !== true
-      ? unchangedText(plan)
-      : projectPlanText({ ...plan, lostHosts: lost.names }),
+    isSame && !dryRun ? unchangedText(facts) : projectPlanText({ ...facts, lostHosts: lost.names }),
   );
   const imports = await importLines(context, project, planned, outcome);
-  if (flags.start === false && flags.dryRun !== true) {
-    await fetchImages(context, (await send()).request.Services ?? [], flags);
-    await copyDirectories(context, directories, { ...flags, isLast: false });
-    const done = "The managers have the images and files. To start the services: swarmd compose up";
-    return context.out(`${[...imports, done].join("\n")}\n`);
-  }
+  const plan = { ...draft, outcome, inputs, imports };
+  if (flags.start === false && !dryRun) return plan;
   if (imports.length > 0) throw new CliError(imports.join("\n"));
-  const mayAsk = flags.dryRun !== true && flags.yes !== true;
-  const [obstacle] = flags.dryRun === true ? [] : (outcome.obstacles ?? []);
-  if (obstacle !== undefined) {
-    throw new CliError(
-      `${obstacle}. Stop it first, for example with docker compose down, which keeps the volume.\n` +
-        "To send images and files while it still runs: swarmd compose up --no-start",
-    );
-  }
-  refuseSecondWriter(wanted, specs, staying);
-  await checkLostHosts(context, name, lost, mayAsk);
-  await checkDatabasePorts(context, { wanted, deployed: specs }, mayAsk);
-  if (flags.dryRun === true) return;
-  if (outcome.takesOver && flags.takeOver !== true) await askToTakeOver(context, name);
-  if (flags.takeOver !== true) refuseReplacement(outcome);
+  if (!dryRun) refuseObstacles(outcome);
+  refuseSecondWriter(wanted, deployed, orphans);
+  const mayAsk = !dryRun && !yes;
+  await checkLostHosts(context, project.name, lost, mayAsk);
+  await checkDatabasePorts(context, { wanted, deployed }, mayAsk);
+  if (dryRun || takeOver) return plan;
+  if (outcome.takesOver) await askToTakeOver(context, project.name);
+  refuseReplacement(outcome);
+  return plan;
+}
+
+/** `--no-start`. */
+async function sendAhead(context: CliContext, plan: Plan, flags: UpFlags): Promise<void> {
+  await fetchImages(context, (await plan.send()).request.Services ?? [], flags);
+  await copyDirectories(context, plan.outcome.directories ?? [], { ...flags, isLast: false });
+  const done = "The managers have the images and files. To start the services: swarmd compose up";
+  context.out(`${[...plan.imports, done].join("\n")}\n`);
+}
+
+/** Gives the cluster the data, images and files. Returns the request that refers to them. */
+async function send(context: CliContext, plan: Plan, flags: UpFlags): Promise<StackRequest> {
+  const { project, deployed, outcome } = plan;
+  const { directories = [] } = outcome;
   await copyDirectories(context, directories, { ...flags, isLast: true });
   // What a volume holds decides how it is mounted.
   const final =
     directories.length === 0
-      ? { send }
-      : await prepare(context, project, specs, { ...flags, quiet: true });
-  const sent = { ...(await final.send()).request, Inputs };
+      ? plan
+      : await prepare(context, project, deployed, { ...flags, quiet: true });
+  const { request } = await final.send();
   // The credentials of a CI job may end with it.
-  const running = new Set(specs.map(spec => readService(spec).image));
-  const isNew = ({ image, isClusterImage }: ServiceSettings): boolean =>
-    !isClusterImage && image.includes("@") && !running.has(image);
-  await fetchImages(
-    context,
-    wanted.filter(spec => isNew(readService(spec))),
-    flags,
-  );
+  await fetchImages(context, withNewRegistryImage(request.Services ?? [], deployed), flags);
+  return { ...request, Inputs: plan.inputs };
+}
+
+/** Waits for running jobs, backs up the data, and makes the release. */
+async function deploy(
+  context: CliContext,
+  plan: Plan,
+  request: StackRequest,
+  flags: UpFlags,
+): Promise<Deployment> {
   context.interrupt.throwIfAborted();
-  const query = {
-    takeOver: outcome.takesOver,
-    interruptJobs: flags.interruptJobs === true,
-    ...provenance,
-  };
-  let moment = 0;
-  const withBackup = async (): Promise<DeployOutcome> => {
-    await waitForJobs(context, name, flags);
-    return afterBackup(
-      context,
-      name,
-      { ...flags, isNeeded: outcome.needsBackup === true },
-      backup => {
-        moment = backup;
-        return deploy(sent, { ...query, backup });
-      },
-    );
-  };
-  const needsBackup = (outcome.needsBackup || outcome.wantsBackup) && flags.backup !== false;
-  // The leader asks the sites of a release, but a restart is none.
+  const { name } = plan.project;
+  const { takesOver: takeOver, needsBackup = false, wantsBackup = false } = plan.outcome;
+  const query = { takeOver, interruptJobs: flags.interruptJobs === true, ...plan.provenance };
+  // The leader asks the sites of a release, but a restart is not a release.
   const before = flags.forceRecreate ? await reportsBefore(context, { stack: name }) : NO_REPORTS;
-  const { release } = await afterJobs(
-    context,
-    name,
-    flags,
-    needsBackup ? withBackup : () => deploy(sent, query),
-  );
+  const { release, moment } = await afterJobs(context, name, flags, async () => {
+    if (flags.backup === false || !(needsBackup || wantsBackup))
+      return { ...(await submit(context, plan, request, query)), moment: 0 };
+    await waitForJobs(context, name, flags);
+    return afterBackup(context, name, { ...flags, isNeeded: needsBackup }, async backup => ({
+      ...(await submit(context, plan, request, { ...query, backup })),
+      moment: backup,
+    }));
+  });
   await flags.onRelease?.(name, release);
   if (release > 0) context.out(`Deploying release ${release}\n`);
   if (flags.forceRecreate === true) {
-    const isNamed = services.length > 0;
-    const names = (isNamed ? services : [...project.selected]).map(one => fullName(project, one));
-    const chosen = specs.filter(({ Name }) => names.includes(Name));
+    const { project, named, deployed } = plan;
+    const isNamed = named.length > 0;
+    const names = (isNamed ? named : [...project.selected]).map(one => fullName(project, one));
+    const chosen = deployed.filter(({ Name }) => names.includes(Name));
     await recreate(context, { stack: name, chosen, isNamed }, flags);
   }
-  if (flags.detach === true && flags.wait !== true) return;
-  const wayBack = `Its services are restarted. For earlier versions: swarmd stack history ${name}`;
-  const wait = { ...flags, before, wayBack };
-  const siteNotes = await waitForRelease(context, name, release, wait).finally(async () => {
+  return { release, moment, before };
+}
+
+/** Waits until the project works, or with `-d` until its new containers have started. */
+async function wait(
+  context: CliContext,
+  { project: { name }, outcome }: Plan,
+  { release, moment, before }: Deployment,
+  flags: UpFlags,
+): Promise<void> {
+  const onlyStarts = flags.detach === true && flags.wait !== true;
+  const history = `swarmd stack history ${name}`;
+  const wayBack = `Its services are restarted. For earlier versions: ${history}`;
+  const options = { ...flags, before, wayBack, onlyStarts };
+  const isNew = (volume: string): boolean => outcome.volumes[volume] === "";
+  const siteNotes = await waitForRelease(context, name, release, options).finally(async () => {
     if (moment > 0 && release > 0 && !context.interrupt.aborted)
-      await warnOfLostBackup(
-        context,
-        name,
-        { release, moment },
-        one => outcome.volumes[one] === "",
-      );
+      await warnOfLostBackup(context, name, { release, moment }, isNew);
   });
-  await printAddresses(context, name, flags, siteNotes);
+  if (!onlyStarts) await printAddresses(context, name, flags, siteNotes);
+  else if (release > 0) context.out(`${name} has started. For the result, see: ${history}\n`);
+}
+
+async function submit(
+  context: CliContext,
+  { project: { name }, removed, known }: Draft,
+  request: StackRequest,
+  query: DeployQuery,
+): Promise<DeployOutcome> {
+  const body = await withAuth(context, { ...request, Remove: removed, Known: known });
+  return context
+    .client()
+    .own("POST /swarmd/v1/stacks/{name}/deploy", { params: { name }, query, body });
 }
 
 /** As if the file had these numbers, so that the same checks apply. */

@@ -15,6 +15,8 @@ interface ReleaseWait extends WaitFlags {
   /** Absent if the leader judges the sites. */
   readonly before?: Reports;
   readonly isRollback?: boolean;
+  /** As in `Operation`. */
+  readonly onlyStarts?: boolean;
   /** What was done and how to undo it, for a change that breaks a site. */
   readonly wayBack?: string;
 }
@@ -31,11 +33,19 @@ export function waitForRelease(
   context: CliContext,
   stack: string,
   made: number,
-  { before = NO_REPORTS, isRollback = false, wayBack = "", quiet, timeout }: ReleaseWait,
+  {
+    before = NO_REPORTS,
+    isRollback = false,
+    onlyStarts = false,
+    wayBack = "",
+    quiet,
+    timeout,
+  }: ReleaseWait,
 ): Promise<readonly string[]> {
   const history = `swarmd stack history ${stack}`;
   const afterwards = `The cluster continues without this command: ${history}`;
-  const watch = new OutcomeWatch(context, { kind: "release", before, isRollback }, { stack });
+  const operation = { kind: "release", before, isRollback, onlyStarts } as const;
+  const watch = new OutcomeWatch(context, operation, { stack });
   let [number, isTold] = [made, false];
   return follow(context, { afterwards, timeout, quiet }, async progress => {
     const input = { params: { name: stack }, query: { release: number } };
@@ -59,6 +69,7 @@ export function waitForRelease(
       return pending(stack, outcome, siteNotes, timeout);
     }
     printWarnings(context, watch, outcome);
+    if (onlyStarts) return [];
     const own = outcome.sites.map(findingText);
     // After a return, the command has asked the same sites later than the leader.
     const others = isRollback && before.sites ? [] : siteNotes.filter(note => !own.includes(note));

@@ -15,6 +15,8 @@ export interface Operation {
   readonly before: Reports;
   /** The user has asked for a rollback, so a rollback is not a failure. */
   readonly isRollback?: boolean;
+  /** It is enough that the new containers run. They may need the user's next command to get ready. */
+  readonly onlyStarts?: boolean;
 }
 
 export interface Reports {
@@ -40,6 +42,7 @@ export type ReasonCode =
   | "rolled-back"
   | "replaced"
   | "deploying"
+  | "started"
   | "release-failed"
   | "sites-unchecked"
   | "site-broken";

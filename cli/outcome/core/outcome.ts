@@ -46,6 +46,8 @@ export function outcomeOf(operation: Operation, seen: Observation, history: Hist
   );
   const present = [...history.services.values()].map(one => judgeService(operation, seen, one));
   const services = [...removed, ...present];
+  if (operation.onlyStarts && haveStarted(seen, services))
+    return { state: "succeeded", code: "started", services, sites: [] };
   const early = judgeRelease(seen, services) ?? decisive(services);
   if (early !== undefined) return { state: early.state, code: early.code, services, sites: [] };
   if (operation.before.sites !== undefined && seen.sites === undefined)
@@ -62,6 +64,17 @@ export function outcomeOf(operation: Operation, seen: Observation, history: Hist
 }
 
 type Decision = Pick<Outcome, "state" | "code">;
+
+/** After a rollback or another deployment, the containers that run are not those of the operation. */
+function haveStarted({ release, services }: Observation, findings: readonly Finding[]): boolean {
+  if (release && release.state !== "deploying" && release.state !== "deployed") return false;
+  const started = services.filter(one => one.hasStarted || hasAllTasks(one)).map(one => one.name);
+  return findings.every(
+    ({ state, code, service }) =>
+      state === "warning" ||
+      (started.includes(service) && code !== "replaced" && code !== "rolled-back"),
+  );
+}
 
 /** Undefined if nothing stands against success. */
 function decisive(findings: readonly Finding[]): Decision | undefined {

@@ -39,6 +39,8 @@ export interface ServiceReport {
   readonly running: number;
   /** As in `ServiceVerdict`. */
   readonly missing: number;
+  /** Whether containers of its present spec run, ready or not. COMPAT(0.6): absent. */
+  readonly hasStarted?: boolean;
   /** A job, or a service on a schedule. */
   readonly isJob: boolean;
   /** As configured. An update extends it to its delay, for which no command has to wait. */

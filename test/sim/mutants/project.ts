@@ -6,9 +6,7 @@ export const PROJECT_MUTANTS: readonly Mutant[] = [
     name: "compose-wait-flag",
     what: "`compose up -d --wait` does not wait",
     foundBy: 1,
-    edits: [
-      { file: "cli/compose/up.ts", from: " && flags.wait !== true) return;", to: ") return;" },
-    ],
+    edits: [{ file: "cli/compose/up.ts", from: " && flags.wait !== true;", to: ";" }],
   },
   {
     name: "slow-start-update",

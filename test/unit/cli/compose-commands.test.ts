@@ -15,7 +15,11 @@ volumes: { data: {} }
 `;
 const STACK = "GET /swarmd/v1/stacks/shop";
 const DEPLOY = "POST /swarmd/v1/stacks/shop/deploy";
-const STATUS = { release: null, services: [], specs: [] };
+const STATUS = {
+  release: null,
+  services: [{ name: "shop_db", state: "ready", text: "" }],
+  specs: [],
+};
 const PLAN = {
   release: 1,
   changes: ["db: new"],
@@ -102,7 +106,10 @@ t.test("up takes numbers of replicas, and is brief without changes", async t => 
     exactly([{ body: { Services: exactly([{}, { Mode: { Replicated: { Replicas: 3 } } }]) } }]),
   );
   const same = { [DEPLOY]: { ...PLAN, release: 0, changes: [], warnings: ["no backup"] } };
-  t.match((await compose(t, "up -d", same)).out, /^Project shop.*\n {2}no backup\nNo changes\n$/);
+  t.match(
+    (await compose(t, "up -d -q", same)).out,
+    /^Project shop.*\n {2}no backup\nNo changes\n$/,
+  );
   t.match((await compose(t, "up --dry-run", same)).out, /Cannot fail over/);
 });
 
@@ -177,7 +184,9 @@ t.test("up names the commit of the project's directory", async t => {
   const sentFrom = async (dir: string) => {
     const file = join(cwd, dir, "compose.yaml");
     await runProgram(socket, ["compose", "-f", file, "up", "-d"], addCommands);
-    const query = new URLSearchParams(seen.at(-1)?.url.split("?")[1]);
+    const query = new URLSearchParams(
+      seen.findLast(({ url }) => url.includes("/deploy"))?.url.split("?")[1],
+    );
     return [query.get("user"), query.get("commit") ?? ""];
   };
   appendFileSync(join(cwd, "other"), "changed");

@@ -313,7 +313,7 @@ t.test("a command that finds a release open fails with it", async t => {
   const up = "compose -f FILE up";
   t.match(failure(await run(t, up, work, "killLeader", "restart", "finish")), back);
   t.match(failure(await run(t, up, [{ ...open, ...stack("rolled back") }, {}, afterwards])), back);
-  t.match(await run(t, `${up} -d`, work), { error: null, sleeps: 0 }, "-d does not wait");
+  t.match(failure(await run(t, `${up} -d`, work, "finish")), back, "its task has never started");
   const stuck: Work = [open, stack("rolled back", [], "failed"), afterwards];
   t.match(failure(await run(t, up, stuck, "finish")), /shop has not fully returned to release 1/);
 });

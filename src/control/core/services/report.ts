@@ -5,10 +5,11 @@ import { readService } from "../../../model/service/read-service.ts";
 import { sameTasks } from "../../../model/service/spec-equality.ts";
 import { findDependency } from "../../../model/service/start-order.ts";
 import type { Service, Task } from "../../../model/state/rows.ts";
-import { isTerminal } from "../../../model/state/task-state.ts";
+import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
 import { overdueUpdateText, updateText } from "../../../model/state/update-text.ts";
 import { type StateView, specOfTask } from "../../../model/state/view.ts";
 import { obstacleOf } from "../../../model/state/wait-reasons.ts";
+import { DirtyCheck } from "../../../orchestrator/core/dirty.ts";
 import { nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { hostShortageOf } from "./global-hosts.ts";
 import { isJob, isStuck } from "./status.ts";
@@ -32,6 +33,7 @@ export function reportOf(view: StateView, service: Service, nowMs: number): Serv
     ...(hasOpenUpdate && shortage === null && { taskCondition: taskConditionOf(verdict) }),
     running,
     missing,
+    hasStarted: hasStarted(view, service),
     isJob: isJob(service),
     monitorMs: (spec.UpdateConfig?.Monitor || SERVICE_DEFAULTS.update.monitorNs) / NS_PER_MS,
     replacedVersion: replacedVersionOf(view, service),
@@ -60,6 +62,19 @@ function taskConditionOf({ condition, loops, missing, lacking }: Verdict): Servi
   if (missing === 0) return "monitoring";
   if (lacking.length === 0) return condition === "paused" ? "exited" : "starting";
   return lacking.every(isUnplaced) ? "unplaced" : "starting";
+}
+
+/** Replicas that a rolling update has not reached do not count: they wait until the first are ready. */
+function hasStarted(view: StateView, service: Service): boolean {
+  const check = new DirtyCheck(view, service);
+  const present = view
+    .tasksOfService(service.id)
+    .filter(task => isWanted(task.desiredState) && !isTerminal(task.status.state))
+    .filter(task => !check.isDirty(task));
+  return (
+    present.length > 0 &&
+    present.every(({ status }) => status.state === "running" || status.pid > 0)
+  );
 }
 
 function isUnplaced(task: Task): boolean {
