@@ -7,6 +7,7 @@ import { LabError } from "./errors.ts";
 import type { LabHost } from "./host.ts";
 import { isInstalled } from "./preflight.ts";
 import { must } from "./run.ts";
+import { WEB_PROGRAMS } from "./web-programs.ts";
 
 /**
  * Images of real programs, unpacked from packages of this machine's Debian release. Nothing is
@@ -92,6 +93,7 @@ END
 ln -sf "$(basename usr/bin/php[0-9]*)" usr/bin/php`;
 
 const PROGRAMS = {
+  ...WEB_PROGRAMS,
   caddy: { packages: ["caddy"], changes: ["ENV HOME=/tmp"] },
   etcd: {
     packages: ["etcd-server", "etcd-client"],
