@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import type { ProjectCopyFlags } from "../compose/containers.ts";
 import type { BuildFlags, PullFlags } from "../compose/images.ts";
+import type { RestartFlags } from "../compose/lifecycle.ts";
 import type { ProjectFlags } from "../compose/open.ts";
 import type { StatsFlags } from "../container/stats.ts";
 import type { CliContext } from "../context.ts";
@@ -14,12 +15,14 @@ const load = (): Promise<typeof import("../compose/commands.ts")> =>
 /** The commands of `swarmd compose` for a project that is deployed. */
 export function addDailyCommands(group: Command, context: CliContext): void {
   const project = (): ProjectFlags => group.opts<ProjectFlags>();
-  accepted(group.command("restart"), "--no-deps")
+  group
+    .command("restart")
     .description("Replace the containers of services, without a new release")
     .argument("[service...]")
     .addOption(interruptJobsFlag())
+    .option("--no-deps", "do not restart the services that depend on them with restart: true")
     .addOption(limitFlag())
-    .action(async (services: string[], flags: JobWaitFlags) =>
+    .action(async (services: string[], flags: RestartFlags) =>
       (await load()).restart(context, project(), services, flags),
     );
   group

@@ -96,9 +96,10 @@ export function addComposeCommands(program: Command, context: CliContext): void 
       await noteUp(context, named, null);
     });
   // Hosts remove the images that nothing needs.
-  accepted(group.command("down"), "--remove-orphans", "--rmi <type>")
+  accepted(group.command("down"), "--rmi <type>")
     .description("Remove the services, networks, secrets and configs of the project")
     .argument("[service...]", "remove only these services")
+    .option("--remove-orphans", "also remove services that are not in the file")
     .option("-v, --volumes", "also remove its named and anonymous volumes, with all their data")
     .addOption(interruptJobsFlag())
     .addOption(limitFlag())

@@ -15,7 +15,8 @@ import {
   placedTasks,
   tasksWithWarnings,
 } from "./hosts.ts";
-import { openDeployed, type ProjectFlags } from "./open.ts";
+import type { ProjectFlags } from "./open.ts";
+import { openDeployed, openListed } from "./selection.ts";
 
 /** The commands that reach into the containers of a project. */
 
@@ -39,14 +40,25 @@ interface IndexFlags {
   readonly index?: string;
 }
 
-/** The containers of a service, those that are ready first. Throws if it has none. */
+/** During a start-first update, a replica has two containers. */
+function newestOfEachReplica(tasks: readonly PlacedTask[]): PlacedTask[] {
+  const replaces = (a: PlacedTask, b: PlacedTask): boolean =>
+    (a.Slot || a.NodeID) === (b.Slot || b.NodeID) &&
+    Date.parse(a.CreatedAt) > Date.parse(b.CreatedAt);
+  return tasks.filter(task => !tasks.some(other => replaces(other, task)));
+}
+
+/**
+ * The containers of a service: first those of its newest version, and among them those that are ready. New
+ * code may need a migration before it can become ready. Throws if the service has no container.
+ */
 async function containersOf(
   context: CliContext,
   project: ProjectFlags,
   service: string,
   { index }: IndexFlags,
 ): Promise<readonly [PlacedTask, ...PlacedTask[]]> {
-  const { stack, chosen } = await openDeployed(context, project, [service]);
+  const { stack, chosen, outdatedTasks } = await openDeployed(context, project, [service]);
   if (index !== undefined && chosen.some(({ Mode }) => Mode?.Global !== undefined)) {
     const text = `${service} is a global service, and its containers have no numbers`;
     throw new CliError(`${text}: leave out --index`, EXIT_USAGE);
@@ -56,9 +68,11 @@ async function containersOf(
     ({ Slot }) => index === undefined || String(Slot) === index,
   );
   const down = downLines(stack, tasks);
-  const [first, ...others] = tasks
-    .filter(isReachable)
-    .sort((a, b) => a.Status.State.localeCompare(b.Status.State));
+  const isOutdated = ({ ID }: PlacedTask): boolean => outdatedTasks.includes(ID);
+  const [first, ...others] = newestOfEachReplica(tasks.filter(isReachable)).sort(
+    (a, b) =>
+      Number(isOutdated(a)) - Number(isOutdated(b)) || a.Status.State.localeCompare(b.Status.State),
+  );
   if (first === undefined) {
     const what = index === undefined ? "service" : `replica ${index} of service`;
     const next = chosen.some(isStopped) ? `start ${service}` : "ps";
@@ -66,6 +80,10 @@ async function containersOf(
     throw new CliError([text, ...down].join("\n"));
   }
   for (const line of down) context.warn(`warning: ${line}`);
+  if (isOutdated(first))
+    context.warn(
+      `warning: this container still runs an earlier version of ${service}: swarmd compose ps`,
+    );
   return [first, ...others];
 }
 
@@ -100,15 +118,15 @@ export async function cp(
   }
   const service = source.container || target.container;
   const tasks = await containersOf(context, project, service, flags);
-  const nameOf = ({ service: full, Slot, NodeID }: PlacedTask): string =>
-    `${full}.${Slot || NodeID}`;
+  const nameOf = ({ service: full, Slot, NodeID, ID }: PlacedTask): string =>
+    `${full}.${Slot || NodeID}.${ID}`;
   if (source.container !== "")
     return copyOut(context, { ...source, container: nameOf(tasks[0]) }, to, flags);
   if (from === "-" && tasks.length > 1) {
     const text = `standard input can be read only once, and ${service} has ${tasks.length} containers`;
     throw new CliError(`${text}: choose one with --index`, EXIT_USAGE);
   }
-  await changeEach(context, [...new Set(tasks.map(nameOf))], container =>
+  await changeEach(context, tasks.map(nameOf), container =>
     copyIn(context, from, { ...target, container }, flags),
   );
 }
@@ -124,7 +142,7 @@ export async function top(
   project: ProjectFlags,
   names: readonly string[],
 ): Promise<void> {
-  const { stack, chosen } = await openDeployed(context, project, names);
+  const { stack, chosen } = await openListed(context, project, names);
   const full = chosen.map(({ Name }) => Name);
   const tasks = (await tasksWithWarnings(context, stack, full)).filter(isReachable);
   const answers = await Promise.allSettled(
@@ -156,7 +174,7 @@ export async function stats(
   names: readonly string[],
   flags: StatsFlags,
 ): Promise<void> {
-  const { stack, chosen } = await openDeployed(context, project, names);
+  const { stack, chosen } = await openListed(context, project, names);
   const full = chosen.map(({ Name }) => Name);
   await tasksWithWarnings(context, stack, full);
   await printStats(context, full, flags);

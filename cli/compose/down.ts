@@ -1,5 +1,7 @@
+import { isSwarmError } from "../../src/base/errors.ts";
 import type { VolumeView } from "../../src/model/answers/slot-views.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import { readService } from "../../src/model/service/read-service.ts";
 import { scoped } from "../../src/model/state/stack-names.ts";
 import { claimedVolumes, wasOfOtherProject } from "../../src/model/volumes/owners.ts";
 import { changeEach } from "../changes.ts";
@@ -11,40 +13,83 @@ import { type JobWaitFlags, waitForJobs } from "../releases/job-wait.ts";
 import { removeAll, untilGone } from "../stack/removal.ts";
 import type { ApiService } from "../types.ts";
 import { backUpBeforeDown } from "./backup.ts";
-import { isAnonymousVolume } from "./core/names.ts";
+import { isAnonymousVolume, mayBeVolumeOfPath } from "./core/names.ts";
 import type { Project } from "./core/project.ts";
-import { openDeployed, openProject, type ProjectFlags, projectName, statusOf } from "./open.ts";
+import { inStages } from "./core/service-order.ts";
+import { servicesOf } from "./core/services.ts";
+import { fullName } from "./core/translate.ts";
+import { openOutline, type ProjectFlags } from "./open.ts";
+import {
+  type Deployed,
+  openIfDeployed,
+  openScope,
+  removesOrphans,
+  select,
+  servicesInFile,
+  tellLeftOut,
+} from "./selection.ts";
 
 export interface DownFlags extends JobWaitFlags {
   readonly volumes?: boolean;
+  readonly removeOrphans?: boolean;
+}
+
+/** For the volumes that the services of active profiles mount: whether each is external. */
+function mountedVolumes({ name: stack, file }: Project): ReadonlyMap<string, boolean> {
+  const mounts = servicesOf(file).flatMap(([, { volumes = [] }]) => volumes);
+  return new Map(
+    Object.entries(file.volumes)
+      .filter(([key]) => mounts.some(({ source }) => source === key))
+      .map(([key, dict]) => {
+        const { name = "", external = false } = volumeOf(dictOf(dict));
+        return [name || scoped(stack, key), external];
+      }),
+  );
 }
 
 /**
- * The volumes that the file declares, and the anonymous ones of its services. As with docker compose, the
- * data of the project's directories stays. The name alone does not tell: `shop_staging_db` may belong to
- * the project `shop_staging`.
+ * The named and anonymous volumes of the selected services, unless a service that stays mounts them. As
+ * with docker compose, the data of the project's directories and of orphans stays. The name alone does not
+ * tell: `shop_staging_db` may belong to the project `shop_staging`.
  */
 function ownerTest(
-  project: Project,
-  deployed: readonly ServiceSpec[],
+  { stack, project, all, chosen }: Deployed,
+  declaring: Project | null,
 ): (volume: VolumeView) => boolean {
-  const { name: stack, file, unselected } = project;
-  const isExternal = new Map(
-    Object.entries(file.volumes).map(([key, dict]) => {
-      const { name = "", external = false } = volumeOf(dictOf(dict));
-      return [name || scoped(stack, key), external];
-    }),
-  );
+  const isEverything = project === null;
+  const isExternal = declaring && mountedVolumes(declaring);
   const services = new Set([
-    ...Object.keys({ ...file.services, ...unselected }).map(name => scoped(stack, name)),
-    ...deployed.map(({ Name }) => Name),
+    ...(declaring ? [...declaring.selected].map(name => fullName(declaring, name)) : []),
+    ...(isEverything ? all.map(({ Name }) => Name) : []),
   ]);
-  const claimed = new Set(deployed.flatMap(claimedVolumes));
-  return ({ name, service }) =>
-    isExternal.has(name)
-      ? isExternal.get(name) === false &&
-        (claimed.has(name) || !wasOfOtherProject(stack, name, service))
-      : isAnonymousVolume(name) && services.has(service);
+  const claimed = new Set(chosen.flatMap(claimedVolumes));
+  const staying = all
+    .filter(spec => !chosen.includes(spec))
+    .flatMap(spec => readService(spec).mounts);
+  return ({ name, service }) => {
+    if (isExternal?.get(name) || staying.some(({ Source }) => Source === name)) return false;
+    if (isExternal?.has(name)) return claimed.has(name) || !wasOfOtherProject(stack, name, service);
+    if (isAnonymousVolume(name)) return services.has(service);
+    return isEverything && claimed.has(name) && !mayBeVolumeOfPath(name);
+  };
+}
+
+/** After an earlier `down`, only the file in this directory tells which volumes the project has. */
+function withAllProfiles(context: CliContext, flags: ProjectFlags): Promise<Project | null> {
+  return openOutline(context, { ...flags, profile: ["*"] }).catch((error: unknown) => {
+    if (!isSwarmError(error, "not_found")) throw error;
+    return null;
+  });
+}
+
+function withOrphans(deployed: Deployed, { removeOrphans }: DownFlags): Deployed {
+  const { project, all, chosen } = deployed;
+  if (project === null || !removesOrphans(project, removeOrphans)) return deployed;
+  const known = servicesInFile(project).map(name => fullName(project, name));
+  return {
+    ...deployed,
+    chosen: all.filter(spec => chosen.includes(spec) || !known.includes(spec.Name)),
+  };
 }
 
 /** `swarmd compose down`. */
@@ -54,23 +99,41 @@ export async function down(
   services: readonly string[],
   options: DownFlags,
 ): Promise<void> {
-  if (services.length > 0) return removeServices(context, flags, services, options);
-  const client = context.client();
-  const quietly = { input: context.input, warn: () => undefined };
-  const project = options.volumes === true ? await openProject(quietly, flags) : null;
-  const stack = project?.name ?? (await projectName(context, flags));
+  if (services.length > 0) return downNamed(context, flags, services, options);
+  const scope = await openScope(context, flags);
+  const { stack, project } = scope;
+  const declaring = project ?? (options.volumes ? await withAllProfiles(context, flags) : null);
   await waitForJobs(context, stack, options);
   if (options.volumes !== true) {
     await backUpBeforeDown(context, stack);
     // Another user may have started a migration meanwhile.
     await waitForJobs(context, stack, options);
   }
-  const { specs } = await statusOf(context, stack);
-  const removed = await removeAll(context, stack);
-  if (removed.length === 0) context.warn(`Nothing found in stack: ${stack}`);
-  await untilGone(context, stack, options.timeout, removed);
+  const deployed = withOrphans(await select(context, scope, []), options);
+  if (deployed.chosen.length < deployed.all.length)
+    await removeServices(context, deployed, options);
+  else {
+    const removed = await removeAll(context, stack);
+    if (removed.length === 0) context.warn(`Nothing found in stack: ${stack}`);
+    await untilGone(context, stack, options.timeout, removed);
+  }
+  tellLeftOut(context, deployed, "down");
+  await removeVolumes(
+    context,
+    deployed.chosen,
+    options.volumes ? ownerTest(deployed, declaring) : () => false,
+  );
+}
+
+/** Also names the volumes of the removed services that stay. */
+async function removeVolumes(
+  context: CliContext,
+  specs: readonly ServiceSpec[],
+  isChosen: (volume: VolumeView) => boolean,
+): Promise<void> {
+  const client = context.client();
   const all = await client.own("GET /swarmd/v1/volumes", { query: { all: true, quick: true } });
-  const named = project === null ? [] : all.filter(ownerTest(project, specs));
+  const named = all.filter(isChosen);
   const own = named.filter(({ hasLostWrites }) => !hasLostWrites);
   for (const { name, hostname } of named.filter(one => !own.includes(one)))
     context.warn(`${hostname}/${name} stays, because it has the last writes before a failover`);
@@ -86,8 +149,8 @@ export async function down(
   });
 }
 
-/** `swarmd compose down SERVICE…`. Other services may share their volumes, networks and secrets. */
-async function removeServices(
+/** `swarmd compose down SERVICE…`. */
+async function downNamed(
   context: CliContext,
   flags: ProjectFlags,
   names: readonly string[],
@@ -97,11 +160,20 @@ async function removeServices(
     const remedy = "Remove the services without it, and then their volumes: swarmd volume rm";
     throw new CliError(`--volumes is for the whole project. ${remedy}`, EXIT_USAGE);
   }
+  const deployed = withOrphans(await openIfDeployed(context, flags, names), options);
+  await waitForJobs(context, deployed.stack, options);
+  await removeServices(context, deployed, options);
+}
+
+/** The networks, secrets and configs stay, because other services and the releases may use them. */
+async function removeServices(
+  context: CliContext,
+  { stack, chosen }: Deployed,
+  options: DownFlags,
+): Promise<void> {
   const client = context.client();
-  const { stack, chosen } = await openDeployed(context, flags, names);
-  await waitForJobs(context, stack, options);
   const ids: string[] = [];
-  for (const { Name } of chosen) {
+  for (const { Name } of inStages(chosen).flat().toReversed()) {
     const { ID } = await client.get<ApiService>(`/services/${Name}`);
     context.out(`Removing service ${Name}\n`);
     await client.call("DELETE", `/services/${ID}`);

@@ -12,7 +12,7 @@ import { projectImages } from "./core/images.ts";
 import type { Project } from "./core/project.ts";
 import type { ImageSource } from "./core/sources.ts";
 import { editSpec } from "./edit.ts";
-import { openProject, type ProjectFlags, statusOf } from "./open.ts";
+import { openOutline, type ProjectFlags, statusOf } from "./open.ts";
 import { authOf } from "./prepare.ts";
 import { prepareSources } from "./prepare-sources.ts";
 
@@ -39,7 +39,7 @@ export async function build(
   names: readonly string[],
   flags: BuildFlags,
 ): Promise<void> {
-  const project = await openProject(context, projectFlags, names);
+  const project = await openOutline(context, projectFlags, names, context.warn);
   const more = [...(flags.cache ? [] : ["--no-cache"]), ...(flags.pull ? ["--pull"] : [])];
   const images = imagesOf(project, names, flags.withDependencies).flatMap(source => {
     const { build: own } = source;
@@ -79,7 +79,7 @@ export async function pull(
   names: readonly string[],
   flags: PullFlags,
 ): Promise<void> {
-  const project = await openProject(context, projectFlags, names);
+  const project = await openOutline(context, projectFlags, names, context.warn);
   const { name: stack } = project;
   const { specs, services } = await statusOf(context, stack);
   const tell = (line: string): void => (flags.quiet ? undefined : context.out(`${line}\n`));

@@ -16,10 +16,21 @@ import { patiently } from "../patience.ts";
 import { type JobWaitFlags, waitForJobs } from "../releases/job-wait.ts";
 import { checkScalable, parseScale } from "../service/write.ts";
 import { inStages, withDependencies } from "./core/service-order.ts";
+import { withVolumePerReplica } from "./core/storage.ts";
+import { restartCauses } from "./core/translate.ts";
 import { editSpec } from "./edit.ts";
 import { downLines, placedTasks, tasksWithWarnings } from "./hosts.ts";
-import { type Deployed, openDeployed, type ProjectFlags, projectName, statusOf } from "./open.ts";
+import { type ProjectFlags, statusOf } from "./open.ts";
 import { settleRestore } from "./restore.ts";
+import {
+  type Deployed,
+  openDeployed,
+  openIfDeployed,
+  select,
+  shortNames,
+  tellLeftOut,
+} from "./selection.ts";
+import { warnOfUnsentFiles } from "./unsent-files.ts";
 
 /** The commands that stop and start the services of a project. None of them makes a release. */
 
@@ -88,7 +99,8 @@ export async function stop(
   names: readonly string[],
   flags: JobWaitFlags,
 ): Promise<void> {
-  const { stack, chosen } = await openDeployed(context, project, names);
+  const deployed = await openIfDeployed(context, project, names);
+  const { stack, chosen } = deployed;
   const specs = withoutCompanions(chosen);
   refuseCompanions(stack, specs, "stop");
   // A migration must not lose its database.
@@ -99,6 +111,7 @@ export async function stop(
     await changeInOrder(context, stack, stage, { verb: "Stopping", edit: stopped });
     await untilStopped(context, stack, namesOf(stage), flags);
   }
+  tellLeftOut(context, deployed, "stop");
   const lost = downLines(stack, await placedTasks(context, stack, namesOf(chosen)));
   if (lost.length > 0)
     throw new CliError(
@@ -139,24 +152,28 @@ export async function start(
   names: readonly string[],
   flags: WaitFlags,
 ): Promise<void> {
-  const name = await projectName(context, project);
-  await settleRestore(context, name, names.length === 0);
-  const { stack, all, chosen } = await openDeployed(
-    context,
-    { ...project, projectName: name },
-    names,
-  );
+  const opened = await openDeployed(context, project, names);
+  await settleRestore(context, opened.stack, startsAll(opened));
+  // The end of a restore changes the services.
+  const deployed = await select(context, opened, names);
+  const { stack, all, chosen } = deployed;
   if (names.length > 0) refuseEmpty(stack, chosen);
   const specs = withDependencies(chosen, all);
   const before = await reportsBefore(context, { stack });
   await changeInOrder(context, stack, specs.filter(isStopped), { verb: "Starting", edit: started });
-  const back = composeCommand(stack, ["stop", ...names].join(" "));
+  tellLeftOut(context, { ...deployed, chosen: specs }, "start");
+  const part = chosen.length < all.length ? shortNames(stack, chosen) : names;
+  const back = composeCommand(stack, ["stop", ...part].join(" "));
   const afterwards = `The services are started. To stop them: ${back}`;
   await awaitStart(
     context,
     { stack, specs: specs.filter(runsAlways), before },
     { ...flags, afterwards },
   );
+}
+
+function startsAll({ all, chosen, isNamed }: Deployed): boolean {
+  return !isNamed && all.filter(isStopped).every(spec => chosen.includes(spec));
 }
 
 function refuseEmpty(stack: string, specs: readonly NamedSpec[]): void {
@@ -169,15 +186,16 @@ function refuseEmpty(stack: string, specs: readonly NamedSpec[]): void {
 }
 
 /** A rollback leaves a job without runs. Only the compose file knows how many it had. */
+function isDisabledJob(spec: NamedSpec): boolean {
+  const { mode, completions, schedule } = readService(spec);
+  if (schedule !== null) return false;
+  return mode === "replicated-job"
+    ? completions === 0
+    : mode === "global-job" && isPlacedNowhere(spec);
+}
+
 function refuseDisabledJobs(stack: string, specs: readonly NamedSpec[]): void {
-  for (const spec of specs) {
-    const { name, mode, completions, schedule } = readService(spec);
-    const hasNoRuns =
-      mode === "replicated-job"
-        ? completions === 0
-        : mode === "global-job" && isPlacedNowhere(spec);
-    if (!hasNoRuns || schedule !== null) continue;
-    const own = unscoped(stack, name);
+  for (const own of shortNames(stack, specs.filter(isDisabledJob))) {
     throw new CliError(
       `a rollback has switched off the job ${own}, so a restart would run nothing. ` +
         `To run it, check out the code that is deployed, and run: swarmd compose up ${own}`,
@@ -185,10 +203,26 @@ function refuseDisabledJobs(stack: string, specs: readonly NamedSpec[]): void {
   }
 }
 
-/** A migration runs again only if the user names it. */
-function restartable({ chosen, isNamed }: Pick<Deployed, "chosen" | "isNamed">): NamedSpec[] {
-  const isRepeated = (spec: NamedSpec): boolean => isNamed && readService(spec).schedule === null;
+function restartable(chosen: readonly NamedSpec[], withJobs: boolean): NamedSpec[] {
+  const isRepeated = (spec: NamedSpec): boolean =>
+    withJobs && readService(spec).schedule === null && !isDisabledJob(spec);
   return withoutCompanions(chosen).filter(spec => runsAlways(spec) || isRepeated(spec));
+}
+
+/** Adds the services that depend on the chosen ones with `restart: true`, unless they are stopped. */
+function withDependents({ project, all, chosen }: Deployed): readonly NamedSpec[] {
+  const causes = project && restartCauses(project);
+  const found = new Set(chosen);
+  for (const { Name } of found) {
+    for (const other of all)
+      if (causes?.get(other.Name)?.includes(Name) && !isStopped(other)) found.add(other);
+  }
+  return [...found];
+}
+
+export interface RestartFlags extends JobWaitFlags {
+  /** False with `--no-deps`. */
+  readonly deps?: boolean;
 }
 
 /** `swarmd compose restart`. As with docker compose, it also starts what is stopped. */
@@ -196,7 +230,7 @@ export async function restart(
   context: CliContext,
   project: ProjectFlags,
   names: readonly string[],
-  flags: JobWaitFlags,
+  flags: RestartFlags,
 ): Promise<void> {
   const deployed = await openDeployed(context, project, names);
   const { stack, chosen, isNamed } = deployed;
@@ -204,8 +238,10 @@ export async function restart(
     refuseEmpty(stack, chosen);
     refuseDisabledJobs(stack, chosen);
   }
-  if (chosen.some(isStopped)) await settleRestore(context, stack, !isNamed);
-  const specs = [...new Set([...restartable(deployed), ...chosen.filter(isStopped)])];
+  if (chosen.some(isStopped)) await settleRestore(context, stack, startsAll(deployed));
+  const reached = flags.deps === false ? chosen : withDependents(deployed);
+  // A restart of the whole project repeats no migration.
+  const specs = [...new Set([...restartable(reached, isNamed), ...chosen.filter(isStopped)])];
   const [first] = chosen;
   if (specs.length === 0 && first !== undefined && isNamed)
     throw new CliError(`${names[0]} runs on a schedule: swarmd cron run ${first.Name}`);
@@ -213,21 +249,25 @@ export async function restart(
   const before = await reportsBefore(context, { stack });
   const edit = (spec: NamedSpec): NamedSpec => (isStopped(spec) ? started(spec) : restarted(spec));
   await changeInOrder(context, stack, specs, { verb: "Restarting", edit });
+  tellLeftOut(context, deployed, "restart");
+  await warnOfUnsentFiles(context, project, { ...deployed, chosen: specs });
   const afterwards =
     "The services are restarted, with the same code and data. " +
     `For earlier versions: ${composeCommand(stack, "history")}`;
   await awaitStart(context, { stack, specs, before }, { ...flags, afterwards });
 }
 
-/** For `up --force-recreate`: restarts those of the earlier services that the deployment has left running. */
+/**
+ * For `up --force-recreate`: restarts those of the earlier services that the deployment has left as they
+ * were. Jobs run again, because what they have set up may have been in a container that is replaced.
+ */
 export async function recreate(
   context: CliContext,
-  deployed: Omit<Deployed, "all">,
+  { stack, chosen }: Pick<Deployed, "stack" | "chosen">,
   flags: JobWaitFlags,
 ): Promise<void> {
-  const { stack } = deployed;
   const { specs } = await statusOf(context, stack);
-  const untouched = restartable(deployed).filter(
+  const untouched = restartable(chosen, true).filter(
     old => !isStopped(old) && specs.some(now => now.Name === old.Name && sameTasks(old, now)),
   );
   if (untouched.length > 0) await waitForJobs(context, stack, flags);
@@ -244,9 +284,10 @@ export async function scale(
   const wanted = new Map(words.map(parseScale));
   const { stack, chosen } = await openDeployed(context, project, [...wanted.keys()]);
   refuseCompanions(stack, chosen, "scale");
-  const counts = new Map([...wanted.values()].map((count, i) => [chosen[i]?.Name, count]));
+  const counts = new Map([...wanted].map((entry, i) => [chosen[i]?.Name, entry]));
   const edit = (spec: NamedSpec): NamedSpec => {
-    const [count = 0, draft] = [counts.get(spec.Name), started(spec)];
+    const [name = "", count = 0] = counts.get(spec.Name) ?? [];
+    const draft = started(count > 1 ? withVolumePerReplica(spec, stack, name) : spec);
     if (!runsAlways(spec) || readService(spec).isGlobal)
       throw new CliError(`${unscoped(stack, spec.Name)} is a job or global, and cannot be scaled`);
     checkScalable(draft, count);

@@ -6,7 +6,8 @@ import { printWithKept } from "../service/kept-logs.ts";
 import { type LogFlags, tailQuery } from "../service/logs.ts";
 import { sinceSeconds } from "../since.ts";
 import { type PlacedTask, tasksWithWarnings } from "./hosts.ts";
-import { openDeployed, type ProjectFlags } from "./open.ts";
+import type { ProjectFlags } from "./open.ts";
+import { openDeployed } from "./selection.ts";
 
 export interface ProjectLogFlags
   extends Pick<LogFlags, "follow" | "since" | "until" | "tail" | "timestamps"> {

@@ -1,14 +1,14 @@
 import { isSwarmError } from "../../src/base/errors.ts";
 import type { StackStatus } from "../../src/model/answers/stack-views.ts";
-import type { NamedSpec, ServiceSpec } from "../../src/model/api/service-spec.ts";
+import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { readService } from "../../src/model/service/read-service.ts";
-import { scoped, unscoped } from "../../src/model/state/stack-names.ts";
+import { scoped } from "../../src/model/state/stack-names.ts";
 import { ApiError } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import type { Project } from "./core/project.ts";
 import { type Shares, sharesOf } from "./core/shares.ts";
-import { readProject } from "./read.ts";
+import { type ProjectOptions, readProject } from "./read.ts";
 
 /** The flags before the command. */
 export interface ProjectFlags {
@@ -19,14 +19,29 @@ export interface ProjectFlags {
   readonly projectDirectory?: string;
 }
 
+function optionsOf(flags: ProjectFlags, services: readonly string[]): ProjectOptions {
+  const { file: files, projectName: name, envFile: envFiles, profile: profiles } = flags;
+  return { files, name, envFiles, profiles, directory: flags.projectDirectory, services };
+}
+
 export function openProject(
   { input, warn }: Pick<CliContext, "input" | "warn">,
   flags: ProjectFlags,
   services: readonly string[] = [],
 ): Promise<Project> {
-  const { file: files, projectName: name, envFile: envFiles, profile: profiles } = flags;
-  const options = { files, name, envFiles, profiles, directory: flags.projectDirectory, services };
-  return readProject(options, { environment: process.env, cwd: process.cwd(), input, warn });
+  const deps = { environment: process.env, cwd: process.cwd(), input, warn };
+  return readProject(optionsOf(flags, services), deps);
+}
+
+/** The project without the `env_file`s of its services. These and the warnings concern only deployments. */
+export function openOutline(
+  { input }: Pick<CliContext, "input">,
+  flags: ProjectFlags,
+  services: readonly string[] = [],
+  warn: CliContext["warn"] = () => undefined,
+): Promise<Project> {
+  const deps = { environment: process.env, cwd: process.cwd(), input, warn };
+  return readProject({ ...optionsOf(flags, services), skipsEnvFiles: true }, deps);
 }
 
 /** Null unless the project's name extends that of its directory's usual project, as `shop-staging` does. */
@@ -60,9 +75,9 @@ export async function sharesWithOriginal(
     : null;
 }
 
-/** With `-p`, no file is needed. What the file warns of concerns only deployments. */
-export async function projectName({ input }: CliContext, flags: ProjectFlags): Promise<string> {
-  return flags.projectName ?? (await openProject({ input, warn: () => undefined }, flags)).name;
+/** With `-p`, no file is needed. */
+export async function projectName(context: CliContext, flags: ProjectFlags): Promise<string> {
+  return flags.projectName ?? (await openOutline(context, flags)).name;
 }
 
 /** The stack as the cluster has it. It has no services if it does not exist. */
@@ -87,32 +102,4 @@ export function specNamed<S extends ServiceSpec>(
     specs.find(({ Name }) => Name === scoped(stack, name)) ??
     specs.find(spec => readService(spec).networks.some(({ Aliases }) => Aliases.includes(name)))
   );
-}
-
-/** The deployed services of a project. */
-export interface Deployed {
-  readonly stack: string;
-  readonly all: readonly NamedSpec[];
-  /** Those that the user has named, in that order. Without names, all of them. */
-  readonly chosen: readonly NamedSpec[];
-  readonly isNamed: boolean;
-}
-
-/** `names` are those of the file. */
-export async function openDeployed(
-  context: CliContext,
-  flags: ProjectFlags,
-  names: readonly string[],
-): Promise<Deployed> {
-  const stack = await projectName(context, flags);
-  const { specs: all } = await statusOf(context, stack);
-  if (all.length === 0) throw new CliError(`project ${stack} is not deployed: swarmd compose up`);
-  const named = names.map(name => {
-    const spec = specNamed(stack, all, name);
-    if (spec !== undefined) return spec;
-    const known = all.map(({ Name }) => unscoped(stack, Name)).join(", ");
-    throw new CliError(`no such service: ${name}. ${stack} has ${known}`);
-  });
-  const isNamed = names.length > 0;
-  return { stack, all, chosen: isNamed ? [...new Set(named)] : all, isNamed };
 }

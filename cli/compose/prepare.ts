@@ -28,6 +28,8 @@ export interface PrepareFlags {
   readonly keepsFiles?: boolean;
   /** Deployed services keep their images, whatever registries and this machine have. */
   readonly keepsImages?: boolean;
+  /** To compare the files: no image is built or looked up, so the result cannot be deployed. */
+  readonly skipsImages?: boolean;
 }
 
 export interface PreparedProject {
@@ -57,7 +59,8 @@ export async function prepare(
     );
   // Faults of the file need not wait for a build.
   translated(new Map());
-  const prepared = await prepareSources(context, sources, {
+  const needed = flags.skipsImages === true ? { ...sources, images: [] } : sources;
+  const prepared = await prepareSources(context, needed, {
     stack: project.name,
     directory: project.directory,
     environment: process.env,

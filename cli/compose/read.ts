@@ -35,6 +35,8 @@ export interface ProjectOptions {
   readonly directory?: string | undefined;
   /** Selects these services and their dependencies, and activates their profiles. */
   readonly services: readonly string[];
+  /** For a command that deploys nothing, and so does not need the variables of the services. */
+  readonly skipsEnvFiles?: boolean;
 }
 
 export interface ProjectDeps extends ReadDeps {
@@ -132,6 +134,13 @@ function localPathsOf(
   return new Map([...files.relative].map(([path, isAtHome]) => [path, shown(path, isAtHome)]));
 }
 
+/** A service that is not deployed now may lack its files. Optional ones stay, for `checkedInputs`. */
+function withoutMissingFiles(service: Dict): Dict {
+  const stays = ({ path, required }: Dict): boolean => required === false || isFile(textOf(path));
+  const files = listOf(service["env_file"]).map(dictOf);
+  return files.every(stays) ? service : { ...service, env_file: files.filter(stays) };
+}
+
 function resolveProject(options: ProjectOptions, files: ProjectFiles, deps: ProjectDeps): Project {
   const start = startOf(options, files, deps);
   const { paths, directory } = start;
@@ -180,8 +189,12 @@ function resolveProject(options: ProjectOptions, files: ProjectFiles, deps: Proj
       return files.readText(path);
     },
   };
+  const withNeededFiles = (service: Dict, key: string): Dict => {
+    if (options.skipsEnvFiles === true) return without(service, ["env_file"]);
+    return selected.has(key) ? service : withoutMissingFiles(service);
+  };
   const services = mapValues(without(all, Object.keys(unselected)), (service, key) =>
-    isDict(service) ? completeService(key, service, reading) : service,
+    isDict(service) ? completeService(key, withNeededFiles(service, key), reading) : service,
   );
   faults.check();
   const resolved: Dict = { name, ...without(dict, ["name"]), services };

@@ -4,10 +4,10 @@ import { splitShell } from "../../src/base/shell-words.ts";
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import { withForceUpdateOf } from "../../src/model/service/edit-spec.ts";
 import { inPhase } from "../../src/model/service/one-off.ts";
+import { sameTasks } from "../../src/model/service/spec-equality.ts";
 import { isStopped } from "../../src/model/service/stopping.ts";
-import { dictOf } from "../compose-file/core/dict.ts";
-import { serviceOf } from "../compose-file/core/model.ts";
 import { attachToJob } from "../container/one-off.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
@@ -20,7 +20,7 @@ import type { Translation } from "./core/translate.ts";
 import { tasksWithWarnings } from "./hosts.ts";
 import { start } from "./lifecycle.ts";
 import { openProject, type ProjectFlags, projectName, specNamed, statusOf } from "./open.ts";
-import { prepare, withAuth } from "./prepare.ts";
+import { type PrepareFlags, prepare, withAuth } from "./prepare.ts";
 import { up } from "./up.ts";
 import { importLines } from "./up-checks.ts";
 
@@ -108,16 +108,7 @@ async function modelOf(
     if (deployed === undefined || !isSwarmError(error, "not_found")) throw error;
     return { spec: deployed, request: {} };
   }
-  const { depends_on: needed = [] } = serviceOf(dictOf(project.file.services[service]));
-  const missing = needed
-    .map(({ name }) => name)
-    .filter(name => name in project.file.services && !specNamed(stack, specs, name));
-  if (deps && missing.length > 0)
-    await up(context, flags, missing, { build: true, keepsFiles: true });
-  const halted = needed
-    .map(({ name }) => name)
-    .filter(name => isStopped(specNamed(stack, specs, name) ?? {}));
-  if (deps && halted.length > 0) await start(context, flags, halted, {});
+  if (deps) await startDependencies(context, flags, project, { service, build });
   const options = { build: build || deployed === undefined, keepsImages: !build };
   const prepared = await prepare(context, project, specs, options);
   await refuseEmptyStart(context, project, prepared.planned);
@@ -127,6 +118,62 @@ async function modelOf(
   return { spec, request };
 }
 
+/** As with docker compose, the dependencies run as the file describes them now. */
+async function startDependencies(
+  context: CliContext,
+  flags: ProjectFlags,
+  project: Project,
+  { service, build }: { readonly service: string; readonly build: boolean },
+): Promise<void> {
+  const { name: stack } = project;
+  const needed = [...project.selected].filter(name => name !== service);
+  if (needed.length === 0) return;
+  const { specs } = await statusOf(context, stack);
+  const missing = needed.filter(name => specNamed(stack, specs, name) === undefined);
+  const present = new Set(needed.filter(name => !missing.includes(name)));
+  const options = { build, keepsImages: !build, keepsFiles: true, removeOrphans: false };
+  if (missing.length > 0) await up(context, flags, missing, { ...options, build: true });
+  const halted = [...present].filter(name => isStopped(specNamed(stack, specs, name) ?? {}));
+  const changed = await changedServices(context, { ...project, selected: present }, options);
+  const unchanged = halted.filter(name => !changed.includes(name));
+  if (unchanged.length > 0) await start(context, flags, unchanged, {});
+  if (changed.length > 0) await up(context, flags, changed, { ...options, deps: false });
+}
+
+/**
+ * The selected services to which the file gives other containers. `up` would also reset their replicas, and
+ * wait for the whole project, which the command may be meant to repair.
+ */
+async function changedServices(
+  context: CliContext,
+  project: Project,
+  options: PrepareFlags,
+): Promise<readonly string[]> {
+  if (project.selected.size === 0) return [];
+  const { specs } = await statusOf(context, project.name);
+  const { planned } = await prepare(context, project, specs, options);
+  const { steps = [] } = await planOf(context, project, planned);
+  const changed = steps
+    .filter(
+      ({ before, after }) =>
+        before && after && !sameTasks(before, withForceUpdateOf(after, before)),
+    )
+    .map(({ name }) => name);
+  return [...planned.serviceNames].flatMap(([name, full]) => (changed.includes(full) ? name : []));
+}
+
+async function planOf(
+  context: CliContext,
+  { name }: Project,
+  { request }: Translation,
+): Promise<DeployOutcome> {
+  return context.client().own("POST /swarmd/v1/stacks/{name}/deploy", {
+    params: { name },
+    query: { plan: true, specs: true },
+    body: await withAuth(context, request),
+  });
+}
+
 /** The command would create an empty volume, and `up` would then take that for the data. */
 async function refuseEmptyStart(
   context: CliContext,
@@ -134,11 +181,7 @@ async function refuseEmptyStart(
   planned: Translation,
 ): Promise<void> {
   if (planned.localData.length === 0) return;
-  const outcome = await context.client().own("POST /swarmd/v1/stacks/{name}/deploy", {
-    params: { name: project.name },
-    query: { plan: true },
-    body: await withAuth(context, planned.request),
-  });
+  const outcome = await planOf(context, project, planned);
   const imports = await importLines(context, project, planned, outcome);
   if (imports.length > 0) throw new CliError(imports.join("\n"));
 }

@@ -10,7 +10,8 @@ import { ofStack } from "../stack/removal.ts";
 import { printTasks } from "../tasks.ts";
 import type { ApiService } from "../types.ts";
 import { type PlacedTask, tasksWithWarnings } from "./hosts.ts";
-import { openDeployed, type ProjectFlags, statusOf } from "./open.ts";
+import { type ProjectFlags, statusOf } from "./open.ts";
+import { openListed } from "./selection.ts";
 
 interface Row {
   readonly service: ApiService;
@@ -65,7 +66,7 @@ export async function ps(
   names: readonly string[],
   flags: PsFlags,
 ): Promise<void> {
-  const { stack, chosen } = await openDeployed(context, project, names);
+  const { stack, chosen } = await openListed(context, project, names);
   const [status, all, tasks] = await Promise.all([
     statusOf(context, stack),
     context.client().get<ApiService[]>("/services", { filters: ofStack(stack) }),

@@ -26,6 +26,7 @@ import { recreate } from "./lifecycle.ts";
 import { copyDirectories, refuseReplacement } from "./move-in.ts";
 import { openProject, type ProjectFlags, sharesWithOriginal, specNamed, statusOf } from "./open.ts";
 import { type PreparedProject, type PrepareFlags, prepare, withAuth } from "./prepare.ts";
+import { removesOrphans } from "./selection.ts";
 import {
   askToTakeOver,
   checkDatabasePorts,
@@ -135,7 +136,9 @@ async function prepareDraft(
   const { serviceNames, inactive } = prepared.planned;
   const inFile = new Set([...serviceNames.values(), ...inactive]);
   const others = names.filter(one => !inFile.has(one));
-  const [orphans, removed] = flags.removeOrphans === true ? [[], others] : [others, []];
+  const [orphans, removed] = removesOrphans(project, flags.removeOrphans)
+    ? [[], others]
+    : [others, []];
   const known = [...inFile, ...others];
   const shares = await sharesWithOriginal(context, projectFlags, project);
   return { ...prepared, project, named, deployed, known, orphans, removed, shares, provenance };
@@ -226,7 +229,7 @@ async function deploy(
     const isNamed = named.length > 0;
     const names = (isNamed ? named : [...project.selected]).map(one => fullName(project, one));
     const chosen = deployed.filter(({ Name }) => names.includes(Name));
-    await recreate(context, { stack: name, chosen, isNamed }, flags);
+    await recreate(context, { stack: name, chosen }, flags);
   }
   return { release, moment, before };
 }

@@ -30,9 +30,6 @@ const SETTLED = [
 const UNSUPPORTED = ["cgroupns_mode", "domainname", "external_links", "mac_address", "userns_mode"];
 
 function ignoredKeys(service: Dict): readonly string[] {
-  const restarts = Object.values(dictOf(service["depends_on"])).some(
-    one => textOf(dictOf(one)["restart"]) === "true",
-  );
   const all = [
     ...silentlyUnused({ services: { service } }).filter(key => !SETTLED.includes(key)),
     ...UNSUPPORTED.filter(key => service[key]),
@@ -41,7 +38,6 @@ function ignoredKeys(service: Dict): readonly string[] {
       .filter(one => !isSecurityOption(one))
       .map(one => `security_opt ${textOf(one)}`),
     ...ignoredBuildKeys(dictOf(service["build"])).map(key => `build.${key}`),
-    ...(restarts ? ["depends_on.restart"] : []),
   ];
   return [...new Set(all)].sort(byText);
 }

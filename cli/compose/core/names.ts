@@ -20,6 +20,20 @@ export function uniqueName(text: string, max = SLUG_MAX): string {
   return `${slug(text, max) || "root"}-${hash}`;
 }
 
+/** The name of a service's anonymous volume at `target`. */
+export function anonymousVolume(
+  project: string,
+  service: string,
+  target: string,
+  slot: string,
+): string {
+  return scoped(project, `${uniqueName(`${service} ${target}`)}-${slot}`);
+}
+
+export function mayBeVolumeOfPath(name: string): boolean {
+  return /-[0-9a-f]{6}$/.test(name);
+}
+
 /** Such a name ends with a hash and a slot. That of a project's path ends with the hash. */
 export function isAnonymousVolume(name: string): boolean {
   return /-[0-9a-f]{6}-\d{1,5}$/.test(name);

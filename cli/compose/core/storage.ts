@@ -1,8 +1,10 @@
+import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { isDatabaseDirectory } from "../../../src/model/service/database-servers.ts";
 import { isLocalFileSystem } from "../../../src/model/service/local-volumes.ts";
 import { DATA_LABEL } from "../../../src/model/service/options/data.ts";
 import { FILES_LABEL } from "../../../src/model/service/options/project-files.ts";
 import { CRON_LABEL } from "../../../src/model/service/options/schedule.ts";
+import { readService } from "../../../src/model/service/read-service.ts";
 import { scoped } from "../../../src/model/state/stack-names.ts";
 import {
   ACCESS_LABEL,
@@ -21,7 +23,7 @@ import {
   volumeOf,
 } from "../../compose-file/core/model.ts";
 import { cleanPath, isWithin, relativePath } from "../../compose-file/core/paths.ts";
-import { uniqueName } from "./names.ts";
+import { anonymousVolume } from "./names.ts";
 import type { Differ } from "./notes.ts";
 import type { Project } from "./project.ts";
 import { mountTargets, type ProjectPath, type ProjectPaths } from "./project-paths.ts";
@@ -114,8 +116,23 @@ function named(
 ): ServiceVolume {
   if (mount.type !== "volume" || (mount.source ?? "") !== "") return mount;
   const slot = hasReplicas(service) ? "{{.Task.Slot}}" : "1";
-  const volume = scoped(project, `${uniqueName(`${name} ${mount.target}`)}-${slot}`);
+  const volume = anonymousVolume(project, name, mount.target ?? "", slot);
   return { ...mount, source: GENERATED + volume };
+}
+
+/** A deployed service with the anonymous volumes that `named` gives to several replicas. */
+export function withVolumePerReplica(spec: NamedSpec, project: string, name: string): NamedSpec {
+  const { container, mounts } = readService(spec);
+  if (mounts.length === 0) return spec;
+  const Mounts = mounts.map(mount => {
+    const inSlot = (slot: string): string =>
+      anonymousVolume(project, name, mount.Target ?? "", slot);
+    return mount.Source === inSlot("1") ? { ...mount, Source: inSlot("{{.Task.Slot}}") } : mount;
+  });
+  return {
+    ...spec,
+    TaskTemplate: { ...spec.TaskTemplate, ContainerSpec: { ...container, Mounts } },
+  };
 }
 
 /** The service and the mode of each entry of `volumes_from`. */

@@ -63,6 +63,19 @@ export function fullName({ name: project }: Project, service: string): string {
   return scoped(project, innerName(project, service));
 }
 
+/** For each selected service, its dependencies with `restart: true`. All have their full names. */
+export function restartCauses(project: Project): ReadonlyMap<string, readonly string[]> {
+  const services = dictOf(project.resolved["services"]);
+  return new Map(
+    [...project.selected].flatMap(name => {
+      const causes = Object.entries(dictOf(dictOf(services[name])["depends_on"]))
+        .filter(([, one]) => String(dictOf(one)["restart"]) === "true")
+        .map(([other]) => fullName(project, other));
+      return causes.length === 0 ? [] : [[fullName(project, name), causes]];
+    }),
+  );
+}
+
 /** The images and files that a project needs. `pull` replaces the policies of the file. */
 export function sourcesOf(
   project: Project,
@@ -229,6 +242,7 @@ export function translate(
   );
   const deployed = new Set([...project.selected].map(name => fullName(project, name)));
   const volumes = volumesOf(stack, file);
+  const restarts = [...restartCauses(project)].map(([name, causes]) => [name, causes.join()]);
   const request = {
     Networks: [...networks.own.values()],
     Secrets: objectSpecs(file, "secrets", { project, read, differ }),
@@ -239,6 +253,7 @@ export function translate(
     Exposed: Object.fromEntries(
       servicesOf(file).map(([name, one]) => [fullName(project, name), exposedTcpPorts(one).join()]),
     ),
+    ...(restarts.length > 0 && { RestartsWith: Object.fromEntries(restarts) }),
     OnOneHost: tied.map(({ service }) => fullName(project, service)),
     HostPaths: tied.length === 0 ? [] : ties.hostPaths,
     ExternalVolumes: volumes.external,

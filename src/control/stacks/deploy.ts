@@ -320,7 +320,9 @@ function stepFor(dryRun: OperationContext, sent: NamedSpec, deployment: Deployme
   const update = { ...args, ref, version, registryAuthFrom: "", rollback: "" };
   const allowed = checkOperation(dryRun, SERVICE_OPERATIONS["service.update"].access, update);
   const after = withRegistryAuth(read(allowed, ref), allowed.registryAuth || authOf(before.spec));
-  if (readService(after).isCompose && sameTasks(before.spec, after) && isStuck(live, before))
+  const mustRestart = (): boolean =>
+    isStuck(live, before) || hasNewDependency(view, name, deployment);
+  if (readService(after).isCompose && sameTasks(before.spec, after) && mustRestart())
     return { before, after: restarted(after) };
   // COMPAT(0.3): its services lack the label, and get it only together with another change.
   const compared = wasExposed === undefined ? withLabel(after, EXPOSE_LABEL, undefined) : after;
@@ -349,6 +351,18 @@ function isStuck({ view, nowMs }: OperationContext, service: Service): boolean {
   // A restore has taken the job's work from the data.
   if (isUndone(service)) return true;
   return !service.startWait && releaseProgressOf(view, service, nowMs).state === "failed";
+}
+
+/** For `restart: true` in `depends_on`. As with docker compose, such a restart causes no further ones. */
+function hasNewDependency(
+  planned: StateView,
+  name: string,
+  { request, live }: Deployment,
+): boolean {
+  return (request.RestartsWith?.[name]?.split(",") ?? []).some(other => {
+    const [before, after] = [live.view, planned].map(view => view.serviceByName(other)?.spec);
+    return before && after && !sameTasks(before, withForceUpdateOf(after, before));
+  });
 }
 
 /** A companion gets the mode of its main service. */

@@ -12,8 +12,10 @@ import { sameService } from "../../model/service/spec-equality.ts";
 import { otherCodeText } from "../../model/state/data-history.ts";
 import { type Provenance, RELEASES_FEATURE, type Release } from "../../model/state/release-rows.ts";
 import { currentOf, releasesOf } from "../../model/state/releases.ts";
+import type { Service } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { managerWithout } from "../../model/validation/state-features.ts";
+import { DirtyCheck } from "../../orchestrator/core/dirty.ts";
 import type { Asked } from "../access/powers.ts";
 import { sees, shownSpec, shownText } from "../access/sight.ts";
 import type { Subject } from "../access/subjects.ts";
@@ -130,6 +132,7 @@ function statusOf(
       return { name: service.spec.Name, state, text };
     }),
     runningJobs: runningJobs(view, args.name),
+    outdatedTasks: args.withSpecs ? services.flatMap(one => outdatedTasksOf(view, one)) : [],
     specs: args.withSpecs ? services.map(({ spec }) => withRegistryAuth(spec, "")) : [],
   };
 }
@@ -180,7 +183,8 @@ export const STACK_OPERATIONS = {
     access: {
       role: "view",
       on: ofStack,
-      show: (asked, { release, services, runningJobs: jobs = [], specs }) => ({
+      show: (asked, { release, services, runningJobs: jobs = [], specs, outdatedTasks = [] }) => ({
+        outdatedTasks,
         release: release && shownRelease(asked, release),
         services: services
           .filter(({ name }) => sees(asked, name))
@@ -269,3 +273,11 @@ export const STACK_OPERATIONS = {
     run: restoreProject,
   }),
 };
+
+function outdatedTasksOf(view: StateView, service: Service): readonly string[] {
+  const check = new DirtyCheck(view, service);
+  return view
+    .tasksOfService(service.id)
+    .filter(task => task.desiredState === "running" && check.isDirty(task))
+    .map(({ id }) => id);
+}

@@ -53,6 +53,8 @@ export interface ServiceProgress {
 }
 
 export interface StackStatus {
+  /** With the specs: the ids of the tasks that run an earlier version. COMPAT(0.6): absent. */
+  readonly outdatedTasks?: readonly string[];
   /** The one that was asked for, or the newest. */
   readonly release: ReleaseView | null;
   readonly services: readonly ServiceProgress[];

@@ -15,6 +15,7 @@ const FILE = `name: shop
 services:
   db: { image: "db:1", volumes: ["db:/data", "./uploads:/uploads"] }
   web: { image: "web:1", pull_policy: never, depends_on: [db] }
+  migrate: { image: "web:1", pull_policy: never }
   later: { image: "web:1", pull_policy: never, profiles: [tools] }
 volumes: { db: {}, other: { name: custom } }
 `;
@@ -156,7 +157,7 @@ t.test("completion offers the names that each command accepts", async t => {
   const offered = async (words: string) =>
     (await compose(t, `completion bash -- compose ${words} `)).out;
   t.equal(await offered("logs"), "db\nmigrate\nweb\n");
-  t.equal(await offered("up"), "db\nlater\nweb\n");
+  t.equal(await offered("up"), "db\nlater\nmigrate\nweb\n");
   t.equal(await offered("scale"), "db=\nmigrate=\nweb=\n");
 });
 

@@ -53,9 +53,10 @@ function words(value: unknown, place: string, deps: CompleteDeps): unknown {
 }
 
 function dependencies(service: Dict): Dict {
+  const linked = impliedDependencies({ links: service["links"] });
   const implied = impliedDependencies(service).map(name => [
     name,
-    { condition: "service_started" },
+    { condition: "service_started", ...(linked.includes(name) && { restart: true }) },
   ]);
   const { depends_on: said = {} } = service;
   if (implied.length === 0 || !isDict(said)) return {};
