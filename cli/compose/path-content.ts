@@ -10,6 +10,7 @@ import {
 } from "node:fs";
 import { isAbsolute, join, posix, relative, resolve, sep } from "node:path";
 import { errnoOf } from "../../src/base/errors.ts";
+import { remembered } from "../../src/base/lookups.ts";
 import { MB } from "../../src/base/units.ts";
 import type { FileTraits } from "../../src/model/node/file-entry.ts";
 import { FILES_MAX, FILES_MAX_BYTES } from "../../src/model/service/options/project-files.ts";
@@ -17,6 +18,7 @@ import { accessText } from "../../src/model/volumes/file-traits.ts";
 import { isClutter } from "../../src/model/volumes/fill-plan.ts";
 import { CliError } from "../errors.ts";
 import { ignoredFolders } from "./core/ignored-folders.ts";
+import type { InspectPath } from "./core/project-paths.ts";
 import type { PathFacts, Purpose } from "./core/sources.ts";
 import { hasDatabaseName, isDatabaseFile, isStore, journalsOf, serverOf } from "./databases.ts";
 import { ignoredIn, isTrackedFile, trackedIn, unignoredIn } from "./tracked-files.ts";
@@ -85,6 +87,15 @@ export function inspectPath(
     if (!(error instanceof LocalDataError)) throw error;
     return { is: "local data", why: error.message };
   }
+}
+
+/** Looks at each path once, because a project is translated several times. */
+export function cachedInspector(directory: string): InspectPath {
+  const known = new Map<string, PathFacts>();
+  return (path, covered = [], purpose = "read") => {
+    const key = JSON.stringify([path, covered, purpose]);
+    return remembered(known, key, () => inspectPath(path, directory, covered, purpose));
+  };
 }
 
 /** Whether git ignores all content of a directory, and not just because it ignores the whole project. */

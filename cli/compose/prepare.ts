@@ -1,4 +1,3 @@
-import { remembered } from "../../src/base/lookups.ts";
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { isClusterImage } from "../../src/model/service/options/cluster-image.ts";
@@ -11,11 +10,10 @@ import { readBytes } from "../compose-file/read-bytes.ts";
 import type { CliContext } from "../context.ts";
 import { registryAuth } from "../stack/requests/registry-auth.ts";
 import type { Project } from "./core/project.ts";
-import type { InspectPath } from "./core/project-paths.ts";
-import type { ImageSource, PathFacts, ReadyImages, Sources } from "./core/sources.ts";
+import type { ImageSource, ReadyImages, Sources } from "./core/sources.ts";
 import { sourcesOf, type Translation, translate } from "./core/translate.ts";
 import { fillChanges } from "./core/volume-changes.ts";
-import { inspectPath } from "./path-content.ts";
+import { cachedInspector } from "./path-content.ts";
 import { type HeldImage, prepareSources } from "./prepare-sources.ts";
 import { PathVolumes } from "./remember.ts";
 
@@ -84,14 +82,6 @@ export async function prepare(
   });
   const send = async (): Promise<Translation> => translated(await prepared.send());
   return { lines: prepared.lines, planned: translated(prepared.ready), send };
-}
-
-function cachedInspector(directory: string): InspectPath {
-  const known = new Map<string, PathFacts>();
-  return (path, covered = [], purpose = "read") => {
-    const key = JSON.stringify([path, covered, purpose]);
-    return remembered(known, key, () => inspectPath(path, directory, covered, purpose));
-  };
 }
 
 /** None if another client has given the service another image. */

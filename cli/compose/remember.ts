@@ -22,7 +22,7 @@ export class PathVolumes {
     const views = await this.#ask("");
     const needed = volumesToRead(this.#project, pathMemory(deployed, views));
     const full = (views ?? []).map(async view =>
-      needed.includes(view.name) ? ((await this.withContent(view.name)) ?? view) : view,
+      needed.includes(view.name) ? { ...view, ...(await this.withContent(view.name)) } : view,
     );
     return pathMemory(deployed, views && (await Promise.all(full)));
   }

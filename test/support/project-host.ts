@@ -4,16 +4,20 @@ import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer, json } from "node:stream/consumers";
 import { NO_MEMORY, type PathMemory, pathMemory } from "../../cli/compose/core/path-memory.ts";
-import { type InspectPath, volumesToRead } from "../../cli/compose/core/project-paths.ts";
+import { volumesToRead } from "../../cli/compose/core/project-paths.ts";
 import type { ReadyImage } from "../../cli/compose/core/sources.ts";
 import { sourcesOf, translate } from "../../cli/compose/core/translate.ts";
 import { packFiles } from "../../cli/compose/files-image.ts";
-import { inspectPath } from "../../cli/compose/path-content.ts";
+import { cachedInspector } from "../../cli/compose/path-content.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { DockerEngine } from "../../src/engine/docker-engine.ts";
 import type { PathVolumeView } from "../../src/model/answers/path-volumes.ts";
 import type { Mount, ServiceSpec } from "../../src/model/api/service-spec.ts";
+import { fieldsOf } from "../../src/model/api/untrusted.ts";
+import { innerPaths } from "../../src/model/node/path-volumes.ts";
 import { nameOnNode } from "../../src/model/service/options/cluster-image.ts";
+import { readService } from "../../src/model/service/read-service.ts";
+import { PATH_LABEL } from "../../src/model/volumes/file-traits.ts";
 import { isAtOrBelow } from "../../src/model/volumes/fill-plan.ts";
 import { containerConfig } from "../../src/worker/core/container-config.ts";
 import { tarEntries } from "../../src/worker/project-files/image-reader.ts";
@@ -47,6 +51,7 @@ export class ProjectHost {
   readonly #files: ProjectFiles;
   /** The labels of each volume. */
   readonly volumes = new Map<string, unknown>();
+  readonly #createdAtMs = new Map<string, number>();
   #reading = "";
   #tasks = 0;
   deployed: readonly ServiceSpec[] = [];
@@ -93,18 +98,31 @@ export class ProjectHost {
   }
 
   #createVolume(name: string, labels: unknown): void {
-    if (!this.volumes.has(name)) this.volumes.set(name, labels);
+    if (this.volumes.has(name)) return;
+    this.volumes.set(name, labels);
     mkdirSync(this.directoryOf(name), { recursive: true });
+    this.#createdAtMs.set(name, Math.floor(statSync(this.directoryOf(name)).mtimeMs));
   }
 
   async #memory(withContent: readonly string[]): Promise<PathMemory> {
     const views: PathVolumeView[] = [];
+    const mounts = this.deployed.flatMap(spec => readService(spec).mounts);
+    const pathOf = (name: string) => String(fieldsOf(this.volumes.get(name))[PATH_LABEL] ?? "");
+    const unmounted = [...this.#createdAtMs]
+      .filter(([name]) => !mounts.some(({ Source }) => Source === name))
+      .map(([name, sinceMs]) => ({ path: pathOf(name), sinceMs }));
     for (const name of this.volumes.keys()) {
+      const inner = innerPaths(pathOf(name), unmounted);
       const asked = withContent.includes(name) && { offset: 0 };
-      const question = { kind: "path-volume", name, ...asked } as const;
-      const { facts, content } = await this.#files.answers["path-volume"](question, signal);
+      const question = { kind: "path-volume", name, inner, ...asked } as const;
+      const {
+        facts,
+        content,
+        occupied = [],
+      } = await this.#files.answers["path-volume"](question, signal);
       const engine = this.#engineVersion;
-      if (facts !== null) views.push({ name, host: "n", engine, facts, ...(asked && { content }) });
+      if (facts !== null)
+        views.push({ name, host: "n", engine, facts, occupied, ...(asked && { content }) });
     }
     return views.length + this.deployed.length === 0 ? NO_MEMORY : pathMemory(this.deployed, views);
   }
@@ -112,9 +130,10 @@ export class ProjectHost {
   /** The specs that a checkout gives. Their files are on the host afterwards. */
   async specsOf(directory: string, reading: Reading = {}): Promise<readonly ServiceSpec[]> {
     const project = await readIn(directory, reading);
-    const memory = await this.#memory(volumesToRead(project, await this.#memory([])));
-    const inspect: InspectPath = (path, covered, purpose) =>
-      inspectPath(path, directory, covered, purpose);
+    const known = await this.#memory([]);
+    const needed = volumesToRead(project, known);
+    const memory = needed.length === 0 ? known : await this.#memory(needed);
+    const inspect = cachedInspector(directory);
     const ready = new Map<string, ReadyImage>();
     for (const source of sourcesOf(project, inspect, undefined, memory).files) {
       const { image, labels, archive } = await packFiles(source, directory, "amd64");

@@ -6,6 +6,7 @@ import {
   filesName,
   followsProject,
   guessedPaths,
+  isOccupied,
   isWritten,
   type KnownVolume,
   labelledPath,
@@ -17,7 +18,7 @@ import {
 import type { Project } from "./project.ts";
 
 /**
- * Decides which paths of a project live in volumes, and in which. A path never changes its volume, so
+ * Decides which paths of a project live in volumes, and in which. A path never leaves its data, so
  * that folders and their subfolders see each other whenever their mounts come or go.
  */
 
@@ -77,6 +78,22 @@ function rememberedPaths({ project, mounted, memory }: LayoutFacts): ReadonlyMap
     );
   });
   return new Map(found.map(one => [cleanPath(`${directory}/${one}`), one]));
+}
+
+function hasSubpaths({ view }: KnownVolume): boolean {
+  return view !== undefined && view.engine !== "" && hasFeature(view.engine, VOLUME_SUBPATH);
+}
+
+/**
+ * Whether a path now lives in the volume above it. Its own volume has been left out because it had no
+ * data, and would cover what containers have written since.
+ */
+function isSuperseded(own: KnownVolume, outer: KnownVolume, subpath: string): boolean {
+  if (own.mounts.length > 0 || mayHaveData(own)) return false;
+  if (isOccupied(outer, subpath) || outer.mounts.some(one => one.subpath === subpath)) return true;
+  // A container that runs may write there at any moment. But code would get no updates among data.
+  const isInUse = outer.mounts.some(one => one.subpath === "");
+  return isInUse && hasSubpaths(outer) && (followsProject(outer) || !followsProject(own));
 }
 
 class Layout {
@@ -146,10 +163,11 @@ class Layout {
   #homeOf(path: string, shown: string): string {
     const parent = this.#above(path).find(one => one.home === one.path);
     const volume = parent && this.#volumeOf(parent.shown);
-    if (this.#volumeOf(shown) !== undefined || parent === undefined || volume === undefined)
-      return path;
+    if (parent === undefined || volume === undefined) return path;
     const { view, mounts } = volume;
     const subpath = relativePath(parent.path, path);
+    const own = this.#volumeOf(shown);
+    if (own !== undefined && !isSuperseded(own, volume, subpath)) return path;
     if (mounts.some(one => one.subpath === subpath)) return parent.path;
     if (view === undefined) return path;
     // Files that were only sent can be sent again, to a volume of their own.
@@ -159,7 +177,7 @@ class Layout {
     if (isReplaceable && !this.#isMounted(parent.path)) return path;
     // Only a volume of its own can get its content.
     if (states?.length === 0 && this.#facts.isDataFile(path)) return path;
-    if (view.engine !== "" && hasFeature(view.engine, VOLUME_SUBPATH)) return parent.path;
+    if (hasSubpaths(volume)) return parent.path;
     if (isReplaceable) return path;
     const why =
       view.engine === ""

@@ -119,6 +119,12 @@ export function mayHaveData(volume: KnownVolume): boolean {
   return states === null || states.some(isWritten) || (holds === "data" && states.length === 0);
 }
 
+/** Whether containers have written to a path of the volume while the path's own one was not mounted. */
+export function isOccupied(volume: KnownVolume, path: string): boolean {
+  const states = followsProject(volume) ? statesBelow(volume, path) : null;
+  return volume.view?.occupied?.includes(path) === true && (states?.some(isWritten) ?? true);
+}
+
 const GUESSED_WORDS_MAX = 6;
 
 /** COMPAT(0.3): its volumes have no label. These are the usual paths that such a name may stand for. */

@@ -164,7 +164,8 @@ export function volumesToRead(project: Project, memory: PathMemory): readonly st
   );
   const mounted = [...mountedPaths(project, uses)];
   const isNew = (shown: string): boolean =>
-    !memory.volumes.has(volumeOfPath(stack, shown)) && !memory.sent.has(filesName(stack, shown));
+    !memory.volumes.get(volumeOfPath(stack, shown))?.mounts.length &&
+    !memory.sent.has(filesName(stack, shown));
   const settled = mounted
     .filter(([, { writer }]) => writer === "service")
     .filter(([path]) => !mounted.some(([one, { shown }]) => isWithin(path, one) && isNew(shown)))
@@ -292,10 +293,15 @@ class Contents {
 
   /** The paths in the volume of a place that are data, now or since an earlier deployment. */
   #dataIn({ path }: Place, known: KnownVolume | undefined): readonly string[] {
-    const isData = ({ path: part }: Place): boolean =>
+    const wasData = (shown: string): boolean => {
+      const own = this.#memory.volumes.get(volumeOfPath(this.#project.name, shown));
+      return own !== undefined && !followsProject(own);
+    };
+    const isData = ({ path: part, shown }: Place): boolean =>
       known !== undefined &&
       !statesBelow(known, relativePath(path, part))?.some(({ sent }) => sent !== undefined) &&
-      (this.#isDataFile(part) ||
+      (wasData(shown) ||
+        this.#isDataFile(part) ||
         !["file", "directory"].includes(this.#inspect(part, [], "new").is));
     const parts = this.#places.filter(one => one.home === path && one.path !== path);
     const ofMounts = (known?.mounts ?? []).flatMap(({ image, subpath, labels }) =>

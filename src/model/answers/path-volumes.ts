@@ -10,4 +10,6 @@ export interface PathVolumeView {
   readonly facts: PathVolumeFacts | string;
   /** If it was asked for, and the volume follows the project. */
   readonly content?: readonly PathState[];
+  /** The paths in it that have got files while their own volumes were not mounted. */
+  readonly occupied?: readonly string[];
 }

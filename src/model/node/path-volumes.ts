@@ -21,10 +21,19 @@ export interface PathState {
   readonly now?: FileEntry;
 }
 
+/** A path in a volume that also has a volume of its own. */
+export interface InnerPath {
+  readonly path: string;
+  /** When its own volume was created. Older files are copies that a move from docker compose has left. */
+  readonly sinceMs: number;
+}
+
 export interface PathVolumeQuestion {
   readonly name: string;
   /** Asks for the content too, from this entry on. */
   readonly offset?: number;
+  /** Asks which of these paths have files that were written since. */
+  readonly inner?: readonly InnerPath[];
 }
 
 export interface PathVolumeAnswer {
@@ -33,11 +42,26 @@ export interface PathVolumeAnswer {
   readonly content: readonly PathState[];
   /** The number of entries on all pages. */
   readonly total: number;
+  /** The answer about `inner`. COMPAT(0.6): its nodes give none. */
+  readonly occupied?: readonly string[];
 }
 
 /** Beyond this, entries that containers have created are left out. */
 export const PATH_STATES_MAX = 50_000;
-const DATA_PATHS_MAX = 1_000;
+const NAMES_MAX = 1_000;
+
+/** Those of `paths` that lie below `outer`, relative to it. Both are given as users write them. */
+export function innerPaths(outer: string, paths: readonly InnerPath[]): readonly InnerPath[] {
+  const prefix = outer.endsWith("/") ? outer : `${outer}/`;
+  return paths
+    .filter(({ path }) => outer !== "" && path !== outer && path.startsWith(prefix))
+    .map(one => ({ ...one, path: one.path.slice(prefix.length) }))
+    .filter(({ path }) => path.split("/").every(name => !/^\.{0,2}$/.test(name)));
+}
+
+function decodeNames(value: unknown): readonly string[] {
+  return itemsOf(value, NAMES_MAX, one => boundedText(one));
+}
 
 function decodeEntry(value: unknown): FileEntry {
   const { kind, hash, bytes, mode, isTracked, isSeed, access } = fieldsOf(value);
@@ -66,16 +90,17 @@ function decodeFacts(value: unknown): PathVolumeFacts {
   return {
     path: boundedText(path),
     holds: holds === "files" || holds === "file" || holds === "nothing" ? holds : "data",
-    data: itemsOf(data, DATA_PATHS_MAX, one => boundedText(one)),
+    data: decodeNames(data),
   };
 }
 
 export function decodePathVolume(value: unknown): PathVolumeAnswer | null {
-  const { facts, content, total } = fieldsOf(value);
+  const { facts, content, total, occupied } = fieldsOf(value);
   if (facts === undefined) return null;
   return {
     facts: facts === null ? null : decodeFacts(facts),
     content: itemsOf(content, PATH_STATES_MAX, decodeState),
     total: countOf(total, PATH_STATES_MAX),
+    ...(occupied !== undefined && { occupied: decodeNames(occupied) }),
   };
 }

@@ -15,7 +15,7 @@ import { type FillManifest, SEEDED, sentSoFar } from "../../model/volumes/fill-p
 import { Directory } from "./directory.ts";
 import { hasMountedFile } from "./mounted-file.ts";
 import { isEmpty, storedManifest } from "./volume-manifest.ts";
-import { scanVolume } from "./volume-scan.ts";
+import { occupiedPaths, scanVolume } from "./volume-scan.ts";
 
 /** Fits into a message. */
 const PAGE_BYTES = 400 * KIB;
@@ -49,7 +49,11 @@ export class VolumeReports {
         question.offset === undefined ? none : await this.#page(root, manifest, question);
       return { ...page, facts: { ...data, holds, data: manifest.data } };
     };
-    return Directory.use(dir, read).catch((error: unknown) => {
+    const readAll = async (root: Directory): Promise<PathVolumeAnswer> => ({
+      ...(await read(root)),
+      ...(question.inner && { occupied: await occupiedPaths(root, question.inner) }),
+    });
+    return Directory.use(dir, readAll).catch((error: unknown) => {
       if (!isOutOfReach(error, dir)) throw error;
       return { ...none, facts: data };
     });

@@ -1,9 +1,11 @@
 import { createHash } from "node:crypto";
 import type { BigIntStats } from "node:fs";
 import { opendir, readlink } from "node:fs/promises";
+import { posix } from "node:path";
 import type { FileEntry } from "../../model/node/file-entry.ts";
-import { FILES_MAX_BYTES } from "../../model/service/options/project-files.ts";
-import type { FileTree } from "../../model/volumes/fill-plan.ts";
+import type { InnerPath } from "../../model/node/path-volumes.ts";
+import { FILES_MAX, FILES_MAX_BYTES } from "../../model/service/options/project-files.ts";
+import { type FileTree, parentOf } from "../../model/volumes/fill-plan.ts";
 import type { Directory } from "./directory.ts";
 import { hashOf } from "./new-files.ts";
 import { OWN_PREFIX } from "./volume-manifest.ts";
@@ -59,4 +61,35 @@ async function entryOf(
     return sum.digest("hex");
   });
   return { ...entry, kind: "file", hash: hash ?? "" };
+}
+
+/** Those of the paths that have newer files. Of each, it looks at as many entries as a path may send. */
+export async function occupiedPaths(
+  root: Directory,
+  inner: readonly InnerPath[],
+): Promise<readonly string[]> {
+  const occupied: string[] = [];
+  for (const { path, sinceMs } of inner) {
+    let seen = 0;
+    // A file may come with an old time, but then its directory has a new one.
+    const hasNews = async (dir: Directory, name: string, isInNew: boolean): Promise<boolean> => {
+      const found = await dir.stat(name);
+      seen += 1;
+      if (found === null) return false;
+      const isNew = isInNew || found.mtimeMs >= sinceMs;
+      const isMountPoint = seen === 1 && found.size === 0n;
+      if (!found.isDirectory()) return isNew && !isMountPoint;
+      const search = async (below: Directory): Promise<boolean> => {
+        for await (const entry of await opendir(below.path)) {
+          if (await hasNews(below, entry.name, isNew)) return true;
+          if (seen > FILES_MAX) break;
+        }
+        return false;
+      };
+      return (await dir.below(name, search)) === true;
+    };
+    if (await root.below(parentOf(path), dir => hasNews(dir, posix.basename(path), false)))
+      occupied.push(path);
+  }
+  return occupied;
 }

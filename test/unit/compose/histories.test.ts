@@ -24,6 +24,8 @@ const FOLDERS = ["a", "a/sub", "b"] as const;
 /** Git tracks the first of each pair, if the checkout is a repository. */
 const FILES = FOLDERS.flatMap(folder => [`${folder}/code`, `${folder}/upload`]);
 const DEVELOPERS = "SQLite format 3\0developer".padEnd(512);
+/** Nodes flush each file, which takes most of the time on a disk. */
+const SCRATCH = existsSync("/dev/shm") ? "/dev/shm" : tmpdir();
 
 const folder = fc.constantFrom(...FOLDERS);
 const checkout = fc.record({
@@ -235,13 +237,34 @@ class History {
   }
 }
 
+const BARE: Checkout = {
+  app: "b",
+  web: null,
+  tool: null,
+  listed: null,
+  files: [],
+  database: null,
+  isRepository: false,
+};
+
+/** The empty volume of `a/sub` is left out, a task writes there through `a`, and `a/sub` comes back. */
+const RETURNING_SUBFOLDER: [string, Checkout, ValueOf<typeof step>[]] = [
+  "28.0.0",
+  { ...BARE, web: "a", tool: "a/sub", listed: "a" },
+  [
+    { is: "up", checkout: BARE },
+    { is: "run", checkout: { ...BARE, app: "a" }, file: "a/sub/new" },
+    { is: "up", checkout: { ...BARE, app: "a", tool: "a/sub" } },
+  ],
+];
+
 t.setTimeout(NO_TIMEOUT);
 
 t.test("no history of deployments harms or hides data", async t => {
   const steps = fc.array(step, { minLength: 4, maxLength: 9 });
-  const engines = fc.constantFrom("28.0.0", "28.0.0", "20.10.24");
+  const engines = fc.constantFrom<string>("28.0.0", "28.0.0", "20.10.24");
   const property = fc.asyncProperty(engines, checkout, steps, async (engine, first, later) => {
-    const root = mkdtempSync(join(tmpdir(), "swarmd-history-"));
+    const root = mkdtempSync(join(SCRATCH, "swarmd-history-"));
     const host = new ProjectHost(root, engine);
     await host.start();
     try {
@@ -258,5 +281,8 @@ t.test("no history of deployments harms or hides data", async t => {
       rmSync(root, { recursive: true });
     }
   });
-  await t.resolves(assertProperty(property, { numRuns: 25, endOnFailure: true }));
+  const examples = [RETURNING_SUBFOLDER];
+  await t.resolves(
+    assertProperty(property, { examples, numRuns: 25 + examples.length, endOnFailure: true }),
+  );
 });

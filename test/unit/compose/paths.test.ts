@@ -10,6 +10,7 @@ import {
   rmSync,
   statSync,
   truncateSync,
+  utimesSync,
   writeFileSync,
 } from "node:fs";
 import { open } from "node:fs/promises";
@@ -158,6 +159,21 @@ t.test("an old Engine refuses the subfolder of a volume, and keeps a layout", as
   t.same((await up(checkout(["./data:/data"]))).seen(), { "/data/logs/a": "c" });
   writeFileSync(at("/data/uploads/photo"), "c");
   await t.rejects(up(checkout(["./data/uploads:/www:ro"])), /is a part of \.\/data.*Engine 26/);
+});
+
+t.test("an unused volume of a subfolder comes back only if it covers no write", async t => {
+  const { host, checkout, up } = await aHost(t, "20.10.24");
+  const both = checkout(["./data:/data", "./data/logs:/logs"]);
+  await up(both);
+  const outer = host.directoryOf(volumeOfPath("shop", "./data"));
+  mkdirSync(join(outer, "logs"));
+  writeFileSync(join(outer, "logs/copied"), "from docker compose");
+  for (const path of ["logs/copied", "logs"]) utimesSync(join(outer, path), 1, 1);
+  host.deployed = [];
+  t.same((await up(both)).seen(), {});
+  host.deployed = [];
+  writeFileSync((await up(checkout(["./data:/data"]))).at("/data/logs/a"), "c");
+  await t.rejects(up(both), /is a part of \.\/data.*Engine 26/);
 });
 
 t.test("owners and modes arrive, and a checkout without them changes nothing", async t => {
