@@ -5,13 +5,12 @@ import type { Logger } from "../base/logger.ts";
 import type { ServiceSpec } from "../model/api/service-spec.ts";
 import { reportsListening } from "../model/service/listening.ts";
 import { readService } from "../model/service/read-service.ts";
-import { nextReadingMs } from "./core/start-up.ts";
+import { nextReadingMs, type PortWaiter } from "./core/start-up.ts";
 import type { Executor } from "./executor.ts";
 
 export interface PortWatchDeps {
   readonly executor: Pick<Executor, "listeningPorts">;
-  /** Whether the task waits for a port before it runs. */
-  readonly isWaiting: () => boolean;
+  readonly waiter: () => PortWaiter;
   readonly onChange: () => void;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -38,14 +37,21 @@ export class PortWatch {
   /** Watches this process from now on. With 0 it stops. */
   follow(pid: number): void {
     if (pid === this.#process.pid) return;
-    this.#timer?.cancel();
     this.#process = { pid, sinceMs: this.#deps.clock.monoMs() };
     this.#ports = null;
-    if (pid !== 0 && reportsListening(readService(this.#spec))) void this.#read();
+    this.readNow();
+  }
+
+  /** Reads without waiting for the next turn. */
+  readNow(): void {
+    this.#timer?.cancel();
+    // A new object discards the reading that may be under way.
+    this.#process = { ...this.#process };
+    if (this.#process.pid !== 0 && reportsListening(readService(this.#spec))) void this.#read();
   }
 
   async #read(): Promise<void> {
-    const { executor, clock, logger, isWaiting, onChange } = this.#deps;
+    const { executor, clock, logger, waiter, onChange } = this.#deps;
     const followed = this.#process;
     const ports = await executor.listeningPorts(followed.pid).catch((error: unknown) => {
       logger.info("cannot read the ports of a task", { error: errorMessage(error) });
@@ -55,7 +61,7 @@ export class PortWatch {
     const isNews = !deepEqual(ports, this.#ports);
     this.#ports = ports;
     const watchedMs = clock.monoMs() - followed.sinceMs;
-    const delayMs = nextReadingMs(this.#spec, ports ?? [], watchedMs, isWaiting());
+    const delayMs = nextReadingMs(this.#spec, ports ?? [], watchedMs, waiter());
     this.#timer = clock.setTimer("listening ports", delayMs, () => void this.#read());
     if (isNews) onChange();
   }

@@ -9,6 +9,7 @@ import type { AssignedTask, StatusReporter } from "../model/node/assignment.ts";
 import { LISTENING_MAX } from "../model/node/node-report.ts";
 import { readService } from "../model/service/read-service.ts";
 import { taskName } from "../model/service/task-context.ts";
+import { closedPorts } from "../model/state/client-wait.ts";
 import { byFamily } from "../model/state/overlay.ts";
 import { isTerminal } from "../model/state/task-state.ts";
 import { ContainerDamage } from "./container-damage.ts";
@@ -20,7 +21,7 @@ import {
   type FoundContainer,
 } from "./core/container-view.ts";
 import { laterStatus } from "./core/reconcile.ts";
-import { withAwaitedPorts } from "./core/start-up.ts";
+import { type PortWaiter, withAwaitedPorts } from "./core/start-up.ts";
 import {
   type Decision,
   decide,
@@ -138,7 +139,7 @@ export class TaskRunner implements Partner {
       executor,
       clock,
       logger,
-      isWaiting: () => this.#awaitedPorts().length > 0,
+      waiter: () => this.#portWaiter(),
       onChange: () => this.poke(),
     });
   }
@@ -174,7 +175,7 @@ export class TaskRunner implements Partner {
    * caller saves the record.
    */
   update(assigned: AssignedTask): void {
-    const { goal, status } = this.#record;
+    const { goal, status, assigned: before } = this.#record;
     this.#record = {
       ...this.#record,
       assigned,
@@ -185,6 +186,7 @@ export class TaskRunner implements Partner {
     // COMPAT(0.3): a leader of an earlier release has dropped the ports from the status.
     const lacksPorts = known.listening === undefined && Boolean(status.listening?.length);
     if (known.state !== status.state || lacksPorts) this.report();
+    if (assigned.task.clientWait && !before.task.clientWait) this.#listening.readNow();
     this.#stop.observe(assigned);
     this.#goalChanged();
   }
@@ -345,11 +347,17 @@ export class TaskRunner implements Partner {
     return false;
   }
 
-  /** The ports on which the running task listens. Null if its status has them. */
+  /** The ports on which the task listens. Null if its status has them. */
   #unreportedPorts(): readonly number[] | null {
     const { state, listening = [] } = this.#record.status;
     const ports = this.#listening.ports?.slice(0, LISTENING_MAX) ?? listening;
-    return state === "running" && !deepEqual(ports, listening) ? ports : null;
+    return !isTerminal(state) && !deepEqual(ports, listening) ? ports : null;
+  }
+
+  #portWaiter(): PortWaiter {
+    const { clientWait } = this.#record.assigned.task;
+    if (closedPorts(clientWait, this.#listening.ports).length > 0) return "clients";
+    return this.#awaitedPorts().length > 0 ? "update" : "nobody";
   }
 
   /** A task that runs may close its ports. */

@@ -8,9 +8,16 @@ import { hasCheck } from "./start-order.ts";
  * task can show.
  */
 
-/** Whether nodes report the ports on which the tasks listen. Other services are as in swarm mode. */
-export function reportsListening({ isCompose, hostRoutes, isJob, main }: ServiceSettings): boolean {
+/** Whether new tasks must listen before they run. Other services are as in swarm mode. */
+export function awaitsListening({ isCompose, hostRoutes, isJob, main }: ServiceSettings): boolean {
   return (isCompose || hostRoutes.length > 0) && !isJob && main === null;
+}
+
+/** Whether nodes report the ports on which the tasks listen, so that updates or clients can wait for them. */
+export function reportsListening(service: ServiceSettings): boolean {
+  const { networks, ports, isJob, main } = service;
+  const hasClients = networks.length + ports.length + routedPorts(service).length > 0;
+  return awaitsListening(service) || (hasClients && !isJob && main === null);
 }
 
 /** The ports to which the edge sends requests. */
@@ -35,7 +42,7 @@ export function portsToTakeOver(
   service: ServiceSettings,
   listening: readonly number[],
 ): readonly number[] {
-  if (!reportsListening(service) || hasCheck(service)) return [];
+  if (!awaitsListening(service) || hasCheck(service)) return [];
   const declared = declaredTcpPorts(service);
   return listening.filter(port => declared.some(range => isInRange(port, range)));
 }

@@ -37,6 +37,8 @@ const ABILITY_FLAGS = [
   "checksSites",
   // Keeps a stamp that shows whether its disk has gone back in time.
   "stampsDisk",
+  // Reports the ports of all tasks with clients, also before the tasks are healthy.
+  "reportsPorts",
 ] as const;
 
 export type AbilityFlag = (typeof ABILITY_FLAGS)[number];

@@ -15,6 +15,7 @@ import type { TypeOf } from "../api/shape.ts";
 import type { IpFamily } from "../text/ip.ts";
 import type { Abilities } from "./abilities.ts";
 import type { Backup, Bucket } from "./bucket-rows.ts";
+import type { ClientWait } from "./client-wait.ts";
 import type { Disk } from "./disk.ts";
 import type { Clone, FailedProbes, LinkFault } from "./host-faults.ts";
 import type { PoolUse } from "./pool-use.ts";
@@ -486,6 +487,8 @@ export interface Task extends RowMeta {
   readonly awaitsFirstRun?: true;
   /** The task runs only when it listens on these TCP ports, as the one that it replaces does. */
   readonly awaitedPorts?: readonly number[];
+  /** The clients of the task that this one replaces wait for it. Null or absent: none do. */
+  readonly clientWait?: ClientWait | null;
   /** The task runs only when it answers these. The leader drops those that the old version failed. */
   readonly awaitedAnswers?: readonly SiteCheck[];
   /** The task must end, and does not get the rest of its grace period. COMPAT(0.5): its nodes ignore it. */

@@ -1,5 +1,5 @@
 import { MS_PER_MINUTE } from "../../base/units.ts";
-import { portsToTakeOver, reportsListening } from "../../model/service/listening.ts";
+import { awaitsListening, portsToTakeOver } from "../../model/service/listening.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { sameTasks } from "../../model/service/spec-equality.ts";
 import type { Task } from "../../model/state/rows.ts";
@@ -21,7 +21,7 @@ function showsPorts(task: Task): boolean {
 /** An added replica must not get requests before it listens either. Another replica shows the ports. */
 function servingSlot(draft: ServiceDraft): Slot | undefined {
   const settings = readService(draft.service.spec);
-  if (draft.kind !== "number" || !settings.startsFirst || !reportsListening(settings))
+  if (draft.kind !== "number" || !settings.startsFirst || !awaitsListening(settings))
     return undefined;
   return draft.slots().find(({ wanted }) => wanted.some(task => isUp(draft.view, task)));
 }

@@ -4,6 +4,7 @@ import { declaredTcpPorts, isInRange, routedPorts } from "../../model/service/li
 import { readService } from "../../model/service/read-service.ts";
 import { targetKey } from "../../model/service/service-port.ts";
 import { hasCheck } from "../../model/service/start-order.ts";
+import { CLIENT_WAIT_MS } from "../../model/state/client-wait.ts";
 import type { CheckStatus } from "./check-tally.ts";
 
 /** The start-up of a task without a check ends when it listens on the ports of its service. */
@@ -12,6 +13,7 @@ import type { CheckStatus } from "./check-tally.ts";
 const START_UP_MAX_MS = 10 * MS_PER_MINUTE;
 const FIRST_READING_MS = 250;
 const START_UP_READING_MS = 1_000;
+const URGENT_READING_MS = 100;
 const LATE_READING_MS = 10 * MS_PER_MINUTE;
 /** A local address and port, and the state: LISTEN for TCP, unconnected for UDP (proc_net(5)). */
 const SOCKETS = {
@@ -37,17 +39,24 @@ export function portsInTable(protocol: Protocol, table: string): readonly number
   );
 }
 
+/** Who waits for a port of a task. */
+export type PortWaiter = "clients" | "update" | "nobody";
+
 /** Each reading walks all sockets of the host, so readings become rare after the start-up. */
 export function nextReadingMs(
   spec: ServiceSpec,
   listening: readonly number[],
   watchedMs: number,
-  isWaiting: boolean,
+  waiter: PortWaiter,
 ): number {
+  // These readings slow down too, because the new version may never open the port.
+  if (waiter === "clients" && watchedMs < CLIENT_WAIT_MS) {
+    return Math.max(URGENT_READING_MS, (START_UP_READING_MS * watchedMs) / CLIENT_WAIT_MS);
+  }
   const lacksPort = declaredTcpPorts(readService(spec)).some(
     range => !listening.some(port => isInRange(port, range)),
   );
-  const isStarting = isWaiting || (lacksPort && watchedMs < START_UP_MAX_MS);
+  const isStarting = waiter !== "nobody" || (lacksPort && watchedMs < START_UP_MAX_MS);
   const longestMs = isStarting ? START_UP_READING_MS : LATE_READING_MS;
   return Math.min(Math.max(FIRST_READING_MS, watchedMs), longestMs);
 }

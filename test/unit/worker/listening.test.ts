@@ -47,7 +47,33 @@ t.test("another task runs at once, and reports its ports when it has them", asyn
   t.same(node.statuses.get("a")?.listening, [80, 443], "a new leader that lacks them gets them");
 });
 
-t.test("the ports of other services are not read", async t => {
+t.test("a port for which clients wait is reported soon, before the task is ready", async t => {
+  const node = await startedNode();
+  node.behaviours["web"] = { listensAfterMs: { 9000: 4_100 } };
+  const clientWait = { ports: [9000], untilMs: node.clock.nowMs() + 60_000 };
+  await node.want({ ...WEB, task: { awaitedPorts: [80], clientWait } });
+  await node.reaches("a", "starting");
+  await elapse(node.clock, 4_700);
+  t.has(node.statuses.get("a"), { state: "starting", listening: exactly([9000]) });
+});
+
+t.test("the ports are read again when clients begin to wait for a running task", async t => {
+  const node = await startedNode();
+  node.behaviours["web"] = { listensAfterMs: { 9000: 35_000 } };
+  const web = {
+    ...WEB,
+    spec: { EndpointSpec: { Ports: [{ TargetPort: 53, Protocol: "udp" } as const] } },
+  };
+  await node.want(web);
+  await elapse(node.clock, 40_000);
+  t.equal(node.statuses.get("a")?.listening, undefined);
+  const clientWait = { ports: [9000], untilMs: node.clock.nowMs() + 60_000 };
+  await node.want({ ...web, task: { clientWait } });
+  await elapse(node.clock, 100);
+  t.strictSame(node.statuses.get("a")?.listening, [9000]);
+});
+
+t.test("the ports of a service without a network are not read", async t => {
   const node = await startedNode();
   await node.run("a");
   await node.reaches("a", "running");

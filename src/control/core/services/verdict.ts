@@ -148,8 +148,9 @@ export function isStoppedServer(view: StateView, task: Task): boolean {
   const { state, listening } = task.status;
   if (state !== "complete" || ranMs(task) < STEP_MS) return false;
   const spec = specOfTask(view, task)?.spec;
-  const { isJob, stateful, ports, hostRoutes } = readService(spec);
-  const isServer = stateful || listening !== undefined || ports.length + hostRoutes.length > 0;
+  const { isJob, isCompose, stateful, ports, hostRoutes } = readService(spec);
+  const isServer =
+    stateful || (isCompose && listening !== undefined) || ports.length + hostRoutes.length > 0;
   return (isServer || ranMs(task) >= LONGEST_STEP_MS) && !isJob && lifetimeOf(spec) === "once";
 }
 

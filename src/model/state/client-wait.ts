@@ -1,0 +1,19 @@
+import { MS_PER_MINUTE } from "../../base/units.ts";
+
+/** The longest wait for a task that is being replaced, in the kernel and in the reverse proxy. */
+export const CLIENT_WAIT_MS = MS_PER_MINUTE;
+
+/** New connections to these TCP ports of a service wait instead of being refused. */
+export interface ClientWait {
+  readonly ports: readonly number[];
+  /** Epoch ms by the leader's clock. */
+  readonly untilMs: number;
+}
+
+/** The ports at which clients still wait for a task that listens on `listening`. */
+export function closedPorts(
+  wait: ClientWait | null | undefined,
+  listening: readonly number[] | null | undefined,
+): readonly number[] {
+  return wait?.ports.filter(port => !listening?.includes(port)) ?? [];
+}
