@@ -35,6 +35,7 @@ export function concernsNodes(before: Task | null, after: Task | null): boolean 
     before.assignedGeneric === after.assignedGeneric &&
     before.startAfterMs === after.startAfterMs &&
     before.awaitedAnswers === after.awaitedAnswers &&
+    before.clientWait === after.clientWait &&
     before.isGraceOver === after.isGraceOver &&
     concernsNode(before) === concernsNode(after) &&
     isTerminal(before.status.state) === isTerminal(after.status.state)

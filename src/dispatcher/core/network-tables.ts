@@ -38,6 +38,7 @@ import { isFit, isServing, isShuttingDown, lacksOnlyDaemon } from "../../model/s
 import { stackOf } from "../../model/state/stack-names.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
+import { changesWait, waitOfEndpoint, waitOfService } from "./client-waits.ts";
 
 /** Services and endpoints of one network, by item id. */
 type Items = Map<string, OverlayService | OverlayEndpoint>;
@@ -80,7 +81,7 @@ export class NetworkTables {
       if (host !== null) this.#hosts.set(host.id, host);
     }
     for (const service of view.table("services").all()) {
-      for (const item of this.#serviceItems(service)) this.#itemsOf(item).set(item.id, item);
+      for (const item of this.#serviceItems(service, view)) this.#itemsOf(item).set(item.id, item);
     }
     for (const task of view.table("tasks").all()) {
       for (const item of endpointsOf(task, view)) this.#itemsOf(item).set(item.id, item);
@@ -140,6 +141,7 @@ export class NetworkTables {
       else if (event.table === "networks" && event.after === null) this.#removed.add(event.id);
       for (const [id, change] of this.#observe(event, view)) addTo(changes, id, change);
     }
+    for (const [id, change] of this.#observeWaits(commit, view)) addTo(changes, id, change);
     if (commit.events.some(mayChangeEffects)) hosts.push(...this.#divert(view));
     for (const id of this.#removed) {
       if (this.#hasEndpoints(id)) continue;
@@ -170,8 +172,21 @@ export class NetworkTables {
         yield* this.#replace(placesOf(task, view), endpointsOf(task, view));
       }
     } else if (event.table === "services") {
-      const before = event.before === null ? [] : this.#serviceItems(event.before);
-      yield* this.#replace(before, event.after === null ? [] : this.#serviceItems(event.after));
+      const before = event.before === null ? [] : this.#serviceItems(event.before, view);
+      yield* this.#replace(
+        before,
+        event.after === null ? [] : this.#serviceItems(event.after, view),
+      );
+    }
+  }
+
+  *#observeWaits({ events }: Commit, view: StateView): Generator<readonly [string, OverlayChange]> {
+    const serviceIds = events.flatMap(({ table, before, after }) =>
+      table === "tasks" && changesWait(before, after) ? ((after ?? before)?.serviceId ?? []) : [],
+    );
+    for (const id of new Set(serviceIds)) {
+      const service = view.table("services").get(id);
+      if (service !== undefined) yield* this.#replace([], this.#serviceItems(service, view));
     }
   }
 
@@ -250,7 +265,7 @@ export class NetworkTables {
    * One item for each network of the service. While the allocator works on a newer spec, the old
    * addresses stay.
    */
-  #serviceItems(service: Service): OverlayService[] {
+  #serviceItems(service: Service, view: StateView): OverlayService[] {
     if (service.pendingDelete && service.isNeeded !== true) return removedItems(service);
     const { endpoint } = service;
     const { name, networks, publishAddresses, usesVips } = readService(service.spec);
@@ -267,6 +282,7 @@ export class NetworkTables {
     const ingress = this.#ingressId;
     if (ports.length > 0 && ingress !== "") targets.push({ networkId: ingress, aliases: [] });
     const vips = groupBy(endpoint.virtualIps, vip => vip.networkId);
+    const wait = waitOfService(view.tasksOfService(service.id));
     return targets.flatMap(({ networkId, aliases }) => {
       const own = vips.get(networkId) ?? [];
       const { addr: vip, addr6: vip6 } = byFamily(own.map(({ addr }) => addr));
@@ -281,6 +297,7 @@ export class NetworkTables {
         vip,
         ...(vip6 !== undefined && { vip6 }),
         ports: networkId === ingress ? ports : [],
+        ...(wait !== null && { wait }),
       };
     });
   }
@@ -407,6 +424,7 @@ function placesOf(task: Task, view: StateView): OverlayEndpoint[] {
   const spec = specOfTask(view, task)?.spec;
   const node = view.table("nodes").get(task.nodeId);
   const hostname = spec === undefined ? "" : knownHostname(task, spec, node);
+  const wait = waitOfEndpoint(task, node);
   return task.networks.flatMap(({ networkId, addresses, mac, aliases }) => {
     const own = byFamily(addresses);
     if (addressesOf(own).length === 0) return [];
@@ -429,6 +447,7 @@ function placesOf(task: Task, view: StateView): OverlayEndpoint[] {
       serving: isServing(view, task) && !isEjected,
       ...(isShuttingDown(view, task) && { ending: true }),
       ...((isEjected || isLastResort(view, task)) && { lastResort: true }),
+      ...(wait !== null && { wait }),
     };
   });
 }

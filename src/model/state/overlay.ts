@@ -1,4 +1,5 @@
 import { familyOf, type IpFamily } from "../text/ip.ts";
+import type { ClientWait } from "./client-wait.ts";
 import type { MeshKey } from "./rows.ts";
 
 /**
@@ -159,6 +160,8 @@ export interface OverlayService {
   readonly vip6?: string;
   /** Published through every node; on the ingress network only. */
   readonly ports: readonly OverlayPort[];
+  /** A task is being replaced. The wait applies while the service has no backend. */
+  readonly wait?: ClientWait;
 }
 
 /** The place of a task, or of a plain container, on one network. */
@@ -188,6 +191,8 @@ export interface OverlayEndpoint {
   readonly ending?: true;
   /** The task has started but is not healthy. It gets connections while no task of its service is. */
   readonly lastResort?: true;
+  /** The ports of its predecessor on which the task does not listen yet. */
+  readonly wait?: ClientWait;
 }
 
 /** Of the endpoints of one service, those that get new connections. */

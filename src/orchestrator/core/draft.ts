@@ -4,6 +4,7 @@ import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { mayLeaveContainer } from "../../model/service/relocation.ts";
 import type { Change } from "../../model/state/change.ts";
+import type { ClientWait } from "../../model/state/client-wait.ts";
 import { isUnder } from "../../model/state/conditions.ts";
 import { newTask } from "../../model/state/new-task.ts";
 import { earliest, type Plan, type PlanContext, type PlanNote } from "../../model/state/planner.ts";
@@ -219,6 +220,10 @@ export class ServiceDraft {
     this.#put({ ...(this.#changed.get(task.id) ?? task), relocation: null });
   }
 
+  setClientWait(task: Task, clientWait: ClientWait | null): void {
+    this.#put({ ...(this.#changed.get(task.id) ?? task), clientWait });
+  }
+
   create(task: NewTask): Task {
     const { id: serviceId, spec, jobIteration } = this.#service;
     const first = newTask(this.nowMs, {
@@ -293,9 +298,10 @@ export class ServiceDraft {
       const original = this.#original(id);
       if (original === undefined) changes.push({ op: "create", table: "tasks", row: task });
       else {
-        const { desiredState, relocation } = task;
+        const { desiredState, relocation, clientWait = null } = task;
         const stays = relocation !== original.relocation && { relocation: null };
-        const fields = { desiredState, ...stays };
+        const waits = task.clientWait !== original.clientWait && { clientWait };
+        const fields = { desiredState, ...stays, ...waits };
         // A deployment in flight may replace this job, and would stop it half-way (running-jobs.ts).
         const unchanged = desiredState === "complete" && { ifVersion: original.version };
         changes.push({ op: "patch", table: "tasks", id, fields, ...unchanged });

@@ -17,6 +17,7 @@ import { changesHold, restoreBefore } from "../../model/volumes/moves.ts";
 import { awaitsChoice } from "../../model/volumes/older-home.ts";
 import { mountedNames, servicesOfVolumes } from "../../model/volumes/users.ts";
 import { holdBackUnproven } from "./canary.ts";
+import { planClientWaits } from "./client-waits.ts";
 import { ServiceDraft } from "./draft.ts";
 import { planGlobal } from "./global.ts";
 import { heirsOf } from "./handover.ts";
@@ -58,6 +59,7 @@ function planService(view: StateView, key: string, ctx: PlanContext): Plan {
   // After an automatic rollback, plan the tasks for the old spec at once.
   if (draft.service.specVersion !== running.specVersion) stage(draft);
   if (draft.isStateful) explainOrder(draft);
+  planClientWaits(draft);
   return draft.finish();
 }
 
@@ -144,6 +146,8 @@ function keysOfTask(before: Task | null, after: Task | null, view: StateView): I
     return [...servicesOfTask(task, view), ...heirsOf(view, task), ...awaitedInDrain(view, task)];
   }
   if (before === null || after === null) return servicesOfTask(task, view);
+  // The wait of its clients ends with any status in which it serves on their ports.
+  if (after.clientWait && after.status.state === "running") return servicesOfTask(task, view);
   const isAsBefore =
     before.status.state === after.status.state && before.status.health === after.status.health;
   const same =

@@ -70,9 +70,27 @@ function refuseChain(where: string): readonly string[] {
     "chain refuse {",
     "  type filter hook input priority filter;",
     `  ${where}meta l4proto { udp, sctp } reject`,
+    "  jump hold",
     "}",
   ];
 }
+
+/**
+ * Makes a new connection wait. The kernel does not track a dropped SYN, so the client's next one chooses a
+ * backend again. `refuse` jumps here if there is no backend, and `post` with the chosen backend's address.
+ */
+function holdChain({ ip, addr }: Words): readonly string[] {
+  return [
+    `set waiting { type ${addr} . inet_service; flags timeout; }`,
+    `set members { type ${addr} . ${addr}; }`,
+    "chain hold {",
+    `  ${ip} saddr . ct original ${ip} daddr @members return`,
+    `  tcp flags & (syn | ack) == syn ${ip} daddr . tcp dport @waiting drop`,
+    "}",
+  ];
+}
+
+const HOLD_FOR_BACKEND = "  ct status dnat jump hold";
 
 /**
  * Packets to an address that no task has any more would leave through the default route. TCP clients
@@ -93,12 +111,14 @@ export function vipTable(gateway: string): string {
     `map be { type ${addr} . mark : ${addr}; }`,
     `map svc { type ${addr} : verdict; }`,
     `set self { type ${addr} . ${addr}; }`,
+    ...holdChain(WORDS[family]),
     "chain pre {",
     "  type nat hook prerouting priority dstnat;",
     `  ${ip} daddr vmap @svc`,
     "}",
     "chain post {",
     "  type nat hook postrouting priority srcnat;",
+    HOLD_FOR_BACKEND,
     `  ${ip} saddr . ${ip} daddr @self snat to ${gateway}`,
     "}",
     "chain gone {",
@@ -143,6 +163,7 @@ export function ingressTable(family: IpFamily): string {
     `map be { type inet_proto . inet_service . mark : ${addr}; }`,
     "map target { type inet_proto . inet_service : inet_service; }",
     "map svc { type inet_proto . inet_service : verdict; }",
+    ...holdChain(WORDS[family]),
     "chain separate {",
     "  type filter hook prerouting priority raw;",
     `  iifname "vx0" ct original zone set ether saddr map @zones`,
@@ -154,6 +175,7 @@ export function ingressTable(family: IpFamily): string {
     "}",
     "chain post {",
     "  type nat hook postrouting priority srcnat + 5;",
+    HOLD_FOR_BACKEND,
     `  oifname "${innerDevice}" ct direction original masquerade`,
     "}",
     "chain iso {",
@@ -394,6 +416,7 @@ function guardChains(port: number): readonly string[] {
 export class NftChanges {
   readonly #table: string;
   readonly #family: IpFamily;
+  readonly #flushed: string[] = [];
   readonly #out = new Map<string, string[]>();
   readonly #in = new Map<string, string[]>();
   readonly #chains: number[] = [];
@@ -411,14 +434,19 @@ export class NftChanges {
     addTo(this.#out, name, element);
   }
 
+  /** Empties a set before elements are added. */
+  flush(name: string): void {
+    this.#flushed.push(name);
+  }
+
   /** Creates the chain `n<count>`, which all services with this number of backends share. */
   chain(count: number): void {
     if (!this.#chains.includes(count)) this.#chains.push(count);
   }
 
   script(): string {
-    const lines: string[] = [];
     const table = `${WORDS[this.#family].ip} ${this.#table}`;
+    const lines = this.#flushed.map(name => `flush set ${table} ${name}`);
     for (const [name, elements] of this.#out) {
       lines.push(`delete element ${table} ${name} { ${elements.join(", ")} }`);
     }

@@ -9,6 +9,7 @@ import {
   type OverlayService,
 } from "../../model/state/overlay.ts";
 import { familyOf, type IpFamily } from "../../model/text/ip.ts";
+import { planWaits, type Waits } from "./client-waits.ts";
 import { tunnelPort } from "./names.ts";
 import type { HostRules } from "./nft.ts";
 import type { NetworkTable, OverlayTable } from "./table.ts";
@@ -55,6 +56,7 @@ export interface NetworkPlan {
   readonly vips: ReadonlyMap<string, readonly string[]>;
   /** Backends of published ports such as "tcp . 8080"; on the ingress network only. */
   readonly ports: ReadonlyMap<string, PublishedPort>;
+  readonly waits: Waits;
 }
 
 export interface PlanFacts {
@@ -128,6 +130,7 @@ export function planNetwork(
     locals,
     vips: vipsOf(rows, preferred, there),
     ports: portsOf(rows, preferred),
+    waits: planWaits(rows, facts.nodeId),
   };
 }
 

@@ -2,6 +2,7 @@ import { isSwarmError, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { familyOf } from "../../model/text/ip.ts";
 import type { AuditFindings } from "../audit-findings.ts";
+import { NO_WAITS, waitScript } from "../core/client-waits.ts";
 import { type IsStranded, strandedIn } from "../core/flows.ts";
 import { judgeRules, type RuleBase } from "../core/listing.ts";
 import { namespaceOf } from "../core/names.ts";
@@ -208,7 +209,7 @@ export class NetworkPrograms {
   }
 
   async #sync(networkId: string): Promise<void> {
-    const { table, facts } = this.#deps;
+    const { table, facts, clock } = this.#deps;
     const plan = planNetwork(table, networkId, facts());
     if (plan === null) return this.#remove(networkId);
     let known = this.#unsure.has(networkId) ? undefined : this.#programs.get(networkId);
@@ -223,7 +224,10 @@ export class NetworkPrograms {
     }
     // The containers of a namespace that was found or created may have lost their devices.
     if (adopted) await this.#deps.repairs.plugAgain(plan);
-    const { batch, next, strandsFlows, gone } = diffNetwork(programmed, plan, adopted);
+    const { batch: routing, next, strandsFlows, gone } = diffNetwork(programmed, plan, adopted);
+    // In one transaction with the backends, so that no connection is refused in between.
+    const waits = waitScript(known?.plan.waits ?? NO_WAITS, plan, clock.nowMs());
+    const batch = { ...routing, nft: routing.nft + waits };
     if (!isEmpty(batch)) {
       await this.#deps.namespaces.apply(networkId, batch);
       this.#deps.counters.changes += 1;

@@ -1,4 +1,5 @@
 import { silentLogger } from "../../../src/base/logger.ts";
+import { NO_WAITS } from "../../../src/overlay/core/client-waits.ts";
 import type { NetworkPlan } from "../../../src/overlay/core/plan.ts";
 import { diffNetwork, nothingYet } from "../../../src/overlay/core/program.ts";
 import { NamespaceCommandPool } from "../../../src/overlay/kernel/command-pool.ts";
@@ -40,6 +41,7 @@ function planOf(services: number, changed: boolean): NetworkPlan {
     locals: new Set(),
     vips,
     ports: new Map(),
+    waits: NO_WAITS,
   };
 }
 

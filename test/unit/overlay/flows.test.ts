@@ -1,6 +1,7 @@
 import t, { type Test } from "tap";
 import type { Commands } from "../../../src/base/commands.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
+import { NO_WAITS } from "../../../src/overlay/core/client-waits.ts";
 import {
   type FlowGroup,
   type IsStranded,
@@ -29,6 +30,7 @@ const PLAN: NetworkPlan = {
   locals: new Set(),
   vips: new Map(),
   ports: new Map(),
+  waits: NO_WAITS,
 };
 const HOST: HostRules = {
   addr: "10.77.0.1",

@@ -1,6 +1,7 @@
 import t from "tap";
 import type { Commands } from "../../../src/base/commands.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
+import { NO_WAITS } from "../../../src/overlay/core/client-waits.ts";
 import type { NetworkPlan } from "../../../src/overlay/core/plan.ts";
 import { OverlayTable } from "../../../src/overlay/core/table.ts";
 import { NamespaceRepairs } from "../../../src/overlay/kernel/namespace-repairs.ts";
@@ -40,7 +41,7 @@ class OneContainer implements Commands {
 function planOf(networkId: string): NetworkPlan {
   const tunnel = { vni: 4_097, index: 1, localAddr: "192.0.2.1", port: 4_789, mtu: 1_450 };
   const sets = { peers: new Map(), routes: new Map(), locals: new Set<string>() };
-  const maps = { vips: new Map(), ports: new Map() };
+  const maps = { vips: new Map(), ports: new Map(), waits: NO_WAITS };
   const families = ["ipv4"] as const;
   return {
     networkId,

@@ -1,0 +1,33 @@
+import { type ClientWait, closedPorts } from "../../model/state/client-wait.ts";
+import type { Node, Task } from "../../model/state/rows.ts";
+import { isTerminal, isWanted } from "../../model/state/task-state.ts";
+
+/** What the overlay tables tell the nodes about the tasks for which clients wait. */
+
+function liveWait({ clientWait, desiredState, status }: Task): ClientWait | null {
+  return clientWait && isWanted(desiredState) && !isTerminal(status.state) ? clientWait : null;
+}
+
+/** Whether this change of a task may change the wait of its service. */
+export function changesWait(before: Task | null, after: Task | null): boolean {
+  return (before && liveWait(before)) !== (after && liveWait(after));
+}
+
+/** The wait of a service with these tasks. They may have no node and no address yet. */
+export function waitOfService(tasks: readonly Task[]): ClientWait | null {
+  const waits = tasks.flatMap(task => liveWait(task) ?? []);
+  if (waits.length === 0) return null;
+  return {
+    ports: [...new Set(waits.flatMap(({ ports }) => ports))].sort((a, b) => a - b),
+    untilMs: waits.reduce((latestMs, { untilMs }) => Math.max(latestMs, untilMs), 0),
+  };
+}
+
+/** The wait at the ports that the task has not opened yet. */
+export function waitOfEndpoint(task: Task, node: Node | undefined): ClientWait | null {
+  const wait = liveWait(task);
+  // COMPAT(0.6): its nodes may never report that a port is open.
+  if (wait === null || node?.description?.reportsPorts !== true) return null;
+  const ports = closedPorts(wait, task.status.listening);
+  return ports.length === 0 ? null : { ports, untilMs: wait.untilMs };
+}
