@@ -1,3 +1,4 @@
+import { CLIENT_WAIT_MS } from "../../model/state/client-wait.ts";
 import type { EdgeSettings } from "../../model/state/edge.ts";
 import { MUST_REACH, REACH_SECTION } from "./health-path.ts";
 import { NO_VALUE, RULES } from "./maps.ts";
@@ -50,6 +51,12 @@ const [IDLE, IDLE_BEHIND_PROXY] = ["60s", "920s"];
  * as many again.
  */
 const SOURCES = ["127.83.87.11", "127.83.87.12", "127.83.87.13", "127.83.87.14"];
+
+/**
+ * While a task is being replaced, the kernel does not answer, and all attempts together last as long as that
+ * wait. Refused attempts are one second apart.
+ */
+const CONNECT_ATTEMPTS = 16;
 
 const TLS = "ssl verify none sni req.hdr(host),field(1,:)";
 /**
@@ -153,12 +160,11 @@ function commonLines(dir: string, maxConnections: number, idleTime: string): rea
     `  timeout client ${idleTime}`,
     "  timeout http-request 10s",
     `  timeout http-keep-alive ${idleTime}`,
-    "  timeout connect 3s",
+    `  timeout connect ${Math.ceil(CLIENT_WAIT_MS / CONNECT_ATTEMPTS)}ms`,
     "  timeout server 10m",
     "  timeout tunnel 1h",
-    "  # Only connections are tried again, one second apart: requests wait for a task that is being",
-    "  # replaced, and none that has reached a program is sent twice.",
-    "  retries 15",
+    "  # Only connections are tried again: no request that has reached a program is sent twice.",
+    `  retries ${CONNECT_ATTEMPTS - 1}`,
     "  retry-on conn-failure",
     "  # A visitor who gives up may send the request again, so one that still waits must not arrive.",
     "  option abortonclose",
