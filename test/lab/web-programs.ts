@@ -1,4 +1,4 @@
-/** The programs of examples/django, for the table in programs.ts. */
+/** Web servers and the programs behind them, for the table in programs.ts. */
 
 /** As in the official image, sites are files in conf.d, and the logs go to the container's output. */
 const NGINX = `echo nginx:x:101:101::/nonexistent:/bin/false >>etc/passwd
@@ -24,6 +24,20 @@ chroot . sh -c 'python3 -m compileall -q /usr/lib/python3*'
 echo '#!/bin/sh' >usr/bin/pip
 chmod +x usr/bin/pip`;
 
+/** The settings of the official image, as far as they concern connections. */
+const PHP_FPM = `echo www-data:x:33:33::/:/bin/false >>etc/passwd
+echo www-data:x:33: >>etc/group
+ln -s "$(basename usr/sbin/php-fpm[0-9]*)" usr/sbin/php-fpm
+cat >etc/php-fpm.conf <<'END'
+[global]
+error_log = /proc/self/fd/2
+[www]
+user = www-data
+listen = 9000
+pm = static
+pm.max_children = 5
+END`;
+
 export const WEB_PROGRAMS = {
   django: {
     packages: ["gunicorn", "libjs-jquery"].concat(
@@ -36,6 +50,12 @@ export const WEB_PROGRAMS = {
     packages: ["nginx"],
     setup: NGINX,
     changes: ["EXPOSE 80", `CMD ["nginx", "-g", "daemon off;"]`],
+    stopSignal: "SIGQUIT",
+  },
+  "php-fpm": {
+    packages: ["php-fpm", "systemd-standalone-tmpfiles"],
+    setup: PHP_FPM,
+    changes: [`CMD ["php-fpm", "-F", "-y", "/etc/php-fpm.conf"]`],
     stopSignal: "SIGQUIT",
   },
 };

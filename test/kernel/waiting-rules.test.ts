@@ -1,0 +1,21 @@
+import t from "tap";
+import { BareHosts } from "../lab/bare/hosts.ts";
+import { DIGITALOCEAN } from "../lab/bare/providers.ts";
+import { VirtualMachine } from "../lab/virtual/machine.ts";
+import { NO_TIMEOUT } from "../support/eventually.ts";
+import { testFolder } from "../support/test-labs.ts";
+import { testWaitingRules } from "../support/waiting-rules.ts";
+
+/** Needs one machine and no swarmd, so it takes only minutes. */
+
+t.setTimeout(NO_TIMEOUT);
+
+t.test("connections wait in a stock kernel", { timeout: NO_TIMEOUT }, async t => {
+  const lab = await BareHosts.create(testFolder("waiting-rules"), DIGITALOCEAN);
+  t.teardown(() => lab.down());
+  const [server] = await VirtualMachine.boot(lab, ["m8"]);
+  if (server === undefined) throw new Error("a machine has booted");
+  await server.sh("apt-get update && apt-get install -y nftables");
+  t.comment(await server.sh("uname -r; nft --version"));
+  await testWaitingRules(t, line => server.sh(line));
+});
