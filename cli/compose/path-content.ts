@@ -17,16 +17,14 @@ import { FILES_MAX, FILES_MAX_BYTES } from "../../src/model/service/options/proj
 import { accessText } from "../../src/model/volumes/file-traits.ts";
 import { isClutter } from "../../src/model/volumes/fill-plan.ts";
 import { CliError } from "../errors.ts";
-import { ignoredFolders } from "./core/ignored-folders.ts";
 import type { InspectPath } from "./core/project-paths.ts";
 import type { PathFacts, Purpose } from "./core/sources.ts";
 import { hasDatabaseName, isDatabaseFile, isStore, journalsOf, serverOf } from "./databases.ts";
-import { ignoredIn, isTrackedFile, trackedIn, unignoredIn } from "./tracked-files.ts";
+import { gitFactsOf, PLACEHOLDERS } from "./git-facts.ts";
+import { GitError, isTrackedFile, trackedIn } from "./tracked-files.ts";
 
 /** What is sent of a mounted path. */
 
-/** Files that only make git keep a directory. */
-const PLACEHOLDERS = new Set([".gitkeep", ".gitignore", ".keep"]);
 /** In a layer of an image, such a name removes a file. */
 const WHITEOUT = ".wh.";
 
@@ -46,6 +44,8 @@ export interface PathContent {
   readonly leftOut: readonly string[];
   /** These and their journals are left out of a volume. */
   readonly databases: readonly string[];
+  /** As in `GitFacts`. No entry counts as tracked then. */
+  readonly gitFailure?: string | undefined;
 }
 
 /** The path cannot be sent. The message completes a sentence about it. */
@@ -63,28 +63,32 @@ export function inspectPath(
   purpose: Purpose = "read",
 ): PathFacts {
   try {
-    const { root, entries, databases } = contentOf(path, projectDirectory, covered, purpose);
+    const { root, entries, databases, gitFailure } = contentOf(
+      path,
+      projectDirectory,
+      covered,
+      purpose,
+    );
     const [own, ...below] = entries;
     if (own === undefined) return { is: "missing" };
     if (own.kind === "file") return fileFacts(root, own.bytes, purpose);
     const content = below.filter(one => !PLACEHOLDERS.has(posix.basename(one.path)));
+    const project = realpathSync.native(projectDirectory);
     // Beside the project's code, a database is a developer's. Elsewhere it may be the only copy of the data.
-    const isCode =
-      root === realpathSync.native(projectDirectory) ||
-      content.some(one => one.isTracked && one.kind === "file");
-    if (purpose === "new" && databases.length > 0 && !isCode)
+    const isCode = root === project || content.some(one => one.isTracked && one.kind === "file");
+    if (purpose === "new" && databases.length > 0 && !isCode && gitFailure === undefined)
       throw new LocalDataError(`it has the database ${databases[0]}`);
     const is = below.every(one => PLACEHOLDERS.has(one.path)) ? "empty directory" : "directory";
-    const isIgnored = purpose === "new" && !isCode && isIgnoredIn(projectDirectory, root);
-    const folders = ignoredFoldersOf(root, content);
+    const files = content.filter(one => one.kind !== "directory" && !covered.includes(one.path));
     return {
       is,
-      ...(folders.length > 0 && { ignoredFolders: folders }),
       ...(own.access && { access: own.access }),
-      ...(isIgnored && is === "directory" && { isIgnored }),
+      ...(purpose !== "read" && gitFactsOf({ root, project }, files, gitFailure)),
     };
   } catch (error) {
-    if (!(error instanceof LocalDataError)) throw error;
+    // A directory with data may have what could never be sent.
+    const isTolerated = purpose === "compare" && error instanceof CliError;
+    if (!(error instanceof LocalDataError || isTolerated)) throw error;
     return { is: "local data", why: error.message };
   }
 }
@@ -98,27 +102,11 @@ export function cachedInspector(directory: string): InspectPath {
   };
 }
 
-/** Whether git ignores all content of a directory, and not just because it ignores the whole project. */
-function isIgnoredIn(project: string, directory: string): boolean {
-  const hasOnlyIgnored = (dir: string): boolean =>
-    unignoredIn(dir)?.every(path => PLACEHOLDERS.has(posix.basename(path)) || isClutter(path)) ??
-    false;
-  return hasOnlyIgnored(directory) && !hasOnlyIgnored(project);
-}
-
-/** Only beside tracked files: git may also ignore the whole project. */
-function ignoredFoldersOf(root: string, content: readonly PathEntry[]): readonly string[] {
-  const files = content.filter(({ kind }) => kind !== "directory");
-  const isMixed = files.some(one => one.isTracked) && files.some(one => !one.isTracked);
-  const paths = files.map(({ path }) => path);
-  return isMixed ? ignoredFolders(paths, ignoredIn(root)) : [];
-}
-
 function fileFacts(path: string, bytes: number, purpose: Purpose): PathFacts {
   if (purpose === "read" || bytes === 0 || !isDatabaseFile(path, bytes))
     return { is: "file", bytes };
   const journal = journalsOf(path).find(existsSync);
-  if (purpose === "follow" || journal === undefined) return { is: "file", bytes, isDatabase: true };
+  if (purpose !== "new" || journal === undefined) return { is: "file", bytes, isDatabase: true };
   throw new CliError(`${path} is not complete without ${journal}: close the database first`);
 }
 
@@ -210,13 +198,14 @@ class Listing implements PathContent {
   readonly entries: PathEntry[] = [];
   readonly leftOut: string[] = [];
   readonly databases: string[] = [];
+  readonly gitFailure: string | undefined;
   readonly #covered: ReadonlySet<string>;
   readonly #isVolume: boolean;
   /** A directory of a database server is left out. Otherwise it makes the whole path local data. */
   readonly #skipsServers: boolean;
   readonly #project: Stats;
-  readonly #tracked: ReadonlyMap<string, boolean>;
-  readonly #isTrackedFile: boolean;
+  readonly #tracked: ReadonlyMap<string, boolean> = new Map();
+  readonly #isTrackedFile: boolean = false;
   readonly #journals = new Set<string>();
   #bytes = 0;
 
@@ -224,13 +213,15 @@ class Listing implements PathContent {
     this.root = root;
     this.#covered = new Set(covered);
     this.#isVolume = purpose !== "read";
-    this.#skipsServers =
-      purpose === "follow" || (purpose === "new" && root === realpathSync.native(project));
+    this.#skipsServers = purpose === "new" ? root === realpathSync.native(project) : this.#isVolume;
     this.#project = statSync(project);
-    const hasFiles =
-      this.#isVolume && lstatSync(root).isDirectory() && readdirSync(root).length > 0;
-    this.#tracked = hasFiles ? trackedIn(root) : new Map();
-    this.#isTrackedFile = this.#isVolume && !hasFiles && isTrackedFile(root);
+    try {
+      if (this.#isVolume && lstatSync(root).isFile()) this.#isTrackedFile = isTrackedFile(root);
+      else if (this.#isVolume && readdirSync(root).length > 0) this.#tracked = trackedIn(root);
+    } catch (error) {
+      if (!(error instanceof GitError)) throw error;
+      this.gitFailure = error.message;
+    }
     this.#visit("");
   }
 

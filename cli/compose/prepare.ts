@@ -12,6 +12,7 @@ import { registryAuth } from "../stack/requests/registry-auth.ts";
 import type { Project } from "./core/project.ts";
 import type { ImageSource, ReadyImages, Sources } from "./core/sources.ts";
 import { sourcesOf, type Translation, translate } from "./core/translate.ts";
+import { checkUnsent, volumesToCompare } from "./core/unsent-files.ts";
 import { fillChanges } from "./core/volume-changes.ts";
 import { cachedInspector } from "./path-content.ts";
 import { type HeldImage, prepareSources } from "./prepare-sources.ts";
@@ -67,7 +68,7 @@ export async function prepare(
     quiet: flags.quiet === true,
     noBuild: flags.build === false,
     keepsImages: flags.keepsImages === true,
-    changesOf: async ({ volume, data, ignored, deployed: images }, { image, tree }) => {
+    changesOf: async ({ volume, data, ignored, code, deployed: images }, { image, tree }) => {
       if (images.includes(image)) return [];
       const view = memory.volumes.has(volume) ? await volumes.withContent(volume) : undefined;
       if (typeof view?.facts === "string")
@@ -75,13 +76,17 @@ export async function prepare(
       const paths = data.map(path => path || SINGLE_FILE);
       return fillChanges(
         view?.content ?? [],
-        { image, tree: tree(), data: paths, ignored },
+        { image, tree: tree(), data: paths, ignored, code },
         volume,
       );
     },
   });
+  const planned = translated(prepared.ready);
+  const compared = await volumes.memory(deployed, volumesToCompare(planned.paths));
+  for (const line of checkUnsent(planned.paths, compared, prepared.ready))
+    context.warn(`warning: ${line}`);
   const send = async (): Promise<Translation> => translated(await prepared.send());
-  return { lines: prepared.lines, planned: translated(prepared.ready), send };
+  return { lines: prepared.lines, planned, send };
 }
 
 /** None if another client has given the service another image. */

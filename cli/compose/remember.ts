@@ -12,15 +12,21 @@ export class PathVolumes {
   readonly #context: CliContext;
   readonly #project: Project;
   readonly #read = new Map<string, Promise<PathVolumeView | undefined>>();
+  #views: Promise<readonly PathVolumeView[] | null> | undefined;
 
   constructor(context: CliContext, project: Project) {
     this.#context = context;
     this.#project = project;
   }
 
-  async memory(deployed: readonly ServiceSpec[]): Promise<PathMemory> {
-    const views = await this.#ask("");
-    const needed = volumesToRead(this.#project, pathMemory(deployed, views));
+  /** @param more - volumes whose content is needed, besides those that the layout needs. */
+  async memory(
+    deployed: readonly ServiceSpec[],
+    more: readonly string[] = [],
+  ): Promise<PathMemory> {
+    this.#views ??= this.#ask("");
+    const views = await this.#views;
+    const needed = [...volumesToRead(this.#project, pathMemory(deployed, views)), ...more];
     const full = (views ?? []).map(async view =>
       needed.includes(view.name) ? { ...view, ...(await this.withContent(view.name)) } : view,
     );

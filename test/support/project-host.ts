@@ -7,6 +7,7 @@ import { NO_MEMORY, type PathMemory, pathMemory } from "../../cli/compose/core/p
 import { volumesToRead } from "../../cli/compose/core/project-paths.ts";
 import type { ReadyImage } from "../../cli/compose/core/sources.ts";
 import { sourcesOf, translate } from "../../cli/compose/core/translate.ts";
+import { checkUnsent, volumesToCompare } from "../../cli/compose/core/unsent-files.ts";
 import { packFiles } from "../../cli/compose/files-image.ts";
 import { cachedInspector } from "../../cli/compose/path-content.ts";
 import { silentLogger } from "../../src/base/logger.ts";
@@ -54,6 +55,8 @@ export class ProjectHost {
   readonly #createdAtMs = new Map<string, number>();
   #reading = "";
   #tasks = 0;
+  /** Of the last call of `specsOf`. */
+  warnings: readonly string[] = [];
   deployed: readonly ServiceSpec[] = [];
 
   constructor(dir: string, engineVersion: string) {
@@ -141,7 +144,11 @@ export class ProjectHost {
         if (header.name === "layer.tar") this.#layers.set(nameOnNode(image), await buffer(content));
       ready.set(source.name, { image, labels, platforms: [], volumes: [] });
     }
-    return translate(project, inspect, ready, FROM_DISK, memory).request.Services ?? [];
+    const { request, paths } = translate(project, inspect, ready, FROM_DISK, memory);
+    const more = volumesToCompare(paths);
+    const compared = more.length === 0 ? memory : await this.#memory([...needed, ...more]);
+    this.warnings = checkUnsent(paths, compared, ready);
+    return request.Services ?? [];
   }
 
   async startTask(spec: ServiceSpec): Promise<Container> {

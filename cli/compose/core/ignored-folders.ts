@@ -1,4 +1,6 @@
-import { parentOf } from "../../../src/model/volumes/fill-plan.ts";
+import type { PathState } from "../../../src/model/node/path-volumes.ts";
+import { isAtOrBelow, isInAny, parentOf } from "../../../src/model/volumes/fill-plan.ts";
+import type { GitFacts } from "./sources.ts";
 
 /** Git ignores these too, but new code must not run with the old ones. */
 const GENERATED = new Set([
@@ -7,25 +9,68 @@ const GENERATED = new Set([
   ...["_site", ".next", ".nuxt", ".output"],
 ]);
 
+export function hasBuildName(path: string): boolean {
+  return GENERATED.has(path.slice(path.lastIndexOf("/") + 1));
+}
+
 function foldersAbove(path: string): readonly string[] {
   const parent = parentOf(path);
   return parent === "" ? [] : [...foldersAbove(parent), parent];
 }
 
 /**
- * The outermost folders in which git ignores all files, without the usual ones for dependencies and build
- * output. `ignored` is what git lists: files, and folders with a slash.
+ * The outermost folders in which git ignores all files. `ignored` is what git lists: files, and folders
+ * with a slash.
  */
 export function ignoredFolders(
   files: readonly string[],
   ignored: ReadonlySet<string>,
 ): readonly string[] {
-  const isData = (path: string): boolean =>
-    !parentOf(path)
-      .split("/")
-      .some(name => GENERATED.has(name)) &&
-    (ignored.has(path) || foldersAbove(path).some(folder => ignored.has(`${folder}/`)));
-  const withCode = new Set(files.filter(path => !isData(path)).flatMap(foldersAbove));
+  const isIgnored = (path: string): boolean =>
+    ignored.has(path) || foldersAbove(path).some(folder => ignored.has(`${folder}/`));
+  const withCode = new Set(files.filter(path => !isIgnored(path)).flatMap(foldersAbove));
   const outermost = files.flatMap(path => foldersAbove(path).find(one => !withCode.has(one)) ?? []);
   return [...new Set(outermost)];
+}
+
+/** What git ignores in a mounted directory. The empty path is the directory itself. */
+export interface IgnoredContent {
+  /** These get files only when they are created. */
+  readonly folders: readonly string[];
+  /** The folders inside those that follow the project all the same. */
+  readonly code: readonly string[];
+  readonly untracked: NonNullable<GitFacts["untracked"]>;
+}
+
+/** Takes the build output out of ignored folders, and what else is known to be code. */
+export function withoutCode(
+  ignored: readonly string[],
+  { untracked = new Map() }: GitFacts,
+  isCode: (path: string) => boolean,
+): IgnoredContent {
+  const [folders, code] = [new Set<string>(), new Set<string>()];
+  for (const path of untracked.keys()) {
+    const folder = ignored.find(one => isAtOrBelow(one, path));
+    if (folder === undefined) continue;
+    const inside = foldersAbove(path).filter(one => isAtOrBelow(folder, one));
+    const found = [...inside, path].find(one => isCode(one) || (one !== path && hasBuildName(one)));
+    if (found !== undefined) code.add(found);
+    if (found === undefined || folder === "") folders.add(folder);
+  }
+  const held = [...folders];
+  return { folders: held, code: [...code].filter(one => isInAny(held, one)), untracked };
+}
+
+/** The untracked files in these folders that a volume has neither got nor has. */
+export function differingFiles(
+  { untracked }: IgnoredContent,
+  folders: readonly string[],
+  content: readonly PathState[],
+): readonly string[] {
+  const states = new Map(content.map(one => [one.path, one]));
+  return [...untracked].flatMap(([path, hash]) => {
+    if (!isInAny(folders, path)) return [];
+    const { sent, now } = states.get(path) ?? {};
+    return sent !== undefined && [sent.hash, now?.hash].includes(hash()) ? [] : path;
+  });
 }

@@ -1,10 +1,13 @@
 import {
+  CODE_LABEL,
   dataPathsLabel,
   dataPathsOf,
   IGNORED_LABEL,
   isSeed,
   KIND_LABEL,
   PATH_LABEL,
+  pathsIn,
+  pathsLabel,
   SEED_LABELS,
   traitLabels,
 } from "../../../src/model/volumes/file-traits.ts";
@@ -14,6 +17,12 @@ import { composeError } from "../../compose-file/core/errors.ts";
 import type { ComposeFile, ComposeService, ServiceVolume } from "../../compose-file/core/model.ts";
 import { isWithin, relativePath } from "../../compose-file/core/paths.ts";
 import { boundDirectory } from "../../compose-file/core/project/long-forms.ts";
+import {
+  differingFiles,
+  hasBuildName,
+  type IgnoredContent,
+  withoutCode,
+} from "./ignored-folders.ts";
 import type { PathNote } from "./notes.ts";
 import { placeObjects } from "./objects.ts";
 import { layOut, type MountedPath, type Place } from "./path-layout.ts";
@@ -30,7 +39,7 @@ import {
 } from "./path-memory.ts";
 import type { Project } from "./project.ts";
 import { servicesOf, withServices } from "./services.ts";
-import type { FileSource, PathFacts, Purpose } from "./sources.ts";
+import type { FileSource, GitFacts, PathFacts, Purpose } from "./sources.ts";
 
 /** Decides what becomes of each path of this machine that services mount. */
 
@@ -53,6 +62,11 @@ export interface ProjectPath extends PathNote {
   readonly deployed: readonly DeployedMount[];
   /** Why the content on this machine stays here. Null if there is none, or if it is sent. */
   readonly localData: string | null;
+  readonly ignored?: IgnoredContent | undefined;
+  /** Why a directory that may be code cannot be compared with its volume of data. */
+  readonly unreadable?: string | undefined;
+  /** As in `GitFacts`, if git's answer decides what is sent. */
+  readonly gitFailure?: string | undefined;
 }
 
 export interface ProjectPaths {
@@ -155,7 +169,11 @@ function mountedPaths(
   );
 }
 
-/** The volumes whose content decides something, because mounts have changed. */
+function declaredPaths({ resolved }: Project, key: "data" | "code"): readonly string[] {
+  return listOf(dictOf(resolved["x-swarmd"])[key]).map(textOf);
+}
+
+/** The volumes whose content decides something: mounts have changed, or data may turn out to be code. */
 export function volumesToRead(project: Project, memory: PathMemory): readonly string[] {
   const { name: stack } = project;
   const uses = usesOf(
@@ -170,12 +188,13 @@ export function volumesToRead(project: Project, memory: PathMemory): readonly st
     .filter(([, { writer }]) => writer === "service")
     .filter(([path]) => !mounted.some(([one, { shown }]) => isWithin(path, one) && isNew(shown)))
     .map(([, { shown }]) => volumeOfPath(stack, shown));
-  const unwritten = mounted
-    .filter(([, { writer }]) => writer === null)
+  const listed = declaredPaths(project, "data");
+  const undeclared = mounted
+    .filter(([path]) => !listed.some(one => isWithin(one, path)))
     .map(([, { shown }]) => volumeOfPath(stack, shown));
   return [...memory.volumes]
     .filter(([name, volume]) =>
-      followsProject(volume) ? !settled.includes(name) : unwritten.includes(name),
+      followsProject(volume) ? !settled.includes(name) : undeclared.includes(name),
     )
     .map(([name]) => name);
 }
@@ -187,6 +206,7 @@ class Contents {
   readonly #memory: PathMemory;
   readonly #inspect: InspectPath;
   readonly #listed: readonly string[];
+  readonly #code: readonly string[];
   readonly #places: readonly Place[];
   readonly paths = new Map<string, ProjectPath>();
 
@@ -200,7 +220,8 @@ class Contents {
     this.#uses = uses;
     this.#memory = memory;
     this.#inspect = inspect;
-    this.#listed = listOf(dictOf(project.resolved["x-swarmd"])["data"]).map(textOf);
+    this.#listed = declaredPaths(project, "data");
+    this.#code = declaredPaths(project, "code");
     const layout = layOut({
       project,
       memory,
@@ -229,9 +250,33 @@ class Contents {
     );
   }
 
-  #ignoredIn(path: string, facts: PathFacts): readonly string[] | undefined {
-    if (facts.is !== "directory") return undefined;
-    return facts.ignoredFolders?.filter(one => this.#isWritable(`${path}/${one}`));
+  #isCode(path: string, facts: GitFacts = {}): boolean {
+    return facts.isBuildOutput === true || this.#code.some(one => isWithin(one, path));
+  }
+
+  /** If git knows nothing of the project, what it has said for the deployed mounts still holds. */
+  #ignoredIn({ path, deployed }: ProjectPath, facts: GitFacts): IgnoredContent {
+    const all =
+      facts.ignoredFolders ?? deployed.flatMap(({ labels }) => pathsIn(labels, IGNORED_LABEL));
+    const isCode = (one: string): boolean => this.#isCode(one) || !this.#isWritable(one);
+    const follows =
+      this.#isCode(path) || (all.includes("") && (facts.isBuildOutput || isCode(path)));
+    return withoutCode(follows ? [] : all, facts, one => isCode(`${path}/${one}`));
+  }
+
+  /** Adds what this machine has for a path with data, if that may be code after all. */
+  #compared(data: ProjectPath, wasSeeded: boolean): ProjectPath {
+    const { path, shown } = data;
+    if (this.#isListed(path) || this.#memory.keepsFiles === true) return data;
+    const { covered } = this.#sourceOf({ path, shown, home: path }, below(path, this.#listed));
+    const facts = this.#inspect(path, covered, "compare");
+    const isSuspect = wasSeeded || this.#isCode(path);
+    if (facts.is === "local data" && (isSuspect || hasBuildName(path)))
+      return { ...data, unreadable: facts.why };
+    if (facts.is !== "directory") return data;
+    if (!isSuspect && !facts.ignoredFolders?.includes("") && !facts.gitFailure) return data;
+    const ignored = withoutCode([""], facts, one => this.#isCode(`${path}/${one}`));
+    return { ...data, ignored: this.#isCode(path, facts) ? { ...ignored, code: [""] } : ignored };
   }
 
   #isDataFile(path: string): boolean {
@@ -278,10 +323,15 @@ class Contents {
   /** A path in the volume of one above it. */
   #part(parent: ProjectPath, own: Pick<ProjectPath, "path" | "shown" | "services">): ProjectPath {
     const subpath = relativePath(parent.path, own.path);
-    const part = { ...parent, ...own, subpath, localData: null };
+    const part = { ...parent, ...own, subpath, localData: null, unreadable: undefined };
     const isData = dataPathsOf(parent.labels).some(one => isAtOrBelow(one, subpath));
     if (parent.is === "filled" && !isData && parent.services.length > 0) return part;
-    return this.#data({ ...part, labels: { [PATH_LABEL]: parent.shown } });
+    const data = this.#data({
+      ...part,
+      ignored: undefined,
+      labels: { [PATH_LABEL]: parent.shown },
+    });
+    return isData ? this.#compared(data, false) : data;
   }
 
   #data(path: ProjectPath): ProjectPath {
@@ -293,6 +343,11 @@ class Contents {
 
   /** The paths in the volume of a place that are data, now or since an earlier deployment. */
   #dataIn({ path }: Place, known: KnownVolume | undefined): readonly string[] {
+    const isSendable = (part: string): boolean => {
+      const { is } = this.#inspect(part, [], "new");
+      const mayBeBuiltLater = is !== "local data" && (this.#isCode(part) || hasBuildName(part));
+      return is === "file" || is === "directory" || mayBeBuiltLater;
+    };
     const wasData = (shown: string): boolean => {
       const own = this.#memory.volumes.get(volumeOfPath(this.#project.name, shown));
       return own !== undefined && !followsProject(own);
@@ -300,9 +355,7 @@ class Contents {
     const isData = ({ path: part, shown }: Place): boolean =>
       known !== undefined &&
       !statesBelow(known, relativePath(path, part))?.some(({ sent }) => sent !== undefined) &&
-      (wasData(shown) ||
-        this.#isDataFile(part) ||
-        !["file", "directory"].includes(this.#inspect(part, [], "new").is));
+      (wasData(shown) || this.#isDataFile(part) || !isSendable(part));
     const parts = this.#places.filter(one => one.home === path && one.path !== path);
     const ofMounts = (known?.mounts ?? []).flatMap(({ image, subpath, labels }) =>
       image === null ? [subpath] : dataPathsOf(labels),
@@ -311,10 +364,9 @@ class Contents {
     return [...new Set([...now, ...ofMounts, ...(factsOf(known)?.data ?? [])])].sort(byText);
   }
 
-  /** A path with a volume of its own. Only a new volume can begin to follow the project. */
+  /** A path with a volume of its own. */
   #own(place: Place, kept: ProjectPath, known: KnownVolume | undefined): ProjectPath {
-    const { path, shown } = place;
-    const { volume, deployed } = kept;
+    const { shown, volume, deployed } = kept;
     if (
       typeof known?.view?.facts === "string" &&
       deployed.length === 0 &&
@@ -325,59 +377,107 @@ class Contents {
           `${known.view.facts}. Start or upgrade that host, and try again`,
       );
     }
+    const isData = known !== undefined && (hasSeedMount(kept) || !followsProject(known));
+    return isData ? this.#ownData(place, kept, known) : this.#ownFiles(place, kept, known);
+  }
+
+  /** A volume with data begins to follow the project when there is new code for it. */
+  #ownData(place: Place, kept: ProjectPath, known: KnownVolume): ProjectPath {
+    const { path } = place;
+    const content = known.view?.content ?? [];
+    const wasSeeded = hasSeedMount(kept) || content.length > 0;
+    // The mounts of a seed stay as they are, so that nothing restarts.
+    const isHeld = hasSeedMount(kept) && !this.#isListed(path);
+    const data = this.#compared(isHeld ? { ...kept, is: "seeded" } : this.#data(kept), wasSeeded);
+    const { ignored } = data;
+    if (ignored === undefined) return data;
+    // Without a record of what was sent, all files may be those of containers, whatever the name.
+    const hasRecord = content.length > 0 || (isHeld && factsOf(known) === null);
+    const isEmptyBuild = factsOf(known)?.holds === "nothing" && ignored.code.includes("");
+    const hasNewCode =
+      (hasRecord || isEmptyBuild) && differingFiles(ignored, ignored.code, content).length > 0;
+    if (!hasNewCode && !this.#isCode(path)) return data;
+    const mounts = known.mounts.filter(({ image }) => image !== null);
+    const inner = this.#dataIn(place, { ...known, mounts });
+    const folders = ignored.code.includes("") ? [] : ignored.folders;
+    return filled(
+      { ...kept, ignored: { ...ignored, folders } },
+      this.#sourceOf(place, inner),
+      inner,
+    );
+  }
+
+  /** A volume that is new, or follows the project. */
+  #ownFiles(place: Place, kept: ProjectPath, known: KnownVolume | undefined): ProjectPath {
+    const { path, shown, volume } = kept;
     const isListed = this.#isListed(path);
-    // The mounts stay as they are, so that nothing restarts.
-    if (!isListed && deployed.some(({ labels }) => isSeed(labels)))
-      return { ...kept, is: "seeded" };
-    if (known !== undefined && !followsProject(known)) return this.#data(kept);
     const holds = factsOf(known)?.holds;
     const data = holds === "file" ? [] : this.#dataIn(place, known);
     const source = this.#sourceOf(place, data);
     const purpose = known === undefined ? "new" : "follow";
     const facts = this.#inspect(path, isListed ? [""] : source.covered, purpose);
-    const images = [...new Set(deployed.flatMap(({ image }) => image ?? []))];
-    const ignored = this.#ignoredIn(path, facts);
-    const filled = (paths: readonly string[], isBlank = false): ProjectPath => {
-      const fills = {
-        volume: volume ?? "",
-        data: paths,
-        ...(ignored && { ignored }),
-        deployed: images,
-        ...(isBlank && { isBlank }),
-      };
-      const labels = {
-        ...kept.labels,
-        ...dataPathsLabel(paths),
-        ...(ignored && { [IGNORED_LABEL]: ignored.join("\n") }),
-      };
-      return { ...kept, is: "filled", labels, source: { ...source, fills } };
-    };
+    const images = imagesOf(kept);
     const unchanged: ProjectPath = { ...kept, is: "filled", labels: dataLabels(kept, data) };
     if (this.#memory.keepsFiles === true && images.length > 0) return unchanged;
     if (facts.is === "file" || holds === "file") {
       const wasData = data.includes("") || factsOf(known)?.data.includes(SINGLE_FILE) === true;
       const isData = isListed || wasData || (facts.is === "file" && facts.isDatabase === true);
-      if (facts.is === "file" && !isData) return filled([]);
+      if (facts.is === "file" && !isData) return filled(kept, source, []);
       if (images.length > 0 && (wasData || !isListed)) return unchanged;
       // A database that is mounted alone is the first content of its volume, and then stays as it is.
-      return filled([""], isListed || known !== undefined);
+      return filled(kept, source, [""], isListed || known !== undefined);
     }
     if (isListed) return this.#data(kept);
-    if (known === undefined) {
-      if (facts.is === "local data") return { ...kept, localData: facts.why };
-      if (facts.is !== "directory") return this.#data(kept);
-      const first = filled(data);
-      return facts.isIgnored && this.#isWritable(path)
-        ? { ...first, is: "seeded", labels: { ...first.labels, ...SEED_LABELS } }
-        : first;
+    if (facts.is === "local data") {
+      if (known === undefined && !this.#isCode(path)) return { ...kept, localData: facts.why };
+      throw composeError(
+        `${shown} cannot be sent to volume ${volume}, which follows the project: ${facts.why}. ` +
+          `List the paths that are data: x-swarmd: {data: [${shown}]}`,
+      );
     }
-    if (facts.is === "missing" && holds === undefined) return unchanged;
-    if (facts.is !== "local data") return filled(data);
-    throw composeError(
-      `${shown} cannot be sent to volume ${volume}, which follows the project: ${facts.why}. ` +
-        `List the paths that are data: x-swarmd: {data: [${shown}]}`,
-    );
+    if (known === undefined && facts.is !== "directory" && !this.#isCode(path))
+      return this.#data(kept);
+    if (known !== undefined && facts.is === "missing" && holds === undefined) return unchanged;
+    const ignored = this.#ignoredIn(kept, facts);
+    if (known === undefined && ignored.folders.includes("")) {
+      const first = filled(kept, source, data);
+      return { ...first, is: "seeded", labels: { ...first.labels, ...SEED_LABELS } };
+    }
+    const gitFailure = this.#isCode(path) ? undefined : facts.gitFailure;
+    return filled({ ...kept, ignored, gitFailure }, source, data);
   }
+}
+
+function hasSeedMount({ deployed }: ProjectPath): boolean {
+  return deployed.some(({ labels }) => isSeed(labels));
+}
+
+function imagesOf({ deployed }: ProjectPath): readonly string[] {
+  return [...new Set(deployed.flatMap(({ image }) => image ?? []))];
+}
+
+/** The path with a volume that gets these files. */
+function filled(
+  path: ProjectPath,
+  source: FileSource,
+  data: readonly string[],
+  isBlank = false,
+): ProjectPath {
+  const { folders = [], code = [] } = path.ignored ?? {};
+  const fills = {
+    volume: path.volume ?? "",
+    data,
+    ...(folders.length > 0 && { ignored: folders }),
+    ...(code.length > 0 && { code }),
+    deployed: imagesOf(path),
+    ...(isBlank && { isBlank }),
+  };
+  const labels = {
+    ...dataLabels(path, data),
+    ...pathsLabel(IGNORED_LABEL, folders),
+    ...pathsLabel(CODE_LABEL, code),
+  };
+  return { ...path, is: "filled", labels, source: { ...source, fills } };
 }
 
 function dataLabels({ labels }: ProjectPath, data: readonly string[]): ProjectPath["labels"] {

@@ -50,6 +50,7 @@ export interface VolumeFill {
   readonly data: readonly string[];
   /** As in `FillTarget`. */
   readonly ignored?: readonly string[] | undefined;
+  readonly code?: readonly string[] | undefined;
   /** The images that services have for it now. */
   readonly deployed: readonly string[];
   /** The volume has a single file, and an empty one is sent in place of this machine's. */
@@ -76,19 +77,30 @@ export interface ReadyImage {
 /** By the names of the sources, both of images and of files. */
 export type ReadyImages = ReadonlyMap<string, ReadyImage>;
 
-/** What a path is looked at for: read-only files, a new volume, or one that follows the project. */
-export type Purpose = "read" | "new" | "follow";
+/**
+ * What a path is looked at for: read-only files, a new volume, one that follows the project, or a
+ * comparison with a volume of data.
+ */
+export type Purpose = "read" | "new" | "follow" | "compare";
+
+/** What git says about a directory that is looked at for a volume. Paths are relative to it. */
+export interface GitFacts {
+  /** The outermost folders in which git ignores all files. Absent if git knows nothing of the project. */
+  readonly ignoredFolders?: readonly string[];
+  /** It has a usual name of build output, or lies in an ignored directory with such a name. */
+  readonly isBuildOutput?: true;
+  /** The files that git does not track, each with a function that returns its hash. */
+  readonly untracked?: ReadonlyMap<string, () => string>;
+  /** Why git has not answered, although there is a repository. */
+  readonly gitFailure?: string;
+}
 
 /** What a path of this machine is. `access` is an `accessText`. */
 export type PathFacts =
-  | {
+  | ({
       readonly is: "missing" | "empty directory" | "directory";
       readonly access?: string;
-      /** Of the directory for a new volume: git ignores all of its content. */
-      readonly isIgnored?: true;
-      /** Of a directory with tracked files, for a volume. */
-      readonly ignoredFolders?: readonly string[];
-    }
+    } & GitFacts)
   | { readonly is: "file"; readonly bytes: number; readonly isDatabase?: true }
   /** It cannot be sent, for example because it has a database or is too large. */
   | { readonly is: "local data"; readonly why: string };

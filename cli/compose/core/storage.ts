@@ -2,16 +2,9 @@ import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { isDatabaseDirectory } from "../../../src/model/service/database-servers.ts";
 import { isLocalFileSystem } from "../../../src/model/service/local-volumes.ts";
 import { DATA_LABEL } from "../../../src/model/service/options/data.ts";
-import { FILES_LABEL } from "../../../src/model/service/options/project-files.ts";
 import { CRON_LABEL } from "../../../src/model/service/options/schedule.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { scoped } from "../../../src/model/state/stack-names.ts";
-import {
-  ACCESS_LABEL,
-  DATA_PATHS_LABEL,
-  IGNORED_LABEL,
-  PATH_LABEL,
-} from "../../../src/model/volumes/file-traits.ts";
 import { isStep } from "../../compose-file/core/depends-on.ts";
 import { type Dict, dictOf, listOf, textOf } from "../../compose-file/core/dict.ts";
 import { composeError, quoted } from "../../compose-file/core/errors.ts";
@@ -25,6 +18,7 @@ import {
 import { cleanPath, isWithin, relativePath } from "../../compose-file/core/paths.ts";
 import { anonymousVolume } from "./names.ts";
 import type { Differ } from "./notes.ts";
+import { pathLabels } from "./path-labels.ts";
 import type { Project } from "./project.ts";
 import { mountTargets, type ProjectPath, type ProjectPaths } from "./project-paths.ts";
 import { hasReplicas, isJob, serviceOfContainer, withServices } from "./services.ts";
@@ -44,32 +38,6 @@ export interface StorageDeps {
 /** Begins the keys of generated volumes. Those of a file cannot have it. */
 const GENERATED = "/";
 
-/**
- * The labels stay as they are deployed unless something is new. So a checkout without git, or without the
- * owners that another one has set, changes nothing.
- */
-function labelsOf(path: ProjectPath, deps: StorageDeps): Readonly<Record<string, string>> {
-  const { is, source, subpath, deployed } = path;
-  const files = source === null ? null : deps.filesOf(source.name);
-  const labels: Record<string, string> = {
-    ...path.labels,
-    ...files?.labels,
-    ...(files && { [FILES_LABEL]: files.image }),
-  };
-  const old = deployed.find(one =>
-    is === "kept"
-      ? one.image === null && one.subpath === subpath
-      : one.image !== null && one.image === (files?.image ?? one.image),
-  )?.labels;
-  // COMPAT(0.3): its mounts have none of these labels.
-  const isNew = (key: string): boolean =>
-    old?.[PATH_LABEL] !== undefined && key in labels && labels[key] !== old[key];
-  // COMPAT(0.5): its mounts get the ignored folders only together with other files.
-  const keys = [ACCESS_LABEL, DATA_PATHS_LABEL, ...(old?.[IGNORED_LABEL] ? [IGNORED_LABEL] : [])];
-  const isHeld = is !== "kept" && files === null;
-  return old !== undefined && (isHeld || !keys.some(isNew)) ? old : labels;
-}
-
 function pathMount(path: ProjectPath, mount: ServiceVolume, deps: StorageDeps): ServiceVolume {
   const { target = "", read_only = false } = mount;
   const { is, source, subpath } = path;
@@ -81,7 +49,7 @@ function pathMount(path: ProjectPath, mount: ServiceVolume, deps: StorageDeps): 
       read_only: true,
     };
   const volume = {
-    labels: labelsOf(path, deps),
+    labels: pathLabels(path, source && deps.filesOf(source.name)),
     ...((is !== "kept" || subpath !== "") && { nocopy: true }),
     ...(subpath !== "" && { subpath }),
   };

@@ -55,6 +55,8 @@ export interface Translation {
     readonly volume: string;
     readonly why: string;
   }[];
+  /** Those that the selected services mount. */
+  readonly paths: readonly ProjectPath[];
   readonly notes: Notes;
 }
 
@@ -269,6 +271,7 @@ export function translate(
     localData: paths.flatMap(({ shown, volume, localData: why }) =>
       why === null || volume === null ? [] : [{ shown, volume, why }],
     ),
+    paths,
     notes: {
       paths: paths.map(({ shown, services, is, volume }) => ({ shown, services, is, volume })),
       data: dataNotes(stack, file),

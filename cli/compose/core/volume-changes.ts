@@ -41,11 +41,6 @@ export function fillChanges(
     ["removes", plan.removals.filter(path => sent.get(path)?.kind !== "directory").reverse(), ""],
     ["keeps", plan.stale, ", which the project no longer has, and git did not track"],
     ["keeps a container's version of", plan.kept, ""],
-    [
-      "leaves out",
-      plan.withheld,
-      ", because a directory that git ignores is data. For build output, mount it with :ro",
-    ],
   ];
   return lists.flatMap(([verb, paths, why]) =>
     paths.length === 0 ? [] : `${verb} ${namedPaths(paths)}${why}`,

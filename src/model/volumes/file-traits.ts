@@ -11,6 +11,11 @@ export const PATH_LABEL = "swarmd.files.path";
 export const DATA_PATHS_LABEL = "swarmd.files.data";
 /** The folders in the volume that git ignores, one on each line. */
 export const IGNORED_LABEL = "swarmd.files.ignored";
+/**
+ * The folders inside ignored ones that follow the project all the same. `.` is in the one release that
+ * turns a volume with data into one that follows.
+ */
+export const CODE_LABEL = "swarmd.files.code";
 /** `file` on the mount of a subpath that is data, and no directory. See also `isSeed`. */
 export const KIND_LABEL = "swarmd.files.kind";
 /** These two have a value for each entry of the image, in the order of their paths (`runsText`). */
@@ -82,11 +87,21 @@ export function traitsOf(labels: Labels, count: number): readonly FileTraits[] {
   }));
 }
 
-export function dataPathsLabel(paths: readonly string[]): Labels {
-  return paths.length === 0 ? {} : { [DATA_PATHS_LABEL]: paths.map(one => one || ".").join("\n") };
+/** A label that lists paths of a volume; none for an empty list. */
+export function pathsLabel(key: string, paths: readonly string[]): Labels {
+  return paths.length === 0 ? {} : { [key]: paths.map(one => one || ".").join("\n") };
 }
 
 /** Relative to the volume. The empty path is all of it. */
+export function pathsIn(labels: Labels, key: string): readonly string[] {
+  const lines = labels[key]?.split("\n").filter(Boolean) ?? [];
+  return lines.map(one => (one === "." ? "" : one));
+}
+
+export function dataPathsLabel(paths: readonly string[]): Labels {
+  return pathsLabel(DATA_PATHS_LABEL, paths);
+}
+
 export function dataPathsOf(labels: Labels): readonly string[] {
-  return labels[DATA_PATHS_LABEL]?.split("\n").map(one => (one === "." ? "" : one)) ?? [];
+  return pathsIn(labels, DATA_PATHS_LABEL);
 }

@@ -54,6 +54,8 @@ export interface FillTarget {
   readonly data: readonly string[];
   /** Git ignores these folders. They get untracked files only when they are created. */
   readonly ignored?: readonly string[] | undefined;
+  /** The folders inside those that get all their files. */
+  readonly code?: readonly string[] | undefined;
 }
 
 export interface FillPlan {
@@ -66,8 +68,6 @@ export interface FillPlan {
   readonly after: FillManifest;
   /** The project has another version of these, which the volume does not get. */
   readonly kept: readonly string[];
-  /** The same for the files of ignored folders. */
-  readonly withheld: readonly string[];
   /** Files that the project no longer has, and that stay. */
   readonly stale: readonly string[];
   /** Files that are replaced, and whose present version git may not have. Save these first. */
@@ -85,6 +85,10 @@ export function parentOf(path: string): string {
 /** Whether a relative path is `directory` or lies below it. */
 export function isAtOrBelow(directory: string, path: string): boolean {
   return directory === "" || path === directory || path.startsWith(`${directory}/`);
+}
+
+export function isInAny(directories: readonly string[], path: string): boolean {
+  return directories.some(one => isAtOrBelow(one, path));
 }
 
 /** The database to which a file with this name would be applied; null if it is not a journal. */
@@ -133,7 +137,7 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
   const recorded =
     manifest.image === CHECKED_OUT ? trackedPart(present, target.tree) : manifest.sent;
   const sent = sentSoFar({ ...manifest, sent: recorded, data }, present);
-  const { wanted, withheld } = withSeeds(target, { sent, pending: manifest.pending }, present);
+  const wanted = withSeeds(target, { sent, pending: manifest.pending }, present);
   // A container's changes of a database may be in the journal only.
   const inUse = new Set([...present.keys()].map(databaseOfJournal));
   const isUntouched = (path: string): boolean =>
@@ -144,7 +148,9 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
     return isLeft && isUntouched(path) && (sent.get(path)?.isTracked === true || isClutter(path));
   });
   const next = new Map(
-    [...sent].filter(([path]) => !removals.has(path) && (wanted.has(path) || isUntouched(path))),
+    [...sent].filter(
+      ([path]) => !removals.has(path) && (target.tree.has(path) || isUntouched(path)),
+    ),
   );
   const writes = new Map<string, FileEntry>();
   const kept: string[] = [];
@@ -182,7 +188,6 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
     writes,
     after: { image, sent: next, pending: new Map(), data, differences },
     kept,
-    withheld,
     stale,
     untracked: [...writes].flatMap(([path, entry]) => {
       const old = sent.get(path);
@@ -191,30 +196,47 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
   };
 }
 
+/**
+ * Whether an ignored folder has got these untracked entries as ordinary files, and so continues to.
+ * COMPAT(0.5): it has sent such folders each time, and projects deploy build output that way.
+ */
+export function hasAlwaysFollowed(sent: readonly FileEntry[]): boolean {
+  return sent.some(one => one.kind === "file") && !sent.some(one => one.isSeed);
+}
+
 /** The target's tree, without the untracked content of the ignored folders that the volume has. */
 function withSeeds(
-  { tree, ignored = [] }: FillTarget,
+  { tree, ignored = [], code = [] }: FillTarget,
   { sent, pending }: Pick<FillManifest, "sent" | "pending">,
   present: FileTree,
-): { readonly wanted: FileTree; readonly withheld: readonly string[] } {
+): FileTree {
   const wanted = new Map(tree);
-  const withheld: string[] = [];
   for (const folder of ignored) {
     const isContent = ([path, entry]: readonly [string, FileEntry | null]): boolean =>
-      isAtOrBelow(folder, path) && !entry?.isTracked && !tree.get(path)?.isTracked;
-    const earlier = [...sent].filter(isContent).map(([, entry]) => entry);
-    // COMPAT(0.5): it has sent such folders each time, and projects deploy build output that way.
-    if (earlier.some(one => one.kind === "file") && !earlier.some(one => one.isSeed)) continue;
-    const isFirst =
-      !present.has(folder) || [...pending].some(one => isContent(one) && one[1]?.isSeed);
+      isAtOrBelow(folder, path) &&
+      !entry?.isTracked &&
+      !tree.get(path)?.isTracked &&
+      !isInAny(code, path);
+    if (hasAlwaysFollowed([...sent].filter(isContent).map(([, entry]) => entry))) continue;
+    const exists = folder === "" ? present.size > 0 : present.has(folder);
+    const isFirst = !exists || [...pending].some(one => isContent(one) && one[1]?.isSeed);
     for (const [path, entry] of [...tree].filter(isContent)) {
       if (isFirst) wanted.set(path, { ...entry, isSeed: true });
-      else wanted.delete(path);
-      const isNews = entry.kind !== "directory" && !isSameContent(entry, sent.get(path));
-      if (isNews && !isFirst) withheld.push(path);
+      else if (!code.some(one => isAtOrBelow(path, one))) wanted.delete(path);
     }
   }
-  return { wanted, withheld };
+  return wanted;
+}
+
+/** The manifest with which a volume of data begins to get the files of these folders. */
+export function openedFor(code: readonly string[], manifest: FillManifest): FillManifest {
+  const isOpened = manifest.image === SEEDED ? code.length > 0 : code.includes("");
+  if (!isOpened || !manifest.data.includes("")) return manifest;
+  const sent = [...manifest.sent].map(([path, entry]): [string, FileEntry] => [
+    path,
+    isInAny(code, path) ? entry : { ...entry, isSeed: true },
+  ]);
+  return { ...manifest, image: "", sent: new Map(sent), data: manifest.data.filter(Boolean) };
 }
 
 /** Of a checkout, the entries that git tracks are the project's. All others count as a container's. */

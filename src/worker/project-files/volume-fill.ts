@@ -7,16 +7,19 @@ import {
   ACCESS_LABEL,
   type Access,
   accessOf,
+  CODE_LABEL,
   DATA_PATHS_LABEL,
   dataPathsOf,
   IGNORED_LABEL,
   isSeed,
+  pathsIn,
   traitsOf,
 } from "../../model/volumes/file-traits.ts";
 import {
   type FillManifest,
   type FillPlan,
   NO_MANIFEST,
+  openedFor,
   parentOf,
   planFill,
   SEEDED,
@@ -104,7 +107,7 @@ export function fillVolume(dir: string, files: Filling, keep: KeepFiles | null):
     for (let plans = 0; ; plans += 1) {
       const manifest = await manifestFor(root, files);
       if (manifest.data.includes("")) return;
-      if (isSeed(files.labels) && manifest.image !== "")
+      if (isSeed(files.labels) && manifest.image === versionOf(files))
         return saveManifest(root, { ...manifest, image: SEEDED, data: [""] });
       if (manifest.image === versionOf(files)) return;
       if (plans === PLANS_MAX) {
@@ -121,14 +124,15 @@ export function fillVolume(dir: string, files: Filling, keep: KeepFiles | null):
 /** The same image with other owners or other data is another version. */
 function versionOf({ image, labels }: Filling): string {
   const traits = [ACCESS_LABEL, DATA_PATHS_LABEL].map(key => labels[key] ?? "");
-  if (labels[IGNORED_LABEL]) traits.push(labels[IGNORED_LABEL]);
+  for (const key of [IGNORED_LABEL, CODE_LABEL]) if (labels[key]) traits.push(labels[key]);
   return traits.some(Boolean) ? `${image} ${hashOf(JSON.stringify(traits))}` : image;
 }
 
-async function manifestFor(root: Directory, { isFile }: Filling): Promise<FillManifest> {
+async function manifestFor(root: Directory, { isFile, labels }: Filling): Promise<FillManifest> {
   // No container can remove a file that is a mount, and none can start without it.
   const isMissing = isFile && (await root.stat(SINGLE_FILE)) === null;
-  return isMissing && (await isEmpty(root)) ? NO_MANIFEST : manifestOf(root);
+  if (isMissing && (await isEmpty(root))) return NO_MANIFEST;
+  return openedFor(pathsIn(labels, CODE_LABEL), await manifestOf(root));
 }
 
 async function newFill(root: Directory, manifest: FillManifest, files: Filling): Promise<Fill> {
@@ -144,9 +148,15 @@ async function newFill(root: Directory, manifest: FillManifest, files: Filling):
       .map(([path, entry]) => [path || SINGLE_FILE, entry]),
   );
   const data = dataPathsOf(labels).map(path => (isFile ? SINGLE_FILE : path));
-  const ignored = labels[IGNORED_LABEL]?.split("\n").filter(Boolean);
+  const [ignored, code] = [IGNORED_LABEL, CODE_LABEL].map(key => pathsIn(labels, key));
   const scan = await scanVolume(root, [manifest.sent, manifest.pending, tree]);
-  const plan = planFill(manifest, scan.tree, { image: versionOf(files), tree, data, ignored });
+  const plan = planFill(manifest, scan.tree, {
+    image: versionOf(files),
+    tree,
+    data,
+    ignored,
+    code,
+  });
   return { root, files, scan, plan, own, temporary: await temporaryOf(root) };
 }
 

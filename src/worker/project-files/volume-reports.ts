@@ -35,7 +35,12 @@ export class VolumeReports {
     const none = { content: [], total: 0 };
     if (volume === null) return { ...none, facts: null };
     const [dir, { Labels }] = [await dataFolderOf(volume), volume];
-    const data: PathVolumeFacts = { path: Labels?.[PATH_LABEL] ?? "", holds: "data", data: [] };
+    const data: PathVolumeFacts = {
+      path: Labels?.[PATH_LABEL] ?? "",
+      holds: "data",
+      data: [],
+      knowsCode: true,
+    };
     if (obstacleOf(volume) !== "") return { ...none, facts: data };
     const read = async (root: Directory): Promise<PathVolumeAnswer> => {
       const manifest = await storedManifest(root);

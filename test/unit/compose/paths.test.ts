@@ -309,37 +309,6 @@ t.test("the plan names what happens in a volume", async t => {
   ]);
 });
 
-t.test("a folder that git ignores is data after its first fill", async t => {
-  for (const rule of ["uploads", "uploads/*\n!.gitkeep"]) {
-    const { host, checkout, up } = await aHost(t);
-    const clone = (files: Files) =>
-      track(checkout(["./uploads:/u"], { ".gitignore": rule, ...files }), ".");
-    await up(clone({ "uploads/logo": "production", "uploads/.gitkeep": "" }));
-    const laptop = clone({ "uploads/logo": "test", "uploads/cat": "test" });
-    for (const other of [laptop, clone({})]) t.same(await host.specsOf(other), host.deployed);
-    host.deployed = [];
-    t.same((await up(laptop)).seen(), { "/u/logo": "production", "/u/.gitkeep": "" }, "after down");
-  }
-});
-
-t.test(
-  "ignored build output is sent again with :ro, unless a container has written there",
-  async t => {
-    for (const isWritten of [false, true]) {
-      const { checkout, up } = await aHost(t);
-      const build = (mode: string, text: string) =>
-        track(checkout([`./dist:/d:${mode}`], { ".gitignore": "dist", "dist/app": text }), ".");
-      const { at } = await up(build("rw", "1"));
-      if (isWritten) writeFileSync(at("/d/upload"), "u");
-      for (const text of ["2", "3"])
-        t.same(
-          (await up(build("ro", text))).seen(),
-          isWritten ? { "/d/app": "1", "/d/upload": "u" } : { "/d/app": text },
-        );
-    }
-  },
-);
-
 t.test(
   "a volume that follows gets ignored files, and the untracked ones that it loses are saved",
   async t => {
@@ -365,41 +334,6 @@ t.test("a later mount of a subfolder does not bring the old files back", async t
   await up(checkout(["./site:/s"], files("1")));
   const { seen } = await up(checkout(["./site:/s", "./site/css:/t:ro"], files("2")));
   t.same(seen(), { "/s/index": "2", "/s/css/all": "2", "/t/all": "2" });
-});
-
-const IGNORED = "/site/uploads/*\n!.gitkeep\nvendor";
-
-t.test("an ignored folder beside tracked files is data, unless it has dependencies", async t => {
-  for (const placeholder of [{}, { "site/uploads/.gitkeep": "" }]) {
-    const { checkout, up } = await aHost(t);
-    const clone = (text: string, files: Files) => {
-      const code = { ".gitignore": IGNORED, "site/index": text, "site/vendor/lib": text };
-      return track(checkout(["./site:/s"], { ...code, ...placeholder, ...files }), ".");
-    };
-    await up(clone("1", { "site/uploads/logo": "production" }));
-    await up(clone("of CI", {}));
-    const laptop = clone("3", { "site/uploads/logo": "test", "site/uploads/new/cat": "test" });
-    const { "/s/uploads/.gitkeep": _, ...seen } = (await up(laptop)).seen();
-    t.same(seen, { "/s/index": "3", "/s/vendor/lib": "3", "/s/uploads/logo": "production" });
-  }
-});
-
-t.test("an ignored folder follows if it did before, or once it is mounted with :ro", async t => {
-  const cases = [
-    ["", []],
-    ["css", ["./site/css:/s/css:ro"]],
-  ] as const;
-  for (const [firstRule, mounts] of cases) {
-    const { checkout, up } = await aHost(t);
-    const clone = (text: string, rule: string, more: readonly string[] = []) => {
-      const files = { ".gitignore": rule, "site/index": "", "site/css/all": text };
-      return track(checkout(["./site:/s", ...more], files), "site/index");
-    };
-    await up(clone("1", firstRule));
-    await up(clone("2", "css"));
-    for (const text of ["2", "3"])
-      t.equal((await up(clone(text, "css", mounts))).seen()["/s/css/all"], text);
-  }
 });
 
 t.test("the files of the Finder and of Windows change nothing", async t => {

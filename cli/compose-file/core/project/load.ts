@@ -40,13 +40,16 @@ function checkLaterKeys(resolved: Dict, faults: Faults): void {
     }
   }
   const { "x-swarmd": own = {} } = resolved;
-  const { data = [], ...others } = dictOf(own);
-  const [unknown] = Object.keys(others);
-  const isPaths = Array.isArray(data) && listOf(data).every(one => typeof one === "string");
-  if (!isDict(own) || !isPaths || unknown !== undefined) {
+  const isPaths = (value: unknown): boolean =>
+    Array.isArray(value) && listOf(value).every(one => typeof one === "string");
+  const [wrongKey] =
+    Object.entries(dictOf(own)).find(
+      ([key, value]) => !["data", "code"].includes(key) || !isPaths(value),
+    ) ?? [];
+  if (!isDict(own) || wrongKey !== undefined) {
     faults.add(
-      ["x-swarmd", unknown ?? "data"],
-      "x-swarmd must be a mapping with only data, a list of paths",
+      ["x-swarmd", wrongKey ?? "data"],
+      "x-swarmd must be a mapping with only data and code, which are lists of paths",
     );
   }
 }

@@ -163,7 +163,7 @@ const SECTIONS: Converters = {
   volumes: each(volume),
   secrets: FILE_OBJECTS,
   configs: FILE_OBJECTS,
-  "x-swarmd": struct({ data: list(path) }),
+  "x-swarmd": struct({ data: list(path), code: list(path) }),
 };
 
 export function withLongForms(file: Dict, absolute: Absolute, faults: Faults): Dict {

@@ -1,0 +1,54 @@
+import { FILES_LABEL } from "../../../src/model/service/options/project-files.ts";
+import {
+  ACCESS_LABEL,
+  CODE_LABEL,
+  DATA_PATHS_LABEL,
+  IGNORED_LABEL,
+  PATH_LABEL,
+  pathsIn,
+} from "../../../src/model/volumes/file-traits.ts";
+import { isInAny } from "../../../src/model/volumes/fill-plan.ts";
+import type { ProjectPath } from "./project-paths.ts";
+import type { ReadyImage } from "./sources.ts";
+
+type Labels = Readonly<Record<string, string>>;
+
+/**
+ * The labels stay as they are deployed unless something is new. So a checkout without git, or without the
+ * owners that another one has set, changes nothing.
+ */
+export function pathLabels(
+  path: ProjectPath,
+  files: Pick<ReadyImage, "image" | "labels"> | null,
+): Labels {
+  const { is, subpath, deployed } = path;
+  const labels: Record<string, string> = {
+    ...path.labels,
+    ...files?.labels,
+    ...(files && { [FILES_LABEL]: files.image }),
+  };
+  const old = deployed.find(one =>
+    is === "kept"
+      ? one.image === null && one.subpath === subpath
+      : one.image !== null && one.image === (files?.image ?? one.image),
+  )?.labels;
+  // COMPAT(0.3): its mounts have none of these labels.
+  const isNew = (key: string): boolean =>
+    old?.[PATH_LABEL] !== undefined && key in labels && labels[key] !== old[key];
+  if (old === undefined) return labels;
+  const isHeld = is !== "kept" && files === null;
+  // COMPAT(0.5): its mounts get the ignored folders only together with other files.
+  const hasNews = [ACCESS_LABEL, DATA_PATHS_LABEL].some(isNew) || releasesFiles(path, old, labels);
+  return isHeld || !hasNews ? old : labels;
+}
+
+/** Whether the new labels let the volume have a file that the old ones withhold. */
+function releasesFiles({ ignored }: ProjectPath, old: Labels, labels: Labels): boolean {
+  const [was, is] = [withholds(old), withholds(labels)];
+  return [...(ignored?.untracked.keys() ?? [])].some(path => was(path) && !is(path));
+}
+
+function withholds(labels: Labels): (path: string) => boolean {
+  const [folders, code] = [pathsIn(labels, IGNORED_LABEL), pathsIn(labels, CODE_LABEL)];
+  return path => isInAny(folders, path) && !isInAny(code, path);
+}

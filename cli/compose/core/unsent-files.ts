@@ -1,0 +1,151 @@
+import type { PathState } from "../../../src/model/node/path-volumes.ts";
+import { hasAlwaysFollowed, isInAny, namedPaths } from "../../../src/model/volumes/fill-plan.ts";
+import { composeError } from "../../compose-file/core/errors.ts";
+import { isWithin, relativePath } from "../../compose-file/core/paths.ts";
+import { differingFiles, type IgnoredContent } from "./ignored-folders.ts";
+import {
+  factsOf,
+  isOccupied,
+  isWritten,
+  type KnownVolume,
+  type PathMemory,
+  statesBelow,
+} from "./path-memory.ts";
+import type { ProjectPath } from "./project-paths.ts";
+import type { ReadyImages } from "./sources.ts";
+
+/** Finds the files that services would not see, so that no deployment leaves them out in silence. */
+
+/** An ignored directory with files that its volume does not get. */
+interface Unsent {
+  readonly shown: string;
+  readonly files: readonly string[];
+  /** Null if nothing shows that it is data. */
+  readonly why: string | null;
+}
+
+/** The volumes whose content `checkUnsent` needs. */
+export function volumesToCompare(paths: readonly ProjectPath[]): readonly string[] {
+  return paths.flatMap(({ volume, ignored }) => (ignored?.folders.length ? (volume ?? []) : []));
+}
+
+/** Returns warnings. Throws if only the user can tell whether a directory is data or code. */
+export function checkUnsent(
+  paths: readonly ProjectPath[],
+  { volumes }: PathMemory,
+  ready: ReadyImages,
+): readonly string[] {
+  const unsent = paths.flatMap(path => {
+    // A subfolder that follows shares the source of its volume.
+    if (path.source !== null && paths.find(one => one.source === path.source) !== path) return [];
+    refuseWithoutGit(path, ready);
+    const [{ ignored }, volume] = [path, volumes.get(path.volume ?? "")];
+    if (ignored === undefined || volume?.view === undefined) return [];
+    refuseOldHost(path, ignored, volume);
+    return ignored.folders.flatMap(folder => unsentIn(folder, path, ignored, volume) ?? []);
+  });
+  refuseUndecided(unsent.filter(({ why }) => why === null));
+  return [
+    ...unsent.map(({ shown, files, why }) => `${shown}: not sent: ${namedPaths(files)}. ${why}`),
+    ...paths.flatMap(({ shown, unreadable }) =>
+      unreadable === undefined
+        ? []
+        : `${shown}: not sent, because ${unreadable}. If it is data, list it in x-swarmd.data`,
+    ),
+    ...coveredFiles(paths, volumes),
+  ];
+}
+
+function unsentIn(
+  folder: string,
+  path: ProjectPath,
+  ignored: IgnoredContent,
+  volume: KnownVolume,
+): Unsent | null {
+  const top = path.source?.shown ?? path.shown;
+  const shown = folder === "" ? top : `${top.replace(/\/$/, "")}/${folder}`;
+  const isDataPart = path.subpath !== "" && path.source === null;
+  const following = path.source?.fills?.code ?? [];
+  const states = isDataPart ? null : statesBelow(volume, folder);
+  const files = differingFiles(ignored, [folder], states ?? [])
+    .filter(one => !isInAny(following, one))
+    .map(one => (folder === "" ? one : one.slice(folder.length + 1)));
+  if (files.length === 0) return null;
+  const found = (why: string | null): Unsent => ({ shown, files, why });
+  if (isDataPart)
+    return found(`It is data in volume ${path.volume}. To confirm that, list it in x-swarmd.data`);
+  const advice =
+    "To confirm that, list it in x-swarmd.data. To send the files, list it in x-swarmd.code";
+  const holds = factsOf(volume)?.holds;
+  if (states === null || holds === undefined)
+    return found(
+      `It cannot be compared with its volume, and counts as data if it exists there. ${advice}`,
+    );
+  const others = [...ignored.code, ...(path.source?.fills?.data ?? [])];
+  const own = states.filter(one => !isInAny(others, one.path));
+  if (holds === "files" && (states.length === 0 || hasAlwaysFollowed(untrackedOf(own))))
+    return null;
+  const isData = own.some(isWritten) || (holds === "data" && states.length === 0);
+  return found(isData ? `It is data, because it has files of containers. ${advice}` : null);
+}
+
+function untrackedOf(states: readonly PathState[]): readonly NonNullable<PathState["sent"]>[] {
+  return states.flatMap(({ sent }) => (sent === undefined || sent.isTracked ? [] : sent));
+}
+
+function refuseUndecided(undecided: readonly Unsent[]): void {
+  if (undecided.length === 0) return;
+  const list = undecided.map(({ shown }) => JSON.stringify(shown)).join(", ");
+  const lines = [
+    "git ignores these directories, and their files differ from the deployed ones:",
+    ...undecided.map(({ shown, files }) => `  ${shown}: ${namedPaths(files)}`),
+    "Nothing was changed. Say in the compose file what each of them is:",
+    `  code, which each deployment sends:  x-swarmd: {code: [${list}]}`,
+    `  data, which no deployment touches:  x-swarmd: {data: [${list}]}`,
+  ];
+  throw composeError(lines.join("\n"));
+}
+
+/** Files that are deployed already need no answer. */
+function refuseWithoutGit({ shown, source, gitFailure }: ProjectPath, ready: ReadyImages): void {
+  if (gitFailure === undefined || source === null) return;
+  if (source.fills?.deployed.includes(ready.get(source.name)?.image ?? "")) return;
+  throw composeError(
+    `cannot tell code from data in ${shown}, because git has failed: ${gitFailure}\n` +
+      "Nothing was changed. Make git work in this directory, or list the path in x-swarmd.code " +
+      "and its directories with data in x-swarmd.data",
+  );
+}
+
+/** COMPAT(0.6): its nodes would keep the old code. */
+function refuseOldHost(path: ProjectPath, ignored: IgnoredContent, volume: KnownVolume): void {
+  const [facts, content] = [factsOf(volume), volume.view?.content ?? []];
+  if (facts === null || facts.knowsCode || facts.holds === "nothing") return;
+  const files = differingFiles(ignored, path.source?.fills?.code ?? [], content);
+  if (files.length === 0) return;
+  throw composeError(
+    `${path.shown} cannot get ${namedPaths(files)}, because swarmd 0.6 treats such files as data. ` +
+      `Upgrade ${volume.view?.host} and the managers first`,
+  );
+}
+
+/** After a rollback, both the volume of a path and the one above it may have got files for it. */
+function coveredFiles(
+  paths: readonly ProjectPath[],
+  volumes: PathMemory["volumes"],
+): readonly string[] {
+  const homes = paths.filter(({ volume, subpath }) => volume !== null && subpath === "");
+  return homes.flatMap(outer => {
+    const known = volumes.get(outer.volume ?? "");
+    return homes
+      .filter(
+        ({ path }) =>
+          known && isWithin(outer.path, path) && isOccupied(known, relativePath(outer.path, path)),
+      )
+      .map(
+        ({ shown }) =>
+          `the volume of ${shown} covers files that containers have written there through ${outer.shown}. ` +
+          `To get them: swarmd volume export ${outer.volume}`,
+      );
+  });
+}
