@@ -33,9 +33,9 @@ interface Reason {
   readonly isInVain: boolean;
 }
 
-function reasonsToWait(view: StateView, { spec }: Service, nowMs: number): readonly Reason[] {
-  return readService(spec).startsAfter.flatMap(
-    dependency => reasonToWait(view, spec, dependency, nowMs) ?? [],
+function reasonsToWait(view: StateView, service: Service, nowMs: number): readonly Reason[] {
+  return readService(service.spec).startsAfter.flatMap(
+    dependency => reasonToWait(view, service, dependency, nowMs) ?? [],
   );
 }
 
@@ -47,7 +47,7 @@ const WANTED: Readonly<Record<Dependency["condition"], string>> = {
 
 function reasonToWait(
   view: StateView,
-  spec: Service["spec"],
+  { spec, startWait }: Service,
   { name, condition, optional }: Dependency,
   nowMs: number,
 ): Reason | null {
@@ -66,9 +66,22 @@ function reasonToWait(
     return { text: `${shown} ${WANTED[condition]}`, isInVain: false };
   if (isIdle(service) || meets(view, service, condition, nowMs)) return null;
   const failure = failureOf(view, service, nowMs);
-  if (failure !== null && optional) return null;
+  if (optional && (failure !== null || hasFailedToStart(view, service, startWait?.sinceMs ?? 0)))
+    return null;
   const text = `${shown} ${WANTED[condition]}${failure === null ? "" : `, but ${failure}`}`;
   return { text, isInVain: failure !== null };
+}
+
+/** docker compose gives an optional dependency one attempt, even if it is restarted without end. */
+function hasFailedToStart(view: StateView, service: Service, sinceMs: number): boolean {
+  const { isCompose, isJob } = readService(service.spec);
+  if (!isCompose || isJob) return false;
+  const check = new DirtyCheck(view, service);
+  const hasFailed = ({ status, desiredState, endedAtMs }: Task): boolean =>
+    ["failed", "rejected", "complete"].includes(status.state)
+      ? endedAtMs >= sinceMs
+      : isWanted(desiredState) && status.health !== undefined;
+  return view.tasksOfService(service.id).some(task => hasFailed(task) && !check.isDirty(task));
 }
 
 /** A database that a restore has stopped starts again, so its migration keeps waiting. */
