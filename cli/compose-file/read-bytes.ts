@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { composeError } from "./core/errors.ts";
 
 /** Go's texts for errors of the system. */
@@ -19,4 +19,8 @@ export function readBytes(path: string, shown = path): Buffer {
     if (code === "EISDIR") throw composeError(`read ${shown}: is a directory`);
     throw composeError(`open ${shown}: ${WHY[code] ?? message}`);
   }
+}
+
+export function isExecutable(path: string): boolean {
+  return ((statSync(path, { throwIfNoEntry: false })?.mode ?? 0) & 0o111) !== 0;
 }

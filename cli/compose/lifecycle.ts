@@ -30,6 +30,7 @@ import {
   shortNames,
   tellLeftOut,
 } from "./selection.ts";
+import { refuseUnkeptVolumes } from "./unkept-volumes.ts";
 import { warnOfUnsentFiles } from "./unsent-files.ts";
 
 /** The commands that stop and start the services of a project. None of them makes a release. */
@@ -103,20 +104,31 @@ export async function stop(
   const { stack, chosen } = deployed;
   const specs = withoutCompanions(chosen);
   refuseCompanions(stack, specs, "stop");
+  await refuseUnkeptVolumes(context, stack, chosen);
   // A migration must not lose its database.
   await waitForJobs(context, stack, flags);
   const schedules = await activeSchedules(context, specs);
   await changeInOrder(context, stack, schedules, { verb: "Suspending", edit: stopped });
-  for (const stage of inStages(specs.filter(runsAlways)).toReversed()) {
-    await changeInOrder(context, stack, stage, { verb: "Stopping", edit: stopped });
-    await untilStopped(context, stack, namesOf(stage), flags);
-  }
+  await stopInOrder(context, stack, specs.filter(runsAlways), flags);
   tellLeftOut(context, deployed, "stop");
   const lost = downLines(stack, await placedTasks(context, stack, namesOf(chosen)));
   if (lost.length > 0)
     throw new CliError(
       `${lost.join("\n")}\nThese may still run. They stop when their host returns`,
     );
+}
+
+/** Services that depend on others stop first. */
+export async function stopInOrder(
+  context: CliContext,
+  stack: string,
+  specs: readonly NamedSpec[],
+  flags: WaitFlags,
+): Promise<void> {
+  for (const stage of inStages(specs).toReversed()) {
+    await changeInOrder(context, stack, stage, { verb: "Stopping", edit: stopped });
+    await untilStopped(context, stack, namesOf(stage), flags);
+  }
 }
 
 /** A schedule that a user has suspended is left alone, because `start` would resume it. */
@@ -245,6 +257,7 @@ export async function restart(
   const [first] = chosen;
   if (specs.length === 0 && first !== undefined && isNamed)
     throw new CliError(`${names[0]} runs on a schedule: swarmd cron run ${first.Name}`);
+  await refuseUnkeptVolumes(context, stack, specs);
   await waitForJobs(context, stack, flags);
   const before = await reportsBefore(context, { stack });
   const edit = (spec: NamedSpec): NamedSpec => (isStopped(spec) ? started(spec) : restarted(spec));

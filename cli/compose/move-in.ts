@@ -1,8 +1,11 @@
 import { randomBytes } from "node:crypto";
 import type { DeployOutcome, OldDirectory } from "../../src/model/answers/stack-views.ts";
+import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { follow, Pending, type Wait, type WaitFlags } from "../follow.ts";
+import { type JobWaitFlags, waitForJobs } from "../releases/job-wait.ts";
+import { stopInOrder } from "./lifecycle.ts";
 
 /** Takes over the directories in which `docker compose` has a project's data. Their hosts copy them. */
 
@@ -31,6 +34,28 @@ export async function copyDirectories(
     });
     if (isLast) await untilInstalled(context, id, { afterwards, timeout });
   }
+}
+
+/**
+ * COMPAT(0.6): stops the services whose anonymous volumes are copied. A first copy shortens the outage, and
+ * shows before it that the user has the right and the host has the room.
+ */
+export async function stopWriters(
+  context: CliContext,
+  { stack, deployed }: { readonly stack: string; readonly deployed: readonly NamedSpec[] },
+  directories: readonly OldDirectory[],
+  flags: JobWaitFlags,
+): Promise<void> {
+  const writers = deployed.filter(({ Name }) =>
+    directories.some(({ service }) => service === Name),
+  );
+  if (writers.length === 0) return;
+  await copyDirectories(context, directories, { ...flags, isLast: false });
+  await waitForJobs(context, stack, flags);
+  context.warn(
+    "The services stop for the last copy. If this command fails, repeat it: only up starts them with their data",
+  );
+  await stopInOrder(context, stack, writers, flags);
 }
 
 /** Waits for the move that makes a copy the data of its volume. */

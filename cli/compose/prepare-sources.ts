@@ -6,6 +6,7 @@ import {
   volumesOf,
 } from "../../src/images/content.ts";
 import { platformsOf } from "../../src/model/api/raw-spec.ts";
+import { isToolImage } from "../../src/model/service/database-servers.ts";
 import { isClusterImage } from "../../src/model/service/options/cluster-image.ts";
 import { BUILD_TAG, isProjectImage } from "../../src/model/service/options/project-files.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
@@ -223,8 +224,7 @@ class Preparation {
 
   async #lookUp(source: ImageSource): Promise<Prepared> {
     const { name } = source;
-    if (source.pull === "never")
-      return { source: name, ready: { image: name, platforms: [], volumes: [] }, lines: [] };
+    if (source.pull === "never") return this.#withoutPull(source);
     const held = this.#heldOf(source);
     const isSent = held !== null && isClusterImage(held.image);
     const isPinned = held !== null && !isSent && held.image.includes("@");
@@ -251,6 +251,29 @@ class Preparation {
       );
     }
     return this.#withoutRegistry(source, { ready, reason, last }, isSent ? held : null);
+  }
+
+  async #withoutPull(source: ImageSource): Promise<Prepared> {
+    const { name } = source;
+    const held = this.#heldOf(source);
+    const isSent = held !== null && isClusterImage(held.image);
+    const isAsNamed = held?.image === name;
+    if (held !== null && (this.#options.keepsImages || !(isSent || isAsNamed)))
+      return { source: name, ready: held, lines: [] };
+    const found = await this.#resolve(name, await this.#options.authOf(name), true);
+    // COMPAT(0.6): it deployed each such image by its name. A digest would restart the services.
+    const ready = isAsNamed
+      ? { ...held, volumes: found.ready?.volumes ?? held.volumes }
+      : found.ready;
+    if (ready === null || isClusterImage(ready.image) || isSent)
+      return this.#withoutRegistry(
+        source,
+        { ...found, ready: ready?.image === name ? null : ready },
+        isSent ? held : null,
+      );
+    if (ready.image.includes("@")) return { source: name, ready, lines: [] };
+    const text = `each host runs its own ${name}. After you load a newer one: swarmd compose restart`;
+    return this.#described(source, ready, text);
   }
 
   /** `sent` is the image that the services have got from somebody's Docker. */
@@ -285,9 +308,13 @@ class Preparation {
       typeof local === "string"
         ? "does not have it"
         : `has it only for ${local.found.Architecture}`;
+    const remedy =
+      source.pull === "never"
+        ? "load the image here or on the manager"
+        : "use docker login if the image is private";
     throw new CliError(
       `image ${name} of ${this.#shown(source)} is not available: ${reason}\n` +
-        `This machine's Docker ${here}. Check the name, or use docker login if the image is private`,
+        `This machine's Docker ${here}. Check the name, or ${remedy}`,
     );
   }
 
@@ -336,7 +363,12 @@ class Preparation {
       await sendImage(this.#context, name, { env, found }, inUse);
       return this.#arrived(image, name, checkSame);
     };
-    const ready = { image, platforms, volumes: volumesOf(found) };
+    const ready = {
+      image,
+      platforms,
+      volumes: volumesOf(found),
+      ...(isToolImage(found.Config) && { isTool: true }),
+    };
     return {
       ...this.#described(source, ready, `${origin}, send up to ${formatBytes(found.Size)}`),
       send,
@@ -391,8 +423,16 @@ class Preparation {
     return all.find(held => held?.name === name && held.pulled !== undefined)?.pulled;
   }
 
-  async #resolve(Image: string, auth: string | null = null): Promise<Resolution> {
-    const input = { body: { Image }, headers: authHeader(auth), signal: this.#signal };
+  async #resolve(
+    Image: string,
+    auth: string | null = null,
+    SkipsRegistry = false,
+  ): Promise<Resolution> {
+    const input = {
+      body: { Image, SkipsRegistry },
+      headers: authHeader(auth),
+      signal: this.#signal,
+    };
     const {
       Found,
       Reason,
@@ -400,7 +440,12 @@ class Preparation {
       Last = [],
     } = await this.#context.client().own("POST /swarmd/v1/images/resolve", input);
     const readyOf = (one: typeof Found): ReadyImage | null =>
-      one && { image: one.Image, platforms: one.Platforms, volumes: one.Volumes };
+      one && {
+        image: one.Image,
+        platforms: one.Platforms,
+        volumes: one.Volumes,
+        ...(one.IsTool && { isTool: true }),
+      };
     const last = new Map(Last.map(one => [one.Service, readyOf(one.Found)]));
     return {
       ready: readyOf(Found),

@@ -1,16 +1,18 @@
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import { imageVolumesOf } from "../../src/model/service/image-volumes.ts";
 import { isClusterImage } from "../../src/model/service/options/cluster-image.ts";
-import { IMAGE_VOLUMES_LABEL, PULLED_LABEL } from "../../src/model/service/options/compose.ts";
+import { PULLED_LABEL } from "../../src/model/service/options/compose.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { repositoryOf } from "../../src/model/text/reference.ts";
 import { SINGLE_FILE } from "../../src/model/volumes/fill-plan.ts";
 import { IMAGE_LABEL, taggedImage } from "../compose-file/core/names.ts";
-import { readBytes } from "../compose-file/read-bytes.ts";
+import { isExecutable, readBytes } from "../compose-file/read-bytes.ts";
 import type { CliContext } from "../context.ts";
 import { registryAuth } from "../stack/requests/registry-auth.ts";
+import { withImageVolumes } from "./core/image-volumes.ts";
 import type { Project } from "./core/project.ts";
-import type { ImageSource, ReadyImages, Sources } from "./core/sources.ts";
+import type { ImageSource, ReadyImages } from "./core/sources.ts";
 import { sourcesOf, type Translation, translate } from "./core/translate.ts";
 import { checkUnsent, volumesToCompare } from "./core/unsent-files.ts";
 import { fillChanges } from "./core/volume-changes.ts";
@@ -42,19 +44,23 @@ export interface PreparedProject {
 /** Builds and packs what a project needs, and changes nothing. `deployed` are its present services. */
 export async function prepare(
   context: CliContext,
-  project: Project,
+  opened: Project,
   deployed: readonly ServiceSpec[],
   flags: PrepareFlags,
 ): Promise<PreparedProject> {
+  const held = new Map(deployed.flatMap(heldImage));
+  const deployedImages = new Map([...held].map(([service, { name }]) => [service, name]));
+  const project = { ...opened, deployedImages };
   const inspect = cachedInspector(project.directory);
   const volumes = new PathVolumes(context, project);
   const memory = { ...(await volumes.memory(deployed)), keepsFiles: flags.keepsFiles === true };
   const sources = sourcesOf(project, inspect, flags.pull, memory);
   const translated = (ready: ReadyImages): Translation =>
     withImageVolumes(
-      translate(project, inspect, ready, { bytes: readBytes }, memory),
+      translate(project, inspect, ready, { bytes: readBytes, isExecutable }, memory),
       sources,
       ready,
+      deployed,
     );
   // Faults of the file need not wait for a build.
   translated(new Map());
@@ -63,7 +69,7 @@ export async function prepare(
     stack: project.name,
     directory: project.directory,
     environment: process.env,
-    held: new Map(deployed.flatMap(heldImage)),
+    held,
     authOf: image => authOf(context, image),
     quiet: flags.quiet === true,
     noBuild: flags.build === false,
@@ -92,28 +98,11 @@ export async function prepare(
 /** None if another client has given the service another image. */
 function heldImage(spec: ServiceSpec): readonly (readonly [string, HeldImage])[] {
   const { name: service, labels, image, placement, isCompose } = readService(spec);
-  const { [IMAGE_LABEL]: name = "", [IMAGE_VOLUMES_LABEL]: paths = "" } = labels;
+  const { [IMAGE_LABEL]: name = "" } = labels;
   const withoutDigest = (text: string): string => taggedImage(text.split("@", 1)[0] ?? "");
   const isSame = isClusterImage(image) || withoutDigest(image) === withoutDigest(name);
-  const volumes = paths.split("\n").filter(path => path !== "");
-  const ready = { image, platforms: placement.platforms, volumes };
+  const ready = { image, platforms: placement.platforms, ...imageVolumesOf(labels) };
   return isCompose && isSame ? [[service, { name, ready, pulled: labels[PULLED_LABEL] }]] : [];
-}
-
-function withImageVolumes(
-  translation: Translation,
-  { images }: Sources,
-  ready: ReadyImages,
-): Translation {
-  const { request } = translation;
-  const Services = (request.Services ?? []).map(spec => {
-    const source = images.find(({ services }) => services.includes(spec.Name ?? ""));
-    const paths = ready.get(source?.name ?? "")?.volumes.join("\n") ?? "";
-    return paths === ""
-      ? spec
-      : { ...spec, Labels: { ...spec.Labels, [IMAGE_VOLUMES_LABEL]: paths } };
-  });
-  return { ...translation, request: { ...request, Services } };
 }
 
 /** `{}` in base64: the user has no credentials for the registry. */

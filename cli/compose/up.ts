@@ -23,10 +23,11 @@ import { fullName } from "./core/translate.ts";
 import { fetchImages, withNewRegistryImage } from "./fetch-images.ts";
 import { tasksWithWarnings } from "./hosts.ts";
 import { recreate } from "./lifecycle.ts";
-import { copyDirectories, refuseReplacement } from "./move-in.ts";
+import { copyDirectories, refuseReplacement, stopWriters } from "./move-in.ts";
 import { openProject, type ProjectFlags, sharesWithOriginal, specNamed, statusOf } from "./open.ts";
 import { type PreparedProject, type PrepareFlags, prepare, withAuth } from "./prepare.ts";
 import { removesOrphans } from "./selection.ts";
+import { refuseUnkeptVolumes } from "./unkept-volumes.ts";
 import {
   askToTakeOver,
   checkDatabasePorts,
@@ -167,6 +168,8 @@ async function check(context: CliContext, draft: Draft, flags: UpFlags): Promise
   if (imports.length > 0) throw new CliError(imports.join("\n"));
   if (!dryRun) refuseObstacles(outcome);
   refuseSecondWriter(wanted, deployed, orphans);
+  const replaced = deployed.filter(({ Name }) => wanted.some(one => one.Name === Name));
+  await refuseUnkeptVolumes(context, project.name, replaced, outcome.directories);
   const mayAsk = !dryRun && !yes;
   await checkLostHosts(context, project.name, lost, mayAsk);
   await checkDatabasePorts(context, { wanted, deployed }, mayAsk);
@@ -188,6 +191,7 @@ async function sendAhead(context: CliContext, plan: Plan, flags: UpFlags): Promi
 async function send(context: CliContext, plan: Plan, flags: UpFlags): Promise<StackRequest> {
   const { project, deployed, outcome } = plan;
   const { directories = [] } = outcome;
+  await stopWriters(context, { stack: project.name, deployed }, directories, flags);
   await copyDirectories(context, directories, { ...flags, isLast: true });
   // What a volume holds decides how it is mounted.
   const final =

@@ -88,8 +88,13 @@ export interface Executor {
   /** Returns when the process has ended, by its stop signal or by SIGKILL after the grace period. */
   stop(containerId: string, graceMs: number, signal: AbortSignal): Promise<void>;
   kill(containerId: string, signal: AbortSignal): Promise<void>;
-  /** Removes the task's files, and a container by force. Anonymous volumes stay only if it is damaged. */
-  remove(containerId: string, taskId: string, signal: AbortSignal): Promise<void>;
+  /** Removes the task's files, and a container by force. Anonymous volumes stay if it is damaged, or with `keepsVolumes`. */
+  remove(
+    containerId: string,
+    taskId: string,
+    signal: AbortSignal,
+    keepsVolumes?: boolean,
+  ): Promise<void>;
   /** Removes secrets and configs of unwanted tasks. Their containers stay. */
   removeFiles(isWanted: (taskId: string) => boolean): Promise<void>;
   /** Never ends. Throws `unavailable` when the Engine is lost. */

@@ -7,6 +7,7 @@ import type { Logger } from "../base/logger.ts";
 import type { Rng } from "../base/rng.ts";
 import type { AssignedTask, StatusReporter } from "../model/node/assignment.ts";
 import { LISTENING_MAX } from "../model/node/node-report.ts";
+import { mayHaveUnkeptVolumes } from "../model/service/image-volumes.ts";
 import { readService } from "../model/service/read-service.ts";
 import { taskName } from "../model/service/task-context.ts";
 import { closedPorts } from "../model/state/client-wait.ts";
@@ -524,7 +525,7 @@ export class TaskRunner implements Partner {
       },
       kill: () => executor.kill(id, signal).then(this.#unknown),
       remove: async () => {
-        await executor.remove(id, assigned.task.id, signal);
+        await executor.remove(id, assigned.task.id, signal, mayHaveUnkeptVolumes(assigned.spec));
         this.#container = ABSENT_CONTAINER;
       },
     };

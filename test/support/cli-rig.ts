@@ -40,7 +40,7 @@ export async function fakeDaemon(
     const auth = request.headers["x-registry-auth"]?.toString();
     seen.push({ method, url: path, body: text === "" ? undefined : JSON.parse(text), auth });
     const entry = answers[`${method} ${path.split("?")[0]}`];
-    const answer: unknown = typeof entry === "function" ? await entry() : entry;
+    const answer: unknown = typeof entry === "function" ? await entry(seen.at(-1)) : entry;
     response.statusCode = answer === undefined ? 404 : 200;
     if (answer instanceof ApiError) response.statusCode = answer.status;
     if (answer instanceof ApiError && answer.refusal !== null)
@@ -54,6 +54,14 @@ export async function fakeDaemon(
   });
   return { socket, seen, server };
 }
+
+/** For `fakeDaemon`: the hosts have each image that a project names. */
+export const ALL_IMAGES = {
+  "POST /swarmd/v1/images/resolve": ({ body }: Seen) => ({
+    Found: { Image: (body as { Image: string }).Image, Platforms: [], Volumes: [] },
+    Reason: "",
+  }),
+};
 
 export interface Ran {
   readonly out: string;

@@ -1,4 +1,4 @@
-import { BUILD_TAG } from "../../../src/model/service/options/project-files.ts";
+import { BUILD_TAG, isBuiltImage } from "../../../src/model/service/options/project-files.ts";
 import { scoped } from "../../../src/model/state/stack-names.ts";
 import { byText, type Dict, dictOf, isDict, listOf, textOf } from "../../compose-file/core/dict.ts";
 import { composeError, quoted } from "../../compose-file/core/errors.ts";
@@ -41,6 +41,8 @@ class ImagePlan {
   readonly #services: ReadonlyMap<string, Dict>;
   /** For each service whose image is built, the first service with the same build. */
   readonly #builders = new Map<string, string>();
+  /** By builder: the name that its image has in the cluster already. */
+  readonly #keptNames = new Map<string, string>();
   readonly #sources = new Map<string, ImageSource>();
 
   constructor(project: Project) {
@@ -62,6 +64,24 @@ class ImagePlan {
       const builder = byImage.get(taggedImage(imageOf(service)));
       if (builder !== undefined && !this.#builders.has(name)) this.#builders.set(name, builder);
     }
+    for (const [name, builder] of this.#builders) this.#keepName(name, builder);
+  }
+
+  /** An image is named after its first service. A new first service must not restart the others. */
+  #keepName(service: string, builder: string): void {
+    const { name: project, deployedImages } = this.#project;
+    const name = deployedImages?.get(scoped(project, innerName(project, service))) ?? "";
+    const isTaken = [...this.#builders.values()].some(
+      other => other !== builder && this.#nameOf(other) === name,
+    );
+    if (isBuiltImage(name) && !isTaken && !this.#keptNames.has(builder))
+      this.#keptNames.set(builder, name);
+  }
+
+  #nameOf(builder: string): string {
+    return (
+      this.#keptNames.get(builder) ?? `${repositoryName(this.#project.name, builder)}:${BUILD_TAG}`
+    );
   }
 
   get sources(): readonly ImageSource[] {
@@ -118,7 +138,7 @@ class ImagePlan {
   }
 
   #built(builder: string, trail: readonly string[]): ImageSource {
-    const name = `${repositoryName(this.#project.name, builder)}:${BUILD_TAG}`;
+    const name = this.#nameOf(builder);
     const known = this.#sources.get(name);
     if (known !== undefined) return known;
     if (trail.includes(builder)) throw composeError(`the image of ${builder} is built from itself`);

@@ -8,6 +8,7 @@ import type { Dict } from "../../compose-file/core/dict.ts";
 import { composeError } from "../../compose-file/core/errors.ts";
 import {
   type ComposeFile,
+  type ComposeService,
   type FileReference,
   fileObjectOf,
   type ServiceVolume,
@@ -33,6 +34,18 @@ export interface PlacedObjects {
   readonly paths: readonly string[];
 }
 
+function pathOf(
+  file: ComposeFile,
+  section: Section,
+  { source = "" }: FileReference,
+): string | undefined {
+  return fileObjectOf(file[section][source] ?? {}).file;
+}
+
+function targetOf(section: Section, { source = "", target = source }: FileReference): string {
+  return target.startsWith("/") ? target : `${KINDS[section].directory}/${target}`;
+}
+
 function usedObjects(file: ComposeFile, section: Section): Readonly<Record<string, Dict>> {
   const references = servicesOf(file).flatMap(([, service]) => service[section] ?? []);
   // The reverse proxy reads the users of a site, so no service needs to mount them.
@@ -52,7 +65,7 @@ function place(
   project: string,
   inspect: (path: string) => PathFacts,
 ): PlacedObjects {
-  const { directory, bytesEnd } = KINDS[section];
+  const { bytesEnd } = KINDS[section];
   const mounted = new Map<string, string>();
   const objects: Record<string, Dict> = {};
   for (const [key, object] of Object.entries(usedObjects(file, section))) {
@@ -67,12 +80,11 @@ function place(
         ? object
         : { name: scoped(project, innerName(project, key)), ...object };
   }
-  const mount = ({ source = "", target = source }: FileReference): readonly ServiceVolume[] => {
-    const path = mounted.get(source);
-    const full = target.startsWith("/") ? target : `${directory}/${target}`;
+  const mount = (reference: FileReference): readonly ServiceVolume[] => {
+    const path = mounted.get(reference.source ?? "");
     return path === undefined
       ? []
-      : [{ type: "bind", source: path, target: full, read_only: true }];
+      : [{ type: "bind", source: path, target: targetOf(section, reference), read_only: true }];
   };
   const changed = withServices(file, service => {
     const references = service[section] ?? [];
@@ -97,6 +109,49 @@ export function placeObjects(
 export interface ContentReader {
   /** Throws if the file cannot be read. */
   bytes(path: string): Uint8Array;
+  isExecutable?(path: string): boolean;
+}
+
+/** `#!`, or the start of an ELF file, in hexadecimal. */
+const PROGRAM_START = /^(?:2321|7f454c46)/;
+const PROGRAM_MODE = 0o555;
+
+/**
+ * Programs stay executable. The bit alone does not count: on a drive of Windows all files have it, so a
+ * deployment from there would restart each service that has a password.
+ */
+export function withProgramModes(file: ComposeFile, read: ContentReader): ComposeFile {
+  const isProgram = (path: string | undefined): boolean =>
+    path !== undefined &&
+    read.isExecutable?.(path) === true &&
+    PROGRAM_START.test(Buffer.from(read.bytes(path).subarray(0, 4)).toString("hex"));
+  return withServices(file, service => {
+    const referencesOf = (section: Section): readonly FileReference[] =>
+      (service[section] ?? []).map(one =>
+        isProgram(pathOf(file, section, one)) ? { ...one, mode: one.mode ?? PROGRAM_MODE } : one,
+      );
+    return { ...service, secrets: referencesOf("secrets"), configs: referencesOf("configs") };
+  });
+}
+
+/** For `volumes_from`: docker compose mounts the objects that are files, so they come with the volumes. */
+export function withObjectsOf(
+  file: ComposeFile,
+  service: ComposeService,
+  lender: ComposeService,
+): ComposeService {
+  const referencesOf = (section: Section): readonly FileReference[] => {
+    const own = service[section] ?? [];
+    const taken = [
+      ...own.map(one => targetOf(section, one)),
+      ...(service.volumes ?? []).map(({ target }) => target),
+    ];
+    const lent = (lender[section] ?? []).filter(
+      one => pathOf(file, section, one) !== undefined && !taken.includes(targetOf(section, one)),
+    );
+    return [...own, ...lent];
+  };
+  return { ...service, secrets: referencesOf("secrets"), configs: referencesOf("configs") };
 }
 
 function contentOf(

@@ -34,6 +34,8 @@ export interface Project {
   /** The caller's variables, and those of the env files. */
   readonly variable: LookUp;
   readonly inputs: Inputs;
+  /** By the full names of deployed services: the names of their images' sources. */
+  readonly deployedImages?: ReadonlyMap<string, string>;
   /** The name without `-p` and `COMPOSE_PROJECT_NAME`. */
   readonly defaultName: string;
   /** The absolute paths that the files wrote as relative ones or with `~`, each in a form for users. */

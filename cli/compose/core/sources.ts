@@ -70,6 +70,8 @@ export interface ReadyImage {
   readonly platforms: readonly PlatformSpec[];
   /** The paths of its VOLUME instructions. */
   readonly volumes: readonly string[];
+  /** As in `ImageVolumes`. */
+  readonly isTool?: boolean;
   /** For the mounts of files that fill a volume (`traitLabels`). */
   readonly labels?: Readonly<Record<string, string>>;
 }

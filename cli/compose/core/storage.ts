@@ -19,6 +19,7 @@ import { cleanPath, isWithin, relativePath } from "../../compose-file/core/paths
 import { anonymousVolume } from "./names.ts";
 import type { Differ } from "./notes.ts";
 import { pathLabels } from "./path-labels.ts";
+import { withObjectsOf } from "./objects.ts";
 import type { Project } from "./project.ts";
 import { mountTargets, type ProjectPath, type ProjectPaths } from "./project-paths.ts";
 import { hasReplicas, isJob, serviceOfContainer, withServices } from "./services.ts";
@@ -121,6 +122,14 @@ function lenders(
   });
 }
 
+function withLentObjects(name: string, file: ComposeFile, project: Project): ComposeService {
+  const chain = new Set([name]);
+  for (const one of chain) for (const [lender] of lenders(one, file, project)) chain.add(lender);
+  return [...chain]
+    .map(one => serviceOf(dictOf(file.services[one])))
+    .reduce((service, lender) => withObjectsOf(file, service, lender));
+}
+
 export function withStorage(planned: ProjectPaths, deps: StorageDeps): ComposeFile {
   const { file, paths } = planned;
   const { project } = deps;
@@ -163,7 +172,7 @@ export function withStorage(planned: ProjectPaths, deps: StorageDeps): ComposeFi
     return mounts;
   };
   const changed = withServices(file, (service, name) => {
-    const whole = { ...service, volumes: mountsOf(name) };
+    const whole = { ...withLentObjects(name, file, project), volumes: mountsOf(name) };
     const local = localVolumes(file, whole);
     const labels = { ...service.labels, ...service.deploy?.labels };
     const runsToEnd = isJob(service) || isStep(file, name) || CRON_LABEL in labels;

@@ -24,7 +24,7 @@ import { withLifecycles } from "./lifecycle.ts";
 import { innerName } from "./names.ts";
 import { withNetworks } from "./networks.ts";
 import type { Differ, Notes, ServiceNote } from "./notes.ts";
-import { type ContentReader, objectSpecs } from "./objects.ts";
+import { type ContentReader, objectSpecs, withProgramModes } from "./objects.ts";
 import { filesName, NO_MEMORY, type PathMemory } from "./path-memory.ts";
 import type { Project } from "./project.ts";
 import {
@@ -238,7 +238,7 @@ export function translate(
   const networks = planNetworks(stack, withInnerNames(file, stack, differ));
   // With --no-deps, a selected service still starts after others that are not.
   const named = withInnerNames(
-    withServices(whole, (one, name) => ({ ...one, image: sourceOf(name) })),
+    withServices(withProgramModes(whole, read), (one, name) => ({ ...one, image: sourceOf(name) })),
     stack,
     () => undefined,
   );

@@ -1,10 +1,20 @@
-import { isSwarmError } from "../../base/errors.ts";
-import { type ImagePlatform, platformsFor } from "../../images/content.ts";
+import { isSwarmError, SwarmError } from "../../base/errors.ts";
+import {
+  contentDigest,
+  type ImageAnswer,
+  type ImagePlatform,
+  platformsFor,
+} from "../../images/content.ts";
 import type { OfferedImage } from "../../images/store.ts";
 import { platformsOf } from "../../model/api/raw-spec.ts";
 import type { PlatformSpec } from "../../model/api/service-spec.ts";
 import { fieldsOf } from "../../model/api/untrusted.ts";
-import { givenName, isClusterImage } from "../../model/service/options/cluster-image.ts";
+import { isDatabaseDirectory, isToolImage } from "../../model/service/database-servers.ts";
+import {
+  givenName,
+  isClusterImage,
+  nameOnNode,
+} from "../../model/service/options/cluster-image.ts";
 import { parseImageReference } from "../../model/text/reference.ts";
 import type { Exchange } from "../exchange.ts";
 import { parseJson } from "../http/json-body.ts";
@@ -20,11 +30,13 @@ import {
 export interface ImageResolution {
   /** Null if the hosts cannot get the image. */
   readonly Found: {
-    /** With its digest. */
+    /** With its digest, unless only other hosts have it. */
     readonly Image: string;
     readonly Platforms: readonly PlatformSpec[];
     /** The paths of its VOLUME instructions. */
     readonly Volumes: readonly string[];
+    /** See `isToolImage`. COMPAT(0.6): absent. */
+    readonly IsTool?: boolean;
     /** When an image of this manager was built. COMPAT(0.4): absent. */
     readonly Created?: string | undefined;
   } | null;
@@ -46,9 +58,71 @@ interface Distribution {
 }
 
 /** Finds an image in its registry, with the caller's credentials, or else on this manager. */
-export async function resolveImage(exchange: Exchange, image: string): Promise<ImageResolution> {
+export async function resolveImage(
+  exchange: Exchange,
+  image: string,
+  skipsRegistry = false,
+): Promise<ImageResolution> {
   // The name becomes a part of a path for the Engine.
   parseImageReference(image);
+  // Only its registry can confirm that a user may have an image from outside their projects.
+  const isLocal = skipsRegistry && !isClusterImage(image) && mayOffer(exchange, image);
+  const resolution = await (isLocal ? findOnHosts : find)(exchange, image);
+  const { Found } = resolution;
+  if (!Found?.Volumes.some(isDatabaseDirectory)) return resolution;
+  const IsTool = isToolImage((await inspect(exchange, nameOnNode(Found.Image)))?.Config ?? null);
+  return { ...resolution, Found: { ...Found, IsTool } };
+}
+
+/** Null if this manager does not have the image. */
+async function inspect(
+  { deps: { engine }, signal }: Exchange,
+  image: string,
+): Promise<ImageAnswer | null> {
+  const path = await engine.versioned(`/images/${encodeURI(image)}/json`);
+  const { status, body } = await engine.request("GET", path, { signal });
+  if (status === 404) return null;
+  if (status === 200) return parseJson(body.toString("utf8")) as ImageAnswer;
+  throw new SwarmError(
+    "unavailable",
+    `the manager's Engine cannot inspect ${image}: status ${status}`,
+  );
+}
+
+/**
+ * This manager's image becomes one of the cluster, so that no host asks a registry for it. An image that
+ * only other hosts have keeps its name.
+ */
+async function findOnHosts(exchange: Exchange, image: string): Promise<ImageResolution> {
+  const Reason = "the pull policy is never";
+  const own = await findOnManager(exchange, image, Reason);
+  if (own.Found !== null || exchange.limited !== null) return own;
+  const name = nameWithTag(image);
+  const pulled = name === null ? null : await inspect(exchange, name);
+  if (pulled !== null) {
+    const { images } = managerOf(exchange.deps);
+    return resolutionOf(
+      await images.offerContent(`${name}@${contentDigest(pulled)}`, exchange.signal),
+      Reason,
+    );
+  }
+  const { volumes: Volumes } = await exchange.run("image.volumes", { image });
+  return Volumes === null ? own : { Found: { Image: image, Platforms: [], Volumes }, Reason };
+}
+
+async function findOnManager(
+  exchange: Exchange,
+  image: string,
+  reason: string,
+): Promise<ImageResolution> {
+  const { images } = managerOf(exchange.deps);
+  const last = exchange.limited === null ? await images.offerLast(image, exchange.signal) : [];
+  const Last = [...last].map(([Service, one]) => ({ Service, Found: resolutionOf(one, "").Found }));
+  const own = resolutionOf(await offerByTag(exchange, image), reason);
+  return Last.length === 0 ? own : { ...own, Last };
+}
+
+async function find(exchange: Exchange, image: string): Promise<ImageResolution> {
   const { images } = managerOf(exchange.deps);
   const { signal } = exchange;
   if (isClusterImage(image)) {
@@ -67,13 +141,7 @@ export async function resolveImage(exchange: Exchange, image: string): Promise<I
   const answer = parseJson(body.toString("utf8"));
   if (status !== 200) {
     const { message = `status ${status}` } = fieldsOf(answer);
-    const last = exchange.limited === null ? await images.offerLast(image, signal) : [];
-    const Last = [...last].map(([Service, one]) => ({
-      Service,
-      Found: resolutionOf(one, "").Found,
-    }));
-    const own = resolutionOf(await offerByTag(exchange, image), String(message));
-    return Last.length === 0 ? own : { ...own, Last };
+    return findOnManager(exchange, image, String(message));
   }
   const { Descriptor, Platforms } = answer as Distribution;
   const name = nameWithTag(image);

@@ -2,7 +2,7 @@ import { SwarmError } from "../../base/errors.ts";
 import type { EngineBody } from "../../engine/docker-engine.ts";
 import { CheckedArchive, type KnownLayers } from "../../images/checked-archive.ts";
 import { STACK_REQUEST_SHAPE } from "../../model/answers/stack-request.ts";
-import { STRING, struct } from "../../model/api/shape.ts";
+import { BOOL, STRING, struct } from "../../model/api/shape.ts";
 import { givenName, isClusterImage } from "../../model/service/options/cluster-image.ts";
 import { parseImageReference } from "../../model/text/reference.ts";
 import type { Exchange } from "../exchange.ts";
@@ -94,11 +94,13 @@ export const IMAGE_ROUTES = [
     pattern: "/swarmd/v1/images/resolve",
     access: "deploy",
     isLogged: false,
-    body: struct("ImageQuestion", { Image: STRING }),
-    answer: ({ body }, exchange) => resolveImage(exchange, required(body.Image, "Image")),
+    body: struct("ImageQuestion", { Image: STRING, SkipsRegistry: BOOL }),
+    answer: ({ body }, exchange) =>
+      resolveImage(exchange, required(body.Image, "Image"), body.SkipsRegistry),
     help:
       "Returns an image's name with its digest, its platforms and its volumes, or the reason why " +
-      "neither its registry nor this manager has it. Accepts `X-Registry-Auth`.",
+      "neither its registry nor this manager has it. Accepts `X-Registry-Auth`. " +
+      "`SkipsRegistry`: looks only at the images of the hosts.",
   }),
   ownRoute({
     method: "POST",

@@ -6,10 +6,12 @@ import type { Mount, NamedSpec, ServiceSpec } from "../../model/api/service-spec
 import { askAll } from "../../model/node/ask.ts";
 import type { ComposeMount } from "../../model/node/compose-mounts.ts";
 import { databaseDirectories } from "../../model/service/database-servers.ts";
+import { mayHaveUnkeptVolumes } from "../../model/service/image-volumes.ts";
 import { filesOf } from "../../model/service/options/project-files.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { taskName } from "../../model/service/task-context.ts";
 import { scoped } from "../../model/state/stack-names.ts";
-import type { StateView } from "../../model/state/view.ts";
+import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { isSeed, PATH_LABEL } from "../../model/volumes/file-traits.ts";
 import { homesOf } from "../../model/volumes/homes.ts";
 import { askerOf, type OperationContext } from "../context.ts";
@@ -47,7 +49,19 @@ export async function locateData(
     ? []
     : request.Services.flatMap(spec => newDatabasePaths(view, spec));
   if (unused.size + paths.length === 0) return { volumes, obstacles, directories: [], notes: [] };
-  const question = { kind: "compose-mounts", project: stack, paths } as const;
+  const tasks = request.Services.flatMap(({ Name }) =>
+    view.tasksOfService(view.serviceByName(Name)?.id ?? ""),
+  ).filter(
+    task =>
+      ["starting", "running"].includes(task.status.state) &&
+      mayHaveUnkeptVolumes(specOfTask(view, task)?.spec),
+  );
+  const question = {
+    kind: "compose-mounts",
+    project: stack,
+    paths,
+    tasks: tasks.map(({ id }) => id),
+  } as const;
   const { answers, silent } = await askAll(
     askerOf(ctx),
     readyNodes(ctx).map(({ id }) => id),
@@ -67,8 +81,10 @@ export async function locateData(
         homesOf(view, volume).some(home => home.updatedAtMs < old.ranAtMs);
       const isWanted = unused.has(volume) && volume !== old.volume && isBehind;
       const follows = filesOf(mount) !== null && !isSeed(mount.VolumeOptions?.Labels ?? {});
-      if (isWanted) directories.push({ volume, host, path: old.source, follows });
-      if (old.isRunning && (isWanted || paths.includes(old.source)))
+      const service = tasks.find(task => taskName(task) === old.container)?.serviceName;
+      if (isWanted)
+        directories.push({ volume, host, path: old.source, follows, ...(service && { service }) });
+      if (old.isRunning && service === undefined && (isWanted || paths.includes(old.source)))
         running.set(`container ${old.container} on ${host}`, old.source);
     }
   }

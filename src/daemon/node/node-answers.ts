@@ -36,7 +36,7 @@ export interface NodeAnswersDeps {
   readonly pulled: Pick<PulledImages, "answers">;
   readonly keptLogs: Pick<KeptLogs, "answers">;
   readonly projectFiles: Pick<ProjectFiles, "answers">;
-  readonly composeMounts: Pick<ComposeMounts, "answer">;
+  readonly composeMounts: Pick<ComposeMounts, "answer" | "ofImage">;
   readonly history: Pick<NodeHistory, "answers">;
   readonly tunnels: Pick<TunnelDialer, "connect">;
   readonly images: Pick<ImageStore, "answer">;
@@ -64,6 +64,7 @@ export function nodeAnswers(deps: NodeAnswersDeps): AnswerSource {
     "compose-mounts": (question, signal) => deps.composeMounts.answer(question, signal),
     "host-paths": inspectHostPaths,
     requirements: question => deps.executor.findMissing(question),
+    "image-volumes": (question, signal) => deps.composeMounts.ofImage(question, signal),
     "get-image": (question, signal) => deps.executor.getImage(question, signal),
     images: (question, signal) => deps.images.answer(question, signal),
     "edge-requests": question => deps.edge.requests(question),

@@ -87,6 +87,8 @@ export interface OldDirectory {
   readonly path: string;
   /** Whether the volume will follow the project. */
   readonly follows: boolean;
+  /** The service that has the directory as an anonymous volume, and must stop for the last copy. */
+  readonly service?: string;
 }
 
 export interface DeployOutcome extends StackOutcome {

@@ -21,7 +21,7 @@ export interface ComposeMount {
 }
 
 export const COMPOSE_MOUNTS_MAX = 500;
-const PATH_CHARS_MAX = 4_096;
+export const PATH_CHARS_MAX = 4_096;
 
 export function decodeComposeMount(value: unknown): ComposeMount {
   const fields = fieldsOf(value);

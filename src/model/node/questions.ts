@@ -8,6 +8,7 @@ import {
   type ComposeMount,
   type DirectoryCopy,
   decodeComposeMount,
+  PATH_CHARS_MAX,
 } from "./compose-mounts.ts";
 import {
   type HeardReport,
@@ -230,7 +231,12 @@ const KINDS = {
   }),
   /** The data of this project of docker compose, and the other standalone containers on these paths. */
   "compose-mounts": kind<
-    { readonly project: string; readonly paths: readonly string[] },
+    {
+      readonly project: string;
+      readonly paths: readonly string[];
+      /** COMPAT(0.6): the ids of tasks whose anonymous volumes count too (`mayHaveUnkeptVolumes`). */
+      readonly tasks?: readonly string[];
+    },
     { readonly mounts: readonly ComposeMount[] }
   >({
     timeoutMs: 10_000,
@@ -289,6 +295,19 @@ const KINDS = {
     timeoutMs: 11_000,
     decode: readImageLack,
   }),
+  /** The VOLUME paths of an image of the node's Engine; null if it has none of that name. */
+  "image-volumes": kind<{ readonly image: string }, { readonly volumes: readonly string[] | null }>(
+    {
+      timeoutMs: 10_000,
+      decode: value => {
+        const { volumes } = fieldsOf(value);
+        const pathOf = (one: unknown): string => boundedText(one, PATH_CHARS_MAX);
+        return {
+          volumes: Array.isArray(volumes) ? itemsOf(volumes, COMPOSE_MOUNTS_MAX, pathOf) : null,
+        };
+      },
+    },
+  ),
   /** The node removes as many of these as its disk needs, the longest unused first. */
   "remove-images": kind<{ readonly unneeded: readonly string[] }, Nothing>({
     timeoutMs: 120_000,

@@ -1,8 +1,8 @@
 import { remembered } from "../../base/lookups.ts";
 import { keyValue } from "../../base/text.ts";
 import type { Mount, ServiceSpec } from "../api/service-spec.ts";
+import { imageVolumesOf } from "./image-volumes.ts";
 import { hasMounts } from "./local-volumes.ts";
-import { IMAGE_VOLUMES_LABEL } from "./options/compose.ts";
 import { readService, type ServiceSettings } from "./read-service.ts";
 
 /**
@@ -60,9 +60,28 @@ const TELLING_DIRECTORIES = [
 const WRAPPERS =
   /^(?:(?:\S*sh -\w*c|exec|then|else|env|\w+=\S*|\S*entrypoint\S*|(?:gosu|su-exec) \S+)\s+)*/;
 
+const BITNAMI_SERVER = /^\/opt\/bitnami\/scripts\/[\w-]+\/run\.sh$/;
+
+function lastPart(path: string): string {
+  return path.slice(path.lastIndexOf("/") + 1);
+}
+
 /** Whether only the images of databases use this path. */
 export function isDatabaseDirectory(path: string): boolean {
   return TELLING_DIRECTORIES.some(pattern => pattern.test(path));
+}
+
+/** Whether an image with this `Config` has a database's VOLUME, and a command that names no server. */
+export function isToolImage(config: Readonly<Record<string, unknown>> | null): boolean {
+  const { Entrypoint, Cmd, Volumes } = config ?? {};
+  const command = [Entrypoint, Cmd].flat().join(" ").trim();
+  const namesServer = command
+    .split(/[\s;&|"']+/)
+    .some(
+      word =>
+        BITNAMI_SERVER.test(word) || KINDS.some(({ program }) => program.test(lastPart(word))),
+    );
+  return command !== "" && !namesServer && Object.keys(Volumes ?? {}).some(isDatabaseDirectory);
 }
 
 export interface DatabaseDirectory {
@@ -89,7 +108,6 @@ function contains(directory: string, path: string): boolean {
 function kindOf(service: ServiceSettings): ServerKind | undefined {
   const command = commandOf(service);
   if (/--(?:version|help)\b/.test(command)) return undefined;
-  const lastPart = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
   if (command !== "" && !command.startsWith("-")) {
     const programs = command
       .split(/[;&|\n]+/)
@@ -98,9 +116,8 @@ function kindOf(service: ServiceSettings): ServerKind | undefined {
   }
   const [name = ""] = lastPart(service.image).split(/[:@]/, 1);
   // An image that is built from an official one has its VOLUME.
-  const declared = (service.labels[IMAGE_VOLUMES_LABEL] ?? "")
-    .split("\n")
-    .filter(isDatabaseDirectory);
+  const { volumes, isTool } = imageVolumesOf(service.labels);
+  const declared = isTool ? [] : volumes.filter(isDatabaseDirectory);
   return KINDS.find(
     ({ image, directories }) =>
       image.test(name) || declared.some(path => directories.some(one => contains(one, path))),

@@ -119,7 +119,7 @@ export function withObjectIds<S extends ServiceSpec>(
 }
 
 /** `docker stack deploy` notes the image of the stack's file here. */
-const IMAGE_NOTE = "com.docker.stack.image";
+export const IMAGE_NOTE = "com.docker.stack.image";
 const OPERATED_LABELS: readonly string[] = [IMAGE_NOTE, CANARY_LABEL, STOPPED_LABEL];
 
 /**

@@ -9,7 +9,9 @@ import {
   decodeComposeMount,
 } from "../../model/node/compose-mounts.ts";
 import type { AnswerTo, Question } from "../../model/node/questions.ts";
-import { CLUSTER_LABEL } from "../../worker/core/container-config.ts";
+import { isEngineVolumeName } from "../../model/service/image-volumes.ts";
+import { unscoped } from "../../model/state/stack-names.ts";
+import { CLUSTER_LABEL, TASK_LABEL, TASK_NAME_LABEL } from "../../worker/core/container-config.ts";
 import type { Engine } from "./folders.ts";
 import { inspectHostPaths } from "./host-paths.ts";
 
@@ -39,18 +41,22 @@ export class ComposeMounts {
   }
 
   async answer(
-    { project, paths }: Question<"compose-mounts">,
+    { project, paths, tasks = [] }: Question<"compose-mounts">,
     signal: AbortSignal,
   ): Promise<AnswerTo<"compose-mounts">> {
     const present: ComposeMount[] = [];
+    const ofTasks: ComposeMount[] = [];
     for (const container of await this.#deps.engine.docker(signal).listContainers({ all: true })) {
       const { Labels, Mounts } = container;
+      if (tasks.includes(Labels[TASK_LABEL] ?? ""))
+        ofTasks.push(...(await this.#anonymousOf(container, project, signal)));
       if (CLUSTER_LABEL in Labels) continue;
       // An image that docker compose has built gives its project's label to every container.
       const isOwn = Labels[`${LABEL}.project`] === project && Labels[`${LABEL}.oneoff`] === "False";
       if (isOwn || Mounts.some(({ Source }) => paths.includes(Source)))
         present.push(...(await this.#mountsOf(container, isOwn, signal)));
     }
+    present.push(...ofTasks);
     const own = present.filter(one => one.project === project);
     const services = new Set(own.map(({ service }) => service));
     const isGone = (one: ComposeMount): boolean =>
@@ -64,7 +70,28 @@ export class ComposeMounts {
       paths: mounts.map(one => one.source),
       creates: false,
     });
-    return { mounts: mounts.filter(({ source }) => filled.includes(source)) };
+    return { mounts: mounts.filter(one => filled.includes(one.source) || ofTasks.includes(one)) };
+  }
+
+  /** Where the containers of an image would have their data. */
+  async ofImage(
+    { image }: Question<"image-volumes">,
+    signal: AbortSignal,
+  ): Promise<AnswerTo<"image-volumes">> {
+    const found = await orNull(this.#deps.engine.docker(signal).getImage(image).inspect());
+    return { volumes: found && Object.keys(found.Config?.Volumes ?? {}) };
+  }
+
+  /** COMPAT(0.6): see `mayHaveUnkeptVolumes`. Empty volumes count too, because the task still runs. */
+  async #anonymousOf(
+    container: ContainerInfo,
+    project: string,
+    signal: AbortSignal,
+  ): Promise<readonly ComposeMount[]> {
+    const [service = "", number = ""] = (container.Labels[TASK_NAME_LABEL] ?? "").split(".");
+    return (await this.#mountsOf(container, false, signal))
+      .filter(({ volume }) => isEngineVolumeName(volume))
+      .map(one => ({ ...one, project, service: unscoped(project, service), number }));
   }
 
   async #mountsOf(

@@ -464,7 +464,12 @@ export class DockerExecutor implements Executor {
     await orNull(orNull(this.#container(containerId, signal).kill()), "already_exists");
   }
 
-  async remove(containerId: string, taskId: string, signal: AbortSignal): Promise<void> {
+  async remove(
+    containerId: string,
+    taskId: string,
+    signal: AbortSignal,
+    keepsVolumes = false,
+  ): Promise<void> {
     // Remove the files first. After a crash in between, the container is still there and its
     // removal is repeated.
     await this.#files.remove(taskId);
@@ -476,7 +481,7 @@ export class DockerExecutor implements Executor {
       (error: unknown) => (isEngineFault(error) ? false : Promise.reject(error)),
     );
     // A damaged container goes before its time, so somebody may still want its data.
-    await this.#remove(containerId, signal, isSound);
+    await this.#remove(containerId, signal, isSound && !keepsVolumes);
   }
 
   async #keepLog(containerId: string, taskId: string, signal: AbortSignal): Promise<void> {

@@ -1,4 +1,6 @@
 import t from "tap";
+import { contentDigest } from "../../../src/images/content.ts";
+import { nameOnNode } from "../../../src/model/service/options/cluster-image.ts";
 import { NO_OFFERS } from "../../support/control-rig.ts";
 import { exactly } from "../../support/exactly.ts";
 import { managerRig } from "../../support/manager-rig.ts";
@@ -75,3 +77,28 @@ t.test("only a service of swarmd compose may mount the files of a project", asyn
     /needs a named volume/,
   );
 });
+
+t.test(
+  "without the registry, the manager's image counts, with its volumes and its command",
+  async t => {
+    const { ask, engine, lifecycle } = await managerRig(t);
+    const volumes = ["/var/lib/mysql"];
+    lifecycle.offers = {
+      ...NO_OFFERS,
+      offerContent: async image => ({ ...LINUX, image, digest: "", sizeBytes: 1, volumes }),
+    };
+    for (const [program, IsTool] of [
+      ["mysqld", false],
+      ["/backup.sh", true],
+    ] as const) {
+      const Config = { Entrypoint: ["/init"], Cmd: [program], Volumes: { "/var/lib/mysql": {} } };
+      const found = { Architecture: "amd64", Os: "linux", RootFS: {}, Config };
+      const Image = `db:1@${contentDigest(found)}`;
+      for (const name of ["db:1", nameOnNode(Image)])
+        engine.json(`GET /images/${name}/json`, found);
+      const { body } = await ask("POST", PATH, { json: { Image: "db:1", SkipsRegistry: true } });
+      t.match(body, { Found: { Image, Volumes: exactly(volumes), IsTool } });
+    }
+    t.notMatch(engine.requests.join(), /distribution/);
+  },
+);

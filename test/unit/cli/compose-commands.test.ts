@@ -3,7 +3,7 @@ import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { addCommands } from "../../../cli/program.ts";
-import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
+import { ALL_IMAGES, fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 import { exactly } from "../../support/exactly.ts";
 
 const FILE = `name: shop
@@ -39,6 +39,7 @@ async function compose(t: Test, line: string, answers: Record<string, unknown> =
   const all = {
     [STACK]: STATUS,
     [DEPLOY]: PLAN,
+    ...ALL_IMAGES,
     "GET /nodes": [],
     "GET /services": [],
     "GET /tasks": [],
@@ -178,6 +179,7 @@ t.test("up names the commit of the project's directory", async t => {
   const commit = git("rev-parse --short HEAD").trim();
   const { socket, seen } = await fakeDaemon(t, {
     [STACK]: STATUS,
+    ...ALL_IMAGES,
     [DEPLOY]: PLAN,
     "GET /nodes": [],
   });

@@ -422,8 +422,8 @@ t.test("an image that is not built comes from its registry, or else from this ma
     sent: { "db:1": { image: "db:1@sha256:d" } },
     requests: exactly(["db:1 auth"]),
   });
-  t.match(await up(images("db:1", "never")), {
-    sent: { "db:1": { image: /^db:1$/ } },
+  t.match(await up(images("db:1", "never"), { held }), {
+    sent: { "db:1": { image: "db:1@sha256:old" } },
     requests: { length: 0 },
   });
   t.match(

@@ -10,7 +10,7 @@ import { addCommands } from "../../../cli/program.ts";
 import { SshConnection } from "../../../cli/ssh/connection.ts";
 import { toHttpError } from "../../../src/api/errors.ts";
 import { noLeader } from "../../../src/control/core/errors.ts";
-import { fakeDaemon, type Ran, runProgram } from "../../support/cli-rig.ts";
+import { ALL_IMAGES, fakeDaemon, type Ran, runProgram } from "../../support/cli-rig.ts";
 
 /** Each command that waits meets Ctrl-C, the death of the leader, slow work and its timeout. */
 
@@ -231,7 +231,7 @@ async function run(
   ...script: readonly (keyof Events | null)[]
 ): Promise<Ran & { readonly sleeps: number }> {
   const answers: Record<string, unknown> = { ...ALWAYS, ...open };
-  const { socket, server } = await fakeDaemon(t, answers);
+  const { socket, server } = await fakeDaemon(t, { ...ALL_IMAGES, ...answers });
   fakeHosts(t, socket);
   server.on("upgrade", (_request, attached) =>
     attached.end("HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n"),

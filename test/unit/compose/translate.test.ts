@@ -454,3 +454,41 @@ t.test("the volume of an image ties a server to its host, and no job", async t =
   );
   t.match(notes.differences.join(), "job nightly: the image's volume /var/db is not kept");
 });
+
+t.test("a build keeps the name of its image when another service shares it", async t => {
+  const deployedImages = new Map(
+    ["shop_web", "shop_worker"].map(name => [name, "shop_web:swarmd-build"]),
+  );
+  const names = async (services: string): Promise<readonly string[]> => {
+    const project = await readIn(
+      writeProject(t, { "compose.yaml": `services: {${services}}` }),
+      {},
+    );
+    return sourcesOf({ ...project, deployedImages }, inspectPath).images.map(({ name }) => name);
+  };
+  t.strictSame(await names("admin: {build: .}, web: {build: .}"), ["shop_web:swarmd-build"]);
+  t.strictSame(await names("worker: {build: .}"), ["shop_web:swarmd-build"]);
+  t.strictSame(await names("web: {build: a}, worker: {build: b}"), [
+    "shop_web:swarmd-build",
+    "shop_worker:swarmd-build",
+  ]);
+});
+
+t.test("secrets come with volumes_from, and a program stays executable", async t => {
+  const text = `
+    services: {a: {image: a, secrets: [hook, key]}, b: {image: a, volumes_from: [a]}}
+    secrets: {hook: {file: hook}, key: {file: key}}`;
+  const project = await readIn(
+    writeProject(t, { "compose.yaml": text, hook: "#!/bin/sh", key: "1" }),
+    {},
+  );
+  const { request } = translate(project, inspectPath, new Map(), {
+    ...FROM_DISK,
+    isExecutable: () => true,
+  });
+  const secrets = request.Services?.[1]?.TaskTemplate?.ContainerSpec?.Secrets ?? [];
+  t.strictSame(
+    secrets.map(({ File }) => File?.Mode),
+    [0o555, 0o444],
+  );
+});

@@ -1,5 +1,6 @@
 import t from "tap";
 import type { ComposeMount } from "../../../src/model/node/compose-mounts.ts";
+import { taskName } from "../../../src/model/service/task-context.ts";
 import { ProjectCluster, projectSpec } from "../../support/project-cluster.ts";
 
 const SERVICES = { db: { volume: "shop_data" } };
@@ -64,3 +65,16 @@ t.test("no database starts on a host's path that a standalone container uses", a
     /Stop it first/,
   );
 });
+
+t.test(
+  "the anonymous volume of a task is copied, and its service is named for the stop",
+  async t => {
+    const cluster = new ProjectCluster();
+    await cluster.up({ db: {} });
+    const [container = ""] = cluster.pass().store.view.table("tasks").unordered().map(taskName);
+    cluster.composeMounts.set("n1", { ...OLD, container, isRunning: true });
+    const { directories, obstacles } = await cluster.up(SERVICES, { isPlan: true });
+    t.strictSame([directories?.[0]?.service, obstacles], ["shop_db", []]);
+    await t.rejects(cluster.up(SERVICES), /would start empty/);
+  },
+);

@@ -6,7 +6,7 @@ import { addCommands } from "../../../cli/program.ts";
 import { randomInt, SeededRng } from "../../../src/base/rng.ts";
 import { problemsOf } from "../../../src/control/core/problems/problems.ts";
 import type { StackRequest } from "../../../src/model/answers/stack-request.ts";
-import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
+import { ALL_IMAGES, fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 import { NO_TIMEOUT } from "../../support/eventually.ts";
 import { ProjectCluster } from "../../support/project-cluster.ts";
 
@@ -42,6 +42,7 @@ async function commandsOf(t: Test, cluster: ProjectCluster) {
   const query = (): URLSearchParams => new URL(seen.at(-1)?.url ?? "", "http://x").searchParams;
   const facts = { managers: [], sites: [], backups: [], certificates: [] };
   const { socket, seen } = await fakeDaemon(t, {
+    ...ALL_IMAGES,
     "GET /nodes": [],
     "GET /tasks": [],
     "GET /services": [],

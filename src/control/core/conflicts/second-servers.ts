@@ -128,7 +128,7 @@ export function secondServers(
     );
     const remedy =
       readService(spec).oneOff === null
-        ? "Give each its own volume, or stop the other first"
+        ? "Give each its own volume, or stop the other first. If one of them is not a server, set its command"
         : "Use swarmd compose exec, or stop the service first";
     return [
       ...ownTasks(view, spec, own),

@@ -82,7 +82,24 @@ async function fetchImages(
   return (await Promise.all(lacks)).filter(({ reason }) => reason !== "");
 }
 
+/** The VOLUME paths of an image that was loaded on hosts by hand. Null if no host that answers has it. */
+async function volumesOnHosts(
+  ctx: OperationContext,
+  { image }: { readonly image: string },
+): Promise<{ readonly volumes: readonly string[] | null }> {
+  const question = { kind: "image-volumes", image } as const;
+  const answers = await askNodes(ctx, ctx.view.table("nodes").all(), question);
+  const found = [...answers.values()].flatMap(({ volumes }) => (volumes === null ? [] : [volumes]));
+  return { volumes: found.length === 0 ? null : [...new Set(found.flat())].sort() };
+}
+
 export const IMAGE_OPERATIONS = {
+  "image.volumes": operation({
+    kind: "leader",
+    timeoutMs: IMAGES_TIMEOUT_MS,
+    access: { role: "admin", on: () => [CLUSTER] },
+    run: volumesOnHosts,
+  }),
   "image.fetch": operation({
     kind: "leader",
     timeoutMs: IMAGES_TIMEOUT_MS,

@@ -1,0 +1,54 @@
+import type { OldDirectory } from "../../src/model/answers/stack-views.ts";
+import type { NamedSpec } from "../../src/model/api/service-spec.ts";
+import { isEngineVolumeName, mayHaveUnkeptVolumes } from "../../src/model/service/image-volumes.ts";
+import { readService } from "../../src/model/service/read-service.ts";
+import { unscoped } from "../../src/model/state/stack-names.ts";
+import type { CliContext } from "../context.ts";
+import { CliError } from "../errors.ts";
+import { isReachable, placedTasks } from "./hosts.ts";
+
+interface Container {
+  readonly Mounts?: readonly {
+    readonly Name?: string;
+    readonly Source: string;
+    readonly Destination: string;
+  }[];
+}
+
+/**
+ * COMPAT(0.6): see `mayHaveUnkeptVolumes`. Throws if the next containers of these deployed services would
+ * start without the data of the present ones.
+ *
+ * @param copied - what the command copies into volumes first.
+ */
+export async function refuseUnkeptVolumes(
+  context: CliContext,
+  stack: string,
+  specs: readonly NamedSpec[],
+  copied: readonly OldDirectory[] = [],
+): Promise<void> {
+  // Many files name a digest without that policy. Their commands must not depend on an answer of each host.
+  const names = specs
+    .filter(spec => mayHaveUnkeptVolumes(spec) && !readService(spec).image.includes("@"))
+    .map(({ Name }) => Name);
+  if (names.length === 0) return;
+  const named = specs.flatMap(spec => readService(spec).mounts).map(({ Source }) => Source);
+  for (const { ID, service, host } of (await placedTasks(context, stack, names)).filter(
+    isReachable,
+  )) {
+    const { Mounts = [] } = await context.client().get<Container>(`/containers/${ID}/json`);
+    const lost = Mounts.find(
+      ({ Name = "", Source }) =>
+        isEngineVolumeName(Name) &&
+        !named.includes(Name) &&
+        !copied.some(({ path }) => path === Source),
+    );
+    if (lost === undefined) continue;
+    const own = unscoped(stack, service);
+    throw new CliError(
+      `${own} has ${lost.Destination} in the anonymous volume ${lost.Name} on ${host}, which a new container would not get.\n` +
+        "To keep the data, upgrade all hosts, and run swarmd compose up as an admin, with the same image and mounts.\n" +
+        `To continue without it: swarmd compose down ${own}`,
+    );
+  }
+}

@@ -1,0 +1,44 @@
+import type { Labels, ServiceSpec } from "../api/service-spec.ts";
+import { IMAGE_NOTE } from "./edit-spec.ts";
+import { IMAGE_VOLUMES_LABEL } from "./options/compose.ts";
+import { readService } from "./read-service.ts";
+
+/** What a service of a compose project records about the VOLUME instructions of its image. */
+
+export interface ImageVolumes {
+  readonly volumes: readonly string[];
+  /** The image has inherited the volumes of a database's image, but its command is not the server. */
+  readonly isTool?: boolean;
+}
+
+/**
+ * Ends the paths of a tool. COMPAT(0.6): it reads each line of the label as a path. This one leads to the
+ * same directory, and its managers do not take it for a database either.
+ */
+const OF_TOOL = "/.";
+
+export function imageVolumesText({ volumes, isTool }: ImageVolumes): string {
+  return volumes.map(path => (isTool ? path + OF_TOOL : path)).join("\n");
+}
+
+export function imageVolumesOf(labels: Labels): ImageVolumes {
+  const paths = (labels[IMAGE_VOLUMES_LABEL] ?? "").split("\n").filter(path => path !== "");
+  const isTool = paths.length > 0 && paths.every(path => path.endsWith(OF_TOOL));
+  return { volumes: isTool ? paths.map(path => path.slice(0, -OF_TOOL.length)) : paths, isTool };
+}
+
+/**
+ * COMPAT(0.6): with `pull_policy: never`, it did not read the image. Such a service may have its data in
+ * anonymous volumes of the Engine, which the next container does not get.
+ */
+export function mayHaveUnkeptVolumes(spec: ServiceSpec | undefined): boolean {
+  const { isCompose, mode, data, image, labels } = readService(spec);
+  const isRead =
+    IMAGE_VOLUMES_LABEL in labels || (image.includes("@") && image !== labels[IMAGE_NOTE]);
+  return isCompose && mode === "replicated" && data !== "disposable" && !isRead;
+}
+
+/** Whether the Engine has made up this name of a volume. */
+export function isEngineVolumeName(name: string): boolean {
+  return /^[0-9a-f]{64}$/.test(name);
+}

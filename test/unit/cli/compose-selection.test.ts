@@ -1,0 +1,283 @@
+import { join } from "node:path";
+import t, { type Test } from "tap";
+import { anonymousVolume } from "../../../cli/compose/core/names.ts";
+import { addCommands } from "../../../cli/program.ts";
+import type { StackRequest } from "../../../src/model/answers/stack-request.ts";
+import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import { databaseDirectories } from "../../../src/model/service/database-servers.ts";
+import { readService } from "../../../src/model/service/read-service.ts";
+import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
+import { projectSpec } from "../../support/project-cluster.ts";
+
+/** Which services, containers and volumes the commands of a compose project reach. */
+
+const FILE = `name: shop
+services:
+  db: { image: app, volumes: ["db:/data"] }
+  seed: { image: app, depends_on: [db], deploy: { mode: replicated-job } }
+  web: { image: app, depends_on: { db: { condition: service_started, restart: true } } }
+  dump: { image: app, profiles: [tools], volumes: ["dump:/data"] }
+  later: { image: app, profiles: [later] }
+volumes: { db: {}, dump: {} }
+`;
+const SPECS = [
+  projectSpec("db", { volume: "shop_db" }),
+  projectSpec("dump", { volume: "shop_dump" }),
+  projectSpec("orphan"),
+  projectSpec("seed", { isJob: true, after: "db" }),
+  projectSpec("web", { after: "db" }),
+];
+const DEPLOY = "POST /swarmd/v1/stacks/shop/deploy";
+const RESOLVE = "POST /swarmd/v1/images/resolve";
+const PLAN = {
+  release: 0,
+  changes: [],
+  objects: [],
+  volumes: {},
+  host: "",
+  newPaths: [],
+  warnings: [],
+};
+const FOUND = { Image: `app@sha256:${"1".repeat(64)}`, Platforms: [], Volumes: [] };
+
+interface Scene {
+  readonly specs?: readonly ServiceSpec[];
+  readonly files?: Readonly<Record<string, string>>;
+  readonly answers?: object;
+  readonly outdatedTasks?: readonly string[];
+}
+
+async function compose(
+  t: Test,
+  line: string,
+  { specs = SPECS, files, answers, outdatedTasks }: Scene = {},
+) {
+  const services = specs.map(Spec => ({ ID: Spec.Name, Spec, Version: { Index: 1 } }));
+  const ready = SPECS.map(({ Name: name }) => ({ name, state: "ready", text: "" }));
+  const volumes = ["shop_db", "shop_dump"].map(name => ({
+    name,
+    service: name,
+    nodeId: "n1",
+    hostname: "m1",
+  }));
+  const { socket, seen } = await fakeDaemon(t, {
+    "GET /swarmd/v1/stacks/shop": { release: null, services: ready, specs, outdatedTasks },
+    "GET /services": services,
+    "GET /swarmd/v1/volumes": volumes,
+    "POST /swarmd/v1/images/fetch": [],
+    [DEPLOY]: PLAN,
+    [RESOLVE]: { Found: FOUND },
+    ...Object.fromEntries([
+      ...["tasks", "nodes", "networks", "secrets", "configs"].map(kind => [`GET /${kind}`, []]),
+      ...volumes.map(({ name }) => [`DELETE /swarmd/v1/volumes/n1/${name}`, {}]),
+      ...services.flatMap(one => [
+        [`GET /services/${one.ID}`, one],
+        [`DELETE /services/${one.ID}`, {}],
+        [`POST /services/${one.ID}/update`, {}],
+      ]),
+    ]),
+    ...answers,
+  });
+  const file = join(t.testdir({ "compose.yaml": FILE, ...files }), "compose.yaml");
+  const words = ["compose", ...(line.startsWith("-p") ? [] : ["-f", file]), ...line.split(" ")];
+  const ran = await runProgram(socket, words, addCommands);
+  const named = (pattern: RegExp): string =>
+    seen.flatMap(({ method, url }) => pattern.exec(`${method} ${url}`)?.[1] ?? []).join(" ");
+  return {
+    ...ran,
+    seen,
+    changed: named(/^(?:POST|DELETE) \/services\/shop_(\w+)/),
+    deleted: named(/^DELETE .*\/n1\/shop_(\w+)/),
+    sent: seen
+      .filter(({ url }) => /deploy(?!.*plan=)/.test(url))
+      .map(({ body }) => body as StackRequest),
+  };
+}
+
+t.test("commands select services and volumes by files and profiles", async t => {
+  for (const [line, services, volumes = ""] of [
+    ["stop", "web db"],
+    ["stop dump later", "dump"],
+    ["restart", "db web"],
+    ["restart db", "db web"],
+    ["restart --no-deps db", "db"],
+    ["up -d --force-recreate", "db seed web"],
+    ["down", "web seed db"],
+    ["down later", ""],
+    ["down --remove-orphans", "web seed orphan db"],
+    ["down -v", "web seed db", "db"],
+    ["--profile tools down -v", "web seed dump db", "db dump"],
+    ["-p shop down", "db dump orphan seed web"],
+  ] as const) {
+    const { changed, deleted, error } = await compose(t, line);
+    t.strictSame([changed, deleted, error], [services, volumes, null], line);
+  }
+  t.match((await compose(t, "down")).err, /Left running.*: dump, orphan\n.*-p shop down/);
+  t.match((await compose(t, "start later")).error?.message, /later is not deployed/);
+});
+
+t.test("down -v keeps the volumes of other files and profiles", async t => {
+  t.equal((await compose(t, "down -v", { specs: [] })).deleted, "db");
+  const specs = [projectSpec("orphan", { volume: "shop_db" })];
+  t.equal((await compose(t, "down -v", { specs })).deleted, "");
+});
+
+t.test("COMPOSE_REMOVE_ORPHANS stands for the flag", async t => {
+  const files = { ".env": "COMPOSE_REMOVE_ORPHANS=true" };
+  t.match((await compose(t, "down", { files })).changed, "orphan");
+  t.strictSame((await compose(t, "up -d", { files })).sent[0]?.Remove, ["shop_orphan"]);
+});
+
+t.test("a missing env_file blocks only the deployment of its service", async t => {
+  const files = { "compose.yaml": FILE.replace("web: {", "web: { env_file: web.env,") };
+  for (const line of ["ps", "down -v", "up -d db"])
+    t.error((await compose(t, line, { files })).error, line);
+  t.match((await compose(t, "up -d", { files })).error?.message, /web\.env/);
+});
+
+t.test("exec and cp take the newest version, even before it is ready", async t => {
+  const task = (ID: string, Slot: number, State: string, CreatedAt: string) => ({
+    ID,
+    Slot,
+    CreatedAt,
+    ServiceID: "shop_web",
+    DesiredState: "running",
+    Status: { State },
+  });
+  const old = [task("old1", 1, "running", "2026-01-01"), task("old2", 2, "running", "2026-01-01")];
+  const scene = {
+    outdatedTasks: ["old1", "old2"],
+    answers: { "GET /tasks": [...old, task("new2", 2, "starting", "2026-01-02")] },
+  };
+  for (const line of ["exec -T web true", "cp web:/a -"]) {
+    const { seen } = await compose(t, line, scene);
+    t.match(seen.find(({ url }) => url.startsWith("/containers"))?.url, "new2", line);
+  }
+  t.match((await compose(t, "exec -T --index 1 web true", scene)).err, /earlier version of web/);
+});
+
+t.test("restart names the files and secrets that only up sends", async t => {
+  const files = {
+    "compose.yaml": `name: shop
+services: { web: { image: app, volumes: ["./users:/users:ro"], secrets: [key] } }
+secrets: { key: { file: key } }`,
+    users: "ann",
+    key: "1",
+  };
+  const { sent } = await compose(t, "up -d", { files, specs: [] });
+  const specs = sent[0]?.Services ?? [];
+  const ID = readService(specs[0]).container.Secrets?.[0]?.SecretID;
+  const said = async (edits: object, more: object = {}): Promise<string> => {
+    const answers = { "GET /secrets/shop_key": { ID }, ...more };
+    return (await compose(t, "restart", { specs, answers, files: { ...files, ...edits } })).err;
+  };
+  t.equal(await said({}), "");
+  t.match(await said({ users: "bob" }), /your version of \/users\n.*swarmd compose up/);
+  t.match(
+    await said({}, { [DEPLOY]: { objects: ["secret shop_key"] } }),
+    /version of secret shop_key/,
+  );
+  t.match(
+    await said({}, { "GET /secrets/shop_key": { ID: "newer" } }),
+    /version of secret shop_key/,
+  );
+  t.match(await said({}, { [DEPLOY]: undefined }), /cannot compare/);
+});
+
+t.test("scale gives each replica its own anonymous volumes", async t => {
+  const inSlot = (slot: string): string => anonymousVolume("shop", "web", "/data", slot);
+  const { seen } = await compose(t, "scale web=2", {
+    specs: [projectSpec("web", { volume: inSlot("1") })],
+  });
+  const spec = seen.find(({ url }) => url.includes("/update"))?.body as NamedSpec;
+  t.equal(readService(spec).mounts[0]?.Source, inSlot("{{.Task.Slot}}"));
+});
+
+t.test("run deploys a dependency only if its containers change", async t => {
+  const deployed = async (after: ServiceSpec): Promise<string> => {
+    const steps = [{ name: "shop_db", before: projectSpec("db"), after }];
+    const { sent } = await compose(t, "run -d web", { answers: { [DEPLOY]: { ...PLAN, steps } } });
+    return sent.flatMap(({ Services = [] }) => Services.map(({ Name }) => Name)).join();
+  };
+  t.match(await deployed(projectSpec("db", { image: "app:2" })), /^shop_db,shop_web-run-\w+$/);
+  t.match(await deployed(projectSpec("db", { labels: { a: "b" } })), /^shop_web-run-\w+$/);
+});
+
+const NEVER = {
+  "compose.yaml": "name: shop\nservices: { db: { image: app, pull_policy: never } }",
+};
+const WITH_VOLUME = { [RESOLVE]: { Found: { ...FOUND, Volumes: ["/data"] } } };
+
+t.test("pull_policy: never keeps the volumes of the image", async t => {
+  const { seen, sent } = await compose(t, "up -d", {
+    files: NEVER,
+    specs: [],
+    answers: WITH_VOLUME,
+  });
+  t.match(seen.find(({ url }) => url.endsWith("/resolve"))?.body, { SkipsRegistry: true });
+  t.equal(readService(sent[0]?.Services?.[0]).mounts[0]?.Target, "/data");
+});
+
+t.test("a container of 0.6 is replaced only after a copy of its anonymous volumes", async t => {
+  const specs = [projectSpec("db", { image: "app", labels: { "com.docker.stack.image": "app" } })];
+  const task = {
+    ID: "t",
+    ServiceID: "shop_db",
+    DesiredState: "running",
+    Status: { State: "running" },
+  };
+  const answers = {
+    ...WITH_VOLUME,
+    "GET /tasks": [task],
+    "GET /containers/t/json": {
+      Mounts: [{ Name: "a".repeat(64), Source: "/old", Destination: "/data" }],
+    },
+  };
+  for (const line of ["restart", "stop", "up -d"]) {
+    const { error, changed, sent } = await compose(t, line, { files: NEVER, specs, answers });
+    t.match(error?.message, /db has \/data in the anonymous volume/, line);
+    t.strictSame([changed, sent], ["", []]);
+  }
+  const steps: string[] = [];
+  let id = "";
+  const directories = [{ volume: "new", host: "m1", path: "/old", service: "shop_db" }];
+  const copying = {
+    ...answers,
+    [DEPLOY]: { ...PLAN, directories, volumes: { new: "" } },
+    "GET /tasks": () => (steps.includes("stop") ? [] : [task]),
+    "POST /services/shop_db/update": () => steps.push("stop"),
+    "GET /swarmd/v1/moves": () => [{ id, phase: "done" }],
+    "POST /swarmd/v1/volumes/m1/new/directory": ({
+      body,
+    }: {
+      body: { Id: string; IsLast: boolean };
+    }) => {
+      id = body.Id;
+      steps.push(body.IsLast ? "last copy" : "copy");
+      return { state: "done" };
+    },
+  };
+  const { sent } = await compose(t, "up -d", { files: NEVER, specs, answers: copying });
+  t.strictSame(steps, ["copy", "stop", "last copy"]);
+  t.equal(readService(sent[0]?.Services?.[0]).image, "app", "it keeps the image of its host");
+});
+
+t.test("a tool on a database's image is not a server beside that database", async t => {
+  const path = "/var/lib/postgresql/data";
+  const service = (image: string): object => ({ image, volumes: [`db:${path}`] });
+  const answers = {
+    [RESOLVE]: ({ body }: { body: { Image: string } }) => ({
+      Found: { ...FOUND, Volumes: [path], IsTool: body.Image === "tool" },
+    }),
+  };
+  const servers = async (services: object) => {
+    const files = {
+      "compose.yaml": JSON.stringify({ name: "shop", services, volumes: { db: {} } }),
+    };
+    const { sent } = await compose(t, "up -d", { files, answers, specs: [] });
+    return sent[0]?.Services?.map(spec => databaseDirectories(spec)[0]?.isCertain);
+  };
+  t.strictSame(await servers({ a: service("db"), b: service("tool") }), [true, false]);
+  t.strictSame(await servers({ a: service("db"), b: service("other") }), [true, true]);
+  t.strictSame(await servers({ b: service("tool") }), [true], "its script may start the server");
+});
