@@ -82,6 +82,7 @@ export function inspectPath(
     const files = content.filter(one => one.kind !== "directory" && !covered.includes(one.path));
     return {
       is,
+      ...(covered.includes("") && { uid: statSync(root).uid }),
       ...(own.access && { access: own.access }),
       ...(purpose !== "read" && gitFactsOf({ root, project }, files, gitFailure)),
     };

@@ -71,7 +71,9 @@ export class ProjectHost {
       const [, , kind, name = "", action] = decodeURIComponent(pathname).split("/");
       const answer = (body: unknown): unknown =>
         response.writeHead(body ? 200 : 404).end(JSON.stringify(body || { message: "none" }));
-      if (kind === "images") return answer({ Id: name, Config: {} });
+      // An image such as `as-1000` has that user.
+      if (kind === "images")
+        return answer({ Id: name, Config: { User: /^as-(\d+)/.exec(name)?.[1] } });
       if (action === "archive") {
         const layer = this.#layers.get(this.#reading);
         return layer === undefined ? answer(null) : response.end(layer);

@@ -5,13 +5,23 @@ import { givenName } from "../../../src/model/service/options/cluster-image.ts";
 import { FILES_TAG, filesOf } from "../../../src/model/service/options/project-files.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { scoped, unscoped } from "../../../src/model/state/stack-names.ts";
-import { PATH_LABEL } from "../../../src/model/volumes/file-traits.ts";
+import { PATH_LABEL, splitRank } from "../../../src/model/volumes/file-traits.ts";
 import { isAtOrBelow, isSameContent } from "../../../src/model/volumes/fill-plan.ts";
 import { repositoryName, uniqueName } from "./names.ts";
 
 /** What the cluster remembers about the paths of a project: in the deployed specs, and in the volumes. */
 
+export interface DeployedWriter {
+  /** Its full name. */
+  readonly service: string;
+  /** Empty for that of the image. */
+  readonly user: string;
+  readonly outranks: readonly string[];
+}
+
 export interface DeployedMount {
+  /** Null if the mount is read-only. */
+  readonly writer: DeployedWriter | null;
   readonly target: string;
   readonly subpath: string;
   /** Null for data. */
@@ -57,10 +67,12 @@ export function pathMemory(
   const services = specs
     .map(spec => readService(spec))
     .sort((a, b) => Number(a.isJob) - Number(b.isJob));
-  for (const { mounts, isGlobal } of services) {
+  for (const { name: service, container, mounts, isGlobal } of services) {
     for (const mount of mounts) {
       const { Type, Source: name = "", Target: target = "", VolumeOptions } = mount;
-      const { Subpath: subpath = "", Labels: labels = {} } = VolumeOptions ?? {};
+      const { Subpath: subpath = "", Labels } = VolumeOptions ?? {};
+      const { labels, outranks } = splitRank(Labels);
+      const writer = mount.ReadOnly ? null : { service, user: container.User ?? "", outranks };
       const image = filesOf(mount);
       if (Type === "image" && image !== null) sent.add(givenName(image));
       if (Type !== "volume") continue;
@@ -69,7 +81,7 @@ export function pathMemory(
       const known = volumes.get(name) ?? { mounts: [], ...(unknown && { view: unknown }) };
       volumes.set(name, {
         ...known,
-        mounts: [...known.mounts, { target, subpath, image, labels }],
+        mounts: [...known.mounts, { target, subpath, image, labels, writer }],
       });
     }
   }

@@ -102,6 +102,8 @@ export type PathFacts =
   | ({
       readonly is: "missing" | "empty directory" | "directory";
       readonly access?: string;
+      /** Of its owner on this machine, if all its content is covered. */
+      readonly uid?: number;
     } & GitFacts)
   | { readonly is: "file"; readonly bytes: number; readonly isDatabase?: true }
   /** It cannot be sent, for example because it has a database or is too large. */

@@ -26,6 +26,7 @@ import { withNetworks } from "./networks.ts";
 import type { Differ, Notes, ServiceNote } from "./notes.ts";
 import { type ContentReader, objectSpecs, withProgramModes } from "./objects.ts";
 import { filesName, NO_MEMORY, type PathMemory } from "./path-memory.ts";
+import { withOwners } from "./path-owners.ts";
 import type { Project } from "./project.ts";
 import {
   type InspectPath,
@@ -220,8 +221,16 @@ export function translate(
     filesOf: readyOf,
     volumesOf: service => readyOf(sourceOf(service)).volumes,
   });
+  const owned = withOwners(stored, {
+    project,
+    paths: [...planned.paths.values()],
+    memory,
+    inspect,
+    differ,
+    imageOf: sourceOf,
+  });
   const ties = hostTies(
-    withLabels(withLifecycles(withNetworks(stored, project, differ), differ), differ),
+    withLabels(withLifecycles(withNetworks(owned, project, differ), differ), differ),
     differ,
   );
   const { file: whole, stopping } = withUpdateOrders(ties.file, {

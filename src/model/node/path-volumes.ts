@@ -10,6 +10,8 @@ export interface PathVolumeFacts {
   readonly holds: "files" | "file" | "data" | "nothing";
   /** The paths in it that have become data. */
   readonly data: readonly string[];
+  /** The services whose users own its files, if the node knows any. */
+  readonly owners?: readonly string[];
   /** The node obeys `CODE_LABEL`. COMPAT(0.6): its nodes do not. */
   readonly knowsCode?: true;
 }
@@ -88,11 +90,12 @@ function decodeState(value: unknown): PathState {
 }
 
 function decodeFacts(value: unknown): PathVolumeFacts {
-  const { path, holds, data, knowsCode } = fieldsOf(value);
+  const { path, holds, data, owners, knowsCode } = fieldsOf(value);
   return {
     path: boundedText(path),
     holds: holds === "files" || holds === "file" || holds === "nothing" ? holds : "data",
     data: decodeNames(data),
+    ...(owners !== undefined && { owners: decodeNames(owners) }),
     ...(knowsCode === true && { knowsCode }),
   };
 }

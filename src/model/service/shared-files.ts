@@ -1,4 +1,5 @@
 import type { Mount, NamedSpec } from "../api/service-spec.ts";
+import { outranksLabel, splitRank } from "../volumes/file-traits.ts";
 import { filesOf } from "./options/project-files.ts";
 import { readService } from "./read-service.ts";
 
@@ -17,7 +18,8 @@ export function withSharedFiles(
   const renewed = (mount: Mount): Mount => {
     const other = isFilled(mount) ? newest.get(mount.Source) : undefined;
     if (other === undefined || filesOf(other) === filesOf(mount)) return mount;
-    const Labels = other.VolumeOptions?.Labels ?? {};
+    const { outranks } = splitRank(mount.VolumeOptions?.Labels);
+    const Labels = { ...splitRank(other.VolumeOptions?.Labels).labels, ...outranksLabel(outranks) };
     return { ...mount, VolumeOptions: { ...mount.VolumeOptions, Labels } };
   };
   return leftOut.flatMap(spec => {

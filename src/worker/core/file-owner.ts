@@ -3,6 +3,29 @@ export interface FileOwner {
   readonly gid: number;
 }
 
+export const ROOT_OWNER: FileOwner = { uid: 0, gid: 0 };
+
+/** The users that swarmd has given files of a volume to, each with the services that write as that user. */
+export type Owners = ReadonlyMap<number, readonly string[]>;
+
+/** A task that is to write to a path of its project. */
+export interface Writer extends FileOwner {
+  /** Null for a one-off task, which takes nothing from services. */
+  readonly service: string | null;
+  readonly outranks: readonly string[];
+  /** It writes whoever owns the files, as root usually does. */
+  readonly isPrivileged: boolean;
+}
+
+/** Whether the writer gets the files of the user with that id. */
+export function mayTake({ service, outranks }: Writer, uid: number, owners: Owners): boolean {
+  const services = owners.get(uid);
+  if (services !== undefined)
+    return services.every(one => one === service || outranks.includes(one));
+  // A start script has chosen any other owner, unless the plan knows it as the service's former user.
+  return uid === 0 || (owners.size === 0 && outranks.some(one => one === service));
+}
+
 const NUMBER = /^\d{1,10}$/;
 
 /**

@@ -3,7 +3,7 @@ import { posix } from "node:path";
 import { errnoOf } from "../../base/errors.ts";
 import type { Access } from "../../model/volumes/file-traits.ts";
 import { isAtOrBelow } from "../../model/volumes/fill-plan.ts";
-import type { FileOwner } from "../core/file-owner.ts";
+import type { FileOwner, Owners } from "../core/file-owner.ts";
 import type { Directory } from "./directory.ts";
 import { createFile, setOwnership } from "./new-files.ts";
 import { isEmpty, saveManifest, storedManifest } from "./volume-manifest.ts";
@@ -50,19 +50,13 @@ export async function createSubpath(
 }
 
 /**
- * Gives a directory the owner and mode that it has in the project. Without any, an empty one of root
- * goes to the user who is to write there. What a container has set for its data stays.
+ * Gives a directory the owner and mode that it has in the project. What a container has set for its data
+ * stays.
  */
-export async function grantAccess(
-  dir: Directory,
-  access: Access,
-  writer: () => Promise<FileOwner | null>,
-): Promise<void> {
+export async function grantAccess(dir: Directory, access: Access, owners: Owners): Promise<void> {
   const { uid, gid, mode } = await dir.handle.stat();
   const present = { uid, gid, mode: mode & PERMISSIONS };
-  const isUsual = uid === 0 && present.mode === USUAL_MODE;
-  const isUnused = await isEmpty(dir);
-  if (!isUsual && !isUnused) return;
-  const owner = isUsual && isUnused ? await writer() : null;
-  await setOwnership(dir.handle, { ...present, ...owner, ...access });
+  const isUsual = (uid === 0 || owners.has(uid)) && present.mode === USUAL_MODE;
+  if (Object.keys(access).length > 0 && (isUsual || (await isEmpty(dir))))
+    await setOwnership(dir.handle, { ...present, ...access });
 }

@@ -45,12 +45,12 @@ export async function createDirectory(path: string, ownership: Ownership): Promi
   await setOwnership(directory, ownership).finally(() => directory.close());
 }
 
-export async function createLink(
-  path: string,
-  target: string,
-  { uid, gid }: FileOwner,
-): Promise<void> {
+export async function createLink(path: string, target: string, owner: FileOwner): Promise<void> {
   await symlink(target, path);
+  await setOwner(path, owner);
+}
+
+export async function setOwner(path: string, { uid, gid }: FileOwner): Promise<void> {
   await lchown(path, uid, gid).catch(unlessRootless);
 }
 

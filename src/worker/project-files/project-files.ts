@@ -1,3 +1,4 @@
+import { constants } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { type Clock, sleep } from "../../base/clock.ts";
@@ -17,10 +18,12 @@ import {
   isSeed,
   KIND_LABEL,
   PATH_LABEL,
+  splitRank,
   traitsOf,
 } from "../../model/volumes/file-traits.ts";
 import { isAtOrBelow, replacedVolumeOf, SINGLE_FILE } from "../../model/volumes/fill-plan.ts";
 import { type ContainerCreateBody, containerConfig } from "../core/container-config.ts";
+import { ROOT_OWNER, type Writer } from "../core/file-owner.ts";
 import type { TaskWork } from "../core/task-work.ts";
 import { createSubpath, grantAccess, rememberData } from "./data-volume.ts";
 import { Directory } from "./directory.ts";
@@ -31,6 +34,7 @@ import { RunCopies } from "./run-copies.ts";
 import { bind, runMounts } from "./run-mounts.ts";
 import { UnpackedImages } from "./unpacked-images.ts";
 import {
+  accessIn,
   adoptVolume,
   type Filling,
   fillVolume,
@@ -38,6 +42,7 @@ import {
   previewFill,
 } from "./volume-fill.ts";
 import { hideManifest } from "./volume-manifest.ts";
+import { claimPath, storedOwners } from "./volume-owners.ts";
 import { isOutOfReach, VolumeReports } from "./volume-reports.ts";
 
 /** The end of the name that the volume of a project's path has. */
@@ -119,6 +124,9 @@ export class ProjectFiles {
         await adoptVolume(dir, files);
         // Also for a one-off task: an unfilled volume would follow the project.
         if (isSeed(files.labels)) await fillVolume(dir, files, this.#keeper(mount, signal));
+        // The copy of a one-off task gets the owners that the volume has now.
+        if (isOneOff(work))
+          await claimFiles(dir, files, mount, await this.#writerOf(work, body, mount, signal));
         const { differences, changes } = await previewFill(dir, files);
         if (differences !== "") notes.add(`volume ${mount.Source} ${differences}`);
         const differs = changes.some(path => isAtOrBelow(subpathOf(mount), path));
@@ -174,10 +182,11 @@ export class ProjectFiles {
         const hasCopy = isOneOff(work) && (await this.#copies.has(work.assigned.task.id, dir));
         if (!isOneOff(work)) await fillVolume(dir, files, this.#keeper(mount, signal));
         if (hasCopy) return;
-        if (files.isFile) return linkMountedFile(dir);
+        if (files.isFile) await linkMountedFile(dir);
         const path = subpathOf(mount);
         const isFile = path !== "" && (await files.tree()).get(path)?.kind === "file";
         await Directory.use(dir, root => createSubpath(root, path, isFile ? files.owner : null));
+        await claimFiles(dir, files, mount, await this.#writerOf(work, body, mount, signal));
       });
     }
   }
@@ -194,7 +203,7 @@ export class ProjectFiles {
 
   async #prepareData(
     work: TaskWork,
-    { Image, User = "" }: ContainerCreateBody,
+    body: ContainerCreateBody,
     mount: Mount,
     signal: AbortSignal,
   ): Promise<void> {
@@ -203,14 +212,14 @@ export class ProjectFiles {
     const [dir, path] = [await dataFolderOf(volume), subpathOf(mount)];
     const labels = mount.VolumeOptions?.Labels ?? {};
     const access = accessOf(traitsOf(labels, 1)[0]?.access);
-    const user =
-      labels[KIND_LABEL] === "file" ? await this.#reader.ownerOf(Image, User, signal) : null;
-    const writer = async () => (mount.ReadOnly ? null : this.#reader.ownerOf(Image, User, signal));
     const prepare = async (root: Directory): Promise<void> => {
       await hideManifest(root);
-      await createSubpath(root, path, user);
+      await createSubpath(root, path, labels[KIND_LABEL] === "file" ? ROOT_OWNER : null);
       if (!isOneOff(work)) await rememberData(root, path);
-      await root.below(path, inner => grantAccess(inner, access, writer));
+      const owners = await storedOwners(root);
+      await root.below(path, inner => grantAccess(inner, access, owners));
+      const writer = await this.#writerOf(work, body, mount, signal);
+      if (writer !== null) await claimPath(root, path, writer, access);
     };
     await this.#volumes
       .take(dir, () => Directory.use(dir, prepare))
@@ -237,7 +246,37 @@ export class ProjectFiles {
     if (image === null || !imagesIn(work).includes(image)) return null;
     const owner = await this.#reader.ownerOf(Image, User, signal);
     const labels = mount.VolumeOptions?.Labels ?? {};
-    return { ...(await this.#unpacked.get(image, owner, signal)), labels };
+    const files = { ...(await this.#unpacked.get(image, owner, signal)), labels };
+    if (mount.Type === "image" || !mount.ReadOnly || owner.uid === 0) return files;
+    // A reader needs to own a volume's files only if some are private. A writer still takes them.
+    const entries = [files, ...(await files.tree()).values()];
+    return entries.some(({ mode }) => (mode & constants.S_IROTH) === 0)
+      ? files
+      : { ...files, owner: ROOT_OWNER };
+  }
+
+  /** Null if the mount is read-only. */
+  async #writerOf(
+    work: TaskWork,
+    { Image, User = "" }: ContainerCreateBody,
+    { ReadOnly, VolumeOptions }: Mount,
+    signal: AbortSignal,
+  ): Promise<Writer | null> {
+    if (ReadOnly) return null;
+    const owner = await this.#reader.ownerOf(Image, User, signal);
+    const { name, container } = readService(work.assigned.spec);
+    const namesOverride = (capabilities: readonly string[] = []): boolean =>
+      capabilities.some(one => /^(ALL|(CAP_)?DAC_OVERRIDE)$/i.test(one));
+    const isPrivileged =
+      owner.uid === 0 &&
+      (namesOverride(container.CapabilityAdd) || !namesOverride(container.CapabilityDrop));
+    if (isOneOff(work)) return { ...owner, isPrivileged, service: null, outranks: [] };
+    return {
+      ...owner,
+      isPrivileged,
+      service: name,
+      outranks: splitRank(VolumeOptions?.Labels).outranks,
+    };
   }
 
   /** Returns the volume's directory. One that exists stays as it is. */
@@ -309,6 +348,18 @@ export class ProjectFiles {
       await this.sweep(signal).catch(postpone);
     }
   }
+}
+
+async function claimFiles(
+  dir: string,
+  files: Filling,
+  mount: Mount,
+  writer: Writer | null,
+): Promise<void> {
+  if (writer === null) return;
+  const access = await accessIn(files, subpathOf(mount));
+  const path = files.isFile ? SINGLE_FILE : subpathOf(mount);
+  await Directory.use(dir, root => claimPath(root, path, writer, access));
 }
 
 function explainFullDisk(error: unknown): never {

@@ -45,6 +45,7 @@ import {
   storedManifest,
   temporaryOf,
 } from "./volume-manifest.ts";
+import { saveOwners } from "./volume-owners.ts";
 import { scanVolume, type VolumeScan } from "./volume-scan.ts";
 
 /** Each new plan leaves out the files that a running container has changed during the last one. */
@@ -80,8 +81,16 @@ export function adoptVolume(dir: string, files: Filling): Promise<void> {
     await hideManifest(root);
     if ((await storedManifest(root)) !== null || !(await isEmpty(root))) return;
     if (!files.isFile) await setOwnership(root.handle, { ...files.owner, mode: files.mode });
+    if (files.owner.uid !== 0) await saveOwners(root, new Map([[files.owner.uid, []]]));
     await saveManifest(root, NO_MANIFEST);
   });
+}
+
+/** The owner and mode that were set in the project for a path of the files. */
+export async function accessIn({ labels, tree }: Filling, path: string): Promise<Access> {
+  if (!(ACCESS_LABEL in labels)) return {};
+  const paths = [...new Set(["", ...(await tree()).keys()])].sort();
+  return accessOf(traitsOf(labels, paths.length)[paths.indexOf(path)]?.access);
 }
 
 /** What a fill of the volume in that directory would do. */

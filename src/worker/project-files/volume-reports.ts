@@ -15,6 +15,7 @@ import { type FillManifest, SEEDED, sentSoFar } from "../../model/volumes/fill-p
 import { Directory } from "./directory.ts";
 import { hasMountedFile } from "./mounted-file.ts";
 import { isEmpty, storedManifest } from "./volume-manifest.ts";
+import { storedOwners } from "./volume-owners.ts";
 import { occupiedPaths, scanVolume } from "./volume-scan.ts";
 
 /** Fits into a message. */
@@ -54,10 +55,15 @@ export class VolumeReports {
         question.offset === undefined ? none : await this.#page(root, manifest, question);
       return { ...page, facts: { ...data, holds, data: manifest.data } };
     };
-    const readAll = async (root: Directory): Promise<PathVolumeAnswer> => ({
-      ...(await read(root)),
-      ...(question.inner && { occupied: await occupiedPaths(root, question.inner) }),
-    });
+    const readAll = async (root: Directory): Promise<PathVolumeAnswer> => {
+      const { facts, ...page } = await read(root);
+      const owners = [...(await storedOwners(root)).values()].flat();
+      return {
+        ...page,
+        facts: facts && { ...facts, ...(owners.length > 0 && { owners }) },
+        ...(question.inner && { occupied: await occupiedPaths(root, question.inner) }),
+      };
+    };
     return Directory.use(dir, readAll).catch((error: unknown) => {
       if (!isOutOfReach(error, dir)) throw error;
       return { ...none, facts: data };
