@@ -29,6 +29,13 @@ const BENCHES: Readonly<Record<BenchName, { readonly what: string; load(): Promi
       process.exitCode = await benchCompose(process.argv.slice(3));
     },
   },
+  django: {
+    what: "a one-line release of examples/django beside a visitor ([--peer]: docker compose too)",
+    load: async () => {
+      const { benchDjango } = await import("./django.ts");
+      process.exitCode = await benchDjango(process.argv.slice(3));
+    },
+  },
   takeover: {
     what: "one server: how long a site is down for the move from docker compose, and back",
     load: async () => {

@@ -46,6 +46,7 @@ export function benchNeeds(args: string[]) {
     ],
     compose: [...IMAGES, PROXY, ...part("undo", programs(["restic"])), ...(peer ? [COMPOSE] : [])],
     "control-plane": [],
+    django: [...IMAGES, PROXY, programs(["restic", "rsync"]), ...(peer ? [COMPOSE] : [])],
     edge: [...IMAGES, PROXY, WRK],
     "from-swarm": [...IMAGES, programs(["ssh", "debootstrap"])],
     history: [...LAB, PROXY],

@@ -1,0 +1,6 @@
+from django.db import models
+
+
+class Entry(models.Model):
+    id = models.AutoField(primary_key=True)
+    text = models.TextField()

@@ -1,0 +1,184 @@
+import { cp, mkdir, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { MB, MS_PER_S, NS_PER_MS } from "../../src/base/units.ts";
+import { Lab, type LabHost } from "../lab/lab.ts";
+import { importProgram, publishProgram } from "../lab/programs.ts";
+import { buildSwarmd } from "../support/build.ts";
+import { loadNow, readMachine } from "./cluster/machine.ts";
+import { summary } from "./compose.ts";
+import { COMMAND_LIMIT_MS, compose, type Release, release, type Side } from "./django/release.ts";
+
+const LAB_DIR = join(tmpdir(), "swarmd-django-bench");
+const HELP = `usage: npm run bench -- django [--hosts N] [--peer] [--large] [--rounds N] [--lab DIR] [--keep]
+
+A laptop releases one changed line of examples/django, with the defaults and a directory as the bucket.
+A visitor asks for the page four times a second. SWARMD_LAB_ENGINE=sid:29 chooses containerd's store.
+
+  --hosts N   managers (1)
+  --peer      in turn with docker compose on the laptop. $DOCKER_COMPOSE names its program
+  --large     afterwards, swarmd again with a base image of 1 GB
+  --rounds N  releases of each kind (5)
+  --lab DIR   directory of the lab (${LAB_DIR})
+  --keep      leave the lab running, and use the one that an earlier run has left
+`;
+const EXAMPLE = join(import.meta.dirname, "../../examples/django");
+const BASE = "python:3.11-slim";
+const LARGE_MB = 1_000;
+const WAIT = { timeoutMs: COMMAND_LIMIT_MS };
+
+/** Runs the benchmark; returns the exit code. */
+export async function benchDjango(argv: readonly string[]): Promise<number> {
+  const { values } = parseArgs({
+    args: [...argv],
+    options: {
+      hosts: { type: "string", default: "1" },
+      peer: { type: "boolean", default: false },
+      large: { type: "boolean", default: false },
+      rounds: { type: "string", default: "5" },
+      lab: { type: "string", default: LAB_DIR },
+      keep: { type: "boolean", default: false },
+      help: { type: "boolean", short: "h", default: false },
+    },
+  });
+  if (values.help) {
+    console.log(HELP);
+    return 0;
+  }
+  const [lab, rounds] = [Lab.open(values.lab), Number(values.rounds)];
+  try {
+    const isFresh = !(values.keep && lab.isUp());
+    if (isFresh) await startLab(lab, Number(values.hosts));
+    const [own, peer] = sidesOf(lab);
+    const sides = values.peer ? [own, peer] : [own];
+    for (const side of sides) await compose(side, ["up", ...side.flags]);
+    // The first backup creates the repositories.
+    if (isFresh) await compose(own, ["backup"]);
+    console.log(Object.values(await readMachine("of the lab")).join("; "));
+    await measure(own, sides, rounds);
+    if (values.large) {
+      await enlargeBase(own.laptop);
+      await compose(own, ["up"]);
+      await measure(own, [own], rounds);
+    }
+  } finally {
+    if (!values.keep) await lab.down();
+  }
+  return 0;
+}
+
+function sidesOf(lab: Lab): readonly [own: Side, peer: Side] {
+  const [server, laptop] = [lab.host("m1"), lab.host("w1")];
+  const own = ["swarmd", "-H", `unix://${server.socketPath}`, "compose"];
+  return [
+    { name: "swarmd", dir: join(lab.dir, "own"), program: own, flags: [], laptop, server },
+    {
+      name: "docker compose",
+      dir: join(lab.dir, "peer"),
+      program: [process.env["DOCKER_COMPOSE"] ?? "docker-compose"],
+      flags: ["-d", "--build", "--wait"],
+      laptop,
+      server: laptop,
+    },
+  ];
+}
+
+async function startLab(lab: Lab, managers: number): Promise<void> {
+  await lab.down();
+  await lab.up({ managers, workers: 1, swarmdBin: await buildSwarmd() });
+  const [{ laptop, server, dir }, peer] = sidesOf(lab);
+  await laptop.swarmd(["leave"]);
+  await server.swarmd(["node", "rm", "--force", laptop.name]);
+  await Promise.all([
+    importProgram("django", [laptop], [BASE]),
+    publishProgram("nginx", laptop, "nginx:1.22"),
+    publishProgram("postgres", laptop, "postgres:15"),
+    publishProgram("redis", laptop, "redis:7"),
+  ]);
+  const bucket = join(lab.dir, "bucket");
+  await mkdir(bucket);
+  await server.swarmd(["edge", "on", "--no-certificates"], WAIT);
+  await server.swarmd(["bucket", "set", bucket, "--recovery-file", `${bucket}.txt`], WAIT);
+  for (const copy of [dir, peer.dir]) await cp(EXAMPLE, copy, { recursive: true });
+  await writeFile(join(peer.dir, "compose.override.yaml"), 'services: {nginx: {ports: ["80:80"]}}');
+}
+
+/** The size of its files. containerd's store would report that of the compressed layers too. */
+async function baseMb(laptop: LabHost): Promise<number> {
+  const sizes = await laptop.docker(["history", "--human=false", "--format={{.Size}}", BASE]);
+  return Math.round(sizes.split("\n").reduce((sum, size) => sum + Number(size), 0) / MB);
+}
+
+/** Adds files of 100 kB that cannot be compressed. */
+async function enlargeBase(laptop: LabHost): Promise<void> {
+  const count = (LARGE_MB - (await baseMb(laptop))) * 10;
+  const fill = `import os\nfor i in range(${count}): open(f"/usr/share/{i}", "wb").write(os.urandom(100000))`;
+  await laptop.docker(["run", "--name=large", "--network=none", BASE, "python", "-c", fill], WAIT);
+  await laptop.docker(["commit", "large", BASE], WAIT);
+  await laptop.docker(["rm", "large"], WAIT);
+}
+
+async function measure(own: Side, sides: readonly Side[], rounds: number): Promise<void> {
+  console.log(`\nA base image of ${await baseMb(own.laptop)} MB; ${loadNow()}`);
+  const all: (Release & { readonly side: Side; readonly times: Times })[] = [];
+  for (let round = 0; round < rounds; round += 1) {
+    for (const side of sides) {
+      // No build finds an earlier one in the cache.
+      const one = await release(side, `Guestbook ${Date.now()}`);
+      if (one.newPageMs !== null) {
+        const phases = side === own && (await phasesOf(one, own.server));
+        all.push({ ...one, side, times: { ...timesOf(one), ...phases } });
+      } else if (side === own) throw new Error("the visitor has not got the new page");
+      else {
+        console.log(`${side.name}: the new page never came, so this round does not count`);
+        await compose(side, ["restart", "nginx"]);
+      }
+    }
+  }
+  for (const side of sides) {
+    const releases = all.filter(one => one.side === side);
+    const failed = releases.map(
+      ({ visits }) => `${visits.filter(({ status }) => status !== 200).length} of ${visits.length}`,
+    );
+    console.log(`${side.name}:\n  failed requests: ${failed.join(", ")}`);
+    if (side === own) console.log(`  lines: ${releases.map(one => one.lines.length).join(", ")}`);
+    for (const name of Object.keys(releases[0]?.times ?? {}))
+      console.log(`  ${name}: ${summary(releases.map(one => Number(one.times[name]) / MS_PER_S))}`);
+  }
+  const { lines = [], startMs = 0 } = all.findLast(({ side }) => side === own) ?? {};
+  console.log(`The last release of swarmd; ${loadNow()}`);
+  for (const { atMs, text } of lines)
+    console.log(`${((atMs - startMs) / MS_PER_S).toFixed(1).padStart(6)} ${text}`);
+}
+
+/** In milliseconds, by their names. */
+type Times = Readonly<Record<string, number>>;
+
+function timesOf({ startMs, endMs, newPageMs, visits }: Release): Times {
+  return {
+    "until the new page": Number(newPageMs) - startMs,
+    "until the command ends": endMs - startMs,
+    "slowest request": Math.max(...visits.map(one => one.endMs - one.startMs)),
+  };
+}
+
+/** The command does not say when it has sent a small image, but the manager's Engine does. */
+async function phasesOf(
+  { startMs, endMs, newPageMs, lines }: Release,
+  server: LabHost,
+): Promise<Times> {
+  const printedMs = (start: string): number =>
+    Number(lines.find(({ text }) => text.startsWith(start))?.atMs);
+  const span = [`--since=${startMs / MS_PER_S}`, `--until=${endMs / MS_PER_S}`];
+  const loads = await server.docker(["events", ...span, "-f=event=load", "--format={{.TimeNano}}"]);
+  const sentMs = Number.parseFloat(loads) / NS_PER_MS;
+  const [plannedMs, deployedMs] = [printedMs("Project "), printedMs("Deploying release")];
+  return {
+    "phase 1, build and check": plannedMs - startMs,
+    "phase 2, send": sentMs - plannedMs,
+    "phase 3, back up and deploy": deployedMs - sentMs,
+    "phase 4, replace": Number(newPageMs) - deployedMs,
+    "phase 5, monitor": endMs - Number(newPageMs),
+  };
+}
