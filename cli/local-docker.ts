@@ -1,4 +1,5 @@
 import { execFile } from "node:child_process";
+import { hostname } from "node:os";
 import { errnoOf } from "../src/base/errors.ts";
 import type { ImageAnswer } from "../src/images/content.ts";
 import { isDockerAtCluster, localContextNames } from "./docker-contexts.ts";
@@ -29,6 +30,7 @@ interface Ran {
 
 const VERSION_FORMAT =
   "{{println .Server.Arch}}{{range .Server.Components}}{{println .Name}}{{end}}";
+const PLACE_FORMAT = "{{println .Name}}{{range .SecurityOptions}}{{println .}}{{end}}";
 
 /**
  * The user's Docker. If `docker` is set to use a cluster, it would show the manager's own images. Then
@@ -88,6 +90,19 @@ export class LocalDocker {
   async tag(image: string, name: string): Promise<void> {
     const { failure } = await this.#run(["tag", "--", image, name], this.#env);
     if (failure !== null) throw new CliError(`docker cannot tag ${name}: ${failure}`);
+  }
+
+  /** Whether 127.0.0.1 is the same for the Engine. It is not in a virtual machine, or without root. */
+  async sharesLoopback(): Promise<boolean> {
+    if (process.platform !== "linux") return false;
+    const { stdout } = await this.#run(["info", "-f", PLACE_FORMAT], this.#env);
+    const [name, ...options] = stdout.split("\n");
+    return name === hostname() && !options.includes("name=rootless");
+  }
+
+  /** For callers that have another way if the push fails. */
+  async tryPush(name: string): Promise<boolean> {
+    return (await this.#run(["push", "--", name], this.#env)).failure === null;
   }
 
   /** Takes one of several names from an image. */

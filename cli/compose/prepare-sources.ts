@@ -14,6 +14,7 @@ import { unscoped } from "../../src/model/state/stack-names.ts";
 import { namedPaths } from "../../src/model/volumes/fill-plan.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
+import { SendMeter } from "../format/send-meter.ts";
 import { sendArchive } from "../image-push.ts";
 import { LocalDocker, type LocalImage } from "../local-docker.ts";
 import { authHeader } from "../stack/requests/service-image.ts";
@@ -81,7 +82,7 @@ interface Prepared {
   readonly ready: ReadyImage;
   readonly lines: readonly string[];
   /** Absent: there is nothing to send. */
-  readonly send?: () => Promise<ReadyImage>;
+  readonly send?: (meter: SendMeter) => Promise<ReadyImage>;
 }
 
 /** Builds and looks up all images, and packs all files. It sends nothing. */
@@ -111,11 +112,13 @@ export async function prepareSources(
   const ready = new Map(all.map(one => [one.source, one.ready]));
   const send = async (): Promise<ReadyImages> => {
     const sent = new Map(ready);
+    const meter = new SendMeter(context, options.quiet);
     const queue = all.values();
     const work = async (): Promise<void> => {
-      for (const one of queue) if (one.send !== undefined) sent.set(one.source, await one.send());
+      for (const one of queue)
+        if (one.send !== undefined) sent.set(one.source, await one.send(meter));
     };
-    await Promise.all(Array.from({ length: SENDS_AT_ONCE }, work));
+    await Promise.all(Array.from({ length: SENDS_AT_ONCE }, work)).finally(() => meter.end());
     return sent;
   };
   return { lines: [...new Set(all.flatMap(({ lines }) => lines))], ready, send };
@@ -180,8 +183,8 @@ class Preparation {
       ...(databases.length === 0 ? [] : [`does not send the database ${namedPaths(databases)}`]),
     ];
     const lines = [`${state}${without}`, ...changes].map(line => `${source.shown}: ${line}`);
-    const send = async (): Promise<ReadyImage> => {
-      await sendArchive(this.#context, source.name, await archive());
+    const send = async (meter: SendMeter): Promise<ReadyImage> => {
+      await sendArchive(this.#context, source.name, meter.count(await archive(), bytes));
       return { ...ready, image: (await this.#arrived(image, source.name)).image };
     };
     return { source: source.name, ready, lines, ...(there === null && { send }) };
@@ -354,13 +357,13 @@ class Preparation {
       return this.#described(source, there, `${origin}, ${stateOf(image, inUse)}`);
     const platforms = platformsOf(platformsFor({ architecture: found.Architecture, os: found.Os }));
     const checkSame = (): Promise<void> => this.#docker.checkNotReplaced(name, { env, found });
-    const send = async (): Promise<ReadyImage> => {
+    const send = async (meter: SendMeter): Promise<ReadyImage> => {
       // Another command may have taken the name since the build. containerd's store then drops the image.
       await new LocalDocker(env, this.#signal).tag(found.Id, name).catch(async (error: unknown) => {
         await checkSame();
         throw error;
       });
-      await sendImage(this.#context, name, { env, found }, inUse);
+      await sendImage(this.#context, { name, env, found, base: inUse }, meter);
       return this.#arrived(image, name, checkSame);
     };
     const ready = {

@@ -1,18 +1,14 @@
-import { createReadStream, createWriteStream } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { Readable } from "node:stream";
-import { pipeline } from "node:stream/promises";
-import { extract } from "tar-stream";
-import { knownLayers } from "../../src/images/archive-index.ts";
-import { ArchiveFilter } from "../../src/images/core/archive-filter.ts";
+import { type Readable, Transform } from "node:stream";
+import { fileOf, jsonBytes } from "../../src/images/archive-index.ts";
+import { ArchiveWriter } from "../../src/images/archive-writer.ts";
 import type { CliContext } from "../context.ts";
-import { CliError, faultText } from "../errors.ts";
+import { faultText } from "../errors.ts";
+import type { SendMeter } from "../format/send-meter.ts";
 import { sendArchive, withSaved } from "../image-push.ts";
+import { pushedLayers } from "../layers/pushed-layers.ts";
+import { savedLayers } from "../layers/saved-layers.ts";
+import { type UpperLayers, withSpool } from "../layers/spool.ts";
 import type { LocalImage } from "../local-docker.ts";
-
-const READ_BYTES = 1024 * 1024;
 
 /** The image that services run by a name, as the manager has it. */
 export interface UsedImage {
@@ -20,70 +16,58 @@ export interface UsedImage {
   readonly Layers: readonly string[];
 }
 
+export interface ImageToSend extends LocalImage {
+  readonly name: string;
+  readonly base: UsedImage | undefined;
+}
+
 /** Sends an image of the user's Docker, without the first layers that it shares with `base`. */
 export async function sendImage(
   context: CliContext,
-  name: string,
-  { env, found }: LocalImage,
-  base: UsedImage | undefined,
+  image: ImageToSend,
+  meter: SendMeter,
 ): Promise<void> {
+  const { name, env, found, base } = image;
   const layers = found.RootFS.Layers ?? [];
   const other = layers.findIndex((layer, i) => layer !== base?.Layers[i]);
   const skip = other < 0 ? layers.length : other;
   if (base !== undefined && skip > 0) {
     try {
-      return await withSavedFile(name, env, context.interrupt, async file => {
-        const known = knownLayers(layers, skip);
-        const paths = await layerFilesOf(file);
-        const leftOut = paths.filter((_path, i) => known.includes(layers[i] ?? ""));
-        const archive = Readable.from(without(file, leftOut));
-        await sendArchive(context, name, archive, { base: base.Image, skip }).finally(() =>
+      return await withSpool(context.interrupt, async spool => {
+        const upper =
+          (await pushedLayers(image, skip, spool, context.interrupt)) ??
+          (await savedLayers(name, image, skip, spool));
+        const bytes = upper.layers.reduce((sum, { length }) => sum + length, upper.config.length);
+        const archive = archiveOf(name, upper, skip);
+        const lacking = { base: base.Image, skip };
+        await sendArchive(context, name, meter.count(archive, bytes), lacking).finally(() =>
           archive.destroy(),
         );
       });
     } catch (error) {
       context.interrupt.throwIfAborted();
-      context.warn(
+      meter.warn(
         `sending all layers of ${name}, because the new ones alone failed: ${faultText(error)}`,
       );
     }
   }
-  await withSaved(name, env, archive => sendArchive(context, name, archive));
-}
-
-/** Only the end of an archive tells which of its files are which layers, so it is stored first. */
-async function withSavedFile(
-  name: string,
-  env: NodeJS.ProcessEnv,
-  signal: AbortSignal,
-  use: (file: string) => Promise<void>,
-): Promise<void> {
-  const dir = await mkdtemp(join(tmpdir(), "swarmd-image-"));
-  try {
-    const file = join(dir, "image.tar");
-    await withSaved(name, env, archive => pipeline(archive, createWriteStream(file), { signal }));
-    await use(file);
-  } finally {
-    await rm(dir, { recursive: true, force: true });
-  }
-}
-
-async function* without(file: string, names: readonly string[]): AsyncGenerator<Buffer, void> {
-  const filter = new ArchiveFilter(name => names.includes(name));
-  for await (const bytes of createReadStream(file, { highWaterMark: READ_BYTES }))
-    yield* filter.pass(bytes);
-}
-
-async function layerFilesOf(file: string): Promise<readonly string[]> {
-  const parts: Buffer[] = [];
-  const entries = extract().on("entry", ({ name }, content, next) => {
-    if (name === "manifest.json") content.on("data", part => parts.push(part));
-    content.on("end", next).resume();
-  });
-  await pipeline(createReadStream(file, { highWaterMark: READ_BYTES }), entries);
-  const [image]: readonly { readonly Layers: readonly string[] }[] = JSON.parse(
-    String(Buffer.concat(parts)) || "[]",
+  await withSaved(name, env, archive =>
+    sendArchive(context, name, meter.count(archive, found.Size)),
   );
-  if (image === undefined) throw new CliError("docker has saved no manifest.json");
-  return image.Layers;
+}
+
+/** As from `docker save`, but the files of the first `skip` layers are missing. */
+function archiveOf(name: string, { config, layers }: UpperLayers, skip: number): Readable {
+  const Layers = Array.from({ length: skip + layers.length }, (_, i) => `layer-${i}`);
+  const files = [config, ...layers].map((file, i) => ({
+    name: i === 0 ? "config" : `layer-${skip + i - 1}`,
+    sizeBytes: file.length,
+    parts: () => [file],
+  }));
+  const manifest = jsonBytes([{ Config: "config", RepoTags: [name], Layers }]);
+  const writer = new ArchiveWriter([...files, fileOf("manifest.json", manifest)]);
+  // The writer uses its buffer again.
+  const archive = new Transform({ transform: (bytes, _, done) => done(null, Buffer.from(bytes)) });
+  writer.on("error", error => archive.destroy(error)).pipe(archive);
+  return archive.on("close", () => writer.destroy());
 }

@@ -45,6 +45,11 @@ export class Progress {
     this.#shownMs = this.#context.nowMs();
   }
 
+  /** Removes the lines of the last `draw`, so that other output can follow. */
+  erase(): void {
+    if (this.#drawn > 0) this.draw([]);
+  }
+
   /** Says what the wait is for, if nothing else has been shown for a while. */
   remind(reason: string): void {
     if (this.#context.nowMs() - this.#shownMs < REMINDER_MS) return;

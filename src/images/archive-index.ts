@@ -25,13 +25,23 @@ export interface ImageInArchive {
  * otherwise in `manifest.json`.
  */
 export function indexFiles({ name, root, config, layers }: ImageInArchive): readonly ArchiveFile[] {
-  const { domain, path, tag } = parseImageReference(name);
-  const annotations = { "io.containerd.image.name": `${domain}/${path}:${tag}` };
   const manifest = { Config: blobName(config), RepoTags: [name], Layers: layers.map(blobName) };
+  return [...layoutFiles([{ name, root }]), ["manifest.json", jsonBytes([manifest])] as const].map(
+    ([path, content]) => fileOf(path, content),
+  );
+}
+
+/** The names and contents of the files that make an archive an OCI layout with these images. */
+export function layoutFiles(
+  images: readonly Pick<ImageInArchive, "name" | "root">[],
+): readonly (readonly [string, Buffer])[] {
+  const manifests = images.map(({ name, root }) => {
+    const { domain, path, tag } = parseImageReference(name);
+    return { ...root, annotations: { "io.containerd.image.name": `${domain}/${path}:${tag}` } };
+  });
   return [
-    fileOf("oci-layout", jsonBytes({ imageLayoutVersion: "1.0.0" })),
-    fileOf("index.json", jsonBytes({ schemaVersion: 2, manifests: [{ ...root, annotations }] })),
-    fileOf("manifest.json", jsonBytes([manifest])),
+    ["oci-layout", jsonBytes({ imageLayoutVersion: "1.0.0" })],
+    ["index.json", jsonBytes({ schemaVersion: 2, manifests })],
   ];
 }
 

@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { SwarmError } from "../base/errors.ts";
 import type { ContainerdContent } from "../engine/containerd.ts";
-import { blobName, indexFiles, knownLayers, OCI } from "./archive-index.ts";
+import { blobName, type Descriptor, indexFiles, knownLayers, OCI } from "./archive-index.ts";
 import type { ArchiveFile } from "./archive-writer.ts";
 import type { ImageAnswer } from "./content.ts";
 
@@ -14,7 +14,7 @@ interface Manifest {
   readonly mediaType?: string;
   readonly manifests?: readonly { readonly digest: string }[];
   readonly config?: { readonly digest: string };
-  readonly layers?: readonly { readonly digest: string }[];
+  readonly layers?: readonly Descriptor[];
 }
 
 /** The fields of an image's configuration that are read. */
@@ -28,26 +28,17 @@ interface Blobs {
   /** All that the Engine has of the image, and their sizes. */
   readonly sizes: ReadonlyMap<string, number>;
   /** The layers for this host, the lowest first. An image may have others for other processors. */
-  readonly layers: readonly string[];
+  readonly layers: readonly Descriptor[];
   readonly config: string;
   readonly mediaType: string;
 }
 
-/** The digests of the layers as containerd's store has them: compressed, if they were built so. */
+/** The layers as containerd's store has them: compressed, if they were built so. */
 export async function layerBlobs(
   content: ContainerdContent,
   image: ImageAnswer,
-): Promise<readonly string[]> {
+): Promise<readonly Descriptor[]> {
   return (await blobsOf(content, image)).layers;
-}
-
-/** The files of these layers. */
-export async function layerPaths(
-  content: ContainerdContent,
-  image: ImageAnswer,
-): Promise<readonly string[]> {
-  const folder = await content.folder();
-  return (await layerBlobs(content, image)).map(digest => pathOf(folder, digest));
 }
 
 /** The repositories to which an image belongs, as `HOST/REPOSITORY` without a port. */
@@ -71,7 +62,8 @@ export async function filesOfBlobs(
   name: string,
   skip: number,
 ): Promise<readonly ArchiveFile[]> {
-  const { sizes, layers, config, mediaType } = await blobsOf(content, image);
+  const { sizes, layers: described, config, mediaType } = await blobsOf(content, image);
+  const layers = described.map(({ digest }) => digest);
   const root = { mediaType, digest: image.Id, size: sizes.get(image.Id) ?? 0 };
   if (config === "") throw new SwarmError("data_loss", `containerd lacks a manifest of ${name}`);
   const leftOut = knownLayers(layers, skip);
@@ -101,7 +93,7 @@ async function blobsOf(content: ContainerdContent, image: ImageAnswer): Promise<
   const folder = await content.folder();
   const read = async (digest: string): Promise<unknown> =>
     JSON.parse(await readFile(pathOf(folder, digest), "utf8"));
-  let [layers, config, mediaType]: [readonly string[], string, string] = [[], "", ""];
+  let [layers, config, mediaType]: [readonly Descriptor[], string, string] = [[], "", ""];
   // Images for several processors can have the same layers.
   const { Os, Architecture, RootFS } = image;
   const isWanted = ({ os, architecture, rootfs }: Config): boolean =>
@@ -117,8 +109,8 @@ async function blobsOf(content: ContainerdContent, image: ImageAnswer): Promise<
     const type = manifest.manifests === undefined ? "manifest" : "index";
     if (digest === image.Id) mediaType = manifest.mediaType ?? `${OCI}.${type}.v1+json`;
     open.push(...(manifest.manifests ?? []).map(child => child.digest));
-    const own = (manifest.layers ?? []).map(layer => layer.digest);
-    for (const layer of own) await isHere(layer);
+    const own = manifest.layers ?? [];
+    for (const layer of own) await isHere(layer.digest);
     if (manifest.config === undefined || !(await isHere(manifest.config.digest))) continue;
     if (!isWanted((await read(manifest.config.digest)) as Config)) continue;
     [layers, config] = [own, manifest.config.digest];

@@ -1,6 +1,4 @@
 import { EventEmitter } from "node:events";
-import { createReadStream } from "node:fs";
-import { stat } from "node:fs/promises";
 import { posix } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { text } from "node:stream/consumers";
@@ -10,6 +8,8 @@ import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import type { EngineBody } from "../engine/docker-engine.ts";
 import { fieldsOf } from "../model/api/untrusted.ts";
 import { parseImageReference } from "../model/text/reference.ts";
+import type { Descriptor } from "./archive-index.ts";
+import { type ManifestItem, PartialLayout } from "./partial-layout.ts";
 
 const MANIFEST = "manifest.json";
 const MANIFEST_MAX_BYTES = 1024 * 1024;
@@ -21,18 +21,11 @@ const TAGS_MAX = 100;
 /** tar-stream keeps the description of a file in memory, whatever its size. */
 const UNREAD_MAX_BYTES = 4 * 1024 * 1024;
 
-/** An image in `manifest.json`. */
-interface ManifestItem {
-  readonly Config: string;
-  readonly RepoTags: readonly string[];
-  readonly Layers: readonly string[];
-}
-
 /**
- * An image's first layers, which its archive lacks because this node has them: the file of each, or null
- * if the Engine does not ask for a layer that it has.
+ * An image's first layers, which its archive lacks because this node has them: the blob of each in
+ * containerd's store. Null in the classic store, which does not ask for a layer that it has.
  */
-export type KnownLayers = readonly (string | null)[];
+export type KnownLayers = readonly (Descriptor | null)[];
 
 /**
  * Rewrites an archive of `docker save`, so that an Engine gives its images only names that `checkName`
@@ -78,6 +71,8 @@ async function rewrite(
 ): Promise<void> {
   const numbers = new Map<string, string>();
   const links = new Map<string, string>();
+  const blobs = known.filter(blob => blob !== null);
+  const layout = blobs.length > 0 ? new PartialLayout(blobs) : null;
   let manifest = "";
   let count = 0;
   await eachEntry(source, async ({ name: given, type, size = 0, linkname }, content) => {
@@ -91,6 +86,7 @@ async function rewrite(
     if (type !== "file") content.resume();
     else if (name !== MANIFEST) {
       numbers.set(name, String(count));
+      layout?.observe(String(count), content);
       await pipeline(content, target.entry({ name: String(count), size }));
     } else if (size <= MANIFEST_MAX_BYTES) manifest = await text(content);
     else throw invalid(`its ${MANIFEST} has more than ${MANIFEST_MAX_BYTES} bytes`);
@@ -105,11 +101,7 @@ async function rewrite(
   const names = new Set(items.flatMap(({ RepoTags }) => RepoTags));
   if (names.size > TAGS_MAX) throw invalid(`it has more than ${TAGS_MAX} tags`);
   for (const name of names) await checkName(name);
-  for (const [i, path] of known.entries()) {
-    if (path === null) continue;
-    const { size } = await stat(path);
-    await pipeline(createReadStream(path), target.entry({ name: knownName(i), size }));
-  }
+  for (const [name, content] of layout?.filesFor(items) ?? []) target.entry({ name }, content);
   target.entry({ name: MANIFEST }, JSON.stringify(items));
 }
 

@@ -18,7 +18,7 @@ import { NO_IMAGE_ROOM_TEXT } from "../model/state/task-state.ts";
 import { ArchiveFlow } from "./archive-flow.ts";
 import { knownLayers } from "./archive-index.ts";
 import { ArchiveWriter } from "./archive-writer.ts";
-import { filesOfBlobs, layerBlobs, layerPaths } from "./blob-files.ts";
+import { filesOfBlobs, layerBlobs } from "./blob-files.ts";
 import type { KnownLayers } from "./checked-archive.ts";
 import { contentDigest, type ImageAnswer, type ImagePlatform, volumesOf } from "./content.ts";
 import { areLayers } from "./core/archive-filter.ts";
@@ -289,17 +289,16 @@ export class ImageStore {
     const content = await this.#images.contentOf(found, signal);
     if (content === null) return found.RootFS.Layers ?? [];
     // `archive` reports the error, and the Engine then exports the whole image.
-    return layerBlobs(content, found).catch(() => []);
+    return (await layerBlobs(content, found).catch(() => [])).map(({ digest }) => digest);
   }
 
   /** The first layers of an image of the cluster. Throws `not_found` unless this node has that many. */
   async firstLayers(image: string, count: number, signal: AbortSignal): Promise<KnownLayers> {
     const found = await this.find(image, signal);
     const content = found && (await this.#images.contentOf(found, signal));
-    // Without an OCI index, containerd's store loads only an archive that has all layers.
     const layers =
       found && content
-        ? await layerPaths(content, found)
+        ? await layerBlobs(content, found)
         : (found?.RootFS.Layers ?? []).map(() => null);
     if (layers.length >= count) return layers.slice(0, count);
     throw new SwarmError("not_found", `this manager lacks layers of ${givenName(image)}`);
