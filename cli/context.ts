@@ -28,6 +28,8 @@ export interface CliContext {
   secret(prompt: string): Promise<string>;
   /** Writes a line to standard error. */
   warn(line: string): void;
+  /** Present during `withHeartbeat`. Null: the command waits for the user, who needs no reminder. */
+  waitsFor?(reason: string | null): void;
   /** The standard streams themselves, for programs in containers and for files. */
   readonly streams: StandardStreams;
   readonly stdoutIsTty: boolean;

@@ -71,6 +71,8 @@ export interface PrepareOptions {
 export interface PreparedSources {
   /** For the plan. */
   readonly lines: readonly string[];
+  /** Those of the lines that only the whole plan shows: of builds, and of what is unchanged. */
+  readonly routine: readonly string[];
   /** What `send` will return, unless the manager's Engine shows an image differently. */
   readonly ready: ReadyImages;
   /** Sends what the manager lacks. */
@@ -81,6 +83,8 @@ interface Prepared {
   readonly source: string;
   readonly ready: ReadyImage;
   readonly lines: readonly string[];
+  /** Whether the first line is routine. */
+  readonly isRoutine?: boolean;
   /** Absent: there is nothing to send. */
   readonly send?: (meter: SendMeter) => Promise<ReadyImage>;
 }
@@ -121,7 +125,8 @@ export async function prepareSources(
     await Promise.all(Array.from({ length: SENDS_AT_ONCE }, work)).finally(() => meter.end());
     return sent;
   };
-  return { lines: [...new Set(all.flatMap(({ lines }) => lines))], ready, send };
+  const routine = all.flatMap(({ lines, isRoutine }) => (isRoutine ? lines.slice(0, 1) : []));
+  return { lines: [...new Set(all.flatMap(({ lines }) => lines))], routine, ready, send };
 }
 
 interface Resolution {
@@ -187,7 +192,8 @@ class Preparation {
       await sendArchive(this.#context, source.name, meter.count(await archive(), bytes));
       return { ...ready, image: (await this.#arrived(image, source.name)).image };
     };
-    return { source: source.name, ready, lines, ...(there === null && { send }) };
+    const isRoutine = inUse?.Image === image;
+    return { source: source.name, ready, lines, isRoutine, ...(there === null && { send }) };
   }
 
   async #build(source: ImageSource, build: Build): Promise<Prepared> {
@@ -204,7 +210,7 @@ class Preparation {
       );
     }
     const local = await this.#builds.build({ name, title, build, platform, architecture });
-    const prepared = await this.#fromDocker(source, local, "built");
+    const prepared = { ...(await this.#fromDocker(source, local, "built")), isRoutine: true };
     const others = platform === undefined ? this.#architectures.slice(1) : [];
     const hosts = `the hosts with ${others.join(", ")}`;
     const mixed = `images are built for ${architecture}, and do not run on ${hosts}`;
@@ -353,8 +359,10 @@ class Preparation {
     const name = sentName(this.#options.stack, source);
     const image = `${name}@${contentDigest(found)}`;
     const { ready: there, inUse } = await this.#resolve(image);
-    if (there !== null)
-      return this.#described(source, there, `${origin}, ${stateOf(image, inUse)}`);
+    if (there !== null) {
+      const described = this.#described(source, there, `${origin}, ${stateOf(image, inUse)}`);
+      return { ...described, isRoutine: inUse?.Image === image };
+    }
     const platforms = platformsOf(platformsFor({ architecture: found.Architecture, os: found.Os }));
     const checkSame = (): Promise<void> => this.#docker.checkNotReplaced(name, { env, found });
     const send = async (meter: SendMeter): Promise<ReadyImage> => {

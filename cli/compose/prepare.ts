@@ -36,6 +36,8 @@ export interface PrepareFlags {
 export interface PreparedProject {
   /** What is built and sent, for the plan. */
   readonly lines: readonly string[];
+  /** As in `PreparedSources`. */
+  readonly routine: readonly string[];
   readonly planned: Translation;
   /** Sends images and files. Returns the project with the digests that they have in the cluster. */
   send(): Promise<Translation>;
@@ -92,7 +94,7 @@ export async function prepare(
   for (const line of checkUnsent(planned.paths, compared, prepared.ready))
     context.warn(`warning: ${line}`);
   const send = async (): Promise<Translation> => translated(await prepared.send());
-  return { lines: prepared.lines, planned, send };
+  return { lines: prepared.lines, routine: prepared.routine, planned, send };
 }
 
 /** None if another client has given the service another image. */

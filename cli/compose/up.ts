@@ -2,8 +2,10 @@ import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import type { Provenance } from "../../src/model/state/release-rows.ts";
+import { realClock } from "../../src/system/real.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
+import { withHeartbeat } from "../format/heartbeat.ts";
 import { NO_REPORTS, type Reports } from "../outcome/core/operation.ts";
 import { reportsBefore } from "../outcome/reports.ts";
 import { patiently } from "../patience.ts";
@@ -11,11 +13,12 @@ import { afterJobs, type JobWaitFlags, waitForJobs } from "../releases/job-wait.
 import { provenanceOf } from "../releases/provenance.ts";
 import { waitForRelease } from "../releases/release-wait.ts";
 import { parseScale } from "../service/write.ts";
+import type { ApiNode } from "../types.ts";
 import { printAddresses } from "./addresses.ts";
 import { afterBackup, warnOfLostBackup } from "./backup.ts";
 import { checkedInputs } from "./core/inputs.ts";
 import { lostHosts } from "./core/lost-hosts.ts";
-import { projectPlanText, unchangedText } from "./core/plan-text.ts";
+import { adviceOf, planText } from "./core/plan-text.ts";
 import type { Project } from "./core/project.ts";
 import { isGlobal, servicesOf, withServices } from "./core/services.ts";
 import type { Shares } from "./core/shares.ts";
@@ -37,6 +40,8 @@ import {
   refuseObstacles,
   refuseSecondWriter,
 } from "./up-checks.ts";
+
+const SENDING = "the images and files must be sent";
 
 export interface UpFlags extends PrepareFlags, JobWaitFlags {
   /** False with `--no-deps`. */
@@ -77,7 +82,8 @@ interface Draft extends PreparedProject {
 /** A draft that the leader would accept. */
 interface Plan extends Draft {
   readonly outcome: DeployOutcome;
-  readonly inputs: ReturnType<typeof checkedInputs>;
+  /** What the release records for the next plan. */
+  readonly record: Pick<StackRequest, "Inputs" | "Advice">;
   /** How to bring the data that is not sent. */
   readonly imports: readonly string[];
 }
@@ -92,18 +98,23 @@ interface Deployment {
 
 /** `swarmd compose up`. No service changes before `deploy`. */
 export async function up(
-  context: CliContext,
+  given: CliContext,
   projectFlags: ProjectFlags,
   services: readonly string[],
   flags: UpFlags,
 ): Promise<void> {
-  const draft = await prepareDraft(context, projectFlags, services, flags);
-  const plan = await check(context, draft, flags);
-  if (flags.dryRun === true) return;
-  if (flags.start === false) return sendAhead(context, plan, flags);
-  const request = await send(context, plan, flags);
-  const deployment = await deploy(context, plan, request, flags);
-  await wait(context, plan, deployment, flags);
+  const phases = async (context: CliContext): Promise<void> => {
+    const draft = await prepareDraft(context, projectFlags, services, flags);
+    const plan = await check(context, draft, flags);
+    if (flags.dryRun === true) return;
+    if (flags.start === false) return sendAhead(context, plan, flags);
+    const request = await send(context, plan, flags);
+    const deployment = await deploy(context, plan, request, flags);
+    await wait(context, plan, deployment, flags);
+  };
+  await (given.stdoutIsTty || flags.quiet
+    ? phases(given)
+    : withHeartbeat(given, realClock, phases));
 }
 
 async function prepareDraft(
@@ -112,6 +123,7 @@ async function prepareDraft(
   named: readonly string[],
   flags: UpFlags,
 ): Promise<Draft> {
+  context.waitsFor?.("the images must be built or looked up");
   const opened = withScales(await openProject(context, projectFlags, named), flags.scale ?? []);
   const isAlone = flags.deps === false && named.length > 0;
   const project = isAlone ? { ...opened, selected: new Set(named) } : opened;
@@ -150,26 +162,26 @@ async function check(context: CliContext, draft: Draft, flags: UpFlags): Promise
   const { project, planned, deployed, orphans } = draft;
   const { dryRun = false, takeOver = false, yes = false } = flags;
   const wanted = planned.request.Services ?? [];
+  context.waitsFor?.("the leader must check the project");
   await checkNetworks(context, planned.externalNetworks);
   const outcome = await patiently(context, () =>
     submit(context, draft, planned.request, { plan: true }),
   );
-  const inputs = checkedInputs(project, outcome.inputs, { wanted, deployed });
+  const Inputs = checkedInputs(project, outcome.inputs, { wanted, deployed });
   const lost = lostHosts(deployed, wanted, draft.removed);
-  const facts = { ...draft, translation: planned, sources: draft.lines, outcome };
-  const isSame =
-    outcome.objects.length + outcome.changes.length + (outcome.obstacles?.length ?? 0) === 0;
-  context.out(
-    isSame && !dryRun ? unchangedText(facts) : projectPlanText({ ...facts, lostHosts: lost.names }),
-  );
+  const isOneHost = (await context.client().get<ApiNode[]>("/nodes")).length === 1;
+  const shown = { translation: planned, sources: draft.lines, lostHosts: lost.names };
+  const facts = { ...draft, ...shown, outcome, isOneHost };
+  context.out(planText(facts, dryRun));
   const imports = await importLines(context, project, planned, outcome);
-  const plan = { ...draft, outcome, inputs, imports };
+  const plan = { ...draft, outcome, imports, record: { Inputs, Advice: adviceOf(facts) } };
   if (flags.start === false && !dryRun) return plan;
   if (imports.length > 0) throw new CliError(imports.join("\n"));
   if (!dryRun) refuseObstacles(outcome);
   refuseSecondWriter(wanted, deployed, orphans);
   const replaced = deployed.filter(({ Name }) => wanted.some(one => one.Name === Name));
   await refuseUnkeptVolumes(context, project.name, replaced, outcome.directories);
+  context.waitsFor?.(null);
   const mayAsk = !dryRun && !yes;
   await checkLostHosts(context, project.name, lost, mayAsk);
   await checkDatabasePorts(context, { wanted, deployed }, mayAsk);
@@ -181,6 +193,7 @@ async function check(context: CliContext, draft: Draft, flags: UpFlags): Promise
 
 /** `--no-start`. */
 async function sendAhead(context: CliContext, plan: Plan, flags: UpFlags): Promise<void> {
+  context.waitsFor?.(SENDING);
   await fetchImages(context, (await plan.send()).request.Services ?? [], flags);
   await copyDirectories(context, plan.outcome.directories ?? [], { ...flags, isLast: false });
   const done = "The managers have the images and files. To start the services: swarmd compose up";
@@ -189,6 +202,7 @@ async function sendAhead(context: CliContext, plan: Plan, flags: UpFlags): Promi
 
 /** Gives the cluster the data, images and files. Returns the request that refers to them. */
 async function send(context: CliContext, plan: Plan, flags: UpFlags): Promise<StackRequest> {
+  context.waitsFor?.(SENDING);
   const { project, deployed, outcome } = plan;
   const { directories = [] } = outcome;
   await stopWriters(context, { stack: project.name, deployed }, directories, flags);
@@ -201,7 +215,7 @@ async function send(context: CliContext, plan: Plan, flags: UpFlags): Promise<St
   const { request } = await final.send();
   // The credentials of a CI job may end with it.
   await fetchImages(context, withNewRegistryImage(request.Services ?? [], deployed), flags);
-  return { ...request, Inputs: plan.inputs };
+  return { ...request, ...plan.record };
 }
 
 /** Waits for running jobs, backs up the data, and makes the release. */
@@ -212,6 +226,7 @@ async function deploy(
   flags: UpFlags,
 ): Promise<Deployment> {
   context.interrupt.throwIfAborted();
+  context.waitsFor?.("the leader must accept the release");
   const { name } = plan.project;
   const { takesOver: takeOver, needsBackup = false, wantsBackup = false } = plan.outcome;
   const query = { takeOver, interruptJobs: flags.interruptJobs === true, ...plan.provenance };

@@ -52,7 +52,8 @@ export class Progress {
 
   /** Says what the wait is for, if nothing else has been shown for a while. */
   remind(reason: string): void {
-    if (this.#context.nowMs() - this.#shownMs < REMINDER_MS) return;
+    this.#context.waitsFor?.(reason);
+    if (this.#context.waitsFor || this.#context.nowMs() - this.#shownMs < REMINDER_MS) return;
     this.warn(`Still waiting: ${reason}`, "reminder");
     // A picture is not drawn over this line.
     this.#drawn = 0;

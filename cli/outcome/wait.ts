@@ -43,12 +43,15 @@ export function findingText({ state, code, service, text }: Finding): string {
   return `${service} ${state === "failed" ? "has failed" : "is not ready"}: ${text}`;
 }
 
+export function progressLine(stack: string, { service, state, text }: Finding): string {
+  return `${unscoped(stack, service)}: ${text}${state === "succeeded" ? ", ready" : ""}`;
+}
+
 /** Prints a line for each service and site of a stack that has news. */
-export function tellProgress(progress: Progress, stack: string, outcome: Outcome): void {
-  for (const { service, state, code, text } of outcome.services) {
-    const line = `${unscoped(stack, service)}: ${text}${state === "succeeded" ? ", ready" : ""}`;
-    if (code !== "removed" && code !== "overdue") progress.tell(line, service);
-  }
+function tellProgress(progress: Progress, stack: string, outcome: Outcome): void {
+  for (const one of outcome.services)
+    if (one.code !== "removed" && one.code !== "overdue")
+      progress.tell(progressLine(stack, one), one.service);
   for (const { state, text } of outcome.sites) if (state === "waiting") progress.tell(text);
 }
 

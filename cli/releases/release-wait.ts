@@ -7,9 +7,10 @@ import { CliError } from "../errors.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
 import { NO_REPORTS, type Reports } from "../outcome/core/operation.ts";
 import type { Outcome } from "../outcome/core/outcome.ts";
-import { causesOf, findingText, printWarnings, tellProgress } from "../outcome/wait.ts";
+import { causesOf, findingText, printWarnings, progressLine } from "../outcome/wait.ts";
 import { OutcomeWatch } from "../outcome/watch.ts";
 import { lastLines } from "./failure-log.ts";
+import { ReleaseProgress } from "./release-progress.ts";
 
 interface ReleaseWait extends WaitFlags {
   /** Absent if the leader judges the sites. */
@@ -46,6 +47,7 @@ export function waitForRelease(
   const afterwards = `The cluster continues without this command: ${history}`;
   const operation = { kind: "release", before, isRollback, onlyStarts } as const;
   const watch = new OutcomeWatch(context, operation, { stack });
+  const shown = new ReleaseProgress(stack, context.stdoutIsTty);
   let [number, isTold] = [made, false];
   return follow(context, { afterwards, timeout, quiet }, async progress => {
     const input = { params: { name: stack }, query: { release: number } };
@@ -55,19 +57,23 @@ export function waitForRelease(
     const release = number === 0 ? undefined : (found ?? undefined);
     const outcome = await watch.poll(release);
     if (outcome.services.length === 0) throw new CliError(`stack ${stack} was removed`);
-    if (release?.failure !== undefined && !isTold) await tellFailure(context, stack, release);
+    if (release?.failure !== undefined && !isTold) {
+      progress.erase();
+      await tellFailure(context, stack, release);
+    }
     isTold = release?.failure !== undefined;
     if (outcome.state === "superseded") {
       const what = release ? `release ${number}` : `the services of ${stack}`;
       throw new SupersededError(`another deployment has replaced ${what}: ${history}`);
     }
-    if (outcome.code !== "release-failed") tellProgress(progress, stack, outcome);
-    if (outcome.state === "failed") throw new CliError(endText(stack, release, outcome, wayBack));
     const { siteNotes = [] } = release ?? {};
-    if (outcome.state === "waiting") {
-      if (outcome.code === "deploying") for (const note of siteNotes) progress.tell(note, "sites");
-      return pending(stack, outcome, siteNotes, timeout);
-    }
+    const awaitedSites = [
+      ...outcome.sites.filter(({ state }) => state === "waiting").map(findingText),
+      ...(outcome.code === "deploying" ? siteNotes : []),
+    ];
+    if (outcome.code !== "release-failed") shown.show(progress, outcome, awaitedSites);
+    if (outcome.state === "failed") throw new CliError(endText(stack, release, outcome, wayBack));
+    if (outcome.state === "waiting") return pending(stack, outcome, awaitedSites, timeout);
     printWarnings(context, watch, outcome);
     if (onlyStarts) return [];
     const own = outcome.sites.map(findingText);
@@ -81,13 +87,18 @@ export function waitForRelease(
 function pending(
   stack: string,
   outcome: Outcome,
-  siteNotes: readonly string[],
+  sites: readonly string[],
   timeout: string | undefined,
 ): Pending {
-  const late = causesOf(outcome).map(
+  const services = outcome.services.filter(({ state }) => state === "waiting");
+  const reasons = [...services.map(one => progressLine(stack, one)), ...sites];
+  const late = services.map(
     ({ service, text }) => `${service} is not ready after ${timeout}: ${text}`,
   );
-  return new Pending(`${stack} must be ready`, [...late, ...siteNotes].join("\n") || undefined);
+  return new Pending(
+    reasons.join("; ") || `${stack} must be ready`,
+    late.length === 0 ? undefined : [...late, ...sites].join("\n"),
+  );
 }
 
 /** The services whose logs explain the failure of a release. */

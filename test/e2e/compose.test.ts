@@ -140,8 +140,13 @@ t.test("a compose project runs on the cluster", { skip }, async t => {
     const database = (await census(hosts)).filter(({ name }) => name.startsWith("shop_db."));
     await write("app/index.html", "Shop, version 2\n");
     await write("config/settings.json", `{ "currency": "CHF" }\n`);
-    const load = await requestsDuring(lab, urls, () => compose("up"));
+    const since = `--since=${new Date().toISOString()}`;
+    const load = await requestsDuring(lab, urls, async () => {
+      t.notMatch(await compose("up"), /Cannot fail over|no bucket|^db: /m, "only news is printed");
+    });
     t.equal(load.failed, 0, load.errors.join(", "));
+    const exports = await ci.docker(["events", since, "--until=0s", "--filter=event=save"]);
+    t.equal(exports, "", "Docker has not exported the whole image");
     t.same([...new Set(load.answers)], ["Shop, version 1", "Shop, version 2"]);
     t.match(await page("cgi-bin/settings"), /CHF/);
     t.same(await disturbances(lab, database), []);

@@ -22,6 +22,11 @@ export interface ServiceNote {
   readonly why: string;
 }
 
+export interface StopNote extends ServiceNote {
+  /** The file does not prove that two tasks can run at once, but it looks that way. */
+  readonly mayStartFirst?: true;
+}
+
 export interface Notes {
   readonly paths: readonly PathNote[];
   /** Services with data in local volumes, which wait for the host that has them. */
@@ -29,7 +34,7 @@ export interface Notes {
   /** Services that mean "this host". */
   readonly tied: readonly ServiceNote[];
   /** Services that take requests, and whose old task stops before the new one starts. */
-  readonly stopping: readonly ServiceNote[];
+  readonly stopping: readonly StopNote[];
   /** Everything that is ignored or differs from `docker compose`, as lines for users. */
   readonly differences: readonly string[];
 }

@@ -1,4 +1,5 @@
 import { groupBy } from "../../../src/base/group-by.ts";
+import { fnvHash } from "../../../src/base/hash.ts";
 import type { DeployOutcome } from "../../../src/model/answers/stack-views.ts";
 import { addressesAt } from "../../../src/model/service/options/publish-address.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
@@ -19,51 +20,95 @@ export interface PlanFacts {
   readonly translation: Translation;
   /** What is built and sent. */
   readonly sources: readonly string[];
+  /** Those of the sources that only say that all is as usual. */
+  readonly routine?: readonly string[];
   readonly outcome: DeployOutcome;
   /** Null unless the project is a copy of another one. */
   readonly shares?: Shares | null;
   /** Services of the stack that the file no longer has, and that stay. */
   readonly orphans: readonly string[];
-  readonly lostHosts?: readonly string[];
+  readonly lostHosts: readonly string[];
+  /** A standby needs other hosts. */
+  readonly isOneHost: boolean;
 }
 
-/** What `swarmd compose up` prints before it changes anything. */
-export function projectPlanText({
-  project,
-  translation,
-  sources,
-  outcome,
-  orphans,
-  shares,
-  lostHosts = [],
-}: PlanFacts): string {
+/** A line that holds for release after release, and is printed only while its topic is new. */
+interface Advice {
+  readonly text: string;
+  readonly topic: string;
+  /** Printed although its topic is known. */
+  readonly isUrgent?: boolean;
+}
+
+type Line = string | Advice;
+type Section = readonly [title: string, lines: readonly Line[]];
+
+function advice(text: string): Advice {
+  return { text, topic: text };
+}
+
+function fingerprint({ topic }: Advice): string {
+  return fnvHash(topic).toString(36);
+}
+
+/** What the release records, so that the next plan knows what is new. */
+export function adviceOf(facts: PlanFacts): readonly string[] {
+  return sectionsOf(facts).flatMap(([, lines]) =>
+    lines.flatMap(line => (typeof line === "string" ? [] : fingerprint(line))),
+  );
+}
+
+/** What `swarmd compose up` prints before it changes anything. `isWhole`: also what is not new. */
+export function planText(facts: PlanFacts, isWhole: boolean): string {
+  const { project, outcome, sources, routine = [] } = facts;
+  const told = isWhole ? undefined : outcome.advice;
+  const news = (lines: readonly Line[]): readonly string[] =>
+    lines.flatMap(line => {
+      if (typeof line === "string") return `  ${line}`;
+      return line.isUrgent || !told?.includes(fingerprint(line)) ? `  ${line.text}` : [];
+    });
+  const isSame = outcome.objects.length + outcome.changes.length === 0;
+  const shown = told ? sources.filter(line => !routine.includes(line)) : sources;
+  const lines =
+    isSame && !isWhole && !outcome.obstacles?.length
+      ? news([...sources.filter(line => line.includes(KEEPS_IMAGE)), ...warningLines(facts)])
+      : sectionsOf({ ...facts, sources: shown }).flatMap(([title, own]) =>
+          news(own).length === 0 ? [] : [`${title}:`, ...news(own)],
+        );
+  return `${[headline(project), ...lines, ...(isSame ? ["No changes"] : [])].join("\n")}\n`;
+}
+
+function sectionsOf(facts: PlanFacts): readonly Section[] {
+  const { project, translation, sources, outcome, shares, lostHosts, isOneHost } = facts;
   const { name } = project;
   const { notes } = translation;
-  const missing = notes.paths.filter(({ is }) => is === "missing");
+  const missing = notes.paths
+    .filter(({ is }) => is === "missing")
+    .map(({ shown }) => `${shown} does not exist, so it is an empty directory`);
   // Their lines describe an empty volume.
   const copied = notes.paths.filter(({ volume }) =>
     outcome.directories?.some(one => one.volume === volume),
   );
-  const sections: readonly (readonly [string, readonly string[]])[] = [
+  return [
     [
       "Images and files",
       sources.filter(line => !copied.some(({ shown }) => line.startsWith(`${shown}: `))),
     ],
     ["Data", dataLines(translation, outcome)],
-    [`Shared with project ${shares?.original}`, shares?.lines ?? []],
-    ["Cannot fail over", [...tieLines(notes, outcome), ...lossLine(name, notes, outcome)]],
-    ["Stops for each update", noteLines(notes.stopping)],
-    ["Open on every address of the hosts, also public ones", portLines(name, translation)],
+    [`Shared with project ${shares?.original}`, shares?.lines.map(advice) ?? []],
     [
-      "Note",
+      "Cannot fail over",
       [
-        ...missing.map(({ shown }) => `${shown} does not exist, so it is an empty directory`),
-        ...seedLines(notes),
-        ...notes.differences,
-        ...outcome.warnings,
-        ...orphanLines(name, orphans),
+        ...tieLines(notes, outcome).map(advice),
+        ...(isOneHost ? [] : lossLine(name, notes, outcome)),
       ],
     ],
+    ["Stops for each update", stopLines(notes).map(advice)],
+    [
+      "Open on every address of the hosts, also public ones",
+      portLines(name, translation).map(advice),
+    ],
+    ["Note", [...[...missing, ...notes.differences].map(advice), ...warningLines(facts)]],
     ["No longer served", lostHosts],
     ["Must stop first, for example with docker compose down", outcome.obstacles ?? []],
     ["To move in from docker compose", moveInLines(name, outcome)],
@@ -72,28 +117,26 @@ export function projectPlanText({
       [...outcome.objects, ...outcome.changes],
     ],
   ];
-  const lines = sections.flatMap(([title, own]) =>
-    own.length === 0 ? [] : [`${title}:`, ...own.map(line => `  ${line}`)],
-  );
-  const isSame = outcome.objects.length + outcome.changes.length === 0;
-  return `${[headline(project), ...lines, ...(isSame ? ["No changes"] : [])].join("\n")}\n`;
 }
 
-/** In place of a plan without changes: only what needs the user's attention. */
-export function unchangedText({
-  project,
-  translation,
-  sources,
-  outcome,
-  orphans,
-}: PlanFacts): string {
-  const lines = [
-    ...sources.filter(line => line.includes(KEEPS_IMAGE)),
-    ...seedLines(translation.notes),
-    ...outcome.warnings,
+function warningLines({ project, outcome, orphans }: PlanFacts): readonly Line[] {
+  return [
+    ...outcome.warnings.map(line =>
+      outcome.standingWarnings?.includes(line) ? advice(line) : line,
+    ),
     ...orphanLines(project.name, orphans),
   ];
-  return `${[headline(project), ...lines.map(line => `  ${line}`), "No changes"].join("\n")}\n`;
+}
+
+function stopLines({ stopping }: Notes): readonly string[] {
+  const hints = stopping
+    .filter(({ mayStartFirst }) => mayStartFirst)
+    .map(
+      ({ service }) =>
+        `Clients of ${service} wait meanwhile. If two of its containers can share the volumes, ` +
+        "this avoids the wait: deploy: {update_config: {order: start-first}}",
+    );
+  return [...noteLines(stopping), ...hints];
 }
 
 function headline({ name, files, envFiles }: PlanFacts["project"]): string {
@@ -114,22 +157,13 @@ function moveInLines(
   ];
 }
 
-function seedLines({ paths }: Notes): readonly string[] {
-  return paths
-    .filter(({ is }) => is === "seeded")
-    .map(
-      ({ shown }) =>
-        `${shown} is data, because git ignores it, so no deployment updates it. For build output, add :ro`,
-    );
-}
-
 function orphanLines(stack: string, orphans: readonly string[]): readonly string[] {
   return orphans.map(
     one => `${unscoped(stack, one)} is not in the file, and stays: --remove-orphans removes it`,
   );
 }
 
-function dataLines({ notes, localData }: Translation, outcome: DeployOutcome): readonly string[] {
+function dataLines({ notes, localData }: Translation, outcome: DeployOutcome): readonly Line[] {
   const volumes = Object.entries(outcome.volumes).map(([volume, host]) => {
     const path = notes.paths.find(one => one.volume === volume);
     const named = path === undefined ? volume : `${path.shown} is volume ${volume}`;
@@ -140,7 +174,9 @@ function dataLines({ notes, localData }: Translation, outcome: DeployOutcome): r
       (path !== undefined && path.is !== "filled" && host !== "");
     const files =
       path !== undefined && path.is !== "kept" && !isUnsent ? ", with the project's files" : "";
-    return `${named}${files}: ${host === "" ? "new" : `on ${host}`}${isUnsent ? ", nothing is sent" : ""}`;
+    const text = `${named}${files}: ${host === "" ? "new" : `on ${host}`}${isUnsent ? ", nothing is sent" : ""}`;
+    // A volume that is new for the second time has lost its data.
+    return { text, topic: named, isUrgent: host === "" };
   });
   return [...volumes, ...outcome.newPaths.map(path => `${path}: new directory on ${outcome.host}`)];
 }
@@ -169,7 +205,7 @@ function tieLines({ data, tied, paths }: Notes, { host }: DeployOutcome): readon
 }
 
 /** The hosts that the project needs. New volumes go to the others if they can, so they may add none. */
-function lossLine(stack: string, { data, tied }: Notes, outcome: DeployOutcome): readonly string[] {
+function lossLine(stack: string, { data, tied }: Notes, outcome: DeployOutcome): readonly Advice[] {
   const free = data.filter(
     ({ service, volumes }) => volumes.length > 0 && !tied.some(one => one.service === service),
   );
@@ -184,7 +220,9 @@ function lossLine(stack: string, { data, tied }: Notes, outcome: DeployOutcome):
   if (hosts.length === 0) return [];
   const names = free.map(one => one.service).join(", ");
   const cure = `. To fail over, add the label swarmd.data=standby to ${names}`;
-  return [`${stack} cannot lose ${hosts.join(" or ")}${free.length > 0 ? cure : ""}`];
+  const text = `${stack} cannot lose ${hosts.join(" or ")}${free.length > 0 ? cure : ""}`;
+  // It is not news that new volumes have got a host.
+  return [{ text, topic: cure }];
 }
 
 function noteLines(notes: readonly ServiceNote[]): readonly string[] {

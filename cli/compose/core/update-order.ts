@@ -4,7 +4,7 @@ import { isStateful } from "../../../src/model/service/options/stateful.ts";
 import { mainServiceOf } from "../../compose-file/core/companions.ts";
 import type { ComposeFile, ComposeService, ServiceVolume } from "../../compose-file/core/model.ts";
 import { hostPathsOf } from "./host-ties.ts";
-import type { ServiceNote } from "./notes.ts";
+import type { StopNote } from "./notes.ts";
 import { hasReplicas, isJob, servicesOf, withServices } from "./services.ts";
 
 /**
@@ -88,11 +88,33 @@ function obstacle(
   return own === undefined ? null : `writes to a volume at ${own.target}`;
 }
 
+/**
+ * Whether the project's own program stops only for volumes that a server reads, as nginx reads static
+ * files. A volume that no server reads may have a database.
+ */
+function onlyPublishesFiles(
+  name: string,
+  service: ComposeService,
+  file: ComposeFile,
+  deps: OrderDeps,
+): boolean {
+  const served = servicesOf(file)
+    .filter(([other, one]) => other !== name && takesRequests(other, one, file))
+    .flatMap(([, { volumes = [] }]) =>
+      volumes.filter(one => one.type === "volume" && one.read_only),
+    )
+    .map(({ source }) => source);
+  const volumes = (service.volumes ?? []).filter(({ source }) => !served.includes(source));
+  return (
+    deps.builtImage(name) !== null && obstacle(name, { ...service, volumes }, file, deps) === null
+  );
+}
+
 export function withUpdateOrders(
   file: ComposeFile,
   deps: OrderDeps,
-): { readonly file: ComposeFile; readonly stopping: readonly ServiceNote[] } {
-  const stopping: ServiceNote[] = [];
+): { readonly file: ComposeFile; readonly stopping: readonly StopNote[] } {
+  const stopping: StopNote[] = [];
   const changed = withServices(file, (service, name) => {
     if (!isLongRunning(service)) return service;
     const { update_config: update, rollback_config: rollback } = service.deploy ?? {};
@@ -106,7 +128,10 @@ export function withUpdateOrders(
         obstacle(name, service, file, deps) ??
         (writer === undefined ? null : `runs with ${writer}, which has data`);
       const isServer = takesRequests(name, service, file);
-      if (why !== null && isServer) stopping.push({ service: name, why });
+      if (why !== null && isServer) {
+        const isLikely = writer === undefined && onlyPublishesFiles(name, service, file, deps);
+        stopping.push({ service: name, why, ...(isLikely && { mayStartFirst: true }) });
+      }
       order = why === null && isServer ? "start-first" : "stop-first";
     }
     const configs = {

@@ -33,6 +33,7 @@ import { stackOf } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { normalizeServiceSpec } from "../../model/validation/service.ts";
 import { managerWithout } from "../../model/validation/state-features.ts";
+import { bucketOf } from "../../model/volumes/backups.ts";
 import { standbyNotes } from "../../standby/core/plan-notes.ts";
 import { volumeWarnings } from "../../volumes/core/warnings.ts";
 import { checkOperation } from "../access/rules.ts";
@@ -130,11 +131,15 @@ export async function deployProject(
     ...usersWarnings(dryRun.view, one.spec),
     ...affinityWarnings(dryRun.view, one.spec),
   ]);
+  const ofBackups = backupNotes(ctx.view, volumes);
+  const ofWatchers = watcherNotes(dryRun.view, stack);
   const facts = {
     objects,
     volumes,
     directories,
-    inputs: inputsOf(ctx.view, stack),
+    inputs: lastRecorded(ctx.view, stack, "inputs"),
+    advice: lastRecorded(ctx.view, stack, "advice"),
+    standingWarnings: [...(bucketOf(ctx.view) ? [] : ofBackups), ...ofWatchers],
     ...place,
     takesOver,
     warnings: [
@@ -142,10 +147,10 @@ export async function deployProject(
       ...found.notes,
       ...ofServices,
       ...(await roomWarnings(ctx, dryRun.view, servicesOfStack(dryRun.view, stack))),
-      ...backupNotes(ctx.view, volumes),
+      ...ofBackups,
       ...partedDataNotes(ctx.view, dryRun.view, stack),
       ...pathNotes(ctx, sent, place),
-      ...watcherNotes(dryRun.view, stack),
+      ...ofWatchers,
     ],
   };
   if (isPlan) {
@@ -207,9 +212,11 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
     return { outcome: { release: 0, changes }, steps, writes: [...writes, ...runs] };
   }
   const watched = steps.flatMap(({ after }) => (after === undefined ? [] : after.Name));
-  const inputs = deployment.request.Inputs ?? inputsOf(live.view, stack);
+  const inputs = deployment.request.Inputs ?? lastRecorded(live.view, stack, "inputs");
+  const advice = deployment.request.Advice;
   const history = appendRelease(live, stack, {
     ...(inputs && { inputs }),
+    ...(advice && { advice }),
     origin: "compose up",
     ...provenanceFields(ctx, deployment.provenance),
     services,
@@ -221,9 +228,14 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
   return { outcome, steps, writes: [...writes, ...history.changes] };
 }
 
-function inputsOf(view: StateView, stack: string): readonly string[] | undefined {
-  return releasesOf(view, stack).findLast(({ inputs, state }) => inputs && state !== "rolled back")
-    ?.inputs;
+function lastRecorded(
+  view: StateView,
+  stack: string,
+  field: "inputs" | "advice",
+): readonly string[] | undefined {
+  return releasesOf(view, stack).findLast(one => one[field] && one.state !== "rolled back")?.[
+    field
+  ];
 }
 
 /** A stopped service starts as it is, without a new release. */

@@ -34,6 +34,8 @@ export const STACK_REQUEST_SHAPE = struct("stack", {
   ExternalVolumes: STRINGS,
   /** For the field `inputs` of the release. */
   Inputs: STRINGS,
+  /** For the field `advice` of the release. */
+  Advice: STRINGS,
 });
 
 export type StackRequest = TypeOf<typeof STACK_REQUEST_SHAPE>;

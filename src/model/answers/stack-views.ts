@@ -96,6 +96,10 @@ export interface DeployOutcome extends StackOutcome {
   readonly directories?: readonly OldDirectory[];
   /** Those of the last release that has recorded them. */
   readonly inputs?: readonly string[] | undefined;
+  /** Likewise. COMPAT(0.6): absent, so each plan with changes has all advice. */
+  readonly advice?: readonly string[] | undefined;
+  /** Those `warnings` that are advice, and do not concern this deployment. COMPAT(0.6): absent. */
+  readonly standingWarnings?: readonly string[];
   /** New networks, and new or changed secrets and configs: `network shop_default`. */
   readonly objects: readonly string[];
   /** The host of each kept volume. Empty for a new one. */

@@ -30,6 +30,8 @@ export interface Release extends RowMeta {
   readonly commit?: string;
   /** The variables that came from an env file, by name, and the files of `env_file`. */
   readonly inputs?: readonly string[];
+  /** Fingerprints of the advice in its plan, which the next plan does not repeat. */
+  readonly advice?: readonly string[];
   readonly services: readonly NamedSpec[];
   /** The names of the services whose result decides its state. From outside: those that did not work. */
   readonly watched: readonly string[];

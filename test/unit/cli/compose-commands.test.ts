@@ -3,6 +3,7 @@ import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { addCommands } from "../../../cli/program.ts";
+import { fieldsOf } from "../../../src/model/api/untrusted.ts";
 import { ALL_IMAGES, fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 import { exactly } from "../../support/exactly.ts";
 
@@ -107,11 +108,34 @@ t.test("up takes numbers of replicas, and is brief without changes", async t => 
     exactly([{ body: { Services: exactly([{}, { Mode: { Replicated: { Replicas: 3 } } }]) } }]),
   );
   const same = { [DEPLOY]: { ...PLAN, release: 0, changes: [], warnings: ["no backup"] } };
-  t.match(
-    (await compose(t, "up -d -q", same)).out,
-    /^Project shop.*\n {2}no backup\nNo changes\n$/,
-  );
+  t.match((await compose(t, "up -d", same)).out, /^Project shop.*\n {2}no backup\nNo changes\n$/);
   t.match((await compose(t, "up --dry-run", same)).out, /Cannot fail over/);
+});
+
+t.test("a release prints advice only while it is new", async t => {
+  const plan = { ...PLAN, warnings: ["no bucket"], standingWarnings: ["no bucket"] };
+  const first = await compose(t, "up -d", { [DEPLOY]: { ...plan, volumes: { shop_data: "" } } });
+  t.match(first.out, /cannot lose.*Stops for each update.*db: 15432.*no bucket/s);
+  const { Advice: advice } = fieldsOf(first.sent[0]?.body);
+  const next = async (more = {}, files = {}, line = "up -d"): Promise<string> => {
+    const answer = { ...plan, advice, volumes: { shop_data: "m1" }, ...more };
+    const { out } = await compose(t, line, { [DEPLOY]: answer }, files);
+    return out.slice(out.indexOf("\n") + 1, out.indexOf("Changes:"));
+  };
+  t.equal(await next(), "");
+  t.match(await next({}, {}, "up --dry-run"), /Stops for each update.*no bucket/s);
+  const otherPort = { "compose.yaml": FILE.replace("15432", "25432") };
+  t.match(await next({}, otherPort), /^Open on every.*\n {2}db: 25432\n$/);
+  t.equal(await next({ volumes: { shop_data: "" } }), "Data:\n  shop_data: new\n");
+  t.equal(await next({ standingWarnings: [] }), "Note:\n  no bucket\n", "a warning is repeated");
+});
+
+t.test("one server gets no advice about a standby", async t => {
+  const files = { "compose.yaml": FILE.replace(/ {2}proxy.*\n/, "") };
+  const planFor = async (...nodes: object[]): Promise<string> =>
+    (await compose(t, "up --dry-run", { "GET /nodes": nodes }, files)).out;
+  t.notMatch(await planFor({ ID: "m1" }), /=standby/);
+  t.match(await planFor({ ID: "m1" }, { ID: "m2" }), /=standby/);
 });
 
 t.test("--no-deps deploys only the named services", async t => {

@@ -3,8 +3,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import t, { type Test } from "tap";
 import { sendImage } from "../../../cli/compose/send-image.ts";
+import { SendMeter } from "../../../cli/format/send-meter.ts";
 import { tarEntries } from "../../../src/worker/project-files/image-reader.ts";
 import { tar } from "../../lab/tar.ts";
 import { runProgram } from "../../support/cli-rig.ts";
@@ -22,23 +24,27 @@ const FOUND = {
   Config: null,
 };
 
-/** Returns the query and the files of each load. */
+/** Returns the query of each load, and the first character of each of its files. */
 async function send(t: Test, known: readonly string[], refusesParts = false) {
   const dir = mkdtempSync(join(tmpdir(), "send-image-"));
   const file = (path: string, text: string) =>
     ({ path, kind: "file", mode: 0o644, content: Buffer.from(text) }) as const;
   const archive = tar([
-    ...PATHS.slice(0, 3).map(path => file(path, "x".repeat(1_500_000))),
+    ...PATHS.slice(0, 3).map((path, i) => file(path, String(i + 1).repeat(1_500_000))),
+    file("config.json", "c"),
     { path: "4/layer.tar", kind: "symlink", mode: 0o777, target: "../2/layer.tar" },
-    file("manifest.json", JSON.stringify([{ Layers: PATHS }])),
+    file("manifest.json", JSON.stringify([{ Config: "config.json", Layers: PATHS }])),
   ]);
   writeFileSync(join(dir, "docker.tar"), archive);
-  writeFileSync(join(dir, "docker"), '#!/bin/sh\nexec cat "$0.tar"\n', { mode: 0o755 });
+  writeFileSync(join(dir, "docker"), '#!/bin/sh\n[ $1 = save ] && exec cat "$0.tar"\n', {
+    mode: 0o755,
+  });
   const loads: string[] = [];
   const daemon = createServer(async (request, response) => {
     const skip = new URL(request.url ?? "", "http://manager").searchParams.get("skip");
     const names: string[] = [];
-    for await (const { header } of tarEntries(request)) names.push(header.name.slice(0, 1));
+    for await (const { content } of tarEntries(request))
+      names.push((await text(content)).slice(0, 1));
     loads.push(`${skip ?? "all"}: ${names.join("")}`);
     response.end(skip !== null && refusesParts ? '{"errorDetail":{"message":"no layer"}}' : "{}");
   });
@@ -49,20 +55,21 @@ async function send(t: Test, known: readonly string[], refusesParts = false) {
   });
   const local = { env: { PATH: `${dir}:${process.env["PATH"]}` }, found: FOUND };
   const { err, error } = await runProgram(join(dir, "s"), [], (program, context) => {
-    program.action(() => sendImage(context, "app:1", local, { Image: "old", Layers: known }));
+    const image = { ...local, name: "app:1", base: { Image: "old", Layers: known } };
+    program.action(() => sendImage(context, image, new SendMeter(context, false)));
   });
   return { loads, err, error };
 }
 
 t.test("the layers that the manager has are left out", async t => {
-  t.same(await send(t, ["base", "empty", "old"]), { loads: ["2: 234m"], err: "", error: null });
-  t.same((await send(t, LAYERS)).loads, ["4: m"]);
-  t.same((await send(t, ["other", "empty"])).loads, ["all: 1234m"]);
+  t.same(await send(t, ["base", "empty", "old"]), { loads: ["2: c32["], err: "", error: null });
+  t.same((await send(t, LAYERS)).loads, ["4: c["]);
+  t.same((await send(t, ["other", "empty"])).loads, ["all: 123c["]);
 });
 
 t.test("the whole image follows if its new layers are not enough", async t => {
   t.match(await send(t, ["base"], true), {
-    loads: exactly(["1: 234m", "all: 1234m"]),
+    loads: exactly(["1: c232[", "all: 123c["]),
     err: /sending all layers of app:1.*no layer/,
     error: null,
   });

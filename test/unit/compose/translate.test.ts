@@ -374,6 +374,24 @@ volumes: {uploads: {}, pg: {}}`,
   ]);
 });
 
+t.test("start-first is suggested only for files that a server reads", async t => {
+  const { notes } = await translated(
+    t,
+    `services:
+      web: {build: ., expose: [80], volumes: ["static:/a"]}
+      wiki: {build: ./wiki, expose: [80], volumes: ["static:/a", "sqlite:/b"]}
+      proxy: {build: ./proxy, expose: [80], volumes: ["static:/a:ro"]}
+volumes: {static: {}, sqlite: {}}`,
+  );
+  t.strictSame(
+    notes.stopping.map(one => [one.service, one.mayStartFirst]),
+    [
+      ["web", true],
+      ["wiki", undefined],
+    ],
+  );
+});
+
 t.test("all that differs is named, and nothing else", async t => {
   const { notes } = await translated(
     t,

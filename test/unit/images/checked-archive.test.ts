@@ -1,10 +1,12 @@
-import { readFile } from "node:fs/promises";
+import { createHash } from "node:crypto";
 import { PassThrough, Readable } from "node:stream";
 import { buffer, text } from "node:stream/consumers";
 import t from "tap";
 import { extract, type Headers, pack } from "tar-stream";
 import { SwarmError } from "../../../src/base/errors.ts";
+import { blobName } from "../../../src/images/archive-index.ts";
 import { CheckedArchive, type KnownLayers } from "../../../src/images/checked-archive.ts";
+import { exactly } from "../../support/exactly.ts";
 
 type Entry = readonly [header: string | Headers, content?: string];
 
@@ -66,13 +68,22 @@ t.test("the Engine finds names only in a new manifest", async t => {
   t.ok(files["2"] === "config" && files["3"] === LAYER);
 });
 
-t.test("layers that the manager has come from its own files, if the Engine needs them", async t => {
+t.test("layers that the manager has are only named", async t => {
   const archive = await archiveOf(manifest("shop:1"), ["c.json", "config"], ["b/layer.tar", "new"]);
   const listed = '[{"Config":"2","RepoTags":["shop:1"],"Layers":["known-0","3"]}]';
   const files = { 2: "config", 3: "new", "manifest.json": listed };
   t.same(await passed(archive, [null]), files);
-  const own = { "known-0": await readFile("package.json", "utf8") };
-  t.same(await passed(archive, ["package.json"]), { ...files, ...own });
+  const blob = { mediaType: "its own", digest: "sha256:base", size: 1e9 };
+  const layout = await passed(archive, [blob]);
+  const { manifests } = JSON.parse(layout["index.json"] ?? "");
+  const annotations = { "io.containerd.image.name": "docker.io/library/shop:1" };
+  t.match(manifests, exactly([{ annotations }]));
+  const digestOf = (content: string): string =>
+    `sha256:${createHash("sha256").update(content).digest("hex")}`;
+  t.match(JSON.parse(layout[blobName(manifests[0].digest)] ?? ""), {
+    config: { digest: digestOf("config"), size: 6 },
+    layers: exactly([blob, { mediaType: /\.tar$/, digest: digestOf("new"), size: 3 }]),
+  });
   await t.rejects(passed(archive), /it lacks the file a\/layer.tar/);
 });
 

@@ -31,7 +31,7 @@ export const prepareSources: typeof sources.prepareSources = async (context, { i
     images.map(({ name }) => [name, { image: name, platforms: [], volumes: [] }]),
   );
   const send = () => context.sleep(present().chance.int(0, 2_000)).then(() => ready);
-  return { lines: [], ready, send };
+  return { lines: [], routine: [], ready, send };
 };
 
 /** The original gives the real event loop turns. */
