@@ -15,7 +15,7 @@ import { DockerEngine } from "../../src/engine/docker-engine.ts";
 import type { PathVolumeView } from "../../src/model/answers/path-volumes.ts";
 import type { Mount, ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { fieldsOf } from "../../src/model/api/untrusted.ts";
-import { innerPaths } from "../../src/model/node/path-volumes.ts";
+import { innerPaths, type PathVolumeFacts } from "../../src/model/node/path-volumes.ts";
 import { nameOnNode } from "../../src/model/service/options/cluster-image.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { PATH_LABEL } from "../../src/model/volumes/file-traits.ts";
@@ -55,6 +55,8 @@ export class ProjectHost {
   readonly #createdAtMs = new Map<string, number>();
   #reading = "";
   #tasks = 0;
+  /** Makes the node's answers those of another version. */
+  editFacts = (facts: PathVolumeFacts): PathVolumeFacts => facts;
   /** Of the last call of `specsOf`. */
   warnings: readonly string[] = [];
   deployed: readonly ServiceSpec[] = [];
@@ -127,7 +129,14 @@ export class ProjectHost {
       } = await this.#files.answers["path-volume"](question, signal);
       const engine = this.#engineVersion;
       if (facts !== null)
-        views.push({ name, host: "n", engine, facts, occupied, ...(asked && { content }) });
+        views.push({
+          name,
+          host: "n",
+          engine,
+          facts: this.editFacts(facts),
+          occupied,
+          ...(asked && { content }),
+        });
     }
     return views.length + this.deployed.length === 0 ? NO_MEMORY : pathMemory(this.deployed, views);
   }

@@ -250,15 +250,18 @@ class Contents {
     );
   }
 
+  /** The entry of a directory above does not count for a mount, which may well be a database's. */
   #isCode(path: string, facts: GitFacts = {}): boolean {
-    return facts.isBuildOutput === true || this.#code.some(one => isWithin(one, path));
+    return facts.isBuildOutput === true || this.#code.includes(path);
   }
 
   /** If git knows nothing of the project, what it has said for the deployed mounts still holds. */
   #ignoredIn({ path, deployed }: ProjectPath, facts: GitFacts): IgnoredContent {
     const all =
       facts.ignoredFolders ?? deployed.flatMap(({ labels }) => pathsIn(labels, IGNORED_LABEL));
-    const isCode = (one: string): boolean => this.#isCode(one) || !this.#isWritable(one);
+    const declared = this.#code.filter(one => isWithin(path, one));
+    const isCode = (one: string): boolean =>
+      declared.some(code => isWithin(code, one)) || !this.#isWritable(one);
     const follows =
       this.#isCode(path) || (all.includes("") && (facts.isBuildOutput || isCode(path)));
     return withoutCode(follows ? [] : all, facts, one => isCode(`${path}/${one}`));

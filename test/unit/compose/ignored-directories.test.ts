@@ -153,6 +153,11 @@ t.test("a volume that containers have filled is data, whatever this machine has"
     t.same((await up({ ".gitkeep": "", a: "test" }, { volumes })).seen, { a: "container" });
     t.match(host.warnings.join(), /not sent: a\./);
   }
+  t.same(
+    await host.specsOf(clone({ b: "test" }, { code: ["."] })),
+    host.deployed,
+    "also below code",
+  );
   const linked = clone({});
   symlinkSync(writeProject(t, { a: "" }), join(linked, "uploads"));
   t.same(await host.specsOf(linked), host.deployed);
@@ -167,6 +172,14 @@ t.test("build output that 0.6 has made data follows from its next change on", as
     t.same((await up({ app, conf: app })).seen, { app, conf: "container" });
     t.same((await start(specs)).seen, { app: "1", conf: "container" }, "a rollback");
   }
+});
+
+t.test("new build output is refused while a node of 0.6 would leave it out", async t => {
+  const { host, clone, upAsBefore } = await aSite(t, "dist", "dist");
+  const { specs } = await upAsBefore({ app: "1" }, SEED_LABELS);
+  host.editFacts = ({ path, holds, data }) => ({ path, holds, data });
+  t.same(await host.specsOf(clone({ app: "1" })), specs);
+  await t.rejects(host.specsOf(clone({ app: "2" })), /cannot get app.*Upgrade n /);
 });
 
 t.test("a directory that 0.6 has updated by half is found, and completed", async t => {
