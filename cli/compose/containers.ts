@@ -8,6 +8,8 @@ import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE, faultText } from "../errors.ts";
 import { formatTable } from "../format/table.ts";
 import { visibleCell } from "../format/visible.ts";
+import { variable } from "../variables.ts";
+import type { Project } from "./core/project.ts";
 import {
   downLines,
   isReachable,
@@ -16,7 +18,8 @@ import {
   tasksWithWarnings,
 } from "./hosts.ts";
 import type { ProjectFlags } from "./open.ts";
-import { openDeployed, openListed } from "./selection.ts";
+import { type Deployed, openDeployed, openListed } from "./selection.ts";
+import { warnOfUnsentFiles } from "./unsent-files.ts";
 
 /** The commands that reach into the containers of a project. */
 
@@ -34,6 +37,14 @@ export interface TerminalFlags {
 /** As with docker compose, there is a terminal unless input or output is redirected. */
 export function wantsTerminal(context: CliContext, { TTY }: TerminalFlags): boolean {
   return TTY && context.streams.stdin.isTTY === true && context.stdoutIsTty;
+}
+
+/** For `-e NAME` without a value: the caller's variable, or else that of the project's `.env`. */
+export function withValues(words: readonly string[], project: Project | null): string[] {
+  return words.flatMap(word => {
+    const value = project?.variable(word);
+    return value === undefined ? variable(word) : `${word}=${value}`;
+  });
 }
 
 interface IndexFlags {
@@ -54,11 +65,10 @@ function newestOfEachReplica(tasks: readonly PlacedTask[]): PlacedTask[] {
  */
 async function containersOf(
   context: CliContext,
-  project: ProjectFlags,
+  { stack, chosen, outdatedTasks }: Deployed,
   service: string,
   { index }: IndexFlags,
 ): Promise<readonly [PlacedTask, ...PlacedTask[]]> {
-  const { stack, chosen, outdatedTasks } = await openDeployed(context, project, [service]);
   if (index !== undefined && chosen.some(({ Mode }) => Mode?.Global !== undefined)) {
     const text = `${service} is a global service, and its containers have no numbers`;
     throw new CliError(`${text}: leave out --index`, EXIT_USAGE);
@@ -96,9 +106,12 @@ export async function exec(
   { service, command }: ServiceCommand,
   flags: ProjectExecFlags,
 ): Promise<void> {
-  const [task] = await containersOf(context, project, service, flags);
+  const deployed = await openDeployed(context, project, [service]);
+  await warnOfUnsentFiles(context, project, deployed, "read-only files");
+  const [task] = await containersOf(context, deployed, service, flags);
+  const env = withValues(flags.env ?? [], deployed.project);
   const tty = wantsTerminal(context, flags);
-  await execInTask(context, task.ID, command, { ...flags, interactive: true, tty });
+  await execInTask(context, task.ID, command, { ...flags, env, interactive: true, tty });
 }
 
 export interface ProjectCopyFlags extends CopyFlags, IndexFlags {}
@@ -117,7 +130,8 @@ export async function cp(
     throw new CliError(text, EXIT_USAGE);
   }
   const service = source.container || target.container;
-  const tasks = await containersOf(context, project, service, flags);
+  const deployed = await openDeployed(context, project, [service]);
+  const tasks = await containersOf(context, deployed, service, flags);
   const nameOf = ({ service: full, Slot, NodeID, ID }: PlacedTask): string =>
     `${full}.${Slot || NodeID}.${ID}`;
   if (source.container !== "")

@@ -9,6 +9,7 @@ import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { authHeader } from "../stack/requests/service-image.ts";
 import { projectImages } from "./core/images.ts";
+import { nextBuildTag } from "./core/names.ts";
 import type { Project } from "./core/project.ts";
 import type { ImageSource } from "./core/sources.ts";
 import { editSpec } from "./edit.ts";
@@ -44,7 +45,8 @@ export async function build(
   const images = imagesOf(project, names, flags.withDependencies).flatMap(source => {
     const { build: own } = source;
     if (own === undefined) return [];
-    return { ...source, build: { ...own, flags: [...more, ...own.flags] } };
+    const tags = [...own.tags, nextBuildTag(project.name, own.tags)];
+    return { ...source, build: { ...own, tags, flags: [...more, ...own.flags] } };
   });
   if (images.length === 0) return context.warn("No services to build");
   const { lines } = await prepareSources(

@@ -174,6 +174,7 @@ export async function start(
   const before = await reportsBefore(context, { stack });
   await changeInOrder(context, stack, specs.filter(isStopped), { verb: "Starting", edit: started });
   tellLeftOut(context, { ...deployed, chosen: specs }, "start");
+  await warnOfUnsentFiles(context, project, { ...deployed, chosen: specs });
   const part = chosen.length < all.length ? shortNames(stack, chosen) : names;
   const back = composeCommand(stack, ["stop", ...part].join(" "));
   const afterwards = `The services are started. To stop them: ${back}`;
@@ -244,8 +245,9 @@ export async function restart(
   names: readonly string[],
   flags: RestartFlags,
 ): Promise<void> {
-  const deployed = await openDeployed(context, project, names);
+  const deployed = await openIfDeployed(context, project, names);
   const { stack, chosen, isNamed } = deployed;
+  if (chosen.length === 0) return tellLeftOut(context, deployed, "restart");
   if (isNamed) {
     refuseEmpty(stack, chosen);
     refuseDisabledJobs(stack, chosen);
@@ -295,7 +297,8 @@ export async function scale(
   flags: WaitFlags,
 ): Promise<void> {
   const wanted = new Map(words.map(parseScale));
-  const { stack, chosen } = await openDeployed(context, project, [...wanted.keys()]);
+  const deployed = await openDeployed(context, project, [...wanted.keys()]);
+  const { stack, chosen } = deployed;
   refuseCompanions(stack, chosen, "scale");
   const counts = new Map([...wanted].map((entry, i) => [chosen[i]?.Name, entry]));
   const edit = (spec: NamedSpec): NamedSpec => {
@@ -310,6 +313,7 @@ export async function scale(
   chosen.forEach(edit);
   const before = await reportsBefore(context, { stack });
   await changeInOrder(context, stack, chosen, { verb: "Scaling", edit });
+  await warnOfUnsentFiles(context, project, deployed, "files and variables");
   const earlier = chosen.map(spec => `${unscoped(stack, spec.Name)}=${readService(spec).replicas}`);
   const back = composeCommand(stack, `scale ${earlier.join(" ")}`);
   const afterwards = `The services are scaled. To undo it: ${back}`;

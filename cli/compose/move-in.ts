@@ -53,7 +53,7 @@ export async function stopWriters(
   await copyDirectories(context, directories, { ...flags, isLast: false });
   await waitForJobs(context, stack, flags);
   context.warn(
-    "The services stop for the last copy. If this command fails, repeat it: only up starts them with their data",
+    "If this command fails from here on, repeat it: only up starts the services with their data",
   );
   await stopInOrder(context, stack, writers, flags);
 }

@@ -2,12 +2,13 @@ import { setMaxListeners } from "node:events";
 import {
   contentDigest,
   type ImageAnswer,
+  matchesDigest,
   platformsFor,
   volumesOf,
 } from "../../src/images/content.ts";
 import { platformsOf } from "../../src/model/api/raw-spec.ts";
 import { isToolImage } from "../../src/model/service/database-servers.ts";
-import { isClusterImage } from "../../src/model/service/options/cluster-image.ts";
+import { contentHexOf, isClusterImage } from "../../src/model/service/options/cluster-image.ts";
 import { BUILD_TAG, isProjectImage } from "../../src/model/service/options/project-files.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
@@ -21,7 +22,7 @@ import { authHeader } from "../stack/requests/service-image.ts";
 import type { ApiNode } from "../types.ts";
 import { Builds } from "./builds.ts";
 import { architectureOf, byFrequency } from "./core/architectures.ts";
-import { repositoryName, uniqueName } from "./core/names.ts";
+import { nextBuildTag, repositoryName, uniqueName } from "./core/names.ts";
 import { KEEPS_IMAGE } from "./core/plan-text.ts";
 import type {
   Build,
@@ -33,6 +34,7 @@ import type {
   VolumeFill,
 } from "./core/sources.ts";
 import { type FilesImage, packFiles } from "./files-image.ts";
+import { statusOf } from "./open.ts";
 import { sendImage, type UsedImage } from "./send-image.ts";
 
 const SENDS_AT_ONCE = 3;
@@ -217,18 +219,57 @@ class Preparation {
     return others.length === 0 ? prepared : { ...prepared, lines: [...prepared.lines, mixed] };
   }
 
-  /** What the services run comes first: a local image may be older than a colleague's release. */
   async #earlierBuild(source: ImageSource, { tags }: Build): Promise<Prepared> {
     const name = sentName(this.#options.stack, source);
     const held = this.#heldOf(source);
-    const { ready } = held === null ? { ready: null } : await this.#resolve(held.image);
-    if (ready !== null) return this.#described(source, ready, "not built, unchanged");
+    const running = held && (await this.#resolve(held.image));
+    if (running?.ready) return this.#newerBuild(source, tags, running.ready, running.createdMs);
     for (const tag of new Set([...tags, name])) {
-      const local = await this.#docker.image(tag);
-      if (typeof local !== "string")
-        return this.#fromDocker(source, local, `not built, from ${tag}`);
+      const local = await this.#builtImage(tag);
+      if (local !== null) return this.#fromDocker(source, local, `not built, from ${tag}`);
     }
     throw new CliError(`${this.#shown(source)} has no image yet: leave out --no-build`);
+  }
+
+  /**
+   * Only `swarmd compose build` replaces the image that the services run. Another local image may be that
+   * of a dry run, and any may be older than a colleague's release or than a rollback.
+   */
+  async #newerBuild(
+    source: ImageSource,
+    tags: readonly string[],
+    running: ReadyImage,
+    createdMs: number,
+  ): Promise<Prepared> {
+    const { stack } = this.#options;
+    const [next, latest] = await Promise.all([
+      this.#builtImage(nextBuildTag(stack, tags)),
+      this.#builtImage(tags[0] ?? source.name),
+    ]);
+    const differs = ({ found }: LocalImage): boolean =>
+      !matchesDigest(found, contentHexOf(running.image));
+    if (next !== null && differs(next)) {
+      const { release } = await statusOf(this.#context, stack);
+      const returnedMs = release?.returnsTo ? release.atMs : 0;
+      if (Date.parse(next.found.Created ?? "") > Math.max(createdMs, returnedMs))
+        return this.#fromDocker(source, next, "from swarmd compose build");
+    }
+    if (latest !== null && differs(latest))
+      this.#context.warn(
+        `warning: ${this.#shown(source)} gets the deployed image, which differs from the last build on ` +
+          "this machine. To use your code: swarmd compose up, or swarmd compose run --build",
+      );
+    return this.#described(source, running, "not built, unchanged");
+  }
+
+  /** Without an Engine on this machine, the manager has built it. */
+  async #builtImage(tag: string): Promise<LocalImage | null> {
+    const local = await this.#docker.image(tag);
+    const found =
+      typeof local === "string"
+        ? await this.#docker.inspect(tag, this.#options.environment)
+        : local;
+    return typeof found === "string" ? null : found;
   }
 
   async #lookUp(source: ImageSource): Promise<Prepared> {
@@ -240,12 +281,16 @@ class Preparation {
     const { keepsImages = false, authOf } = this.#options;
     // After a deployment of some of the services, only the registry knows which image is the newer one.
     const isSplit = isPinned && this.#imagesOf(source).size > 1;
-    const pull = isSplit ? "always" : source.pull;
+    const pull = keepsImages ? "missing" : isSplit ? "always" : source.pull;
     const pulled = pull === "missing" ? this.#pulledOf(source) : undefined;
-    const staysAsItIs = keepsImages || (isPinned && pull === "missing" && pulled === undefined);
+    const staysAsItIs = pulled === undefined && (keepsImages || (isPinned && pull === "missing"));
     if ((isPinned || isSent) && staysAsItIs) return { source: name, ready: held, lines: [] };
     const { ready, reason, last } = await this.#resolve(pulled ?? name, await authOf(name));
     if (ready !== null && !isClusterImage(ready.image)) return this.#fromRegistry(source, ready);
+    if (keepsImages && pulled !== undefined)
+      this.#context.warn(
+        `warning: ${this.#shown(source)} does not get the pulled ${name}: ${reason}`,
+      );
     // A copy on this machine or on the manager may be of any age.
     if (isPinned && pull === "missing")
       return this.#described(

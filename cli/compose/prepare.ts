@@ -27,7 +27,7 @@ export interface PrepareFlags {
   readonly quiet?: boolean | undefined;
   /** The volumes of deployed services keep the files that they have. */
   readonly keepsFiles?: boolean;
-  /** Deployed services keep their images, whatever registries and this machine have. */
+  /** Deployed services keep their images, unless `swarmd compose pull` has found newer ones. */
   readonly keepsImages?: boolean;
   /** To compare the files: no image is built or looked up, so the result cannot be deployed. */
   readonly skipsImages?: boolean;

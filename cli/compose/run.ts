@@ -11,9 +11,13 @@ import { isStopped } from "../../src/model/service/stopping.ts";
 import { attachToJob } from "../container/one-off.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
-import { variable } from "../variables.ts";
 import { afterBackup } from "./backup.ts";
-import { type ServiceCommand, type TerminalFlags, wantsTerminal } from "./containers.ts";
+import {
+  type ServiceCommand,
+  type TerminalFlags,
+  wantsTerminal,
+  withValues,
+} from "./containers.ts";
 import { oneOffOf } from "./core/one-off.ts";
 import type { Project } from "./core/project.ts";
 import type { Translation } from "./core/translate.ts";
@@ -40,6 +44,8 @@ interface Model {
   readonly spec: ServiceSpec;
   /** What else it needs in the cluster. */
   readonly request: StackRequest;
+  /** Null without a file. */
+  readonly origin: Project | null;
 }
 
 /** `swarmd compose run`. */
@@ -52,7 +58,7 @@ export async function run(
   const name = await projectName(context, project);
   // Standard output belongs to the command.
   const aside = { ...context, out: (text: string) => context.warn(text.trimEnd()) };
-  const { spec, request } = await modelOf(aside, project, { stack: name, service }, flags);
+  const { spec, request, origin } = await modelOf(aside, project, { stack: name, service }, flags);
   const isAttached = flags.detach !== true;
   const tty = isAttached && wantsTerminal(context, flags);
   const job = oneOffOf(spec, {
@@ -60,7 +66,7 @@ export async function run(
     suffix: randomBytes(SUFFIX_BYTES).toString("hex"),
     command,
     entrypoint: flags.entrypoint === undefined ? undefined : splitShell(flags.entrypoint),
-    env: flags.env.flatMap(variable),
+    env: withValues(flags.env, origin),
     tty,
     isAttached,
   });
@@ -106,7 +112,7 @@ async function modelOf(
     project = await openProject(context, flags, [service]);
   } catch (error) {
     if (deployed === undefined || !isSwarmError(error, "not_found")) throw error;
-    return { spec: deployed, request: {} };
+    return { spec: deployed, request: {}, origin: null };
   }
   if (deps) await startDependencies(context, flags, project, { service, build });
   const options = { build: build || deployed === undefined, keepsImages: !build };
@@ -115,7 +121,7 @@ async function modelOf(
   const { request, serviceNames } = await prepared.send();
   const spec = request.Services?.find(({ Name }) => Name === serviceNames.get(service));
   if (spec === undefined) throw new CliError(`no such service: ${service}`);
-  return { spec, request };
+  return { spec, request, origin: project };
 }
 
 /** As with docker compose, the dependencies run as the file describes them now. */

@@ -78,7 +78,7 @@ export async function openDeployed(
   throw new CliError(`${absence}: ${["swarmd compose up", ...deployed.absent].join(" ")}`);
 }
 
-/** For a command that ends services, so that one that is not deployed is not an error. */
+/** For a command that ends containers, so that a service that is not deployed is not an error. */
 export async function openIfDeployed(
   context: CliContext,
   flags: ProjectFlags,

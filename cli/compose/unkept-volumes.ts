@@ -46,8 +46,10 @@ export async function refuseUnkeptVolumes(
     if (lost === undefined) continue;
     const own = unscoped(stack, service);
     throw new CliError(
-      `${own} has ${lost.Destination} in the anonymous volume ${lost.Name} on ${host}, which a new container would not get.\n` +
-        "To keep the data, upgrade all hosts, and run swarmd compose up as an admin, with the same image and mounts.\n" +
+      `${own} has ${lost.Destination} in the anonymous volume ${lost.Name} on ${host}, ` +
+        "which a new container would not get.\n" +
+        "To keep the data, upgrade all hosts, and run swarmd compose up as an admin, " +
+        "with the same image and mounts.\n" +
         `To continue without it: swarmd compose down ${own}`,
     );
   }

@@ -1,19 +1,29 @@
+import { deepEqual } from "../../src/base/deep-equal.ts";
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { NamedSpec, ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { filesOf } from "../../src/model/service/options/project-files.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
+import { ApiError } from "../client.ts";
+import { readBytes } from "../compose-file/read-bytes.ts";
 import type { CliContext } from "../context.ts";
 import { faultText } from "../errors.ts";
+import { pathMemory } from "./core/path-memory.ts";
 import type { Project } from "./core/project.ts";
-import { fullName } from "./core/translate.ts";
-import { openOutline, type ProjectFlags } from "./open.ts";
+import { fullName, sourcesOf, type Translation, translate } from "./core/translate.ts";
+import { openOutline, openProject, type ProjectFlags } from "./open.ts";
+import { cachedInspector } from "./path-content.ts";
 import { prepare } from "./prepare.ts";
+import { prepareSources } from "./prepare-sources.ts";
 import { type Deployed, servicesInFile } from "./selection.ts";
 
-/** With docker compose, a restart applies an edited file. Here only `up` sends it, so `restart` says so. */
+/** With docker compose, containers see an edited file. Here only `up` sends it, so other commands say so. */
 
-const REMEDY = "A restart keeps the deployed files and secrets. To send yours: swarmd compose up";
+const REMEDY =
+  "The containers have the deployed files and secrets. To send yours: swarmd compose up";
+
+/** With docker compose, new replicas also get the present variables. `exec` has to be quick. */
+type Extent = "read-only files" | "files" | "files and variables";
 
 interface UsedObject {
   readonly kind: "secret" | "config";
@@ -33,39 +43,89 @@ function objectsOf(spec: ServiceSpec | undefined): readonly UsedObject[] {
   ];
 }
 
-function hasFiles(spec: ServiceSpec): boolean {
-  return objectsOf(spec).length > 0 || readService(spec).mounts.some(one => filesOf(one) !== null);
+function hasContent(spec: ServiceSpec, extent: Extent): boolean {
+  const mounts = readService(spec).mounts.filter(
+    ({ Type }) => extent === "files" || Type === "image",
+  );
+  return (
+    extent === "files and variables" ||
+    objectsOf(spec).length > 0 ||
+    mounts.some(one => filesOf(one) !== null)
+  );
 }
 
-/** A comparison that fails is only a warning, because the restart does not depend on it. */
+/** A comparison that fails is only a warning, because the command does not depend on it. */
 export async function warnOfUnsentFiles(
   context: CliContext,
   flags: ProjectFlags,
   { project, all, chosen }: Deployed,
+  extent: Extent = "files",
 ): Promise<void> {
-  const users = chosen.filter(hasFiles).map(({ Name }) => Name);
-  if (users.length === 0) return;
-  if (project === null) return context.warn(REMEDY);
+  const users = chosen.filter(spec => hasContent(spec, extent)).map(({ Name }) => Name);
+  if (project === null) {
+    if (users.length > 0 && extent === "files") context.warn(REMEDY);
+    return;
+  }
   const names = servicesInFile(project).filter(name => users.includes(fullName(project, name)));
+  if (names.length === 0) return;
+  const withVariables = extent === "files and variables";
   try {
-    const isActive = names.every(name => project.selected.has(name));
-    const active = isActive ? project : await openOutline(context, flags, names);
-    const lines = await differences(context, { ...active, selected: new Set(names) }, all);
+    const isRead = !withVariables && names.every(name => project.selected.has(name));
+    const read = isRead
+      ? project
+      : await (withVariables ? openProject : openOutline)(context, flags, names);
+    const part = { ...read, selected: new Set(names) };
+    const { request } =
+      extent === "read-only files"
+        ? await withReadOnlyFiles(context, part, all)
+        : (await prepare(context, part, all, { skipsImages: true })).planned;
+    const lines = await differences(context, project, { request, deployed: all }, withVariables);
     if (lines.length > 0) context.warn([...lines, REMEDY].join("\n"));
   } catch (error) {
     if (context.interrupt.aborted) throw error;
+    // A user who may not deploy has nothing to send.
+    if (error instanceof ApiError && error.status === 403) return;
     context.warn(
-      `warning: cannot compare your files with the deployed ones: ${faultText(error)}\n${REMEDY}`,
+      `warning: cannot tell whether your files differ from the deployed ones: ${faultText(error)}\n${REMEDY}`,
     );
   }
+}
+
+/** Unlike `prepare`, this asks no host about its volumes, and so waits for none. */
+async function withReadOnlyFiles(
+  context: CliContext,
+  project: Project,
+  deployed: readonly NamedSpec[],
+): Promise<Translation> {
+  const { name: stack, directory } = project;
+  const inspect = cachedInspector(directory);
+  const memory = { ...pathMemory(deployed, null), keepsFiles: true };
+  const files = sourcesOf(project, inspect, undefined, memory).files.filter(({ fills }) => !fills);
+  const { ready } = await prepareSources(
+    context,
+    { images: [], files },
+    {
+      stack,
+      directory,
+      environment: process.env,
+      held: new Map(),
+      authOf: () => null,
+      quiet: true,
+      noBuild: true,
+    },
+  );
+  return translate(project, inspect, ready, { bytes: readBytes }, memory);
 }
 
 async function differences(
   context: CliContext,
   project: Project,
-  deployed: readonly NamedSpec[],
+  {
+    request,
+    deployed,
+  }: { readonly request: StackRequest; readonly deployed: readonly NamedSpec[] },
+  withVariables: boolean,
 ): Promise<readonly string[]> {
-  const { request } = (await prepare(context, project, deployed, { skipsImages: true })).planned;
   const changed = await changedObjects(context, project.name, request);
   const lines: string[] = [];
   for (const wanted of request.Services ?? []) {
@@ -83,9 +143,11 @@ async function differences(
       const what = `${kind} ${name}`;
       if (changed.includes(what) || !(await hasNewest())) parts.push(what);
     }
+    if (withVariables && !deepEqual(readService(wanted).env, readService(present).env))
+      parts.push("the variables");
     const service = unscoped(project.name, wanted.Name ?? "");
     if (parts.length > 0)
-      lines.push(`warning: ${service} does not have your version of ${parts.join(", ")}`);
+      lines.push(`warning: ${service} differs from your project in ${parts.join(", ")}`);
   }
   return lines;
 }

@@ -16,6 +16,7 @@ import { parseScale } from "../service/write.ts";
 import type { ApiNode } from "../types.ts";
 import { printAddresses } from "./addresses.ts";
 import { afterBackup, warnOfLostBackup } from "./backup.ts";
+import { serviceWarnings } from "./core/ignored.ts";
 import { checkedInputs } from "./core/inputs.ts";
 import { lostHosts } from "./core/lost-hosts.ts";
 import { adviceOf, planText } from "./core/plan-text.ts";
@@ -173,6 +174,7 @@ async function check(context: CliContext, draft: Draft, flags: UpFlags): Promise
   const shown = { translation: planned, sources: draft.lines, lostHosts: lost.names };
   const facts = { ...draft, ...shown, outcome, isOneHost };
   context.out(planText(facts, dryRun));
+  for (const line of serviceWarnings(project)) context.warn(`warning: ${line}`);
   const imports = await importLines(context, project, planned, outcome);
   const plan = { ...draft, outcome, imports, record: { Inputs, Advice: adviceOf(facts) } };
   if (flags.start === false && !dryRun) return plan;

@@ -88,7 +88,10 @@ export interface Executor {
   /** Returns when the process has ended, by its stop signal or by SIGKILL after the grace period. */
   stop(containerId: string, graceMs: number, signal: AbortSignal): Promise<void>;
   kill(containerId: string, signal: AbortSignal): Promise<void>;
-  /** Removes the task's files, and a container by force. Anonymous volumes stay if it is damaged, or with `keepsVolumes`. */
+  /**
+   * Removes the task's files, and a container by force. Anonymous volumes stay if it is damaged, or with
+   * `keepsVolumes`.
+   */
   remove(
     containerId: string,
     taskId: string,

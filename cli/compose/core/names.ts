@@ -58,6 +58,11 @@ export function repositoryName(project: string, name: string): string {
   return isValid ? full : scoped(slug(project, NAME_MAX), uniqueName(name));
 }
 
+/** The tag by which `run` and `up --no-build` find what `swarmd compose build` has built. */
+export function nextBuildTag(project: string, [tag = ""]: readonly string[]): string {
+  return `${repositoryName(project, uniqueName(tag))}:swarmd-next`;
+}
+
 /** The name of a service's first container under `docker compose`, unless it has `container_name`. */
 export function containerName(project: string, service: string): string {
   return `${project}-${service}-1`;

@@ -29,7 +29,10 @@ export interface RunSettings {
  */
 export function oneOffOf(spec: ServiceSpec, run: RunSettings): ServiceSpec {
   const { name, labels, container, networks, main, data } = readService(spec);
-  if (main !== null) throw composeError(`service ${name} runs only in the network of ${main}`);
+  if (main !== null)
+    throw composeError(
+      `service ${name} runs only in the network of ${main}: use swarmd compose exec`,
+    );
   const ending = `-run-${run.suffix}`;
   const isKept = (key: string): boolean =>
     key === STACK_LABEL || containerOption(key.replace(/^swarmd\./, "")) !== undefined;

@@ -20,7 +20,7 @@ export const STACK_REQUEST_SHAPE = struct("stack", {
   RegistryAuth: STRING_MAP,
   /** The TCP ports in `expose` by service, as in the label that the cluster makes of them. */
   Exposed: STRING_MAP,
-  /** By service: the earlier ones, separated by commas, whose new versions restart it. COMPAT(0.6): ignored. */
+  /** By service: those whose new versions restart it, separated by commas. COMPAT(0.6): ignored. */
   RestartsWith: STRING_MAP,
   /** Services of the stack that are to be removed. */
   Remove: STRINGS,

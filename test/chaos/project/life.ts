@@ -209,7 +209,7 @@ export class Life {
     this.#ending = { ...this.#rest, atMs: Date.now(), leftovers };
     this.#watching.abort();
     if (!this.isWorking) return;
-    await insist(() => swarmd(this.#owner, ["compose", "down"]));
+    await insist(() => swarmd(this.#owner, ["compose", "down", "--remove-orphans"]));
     const last = await untilEmpty(() => leftoversOfProject(world));
     this.#ending = { ...this.#ending, leftovers: [...leftovers, ...last] };
   }

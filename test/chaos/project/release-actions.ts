@@ -58,7 +58,11 @@ export const RELEASE_ACTIONS = {
     await user.checkout.write("data/settings", "finished\n");
   },
   "down-up": async user => {
-    await swarmd(user, ["compose", "down"], { ...ANY_RELEASE, version: ABSENT, database: ABSENT });
+    await swarmd(user, ["compose", "down", "--remove-orphans"], {
+      ...ANY_RELEASE,
+      version: ABSENT,
+      database: ABSENT,
+    });
     // After a failure of either, the project may be incomplete. `status` cannot know that.
     await insist(() => deploy(user));
   },

@@ -146,7 +146,11 @@ export const ACTIONS: Readonly<Record<Exclude<Action, "drill">, (user: User) => 
     rollback: user => user.run("stack rollback shop", ANY_RELEASE),
     run: user => user.compose("run -d notes sleep 2"),
     "down-up": async user => {
-      await user.compose("down", { ...ANY_RELEASE, version: ABSENT, database: ABSENT });
+      await user.compose("down --remove-orphans", {
+        ...ANY_RELEASE,
+        version: ABSENT,
+        database: ABSENT,
+      });
       await user.insist(async () => {
         const command = await deploy(user);
         if (command.code !== 0) await healed(user);

@@ -104,6 +104,7 @@ t.test("commands select services and volumes by files and profiles", async t => 
     ["up -d --force-recreate", "db seed web"],
     ["down", "web seed db"],
     ["down later", ""],
+    ["restart later", ""],
     ["down --remove-orphans", "web seed orphan db"],
     ["down -v", "web seed db", "db"],
     ["--profile tools down -v", "web seed dump db", "db dump"],
@@ -172,16 +173,22 @@ secrets: { key: { file: key } }`,
     return (await compose(t, "restart", { specs, answers, files: { ...files, ...edits } })).err;
   };
   t.equal(await said({}), "");
-  t.match(await said({ users: "bob" }), /your version of \/users\n.*swarmd compose up/);
+  t.match(await said({ users: "bob" }), /your project in \/users\n.*swarmd compose up/);
   t.match(
     await said({}, { [DEPLOY]: { objects: ["secret shop_key"] } }),
-    /version of secret shop_key/,
+    /project in secret shop_key/,
   );
   t.match(
     await said({}, { "GET /secrets/shop_key": { ID: "newer" } }),
-    /version of secret shop_key/,
+    /project in secret shop_key/,
   );
-  t.match(await said({}, { [DEPLOY]: undefined }), /cannot compare/);
+  t.match(await said({}, { [DEPLOY]: undefined }), /cannot tell/);
+  for (const line of ["start", "scale web=2", "exec -T web true"]) {
+    const answers = { "GET /secrets/shop_key": { ID } };
+    t.equal((await compose(t, line, { specs, answers, files })).err, "", line);
+    const edited = { specs, answers, files: { ...files, users: "bob" } };
+    t.match((await compose(t, line, edited)).err, /your project in \/users\n/, line);
+  }
 });
 
 t.test("scale gives each replica its own anonymous volumes", async t => {
@@ -280,4 +287,21 @@ t.test("a tool on a database's image is not a server beside that database", asyn
   t.strictSame(await servers({ a: service("db"), b: service("tool") }), [true, false]);
   t.strictSame(await servers({ a: service("db"), b: service("other") }), [true, true]);
   t.strictSame(await servers({ b: service("tool") }), [true], "its script may start the server");
+});
+
+t.test("run takes the pulled image, and the values of .env", async t => {
+  const image = `app@sha256:${"0".repeat(64)}`;
+  const labels = { "com.docker.stack.image": "app", "swarmd.compose.pulled": FOUND.Image };
+  const scene = { specs: [projectSpec("db", { image, labels })], files: { ".env": "WORD=dot" } };
+  const job = readService((await compose(t, "run -d -e WORD db", scene)).sent[0]?.Services?.[0]);
+  t.strictSame([job.image, job.env], [FOUND.Image, ["WORD=dot"]]);
+});
+
+t.test("each up warns of hooks and of a shared container_name", async t => {
+  const text = FILE.replaceAll(
+    "image: app",
+    "$&, container_name: one, post_start: [{ command: a }]",
+  );
+  const { err } = await compose(t, "up -d", { files: { "compose.yaml": text } });
+  t.match(err, /service db: ignoring post_start.*db and web have the same container_name/s);
 });

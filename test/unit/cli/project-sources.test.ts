@@ -189,6 +189,9 @@ async function aLaptop(t: Test, machines = ["x86_64"], variables = {}) {
       );
     if (pathname === "/images/load")
       return answer({ stream: `${loaded.add(searchParams.get("image") ?? "").size}` });
+    if (pathname.endsWith("/stacks/shop")) return answer({ release: null });
+    if (pathname.endsWith("/stacks/undone"))
+      return answer({ release: { returnsTo: 1, atMs: Date.parse("2999") } });
     const { Image } = JSON.parse(body);
     requests.push(`${Image} ${request.headers["x-registry-auth"] ?? ""}`.trim());
     const Platforms = [{ Architecture: "amd64", OS: "linux" }];
@@ -288,7 +291,26 @@ t.test("images are built and files are packed first, and sent once", async t => 
   ]);
   const kept = await up({ images: [WEB] }, { held, noBuild: true });
   t.match(kept, { sent: { [WEB.name]: ready } });
-  t.same(kept.calls, []);
+  t.notMatch(kept.calls.join("\n"), /^build/m);
+});
+
+t.test("without a build, that of compose build counts unless it is stale", async t => {
+  const { up } = await aLaptop(t);
+  for (const [year, stack, tag, isUsed] of [
+    ["2000", "shop", "shop-web", true],
+    ["2999", "shop", "shop-web", false],
+    ["2000", "undone", "shop-web", false],
+    ["2000", "shop", "nowhere", false],
+  ] as const) {
+    const image = `shop_sent:swarmd-build@sha384:${year.padEnd(96, "0")}`;
+    const held = new Map([
+      ["shop_web", { name: WEB.name, ready: { image, platforms: [], volumes: [] } }],
+    ]);
+    const images = [{ ...WEB, build: { ...BUILD, tags: [tag] } }];
+    const ran = await up({ images }, { held, stack, noBuild: true });
+    t.match(ran, { sent: { [WEB.name]: { image: isUsed ? BUILT : image } } });
+    t.equal(/gets the deployed image/.test(ran.err), !isUsed && tag !== "nowhere");
+  }
 });
 
 t.test("a build that only uses the cache shows no output", async t => {
