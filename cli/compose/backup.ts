@@ -75,22 +75,37 @@ export async function backUpBeforeDown(context: CliContext, name: string): Promi
   }
 }
 
+/** Lets the hosts copy what they can without a pause. `afterBackup` continues from there. */
+export async function prepareBackup(context: CliContext, name: string): Promise<void> {
+  const input = { params: { name }, query: { prepare: true } };
+  try {
+    await context.client().own("POST /swarmd/v1/stacks/{name}/backups", input);
+  } catch (error) {
+    context.warn(`The backup begins after the images are sent: ${faultText(error)}`);
+  }
+}
+
+interface BackupWait extends WaitFlags {
+  readonly afterwards: string;
+  readonly hint?: string;
+  /** A backup that was prepared will do. The caller must check that it has a moment. */
+  readonly claim?: boolean;
+}
+
 /** Requests a backup, and waits until each of its volumes passes the test. */
 async function backUp(
   context: CliContext,
   name: string,
   isEnough: (volume: ProjectVolume) => boolean,
-  {
-    afterwards,
-    timeout,
-    hint = "",
-  }: WaitFlags & { readonly afterwards: string; readonly hint?: string },
+  { afterwards, timeout, hint = "", claim = false }: BackupWait,
 ): Promise<readonly ProjectVolume[]> {
   const params = { name };
   let isRequested = false;
   return follow(context, { afterwards, timeout, everyMs: POLL_MS }, async () => {
     if (!isRequested)
-      await context.client().own("POST /swarmd/v1/stacks/{name}/backups", { params });
+      await context
+        .client()
+        .own("POST /swarmd/v1/stacks/{name}/backups", { params, query: { claim } });
     isRequested = true;
     const { volumes, oldDumps = [] } = await context
       .client()
@@ -138,7 +153,12 @@ async function copyData(
 ): Promise<number | null> {
   const isCopied = ({ state, copy }: ProjectVolume): boolean =>
     state === "ended" || (state === "running" && copy !== null);
-  const volumes = await backUp(context, name, isCopied, { timeout, hint, afterwards: "" });
+  const volumes = await backUp(context, name, isCopied, {
+    timeout,
+    hint,
+    afterwards: "",
+    claim: true,
+  });
   if (failureLines(volumes).length > 0) throw new CliError(failureLines(volumes).join("\n"));
   const moment = momentOf(volumes);
   if (moment === null) return null;

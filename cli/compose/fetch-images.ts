@@ -1,9 +1,19 @@
+import type { OwnResult } from "../../src/api/own-request.ts";
+import { withDeadline } from "../../src/base/deadline.ts";
+import { isSwarmError } from "../../src/base/errors.ts";
+import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { readService } from "../../src/model/service/read-service.ts";
+import { realClock } from "../../src/system/real.ts";
 import { orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
+import { faultText } from "../errors.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
 import { withAuth } from "./prepare.ts";
+
+const FETCH = "POST /swarmd/v1/images/fetch";
+/** Enough for a few small layers. */
+const HEAD_START_MS = 2_000;
 
 /** The services that get an image of a registry which the project does not run yet. */
 export function withNewRegistryImage(
@@ -15,6 +25,40 @@ export function withNewRegistryImage(
     const { image, isClusterImage } = readService(spec);
     return !isClusterImage && image.includes("@") && !running.has(image);
   });
+}
+
+/**
+ * Has the other managers take the images that were just sent, so that no stopped service waits for them.
+ * A slow manager goes on alone, and the tasks of one that fails try again.
+ */
+export async function spreadSentImages(
+  context: CliContext,
+  wanted: readonly ServiceSpec[],
+  deployed: readonly ServiceSpec[],
+): Promise<void> {
+  const running = new Set(deployed.map(spec => readService(spec).image));
+  const Services = wanted.filter(spec => {
+    const { image, isClusterImage } = readService(spec);
+    return isClusterImage && !running.has(image);
+  });
+  if (Services.length === 0) return;
+  try {
+    await withDeadline(realClock, "the managers", HEAD_START_MS, context.interrupt, signal =>
+      requestFetch(context, { Services }, signal),
+    );
+  } catch (error) {
+    if (context.interrupt.aborted || isSwarmError(error, "deadline_exceeded")) return;
+    context.warn(`The hosts fetch the images when they need them: ${faultText(error)}`);
+  }
+}
+
+/** Returns what the managers still lack. COMPAT(0.5): null, because its managers have no such route. */
+function requestFetch(
+  context: CliContext,
+  body: StackRequest,
+  signal?: AbortSignal,
+): Promise<OwnResult<typeof FETCH> | null> {
+  return orNull(context.client().own(FETCH, { body, ...(signal && { signal }) }), [404, 501]);
 }
 
 /** Waits until the managers have the images of these services. Warns if one cannot get an image. */
@@ -30,11 +74,7 @@ export async function fetchImages(
     context,
     { afterwards: "So far, no service was changed.", timeout },
     async () => {
-      // COMPAT(0.5): its managers have neither this route nor its operation.
-      const found = await orNull(
-        context.client().own("POST /swarmd/v1/images/fetch", { body }),
-        [404, 501],
-      );
+      const found = await requestFetch(context, body);
       const coming = found?.find(({ isComing }) => isComing);
       return coming === undefined
         ? found

@@ -15,7 +15,7 @@ import { waitForRelease } from "../releases/release-wait.ts";
 import { parseScale } from "../service/write.ts";
 import type { ApiNode } from "../types.ts";
 import { printAddresses } from "./addresses.ts";
-import { afterBackup, warnOfLostBackup } from "./backup.ts";
+import { afterBackup, prepareBackup, warnOfLostBackup } from "./backup.ts";
 import { serviceWarnings } from "./core/ignored.ts";
 import { checkedInputs } from "./core/inputs.ts";
 import { lostHosts } from "./core/lost-hosts.ts";
@@ -24,7 +24,7 @@ import type { Project } from "./core/project.ts";
 import { isGlobal, servicesOf, withServices } from "./core/services.ts";
 import type { Shares } from "./core/shares.ts";
 import { fullName } from "./core/translate.ts";
-import { fetchImages, withNewRegistryImage } from "./fetch-images.ts";
+import { fetchImages, spreadSentImages, withNewRegistryImage } from "./fetch-images.ts";
 import { tasksWithWarnings } from "./hosts.ts";
 import { recreate } from "./lifecycle.ts";
 import { copyDirectories, refuseReplacement, stopWriters } from "./move-in.ts";
@@ -85,6 +85,7 @@ interface Plan extends Draft {
   readonly outcome: DeployOutcome;
   /** What the release records for the next plan. */
   readonly record: Pick<StackRequest, "Inputs" | "Advice">;
+  readonly isOneHost: boolean;
   /** How to bring the data that is not sent. */
   readonly imports: readonly string[];
 }
@@ -176,7 +177,13 @@ async function check(context: CliContext, draft: Draft, flags: UpFlags): Promise
   context.out(planText(facts, dryRun));
   for (const line of serviceWarnings(project)) context.warn(`warning: ${line}`);
   const imports = await importLines(context, project, planned, outcome);
-  const plan = { ...draft, outcome, imports, record: { Inputs, Advice: adviceOf(facts) } };
+  const plan = {
+    ...draft,
+    outcome,
+    isOneHost,
+    imports,
+    record: { Inputs, Advice: adviceOf(facts) },
+  };
   if (flags.start === false && !dryRun) return plan;
   if (imports.length > 0) throw new CliError(imports.join("\n"));
   if (!dryRun) refuseObstacles(outcome);
@@ -214,7 +221,10 @@ async function send(context: CliContext, plan: Plan, flags: UpFlags): Promise<St
     directories.length === 0
       ? plan
       : await prepare(context, project, deployed, { ...flags, quiet: true });
+  if (outcome.canPrepareBackup && flags.backup !== false)
+    await prepareBackup(context, project.name);
   const { request } = await final.send();
+  if (!plan.isOneHost) await spreadSentImages(context, request.Services ?? [], deployed);
   // The credentials of a CI job may end with it.
   await fetchImages(context, withNewRegistryImage(request.Services ?? [], deployed), flags);
   return { ...request, ...plan.record };

@@ -48,6 +48,15 @@ const RETRY_MS = 1_000;
 type Confirmed = BackupResult & { readonly order?: number };
 type Edit = (row: Backup, index: number) => Partial<BackupFields>;
 
+function unmarked({ isUnclaimed }: Backup): Partial<BackupFields> {
+  return isUnclaimed ? { isUnclaimed: false } : {};
+}
+
+/** Somebody who has claimed the backup too late gets a new one. */
+function dropped({ isUnclaimed }: Backup): Partial<BackupFields> {
+  return { run: null, isUnclaimed: false, ...(!isUnclaimed && { isProjectRequested: true }) };
+}
+
 /** Makes one backup or check, and records how it has ended. */
 export class BackupRun {
   readonly #item: WorkItem;
@@ -98,8 +107,12 @@ export class BackupRun {
     const run = isSame ? earlier : { id: ids.newId(), nodeId, atMs: startMs };
     const { atMs } = run;
     const served = this.#joint?.work.isRequested && { isProjectRequested: false };
-    if (!isSame)
-      await this.#write(() => ({ run, isRequested: false, copy: null, ...served }), signal);
+    // A backup that may be dropped serves no other request.
+    const begin: Edit = row =>
+      this.#joint?.work.needsClaim
+        ? { run, copy: null, ...served }
+        : { run, copy: null, isRequested: false, ...served, ...unmarked(row) };
+    if (!isSame) await this.#write(begin, signal);
     const result = await this.#copy(bucket, run.id, signal).catch((error: unknown) => ({
       message: errorMessage(error),
       ...(isDisturbance(error) && { isDisturbed: true }),
@@ -109,6 +122,7 @@ export class BackupRun {
     if ("message" in result) {
       if (this.#isOutdated(run.id) || this.#hasYielded)
         return this.#write(() => START_AGAIN, signal);
+      if (this.#joint?.isDropped) return this.#write(dropped, signal);
       logger.error("a backup has failed", { volumes: names, error: result.message });
       return this.#write(({ failure, generation }, i) => {
         // A restore has replaced that data meanwhile, as after the loss of its host.

@@ -67,6 +67,10 @@ export class Backups {
       await store.submit(changes.slice(0, MAX_CHANGES_PER_TRANSACTION), group.signal);
       return 0;
     }
+    for (const [{ names }, joint] of this.#running) {
+      const rows = names.flatMap(name => backupOf(view, name) ?? []);
+      if (rows.some(({ run, isUnclaimed }) => run && !isUnclaimed)) joint?.claim();
+    }
     this.#removeShadowCopies(backups, group);
     const inWork = new Set([...this.#running.keys()].flatMap(({ names }) => names));
     const occasion = { nowMs, read: this.#read, isInWork: (name: string) => inWork.has(name) };

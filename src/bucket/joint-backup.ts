@@ -8,6 +8,8 @@ import type { ProjectWork } from "./core/projects.ts";
 
 /** Parts that are ready wait this long for the others. Their containers run meanwhile. */
 const READY_MS = 2 * MS_PER_MINUTE;
+/** A longer wait for a release would leave more changes to copy during the pause. */
+const CLAIM_MS = 20_000;
 /** A node that waits is asked this often, so that it knows that its leader is there. */
 const ASK_EVERY_MS = 5_000;
 
@@ -56,14 +58,27 @@ type Ask = (stage: JointStage, cue?: Cue) => Promise<JointReport>;
 export class JointBackup {
   readonly moment: number;
   readonly work: ProjectWork;
+  readonly #claimed: Barrier;
   readonly #ready: Barrier;
   readonly #paused: Barrier;
+  #isDropped = false;
 
   constructor(work: ProjectWork, clock: Clock) {
     this.moment = Math.floor(clock.nowMs());
     this.work = work;
     this.#ready = new Barrier(work.parts.length, READY_MS, clock);
     this.#paused = new Barrier(work.parts.length, HOLD_MS, clock);
+    this.#claimed = new Barrier(Number.POSITIVE_INFINITY, CLAIM_MS, clock);
+    if (!work.needsClaim) this.claim();
+  }
+
+  /** Whether its parts were told to end without a copy, because no release has claimed it in time. */
+  get isDropped(): boolean {
+    return this.#isDropped;
+  }
+
+  claim(): void {
+    this.#claimed.open(true);
   }
 
   /** Gives one part its cues, until it has its local copy. */
@@ -82,12 +97,22 @@ export class JointBackup {
       const { parts, isPartial } = this.work;
       const alone = isPartial ? "apart" : "only";
       const way = parts.length === 1 ? alone : isWhole ? "hold" : "apart";
-      return leave("ready", { kind: "pause", moment: this.moment, ...projectNow(), way });
+      const dropped = this.#isDropped && { isDropped: true as const };
+      return leave("ready", {
+        kind: "pause",
+        moment: this.moment,
+        ...projectNow(),
+        way,
+        ...dropped,
+      });
     };
     let report = await leave("preparing");
     if (report.stage === "ready") {
       // With another stage than its own, the node answers at once.
-      report = await pause(await this.#ready.pass(() => ask("preparing"), signal));
+      const keepAlive = (): Promise<JointReport> => ask("preparing");
+      const isWhole = await this.#ready.pass(keepAlive, signal);
+      this.#isDropped = !(await this.#claimed.pass(keepAlive, signal));
+      report = await pause(isWhole);
     }
     if (report.stage === "paused") {
       const isTogether = await this.#paused.pass(async () => undefined, signal);

@@ -126,7 +126,11 @@ export const STACK_ROUTES = [
     method: "POST",
     pattern: "/swarmd/v1/stacks/{name}/backups",
     operation: "stack.backUp",
-    help: "Requests one consistent backup of all volumes of a compose project, and returns their names.",
+    query: { prepare: boolParam, claim: boolParam },
+    args: ({ params, query }) => ({ ...params, ...query }),
+    help:
+      "Requests one consistent backup of all volumes of a compose project, and returns their names. " +
+      "With `prepare`, it stops before its pause, and is dropped unless a request with `claim` follows within 20 s.",
   }),
   operationRoute({
     method: "POST",

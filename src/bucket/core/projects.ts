@@ -52,6 +52,8 @@ export interface ProjectWork {
   readonly release: number;
   /** A user waits for it. */
   readonly isRequested: boolean;
+  /** It was requested ahead of a release, which must claim it before its pause. */
+  readonly needsClaim?: boolean;
   /** Some volumes of the project are not due, or not free. */
   readonly isPartial?: boolean;
   /** A container mounts the volumes of one part at most. */
@@ -97,7 +99,15 @@ export function dueProjects(
     if (due.length === 0) return [];
     const parts = inParts(view, due, free);
     const isPartial = parts.flatMap(({ names }) => names).length < all.length;
-    return { stack, release: currentNumber(view, stack), isRequested, isPartial, parts };
+    const needsClaim = isRequested && all.every(({ name }) => backupOf(view, name)?.isUnclaimed);
+    return {
+      stack,
+      release: currentNumber(view, stack),
+      isRequested,
+      needsClaim,
+      isPartial,
+      parts,
+    };
   });
 }
 

@@ -1,6 +1,7 @@
 import { newDeferred } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { waitAtMost } from "../../base/deadline.ts";
+import { SwarmError } from "../../base/errors.ts";
 import {
   type Cue,
   HOLD_MS,
@@ -53,6 +54,8 @@ export class JointPart {
     const leftMs = (): number => this.#askedAtMs + SILENCE_MS - this.#clock.monoMs();
     while (this.#cue === null && leftMs() > 0)
       await this.#until(() => this.#cue !== null, leftMs(), signal);
+    if (this.#cue?.isDropped)
+      throw new SwarmError("failed_precondition", "no release has claimed the backup");
     return this.#cue?.way === "hold";
   }
 

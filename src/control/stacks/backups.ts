@@ -20,7 +20,9 @@ import { composeCommand, undoCommand } from "../../model/text/compose-commands.t
 import { backupOf, bucketOf } from "../../model/volumes/backups.ts";
 import { homesOf } from "../../model/volumes/homes.ts";
 import { whyTorn } from "../../model/volumes/project-restores.ts";
-import type { OperationContext } from "../context.ts";
+import { standbysOf } from "../../model/volumes/standbys.ts";
+import { usersOf } from "../../model/volumes/users.ts";
+import { againIfStale, type OperationContext } from "../context.ts";
 import { refusePlainly } from "../core/errors.ts";
 import { isStep, servicesOfStack } from "../core/releases/history.ts";
 import type { Step } from "../core/releases/steps.ts";
@@ -57,17 +59,64 @@ export function theVolumes(view: StateView, stack: string): readonly string[] {
   return names;
 }
 
+interface BackupRequest extends Named {
+  /** Only does the work before the pause, while a release sends its images. */
+  readonly prepare?: boolean;
+  /** Continues such a backup if there is one. */
+  readonly claim?: boolean;
+}
+
 export async function requestProjectBackup(
   ctx: OperationContext,
-  { name }: Named,
+  { name, prepare, claim }: BackupRequest,
 ): Promise<readonly string[]> {
   const names = theVolumes(ctx.view, name);
   if (theBucket(ctx.view).isPaused)
     refusePlainly("this cluster writes nothing to the bucket before swarmd bucket resume");
   const torn = whyTorn(ctx.view, name);
   if (torn !== "") refusePlainly(torn);
-  await ctx.submit(patchBackups(ctx, names, { isProjectRequested: true }));
+  if (prepare) return prepareBackup(ctx, names);
+  const isPrepared = (volume: string): boolean => {
+    const { isUnclaimed = false, isProjectRequested, run, copy } = backupOf(ctx.view, volume) ?? {};
+    return isUnclaimed && (isProjectRequested || (Boolean(run) && !copy));
+  };
+  const request = !(claim && names.every(isPrepared)) && { isProjectRequested: true };
+  await ctx.submit(patchBackups(ctx, names, { isUnclaimed: false, ...request }));
   return names;
+}
+
+/** Returns the volumes that are being prepared: all, or none. */
+function prepareBackup(
+  ctx: OperationContext,
+  names: readonly string[],
+): Promise<readonly string[]> {
+  return againIfStale(async () => {
+    if (!canPrepare(ctx.view, names)) return [];
+    // With their versions, so that the request of another user never becomes one that is dropped.
+    const rows = names.flatMap(name => backupOf(ctx.view, name) ?? []);
+    const fields = { isProjectRequested: true, isUnclaimed: true };
+    await ctx.submit(rows.map(row => patchOf("backups", row, fields)));
+    return names;
+  });
+}
+
+/** A dump would be older than the release, and a volume with a standby has nothing to prepare. */
+function canPrepare(view: StateView, names: readonly string[]): boolean {
+  const isIdle = (name: string): boolean => {
+    const { last, run, failure, unsent, isProjectRequested } = backupOf(view, name) ?? {};
+    return Boolean(last) && !run && !failure && !unsent && !isProjectRequested;
+  };
+  const hasDump = (name: string): boolean =>
+    usersOf(view, name).some(({ service }) => readService(service.spec).backup.before !== null);
+  // COMPAT(0.4): its nodes wait for no cue.
+  const waits = (name: string): boolean =>
+    homesOf(view, name).every(
+      home => view.table("nodes").get(home.nodeId)?.description?.joinsBackups,
+    );
+  return (
+    standbysOf(view, names).length === 0 &&
+    names.every(name => isIdle(name) && !hasDump(name) && waits(name))
+  );
 }
 
 export function projectVolumes(view: StateView, stack: string): readonly ProjectVolume[] {
@@ -127,6 +176,7 @@ export async function listProjectBackups(
 interface BackupPlan {
   readonly needsBackup: boolean;
   readonly wantsBackup?: boolean;
+  readonly canPrepareBackup?: boolean;
   readonly notes: readonly string[];
 }
 
@@ -155,7 +205,9 @@ export function backupPlan(view: StateView, stack: string, steps: readonly Step[
   }
   if (volumesOfProject(view, stack).length === 0) return none;
   if (bucket.isPaused) return without("backups are paused: see swarmd bucket status");
-  return { needsBackup, wantsBackup, notes: [] };
+  const names = volumesOfProject(view, stack);
+  const canPrepareBackup = names.length <= PROJECT_VOLUMES_MAX && canPrepare(view, names);
+  return { needsBackup, wantsBackup, canPrepareBackup, notes: [] };
 }
 
 /** The time of the volumes' last backup, if that has succeeded for all that have backups. */

@@ -119,6 +119,8 @@ export interface DeployOutcome extends StackOutcome {
   readonly needsBackup?: boolean;
   /** In a plan: other new code runs, which a backup should precede if it can. COMPAT(0.5): absent. */
   readonly wantsBackup?: boolean;
+  /** In a plan: that backup can be prepared while the images are sent. COMPAT(0.6): absent. */
+  readonly canPrepareBackup?: boolean;
 }
 
 export interface RollbackOutcome extends StackOutcome {

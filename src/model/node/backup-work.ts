@@ -53,6 +53,8 @@ export interface PauseCue {
   readonly record?: ProjectRecord;
   /** `hold`: it stays paused until the next cue. `only`: there is no other part. `apart`: one is missing. */
   readonly way: "hold" | "only" | "apart";
+  /** No release has claimed the backup, so it ends here. COMPAT(0.6): its nodes complete it. */
+  readonly isDropped?: true;
 }
 
 export type Cue = PauseCue | { readonly kind: "resume"; readonly isTogether: boolean };

@@ -81,6 +81,8 @@ export interface Backup extends RowMeta {
   readonly isRequested: boolean;
   /** The same for a backup of the volume's whole project. */
   readonly isProjectRequested?: boolean;
+  /** That backup is only prepared, and pauses nothing until a release claims it. */
+  readonly isUnclaimed?: boolean;
   /** Of a project's backup: the local copy that the present job has made, or the last one. */
   readonly copy?: LocalCopy | null;
   /** A copy that its node holds, and that the bucket does not have yet. */
