@@ -73,7 +73,7 @@ export interface PrepareOptions {
 export interface PreparedSources {
   /** For the plan. */
   readonly lines: readonly string[];
-  /** Those of the lines that only the whole plan shows: of builds, and of what is unchanged. */
+  /** Those of the lines that are not worth repeating: of builds, and of what is unchanged. */
   readonly routine: readonly string[];
   /** What `send` will return, unless the manager's Engine shows an image differently. */
   readonly ready: ReadyImages;
@@ -327,7 +327,7 @@ class Preparation {
       );
     if (ready.image.includes("@")) return { source: name, ready, lines: [] };
     const text = `each host runs its own ${name}. After you load a newer one: swarmd compose restart`;
-    return this.#described(source, ready, text);
+    return { ...this.#described(source, ready, text), isRoutine: true };
   }
 
   /** `sent` is the image that the services have got from somebody's Docker. */

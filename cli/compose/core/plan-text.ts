@@ -21,7 +21,7 @@ export interface PlanFacts {
   /** What is built and sent. */
   readonly sources: readonly string[];
   /** Those of the sources that only say that all is as usual. */
-  readonly routine?: readonly string[];
+  readonly routine: readonly string[];
   readonly outcome: DeployOutcome;
   /** Null unless the project is a copy of another one. */
   readonly shares?: Shares | null;
@@ -60,7 +60,7 @@ export function adviceOf(facts: PlanFacts): readonly string[] {
 
 /** What `swarmd compose up` prints before it changes anything. `isWhole`: also what is not new. */
 export function planText(facts: PlanFacts, isWhole: boolean): string {
-  const { project, outcome, sources, routine = [] } = facts;
+  const { project, outcome, sources } = facts;
   const told = isWhole ? undefined : outcome.advice;
   const news = (lines: readonly Line[]): readonly string[] =>
     lines.flatMap(line => {
@@ -68,18 +68,17 @@ export function planText(facts: PlanFacts, isWhole: boolean): string {
       return line.isUrgent || !told?.includes(fingerprint(line)) ? `  ${line.text}` : [];
     });
   const isSame = outcome.objects.length + outcome.changes.length === 0;
-  const shown = told ? sources.filter(line => !routine.includes(line)) : sources;
   const lines =
     isSame && !isWhole && !outcome.obstacles?.length
       ? news([...sources.filter(line => line.includes(KEEPS_IMAGE)), ...warningLines(facts)])
-      : sectionsOf({ ...facts, sources: shown }).flatMap(([title, own]) =>
+      : sectionsOf(facts).flatMap(([title, own]) =>
           news(own).length === 0 ? [] : [`${title}:`, ...news(own)],
         );
   return `${[headline(project), ...lines, ...(isSame ? ["No changes"] : [])].join("\n")}\n`;
 }
 
 function sectionsOf(facts: PlanFacts): readonly Section[] {
-  const { project, translation, sources, outcome, shares, lostHosts, isOneHost } = facts;
+  const { project, translation, sources, routine, outcome, shares, lostHosts, isOneHost } = facts;
   const { name } = project;
   const { notes } = translation;
   const missing = notes.paths
@@ -92,7 +91,14 @@ function sectionsOf(facts: PlanFacts): readonly Section[] {
   return [
     [
       "Images and files",
-      sources.filter(line => !copied.some(({ shown }) => line.startsWith(`${shown}: `))),
+      sources
+        .filter(line => !copied.some(({ shown }) => line.startsWith(`${shown}: `)))
+        // The topic is the path or the services, because the size changes with each release.
+        .map(text => ({
+          text,
+          topic: text.replace(/: .*/, ""),
+          isUrgent: !routine.includes(text),
+        })),
     ],
     ["Data", dataLines(translation, outcome)],
     [`Shared with project ${shares?.original}`, shares?.lines.map(advice) ?? []],
