@@ -91,6 +91,8 @@ export class ProjectCluster extends SimCluster {
   readonly strangers = new Map<string, string[]>();
   /** By node id: its answer about docker compose. */
   readonly composeMounts = new Map<string, ComposeMount | Error>();
+  /** By volume: its path in the project. It has files wherever the leader asks. */
+  readonly projectPaths = new Map<string, string>();
   /** Running tasks of these images neither complete nor stop. */
   readonly busy = new Set<string>();
   /** Running tasks of these images fail, like those with the tag `bad`. */
@@ -149,6 +151,10 @@ export class ProjectCluster extends SimCluster {
       const found = this.composeMounts.get(nodeId);
       if (found instanceof Error) throw found;
       return { mounts: found ? [found] : [] };
+    }
+    if (question.kind === "path-volume") {
+      const facts = { path: this.projectPaths.get(question.name), holds: "data" };
+      return { facts, occupied: question.inner?.map(({ path }) => path) };
     }
     if (question.kind === "host-paths") {
       const own = this.paths.get(nodeId) ?? [];

@@ -157,8 +157,8 @@ function conflictLines(order: readonly Writer[], paths: readonly ProjectPath[]):
     const path = paths.find(one => one.volume === volume && one.subpath === subpath);
     if (owner === undefined || owner.user === user || path === undefined) return [];
     return (
-      `${path.shown} has one owner, and ${owner.name} (user ${owner.user}) comes before ${name} (user ${user}). ` +
-      "If both must write there, give them the same user, or use chmod a+w"
+      `${path.shown} has one owner, and ${owner.name} (user ${owner.user}) comes before ` +
+      `${name} (user ${user}). If both must write there, give them the same user, or use chmod a+w`
     );
   });
 }
