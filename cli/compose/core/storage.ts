@@ -18,8 +18,8 @@ import {
 import { cleanPath, isWithin, relativePath } from "../../compose-file/core/paths.ts";
 import { anonymousVolume } from "./names.ts";
 import type { Differ } from "./notes.ts";
-import { pathLabels } from "./path-labels.ts";
 import { withObjectsOf } from "./objects.ts";
+import { pathLabels } from "./path-labels.ts";
 import type { Project } from "./project.ts";
 import { mountTargets, type ProjectPath, type ProjectPaths } from "./project-paths.ts";
 import { hasReplicas, isJob, serviceOfContainer, withServices } from "./services.ts";

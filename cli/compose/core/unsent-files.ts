@@ -124,7 +124,7 @@ function refuseOldHost(path: ProjectPath, ignored: IgnoredContent, volume: Known
   const files = differingFiles(ignored, path.source?.fills?.code ?? [], content);
   if (files.length === 0) return;
   throw composeError(
-    `${path.shown} cannot get ${namedPaths(files)}, because swarmd 0.6 treats such files as data. ` +
+    `${path.shown} cannot get ${namedPaths(files)}, because an older swarmd treats them as data. ` +
       `Upgrade ${volume.view?.host} and the managers first`,
   );
 }
