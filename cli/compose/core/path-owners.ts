@@ -1,6 +1,6 @@
 import { groupBy } from "../../../src/base/group-by.ts";
+import { outranksLabel } from "../../../src/model/service/options/project-files.ts";
 import { scoped } from "../../../src/model/state/stack-names.ts";
-import { outranksLabel } from "../../../src/model/volumes/file-traits.ts";
 import { isAtOrBelow } from "../../../src/model/volumes/fill-plan.ts";
 import { isStep } from "../../compose-file/core/depends-on.ts";
 import { byText } from "../../compose-file/core/dict.ts";

@@ -1,6 +1,5 @@
 import type { Mount, NamedSpec } from "../api/service-spec.ts";
-import { outranksLabel, splitRank } from "../volumes/file-traits.ts";
-import { filesOf } from "./options/project-files.ts";
+import { filesOf, outranksLabel, splitRank } from "./options/project-files.ts";
 import { readService } from "./read-service.ts";
 
 /**

@@ -18,8 +18,6 @@ export const IGNORED_LABEL = "swarmd.files.ignored";
 export const CODE_LABEL = "swarmd.files.code";
 /** `file` on the mount of a subpath that is data, and no directory. See also `isSeed`. */
 export const KIND_LABEL = "swarmd.files.kind";
-/** The services from whose users the user of this one takes the files, one on each line. */
-export const OUTRANKS_LABEL = "swarmd.files.outranks";
 /** These two have a value for each entry of the image, in the order of their paths (`runsText`). */
 export const TRACKED_LABEL = "swarmd.files.tracked";
 export const ACCESS_LABEL = "swarmd.files.access";
@@ -31,18 +29,6 @@ export const SEED_LABELS: Labels = { [KIND_LABEL]: "seed" };
 /** Whether the files of a mount are only the first content of its volume, which then is data. */
 export function isSeed(labels: Labels): boolean {
   return labels[KIND_LABEL] === SEED_LABELS[KIND_LABEL];
-}
-
-export function outranksLabel(services: readonly string[]): Labels {
-  return services.length === 0 ? {} : { [OUTRANKS_LABEL]: services.join("\n") };
-}
-
-/** All mounts of a volume have the same labels, except for that of their rank. */
-export function splitRank({ [OUTRANKS_LABEL]: text, ...labels }: Labels = {}): {
-  readonly labels: Labels;
-  readonly outranks: readonly string[];
-} {
-  return { labels, outranks: text?.split("\n") ?? [] };
 }
 
 export interface Access {

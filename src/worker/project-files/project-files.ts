@@ -11,14 +11,13 @@ import { inspectVolume, obstacleOf } from "../../engine/volumes.ts";
 import type { Mount } from "../../model/api/service-spec.ts";
 import type { Answerers } from "../../model/node/questions.ts";
 import { hasFeature, VOLUME_SUBPATH } from "../../model/service/engine-features.ts";
-import { FILES_LABEL, filesOf } from "../../model/service/options/project-files.ts";
+import { FILES_LABEL, filesOf, splitRank } from "../../model/service/options/project-files.ts";
 import { readService } from "../../model/service/read-service.ts";
 import {
   accessOf,
   isSeed,
   KIND_LABEL,
   PATH_LABEL,
-  splitRank,
   traitsOf,
 } from "../../model/volumes/file-traits.ts";
 import { isAtOrBelow, replacedVolumeOf, SINGLE_FILE } from "../../model/volumes/fill-plan.ts";

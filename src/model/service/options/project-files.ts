@@ -47,3 +47,20 @@ export function filesOf({ Type, Source = "", VolumeOptions }: Mount): string | n
   const image = Type === "image" ? Source : (VolumeOptions?.Labels?.[FILES_LABEL] ?? "");
   return isClusterImage(image) && image.includes(`:${FILES_TAG}@`) ? image : null;
 }
+
+/** On a mount: the services from whose users its own user takes the files, one on each line. */
+const OUTRANKS_LABEL = "swarmd.files.outranks";
+
+type Labels = Readonly<Record<string, string>>;
+
+export function outranksLabel(services: readonly string[]): Labels {
+  return services.length === 0 ? {} : { [OUTRANKS_LABEL]: services.join("\n") };
+}
+
+/** All mounts of a volume have the same labels, except for that of their rank. */
+export function splitRank({ [OUTRANKS_LABEL]: text, ...labels }: Labels = {}): {
+  readonly labels: Labels;
+  readonly outranks: readonly string[];
+} {
+  return { labels, outranks: text?.split("\n") ?? [] };
+}
