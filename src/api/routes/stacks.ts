@@ -130,7 +130,7 @@ export const STACK_ROUTES = [
     args: ({ params, query }) => ({ ...params, ...query }),
     help:
       "Requests one consistent backup of all volumes of a compose project, and returns their names. " +
-      "With `prepare`, it stops before its pause, and is dropped unless a request with `claim` follows within 20 s.",
+      "With `prepare`, it stops before its pause, and is dropped unless `claim` follows within 20 s.",
   }),
   operationRoute({
     method: "POST",

@@ -57,7 +57,11 @@ async function shop(t: Test, labels: Record<string, string> = {}) {
   const term = new AbortController();
   t.teardown(() => term.abort());
   new Backups({
-    ...{ store, clock, ids: new RngIdSource(sim.rng), logger: silentLogger, nodeId: "n3" },
+    store,
+    clock,
+    ids: new RngIdSource(sim.rng),
+    logger: silentLogger,
+    nodeId: "n3",
     carrier: { ask },
     cluster: { backUp: async () => ({ atMs: 1, bytes: 1, fault: "" }), verify: nothing },
     catalog: { prepare: nothing, complete: async () => 1, expire: nothing, check: nothing },
