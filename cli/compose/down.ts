@@ -125,6 +125,10 @@ export async function down(
   );
 }
 
+function listVolumes(context: CliContext): Promise<readonly VolumeView[]> {
+  return context.client().own("GET /swarmd/v1/volumes", { query: { all: true, quick: true } });
+}
+
 /** Also names the volumes of the removed services that stay. */
 async function removeVolumes(
   context: CliContext,
@@ -132,21 +136,50 @@ async function removeVolumes(
   isChosen: (volume: VolumeView) => boolean,
 ): Promise<void> {
   const client = context.client();
-  const all = await client.own("GET /swarmd/v1/volumes", { query: { all: true, quick: true } });
+  const all = await listVolumes(context);
   const named = all.filter(isChosen);
   const own = named.filter(({ hasLostWrites }) => !hasLostWrites);
   for (const { name, hostname } of named.filter(one => !own.includes(one)))
     context.warn(`${hostname}/${name} stays, because it has the last writes before a failover`);
-  const kept = all
-    .filter(one => !own.includes(one) && specs.some(({ Name }) => Name === one.service))
-    .map(({ name, hostname }) => `${name} on ${hostname}`);
-  if (kept.length > 0) context.out(`Keeping volumes: ${kept.join(", ")}\n`);
+  tellKept(
+    context,
+    specs,
+    all.filter(one => !own.includes(one)),
+  );
   const volumes = new Map(own.map(volume => [`${volume.hostname}/${volume.name}`, volume]));
   await changeEach(context, [...volumes.keys()], async place => {
     const { nodeId: node = "", name = "" } = volumes.get(place) ?? {};
     context.out(`Removing volume ${place}\n`);
     await client.own("DELETE /swarmd/v1/volumes/{node}/{name}", { params: { node, name } });
   });
+}
+
+/** With docker compose, `down` and `up` renew an anonymous volume, such as that of `node_modules`. */
+function tellKept(
+  context: CliContext,
+  specs: readonly ServiceSpec[],
+  volumes: readonly VolumeView[],
+): void {
+  const kept = volumes.filter(({ service }) => specs.some(({ Name }) => Name === service));
+  const places = kept.map(({ name, hostname }) => `${name} on ${hostname}`);
+  if (kept.length > 0) context.out(`Keeping volumes: ${places.join(", ")}\n`);
+  const withoutSlot = (name = ""): string => name.replace(/-[^-]*$/, "");
+  const lines = volumes
+    .filter(({ name, hasLostWrites }) => isAnonymousVolume(name) && !hasLostWrites)
+    .flatMap(({ name, hostname }) =>
+      specs.flatMap(spec =>
+        readService(spec)
+          .mounts.filter(({ Source }) => withoutSlot(Source) === withoutSlot(name))
+          .map(
+            ({ Target }) => `  ${Target} of ${spec.Name}: swarmd volume rm ${hostname}/${name}\n`,
+          ),
+      ),
+    );
+  if (lines.length === 0) return;
+  context.out(
+    "Unlike with docker compose, the next up uses the anonymous volumes again. " +
+      `To delete their data instead:\n${lines.join("")}`,
+  );
 }
 
 /** `swarmd compose down SERVICE…`. */
@@ -163,6 +196,7 @@ async function downNamed(
   const deployed = withOrphans(await openIfDeployed(context, flags, names), options);
   await waitForJobs(context, deployed.stack, options);
   await removeServices(context, deployed, options);
+  tellKept(context, deployed.chosen, await listVolumes(context));
 }
 
 /** The networks, secrets and configs stay, because other services and the releases may use them. */

@@ -161,6 +161,7 @@ t.test("ps filters by status, and down removes single services", async t => {
     "GET /services": services,
     "GET /services/shop_web": services[1],
     "DELETE /services/shop_web": {},
+    "GET /swarmd/v1/volumes": [],
     "GET /tasks": [{ ServiceID: "shop_db", Status: { State: "running" } }],
   };
   t.equal((await compose(t, "ps --services --status running", answers)).out, "db\n");

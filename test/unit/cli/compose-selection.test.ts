@@ -123,6 +123,16 @@ t.test("down -v keeps the volumes of other files and profiles", async t => {
   t.equal((await compose(t, "down -v", { specs })).deleted, "");
 });
 
+t.test("down says how to renew an anonymous volume", async t => {
+  const name = anonymousVolume("shop", "web", "/data", "1");
+  const answers = { "GET /swarmd/v1/volumes": [{ name, hostname: "m1", service: "shop_web" }] };
+  const { out } = await compose(t, "down", {
+    answers,
+    specs: [projectSpec("web", { volume: name })],
+  });
+  t.match(out, `/data of shop_web: swarmd volume rm m1/${name}`);
+});
+
 t.test("COMPOSE_REMOVE_ORPHANS stands for the flag", async t => {
   const files = { ".env": "COMPOSE_REMOVE_ORPHANS=true" };
   t.match((await compose(t, "down", { files })).changed, "orphan");

@@ -72,6 +72,7 @@ const rotation = (RootRotationInProgress: boolean): object => ({
 
 /** The answers that do not depend on how far the work is. */
 const ALWAYS = {
+  ...ALL_IMAGES,
   "GET /swarmd/v1/edge": { isOn: false, sites: [], nodes: [] },
   "GET /info": { Swarm: { NodeID: "m1", ControlAvailable: true, LocalNodeState: "active" } },
   "GET /nodes": [NODE, MANAGER],
@@ -231,7 +232,7 @@ async function run(
   ...script: readonly (keyof Events | null)[]
 ): Promise<Ran & { readonly sleeps: number }> {
   const answers: Record<string, unknown> = { ...ALWAYS, ...open };
-  const { socket, server } = await fakeDaemon(t, { ...ALL_IMAGES, ...answers });
+  const { socket, server } = await fakeDaemon(t, answers);
   fakeHosts(t, socket);
   server.on("upgrade", (_request, attached) =>
     attached.end("HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n"),
