@@ -33,7 +33,7 @@ t.test(
       );
     await must(m1, "edge", "on", "--no-certificates");
     await compose(1, "up");
-    t.match(await must(m1, "network", "inspect", "shop_default"), /"encrypted"/);
+    t.match(await must(m1, "network", "inspect", "shop_default"), /"encrypted"/, "encrypted");
 
     const visitor = (await m1.docker(["ps", "-qf", "name=shop_visitor"])).trim();
     const log = async () => (await m1.docker(["logs", visitor])).trim().split("\n");
@@ -45,12 +45,19 @@ t.test(
         return WAYS.every(way => lines.includes(`${way} ok`, length)) ? lines : null;
       });
     };
-    for (const command of ["up", "restart web php db", "rollback"]) {
+    const other = (await m1.docker(["ps", "-qf", "name=shop_db"])).trim() === "" ? m1 : w1;
+    const replacements = {
+      update: () => compose(2, "up"),
+      restart: () => compose(2, "restart", "web", "php", "db"),
+      move: () => must(m1, "volume", "move", "--yes", "shop_data", other.name),
+      rollback: () => compose(2, "rollback"),
+    };
+    for (const [name, replace] of Object.entries(replacements)) {
       const { length } = await served();
-      t.comment(await compose(2, ...command.split(" ")));
+      await replace();
       const lines = (await served()).slice(length);
       const failed = lines.filter(line => !line.endsWith(" ok"));
-      t.strictSame(failed, [], `${command}: none of ${lines.length} requests has failed`);
+      t.strictSame(failed, [], `${name}: none of ${lines.length} requests has failed`);
     }
     t.notMatch(await must(m1, "status"), /Visitors|shop_web/, "nothing needs attention");
 

@@ -41,8 +41,9 @@ services:
     command: sh -c "sleep 2 && exec php-fpm -F -y /etc/php-fpm.conf"
     environment: [VERSION]
     volumes: [./echo.php:/echo.php:ro]
+  # Moves to the other host.
   db:
-    <<: *server
+    restart: always
     image: postgres:15
     environment: [VERSION, POSTGRES_PASSWORD=secret]
     volumes: [data:/var/lib/postgresql/data]
