@@ -39,6 +39,7 @@ import {
   SECURITY_UPDATES,
   type SecurityUpdateOptions,
 } from "./security-updates.ts";
+import { explainStayingServices } from "./staying-services.ts";
 import { upgradeAll } from "./upgrade.ts";
 
 export interface UpOptions extends FirewallOptions, SecurityUpdateOptions {
@@ -108,6 +109,7 @@ export async function up(context: CliContext, fleet: Fleet, options: UpOptions):
     if (restore !== null) await restoreAll(withClient(context, joined.manager));
     if (isBlocked) throw new CliError("the network between the hosts has problems");
     const hasGrown = cluster !== null && plan.hosts.some(({ nodeId }) => nodeId === "");
+    if (hasGrown) await explainStayingServices(context, joined.manager);
     // --yes has agreed to the plan for the hosts, which moves no task.
     if (hasGrown) await offerRebalance(context, joined.manager, options.isSure ? "tell" : "ask");
     if (!areUpdatesOn) throw new CliError(NO_UPDATES);

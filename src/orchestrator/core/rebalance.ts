@@ -27,11 +27,17 @@ export function reasonToSkip(view: StateView, service: Service): string | null {
   const { strategy } = readService(spec);
   if (strategy !== "spread") return `its strategy is ${strategy}`;
   if (new PairDemands().of(view, spec).generic.size > 0) return "it reserves generic resources";
+  if (isPinned(view, service)) return "no other node meets its constraints";
   if (!mayOverlap(spec)) return "its only task would stop first (--update-order start-first)";
   if (hasOpenUpdate(service) || service.startWait) return "its update has not ended";
   const wanted = wantedTasks(view, service);
   if (wanted.some(({ relocation }) => relocation)) return "its tasks are moving already";
   return wanted.every(task => isUp(view, task)) ? null : "not all of its tasks are running";
+}
+
+function isPinned(view: StateView, { spec }: Service): boolean {
+  const nodes = view.table("nodes").unordered();
+  return nodes.length > 1 && nodes.filter(readService(spec).placement.meets).length === 1;
 }
 
 function wantedTasks(view: StateView, { id }: Service): readonly Task[] {

@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import t, { type Test } from "tap";
 import { addServiceWriteCommands } from "../../../cli/commands/service-write.ts";
 import type { CliContext } from "../../../cli/context.ts";
+import { explainStayingServices } from "../../../cli/hosts/staying-services.ts";
 import type { RebalanceView } from "../../../src/model/answers/pool-views.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 
@@ -26,6 +27,25 @@ async function rebalance(t: Test, state: string, ...flags: string[]) {
   const ran = await runProgram(daemon.socket, ["service", "rebalance", ...flags], addCommands);
   return { ...ran, hasStarted: daemon.seen.some(({ method }) => method === "POST") };
 }
+
+t.test("after hosts were added, the services that cannot use them are named", async t => {
+  const kept = { Labels: { "swarmd.data": "keep" } };
+  const specs = [
+    { Name: "web", ...kept },
+    { Name: "db", ...kept },
+    { Name: "agent", Mode: { Global: {} } },
+    { Name: "movable" },
+  ];
+  const skipped = ["web", "db", "agent"].map(service => ({ service, reason: "it has data" }));
+  const daemon = await fakeDaemon(t, {
+    "GET /swarmd/v1/rebalance": { ...PLAN, skipped },
+    "GET /services": specs.map(Spec => ({ Spec })),
+  });
+  const { out } = await runProgram(daemon.socket, ["up"], (program, context) => {
+    program.command("up").action(() => explainStayingServices(context, context.client()));
+  });
+  t.match(out, /new hosts:\n {2}db, web: it has data\nTo move .* swarmd volume move /);
+});
 
 t.test("nothing moves without consent", async t => {
   const shown = { out: /^TASK +FROM +TO\nweb\.2 +m1 +w1\n$/, hasStarted: false };

@@ -77,6 +77,18 @@ t.test("single replicas move if they start first, and data never does", async t 
   t.match(reasons, exactly([/would stop first/, /has data/, /binpack/, /moving already/]));
 });
 
+t.test("a service that only one node may run says so", async t => {
+  const TaskTemplate = {
+    ContainerSpec: { Image: "web" },
+    Placement: { Constraints: ["node.id==n1"] },
+  };
+  const pool = grown(1, 2, { web: { replicas: 2, spec: { TaskTemplate } } });
+  t.equal(
+    reasonToSkip(pool.sim.store.view, pool.service("web")),
+    "no other node meets its constraints",
+  );
+});
+
 t.test("if a new task fails, the other tasks stay", async t => {
   const pool = grown(1, 2, { web: { replicas: 6 } });
   const before = pool.tasksOf("web").map(({ id }) => id);

@@ -1,0 +1,35 @@
+import { groupBy } from "../../src/base/group-by.ts";
+import { readService } from "../../src/model/service/read-service.ts";
+import { type ApiClient, orNull } from "../client.ts";
+import type { CliContext } from "../context.ts";
+import type { ApiService } from "../types.ts";
+
+const DATA_HINT =
+  "To move a service with its data: swarmd volume move VOLUME NODE\n" +
+  "To let it fail over to another host, add the label swarmd.data=standby\n";
+
+/** After hosts were added, says which services will not use them, and why. */
+export async function explainStayingServices(
+  context: CliContext,
+  client: ApiClient,
+): Promise<void> {
+  // COMPAT(0.2): managers of earlier releases cannot rebalance.
+  const plan = await orNull(client.own("GET /swarmd/v1/rebalance", { query: { services: "" } }));
+  if (plan === null || plan.skipped.length === 0) return;
+  const reasons = new Map(plan.skipped.map(({ service, reason }) => [service, reason]));
+  const staying = (await client.get<ApiService[]>("/services"))
+    .map(({ Spec }) => readService(Spec))
+    // Global services and later runs of jobs use new hosts by themselves, and companions follow their service.
+    .filter(
+      ({ mode, schedule, main }) => mode === "replicated" && schedule === null && main === null,
+    )
+    .filter(({ name, replicas }) => reasons.has(name) && replicas > 0);
+  if (staying.length === 0) return;
+  context.out("\nThese services do not move to the new hosts:\n");
+  const names = staying.map(({ name }) => name).sort();
+  for (const [reason, alike] of groupBy(names, name => reasons.get(name))) {
+    context.out(`  ${alike.join(", ")}: ${reason}\n`);
+  }
+  if (staying.some(({ data, stateful, hasStandby }) => data === "keep" && !stateful && !hasStandby))
+    context.out(DATA_HINT);
+}
