@@ -79,6 +79,12 @@ module.exports = {
       to: { path: "^src/(worker|api|daemon)/" },
     },
     {
+      name: "history-knows-no-control",
+      severity: "error",
+      from: { path: "^src/history/" },
+      to: { path: "^src/control/" },
+    },
+    {
       name: "dockerode-with-deadlines",
       comment: "Clients come from DockerEngine, which ends each call. Others import only types.",
       severity: "error",

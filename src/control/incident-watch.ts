@@ -1,9 +1,7 @@
 import { sleep } from "../base/clock.ts";
 import { errorMessage } from "../base/errors.ts";
-import { askTraffic } from "../control/core/edge/site-traffic.ts";
-import { Sites } from "../control/core/edge/sites.ts";
-import type { ManagerHealth } from "../control/core/problems/hosts.ts";
-import { findProblems } from "../control/problems.ts";
+import { IncidentJournal } from "../history/core/incident-journal.ts";
+import { latestRecords } from "../history/core/incident-views.ts";
 import { needsAttention } from "../model/answers/problem.ts";
 import { askAll, type QuestionCarrier } from "../model/node/ask.ts";
 import {
@@ -14,9 +12,11 @@ import {
 } from "../model/node/incidents.ts";
 import type { Question } from "../model/node/questions.ts";
 import type { DutyDeps } from "../state/on-changes.ts";
-import { IncidentJournal } from "./core/incident-journal.ts";
-import { latestRecords } from "./core/incident-views.ts";
+import { askTraffic } from "./core/edge/site-traffic.ts";
+import { Sites } from "./core/edge/sites.ts";
+import type { ManagerHealth } from "./core/problems/hosts.ts";
 import { noteEvent, ofProblem, siteOutages } from "./core/state-incidents.ts";
+import { findProblems } from "./problems.ts";
 
 const ROUND_MS = 10_000;
 /** Problems rarely begin or end without a change of the state. */

@@ -1,6 +1,6 @@
 import { groupBy } from "../../base/group-by.ts";
 import { listed } from "../../base/text.ts";
-import { nodeHostname } from "../../control/core/lookup.ts";
+import { FAILURES_APART_MS, type IncidentJournal } from "../../history/core/incident-journal.ts";
 import type { SiteView } from "../../model/answers/edge-view.ts";
 import type { Problem } from "../../model/answers/problem.ts";
 import { figureText, type Period } from "../../model/node/figures.ts";
@@ -17,7 +17,7 @@ import { stackOf } from "../../model/state/stack-names.ts";
 import type { Standby } from "../../model/state/standby-rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { timeOfDay } from "../../model/text/durations.ts";
-import { FAILURES_APART_MS, type IncidentJournal } from "./incident-journal.ts";
+import { nodeHostname } from "./lookup.ts";
 
 const LONG_PAUSE_MS = 1_000;
 
