@@ -98,7 +98,7 @@ export class IncidentWatch {
       traffic,
     ).filter(needsAttention);
     const sites = new Sites(store.view, clock.nowMs()).all();
-    this.#problems = [...problems.map(ofProblem), ...siteOutages(sites)];
+    this.#problems = [...problems.map(ofProblem), ...siteOutages(sites, store.view)];
   }
 
   #noteProblems(): void {

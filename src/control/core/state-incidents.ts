@@ -15,6 +15,7 @@ import { releasesOf } from "../../model/state/releases.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import type { Standby } from "../../model/state/standby-rows.ts";
+import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { timeOfDay } from "../../model/text/durations.ts";
 import { nodeHostname } from "./lookup.ts";
@@ -44,19 +45,28 @@ export function ofProblem({ key: topic, level, text, detail, owner, cause }: Pro
 }
 
 /** `swarmd status` has only a note for them, because a start needs no attention. Visitors still notice. */
-export function siteOutages(sites: readonly SiteView[]): readonly Occurrence[] {
+export function siteOutages(sites: readonly SiteView[], view: StateView): readonly Occurrence[] {
   const down = sites.filter(
     one =>
       one.running === 0 && one.wanted > 0 && !one.isInMaintenance && one.redirect === undefined,
   );
   return [...groupBy(down, ({ serviceId }) => serviceId)].flatMap(
     ([id, [site]]): Occurrence | [] => {
-      if (site === undefined) return [];
+      if (site === undefined || isRoutineStart(view.tasksOfService(id))) return [];
       const { problem: detail, service: owner } = site;
       const text = `${routeKey(site)} is down`;
       return { topic: `outage/${id}`, kind: "problem", text, detail, owner, amount: 1 };
     },
   );
+}
+
+/** Whether the site starts for the first time, or its visitors only wait for a replacement. */
+function isRoutineStart(tasks: readonly Task[]): boolean {
+  const isAlive = (task: Task): boolean =>
+    isWanted(task.desiredState) && !isTerminal(task.status.state);
+  const isFirst = (task: Task): boolean =>
+    isAlive(task) && task.runningSinceMs === 0 && !task.fastFailures;
+  return tasks.every(isFirst) || tasks.some(task => isAlive(task) && task.clientWait);
 }
 
 type Found = Omit<Occurrence, "detail" | "amount"> & Partial<Occurrence & Period>;

@@ -13,6 +13,8 @@ type Parts = [IncidentView, ...IncidentView[]];
 
 /** Figures and problems follow their event within this time. */
 const CLOSE_MS = 3 * MS_PER_MINUTE;
+/** The default limit of a backup's pause. A shorter pause is named only beside a site that has suffered. */
+const ROUTINE_PAUSE_MS = 5_000;
 const MEANWHILE_MAX = 5;
 const BESIDE_SITES: readonly IncidentKind[] = ["load", "pause", "release", "failover", "problem"];
 
@@ -22,15 +24,18 @@ export function episodesOf(incidents: readonly IncidentView[]): readonly Episode
   const unusual = incidents.filter(one => BESIDE_SITES.includes(one.kind));
   const told = new Set<IncidentView>();
   const all = grouped(
-    incidents.filter(
-      one => one.kind !== "consequence" || !ofHosts.some(host => overlap(one, host)),
-    ),
+    incidents
+      .filter(one => !isRoutineBackup(one))
+      .filter(one => one.kind !== "consequence" || !ofHosts.some(host => overlap(one, host))),
   ).map(parts => {
     const troubles = parts.filter(({ kind }) => kind === "slow" || kind === "errors");
     // The latest to begin are the closest to it.
     const others = unusual
       .filter(one => troubles.some(trouble => overlap(trouble, one)) && !parts.includes(one))
-      .filter(({ kind, owner }) => kind !== "problem" || ["", parts[0].owner].includes(owner))
+      .filter(
+        ({ kind, owner }) =>
+          kind !== "problem" || owner === "" || troubles.some(one => one.owner === owner),
+      )
       .slice(-MEANWHILE_MAX);
     for (const one of others) if (one.kind === "load" && areClose(one, parts[0])) told.add(one);
     return { parts, others };
@@ -38,6 +43,15 @@ export function episodesOf(incidents: readonly IncidentView[]): readonly Episode
   return all
     .filter(({ parts }) => !parts.every(one => told.has(one)))
     .map(({ parts, others }) => episodeOf(parts, others));
+}
+
+export function isRoutineBackup({ kind, atMs, untilMs }: IncidentView): boolean {
+  return kind === "pause" && untilMs - atMs <= ROUTINE_PAUSE_MS;
+}
+
+/** The project of an incident's owner, which may not exist any more. Other owners stand for themselves. */
+export function projectOfOwner(owner: string): string {
+  return owner.split("_", 1)[0] ?? owner;
 }
 
 function isOfHost({ kind, owner }: IncidentView): boolean {
@@ -52,10 +66,19 @@ function areClose(one: IncidentView, other: IncidentView): boolean {
   return Math.abs(one.atMs - other.atMs) <= CLOSE_MS;
 }
 
-/** The backups of all volumes run together, and so do the starts and the loads of hosts. */
+/**
+ * The services of a project fail together. The backups of all volumes run together, and so do the starts and
+ * the loads of hosts.
+ */
 function subjectOf(one: IncidentView): string {
   if (isOfHost(one)) return one.text;
-  return one.owner === "" || one.kind === "pause" ? `/${one.kind}` : one.owner;
+  return one.owner === "" || one.kind === "pause" ? `/${one.kind}` : projectOfOwner(one.owner);
+}
+
+/** Each release begins an entry, which has everything that happens to its project until its end. */
+function follows(first: IncidentView, one: IncidentView): boolean {
+  if (one.kind === "release") return false;
+  return areClose(first, one) || (first.kind === "release" && one.atMs <= first.untilMs);
 }
 
 /** Those of one subject that begin close together. */
@@ -65,7 +88,7 @@ function grouped(incidents: readonly IncidentView[]): readonly Parts[] {
   for (const one of incidents) {
     const subject = subjectOf(one);
     const known = latest.get(subject);
-    if (known !== undefined && one.kind !== "release" && areClose(known[0], one)) known.push(one);
+    if (known !== undefined && follows(known[0], one)) known.push(one);
     else {
       const parts: Parts = [one];
       groups.push(parts);
@@ -78,6 +101,6 @@ function grouped(incidents: readonly IncidentView[]): readonly Parts[] {
 function episodeOf(parts: Parts, others: readonly IncidentView[]): Episode {
   const [first, ...further] = parts;
   // The logs of the first trouble are the closest to its cause.
-  const { command } = parts.find(({ kind }) => kind !== "release") ?? first;
+  const { command } = parts.find(({ kind }) => kind !== "release" && kind !== "load") ?? first;
   return { ...first, command, further, meanwhile: [...new Set(others.map(({ text }) => text))] };
 }
