@@ -2,6 +2,7 @@ import { useEffect, useState } from "preact/hooks";
 import { MS_PER_MINUTE } from "../src/base/units.ts";
 import type { FiguresView, IncidentsView } from "../src/model/answers/history-views.ts";
 import { callOwn } from "./access.ts";
+import { firstStep } from "./core/charts.ts";
 import type { Answer } from "./use-answer.ts";
 import { useRounds } from "./use-rounds.ts";
 
@@ -10,6 +11,18 @@ export type History = FiguresView & IncidentsView;
 export interface Subjects {
   readonly kind?: string;
   readonly of?: string;
+}
+
+/** If the records begin later than the period, their own period gives finer steps. */
+async function readFigures(
+  query: Required<Subjects> & { readonly since: number },
+): Promise<FiguresView> {
+  const whole = await callOwn("GET /swarmd/v1/history/figures", { query });
+  const emptyMs = firstStep(whole.series) * whole.stepMs;
+  if (emptyMs === 0 || whole.stepMs === MS_PER_MINUTE) return whole;
+  return callOwn("GET /swarmd/v1/history/figures", {
+    query: { ...query, since: whole.sinceMs + emptyMs },
+  });
 }
 
 /** The figures and incidents of the last `lengthMs`, renewed each minute. */
@@ -23,7 +36,7 @@ export function useHistory(
     let show = setAnswer;
     const since = Math.round(nowMs - lengthMs);
     Promise.all([
-      callOwn("GET /swarmd/v1/history/figures", { query: { since, kind, of } }),
+      readFigures({ since, kind, of }),
       callOwn("GET /swarmd/v1/history/incidents", { query: { since } }),
     ]).then(
       ([figures, incidents]) => show({ value: { ...incidents, ...figures }, error: "" }),

@@ -171,7 +171,10 @@ export class TrafficMeter {
       };
       const unanswered = estimate(own, ended, one => one.isUnanswered === true);
       if (requests + slice.errors + own.length > 0)
-        this.#minuteOf(site).add({ ...slice, errors: errors + unanswered });
+        this.#minuteOf(site).add(
+          { ...slice, errors: errors + unanswered },
+          estimate(own, ended, isClientError),
+        );
       this.#windowOf(site).add(slice, this.#readAtMs);
     }
     for (const [site, window] of this.#windows) {
@@ -181,7 +184,12 @@ export class TrafficMeter {
   }
 }
 
-/** HAProxy does not count abandoned requests as failed. Their share of the sample gives their number. */
+/** HAProxy also logs 400 for a visitor who has given up. */
+function isClientError({ status, isUnanswered }: SampledRequest): boolean {
+  return Math.floor(status / 100) === 4 && isUnanswered !== true;
+}
+
+/** For requests that HAProxy does not count, such as abandoned ones: their share of the sample gives their number. */
 function estimate(
   sample: readonly SampledRequest[],
   ended: number,

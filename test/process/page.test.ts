@@ -451,7 +451,7 @@ t.test(
     };
     await pointAt(PAGE_HOURS_AGO.gap, /\d\|–\|–\|.*\d\|–\|–$/);
     await page.mouse.down();
-    await pointAt(PAGE_HOURS_AGO.slow, /\|500\|150\|.*\|400 ms\|2.5 s$/);
+    await pointAt(PAGE_HOURS_AGO.slow, /\|500\|150\|10 %\|.*\|400 ms\|2.5 s$/);
     await page.mouse.up();
     await page.waitForSelector(".selection .lines");
     t.match(await page.textContent(".selection"), /was slow.*Meanwhile: m1 waited for its disk/);

@@ -21,7 +21,9 @@ export function pageFigures(question: FiguresQuestion): FiguresPage {
     const load =
       3 + 2 * Math.sin((2 * Math.PI * atMs) / MS_PER_DAY) + (fnvHash(`${atMs}`) % 100) / 150;
     const isSlow = isIn(PAGE_HOURS_AGO.slow, atMs);
-    const site = isSlow ? [500, 150, 400, 2_500] : [Math.round(120 * load), 0, 40, 60 * load];
+    const site = isSlow
+      ? [500, 150, 400, 2_500, 50]
+      : [Math.round(120 * load), 0, 40, 60 * load, 9];
     const lines = writer.linesOf(atMs, [
       { kind: "site", name: "shop.example.com", owner: "web", values: site },
       { kind: "service", name: "web", owner: "web", values: [8 * load, 300 + 9 * load] },

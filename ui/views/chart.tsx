@@ -1,13 +1,21 @@
 import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
+import { MS_PER_MINUTE } from "../../src/base/units.ts";
 import type { FiguresView, IncidentView, Series } from "../../src/model/answers/history-views.ts";
 import { FIGURES, type Figure, figureText, type Period } from "../../src/model/node/figures.ts";
+import { firstStep } from "../core/charts.ts";
 
 const HEIGHT_PX = 130;
 /** These can be read on a light and on a dark ground. Red is for trouble alone. */
 const LINES = ["#3b82c4", "#c9892b", "#8f6fc9"];
 const [RED, AXIS, GRID] = ["#e0483e", "#7d8792", "#7d879226"];
-const MARKS = { release: "#2f9e63", instant: "#e0483e99", period: "#e0483e1c" };
+const GREEN = "#2f9e63";
+/** If all requests get 4xx, the two lines are one, so the area shows the share. */
+const SHARE_FILL = "#8f6fc955";
+/** The height of each of the two rows of marks above the curves. */
+const MARK_PX = 6;
+/** The labels have no seconds. */
+const TICK_MINUTES = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720, 1_440, 2_880, 5_760];
 
 export interface ChartProps {
   readonly title: string;
@@ -26,8 +34,9 @@ export function Chart(props: ChartProps) {
     const { current: parent } = box;
     if (parent === null) return;
     const figures = FIGURES[series.kind].filter(({ name }) => names.includes(name));
-    const columns = figures.map(({ name }) => [...(series.figures[name] ?? [])]);
-    const times = columns[0]?.map((_, i) => steps.sinceMs + i * steps.stepMs) ?? [];
+    const first = firstStep([series]);
+    const columns = figures.map(({ name }) => series.figures[name]?.slice(first) ?? []);
+    const times = columns[0]?.map((_, i) => steps.sinceMs + (first + i) * steps.stepMs) ?? [];
     const plot = new uPlot(
       optionsOf(props, figures, parent.clientWidth),
       [times, ...columns],
@@ -68,6 +77,7 @@ function optionsOf(
     width,
     height: HEIGHT_PX,
     ms: 1,
+    padding: [3 * MARK_PX, null, null, null],
     cursor: { y: false, sync: { key: "history" }, drag: { setScale: false } },
     scales: { y: { range: (_plot, _least, most) => [0, Math.max(1, 1.1 * most)] } },
     axes: [
@@ -75,6 +85,7 @@ function optionsOf(
         ...axis,
         size: 24,
         space: 60,
+        incrs: TICK_MINUTES.map(minutes => minutes * MS_PER_MINUTE),
         values: [
           [86_400_000, "{WWW}"],
           [1, "{HH}:{mm}"],
@@ -91,11 +102,26 @@ function optionsOf(
           width: 1.5,
           points: { show: false, size: 4, filter: lonePoints },
           value: (_plot, value) => textOf(value),
+          ...(name === "clientErrors" && { fill: SHARE_FILL, value: shareText }),
         }),
       ),
     ],
     hooks: { drawAxes: [plot => drawMarks(plot, marks)], setSelect: [select] },
   };
+}
+
+/** The requests are the first figure of their chart. */
+function shareText(
+  { data }: uPlot,
+  value: number | null,
+  _series: number,
+  step: number | null,
+): string {
+  const requests = step === null ? null : data[1]?.[step];
+  // A request may end in a later step than it began.
+  return value === null || !requests
+    ? "–"
+    : figureText(Math.min(100, (100 * value) / requests), "%");
 }
 
 /** A value between two gaps has no line. */
@@ -110,11 +136,13 @@ function drawMarks(plot: uPlot, marks: readonly IncidentView[]): void {
   const { ctx, bbox } = plot;
   const xOf = (ms: number): number =>
     Math.min(bbox.left + bbox.width, Math.max(bbox.left, plot.valToPos(ms, "x", true)));
+  const height = MARK_PX * devicePixelRatio;
   ctx.save();
   for (const { kind, atMs, untilMs } of marks) {
-    const width = kind === "release" ? 0 : xOf(untilMs) - xOf(atMs);
-    ctx.fillStyle = kind === "release" ? MARKS.release : MARKS[width > 2 ? "period" : "instant"];
-    ctx.fillRect(xOf(atMs), bbox.top, Math.max(width, 2 * devicePixelRatio), bbox.height);
+    if (plot.valToPos(untilMs, "x", true) < bbox.left) continue;
+    const [row, width] = kind === "release" ? [0, 0] : [1, xOf(untilMs) - xOf(atMs)];
+    ctx.fillStyle = kind === "release" ? GREEN : RED;
+    ctx.fillRect(xOf(atMs), row * (height + 1), Math.max(width, 2 * devicePixelRatio), height);
   }
   ctx.restore();
 }

@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import type { ApiService } from "../../cli/types.ts";
 import { listed } from "../../src/base/text.ts";
 import { MS_PER_DAY, MS_PER_HOUR } from "../../src/base/units.ts";
-import { episodesOf } from "../../src/model/answers/episodes.ts";
+import { episodesOf, isRoutineBackup, projectOfOwner } from "../../src/model/answers/episodes.ts";
 import {
   type IncidentView,
   lengthText,
@@ -22,7 +22,7 @@ import { Command } from "./parts.tsx";
 const LENGTHS = { Hour: MS_PER_HOUR, Day: MS_PER_DAY, Week: 7 * MS_PER_DAY };
 /** The figures of each chart, by its title. */
 const CHARTS: Readonly<Record<SubjectKind, Readonly<Record<string, readonly string[]>>>> = {
-  site: { Requests: ["requests", "errors"], "Response time": ["median", "p95"] },
+  site: { Requests: ["requests", "errors", "clientErrors"], "Response time": ["median", "p95"] },
   service: { "CPU, of one core": ["cpu"], Memory: ["memory"] },
   host: { CPU: ["cpu", "stolen", "diskWait"], Memory: ["memory"], Disk: ["diskFree"] },
   proxy: {},
@@ -86,7 +86,7 @@ export function HistoryPane({ title, subjects, nowMs, children }: Props) {
         )}
       </section>
       {children}
-      {incidents.length > 0 && (
+      {!incidents.every(isRoutineBackup) && (
         <section aria-label="Incidents">
           <h2>Incidents</h2>
           <Incidents incidents={incidents} />
@@ -105,14 +105,16 @@ function rankOf({ kind, figures }: Series): number {
 
 /** A service is concerned by its project and by the hosts. */
 function concerns({ owner }: IncidentView, service: string): boolean {
-  return owner === "" || service === "" || owner.split("_", 1)[0] === service.split("_", 1)[0];
+  return owner === "" || service === "" || projectOfOwner(owner) === projectOfOwner(service);
 }
 
 function Charts({ series, history }: { readonly series: Series; readonly history: History }) {
   const [period, setPeriod] = useState<Period | null>(null);
   const { kind, name, owner } = series;
   const related = history.incidents.filter(one => concerns(one, owner));
-  const marks = related.filter(one => !["load", "start", "consequence"].includes(one.kind));
+  const marks = related.filter(
+    one => !["load", "start", "consequence"].includes(one.kind) && !isRoutineBackup(one),
+  );
   return (
     <article class="card" aria-label={`Charts of ${name}`}>
       {kind === "site" && (

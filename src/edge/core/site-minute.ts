@@ -10,9 +10,11 @@ const SWITCHING_PROTOCOLS = 101;
 /** The requests to one site that the history has not recorded yet. */
 export class SiteMinute {
   traffic = NO_TRAFFIC;
+  #clientErrors = 0;
   readonly #timesMs: number[] = [];
 
-  add({ sample, ...more }: Omit<TrafficSlice, "open">): void {
+  add({ sample, ...more }: Omit<TrafficSlice, "open">, clientErrors = 0): void {
+    this.#clientErrors += clientErrors;
     this.traffic = addTraffic(this.traffic, more);
     const each = Math.ceil(sample.length / TIMES_MAX);
     const kept = sample.filter(({ status }, i) => i % each === 0 && status !== SWITCHING_PROTOCOLS);
@@ -23,6 +25,6 @@ export class SiteMinute {
     const sorted = this.#timesMs.sort((a, b) => a - b);
     const at = (share: number): number | null =>
       sorted[Math.ceil(share * sorted.length) - 1] ?? null;
-    return [this.traffic.requests, this.traffic.errors, at(0.5), at(0.95)];
+    return [this.traffic.requests, this.traffic.errors, at(0.5), at(0.95), this.#clientErrors];
   }
 }

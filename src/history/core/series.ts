@@ -12,6 +12,8 @@ import {
 import { joinRows } from "./figure-lines.ts";
 
 const STEP_MINUTES = [1, 2, 5, 10, 15, 30];
+/** Without requests, the counts are zero and there are no times. */
+const IDLE_SITE = FIGURES.site.map(({ unit }) => (unit === "" ? 0 : null));
 export const HISTORY_MS = 8 * MS_PER_DAY;
 
 /** Whole steps that cover the period, and are few enough for a chart. */
@@ -47,7 +49,9 @@ export function seriesOf(
     const joined = steps.map(step => {
       // All visitors of a site may come to a host that has not counted.
       const idle =
-        kind === "site" && own.every(({ counted }) => counted.has(step)) ? [[step, 0, 0]] : [];
+        kind === "site" && own.every(({ counted }) => counted.has(step))
+          ? [[step, ...IDLE_SITE]]
+          : [];
       return joinRows(kind, "overHosts", byStep.get(step) ?? idle);
     });
     const figures = FIGURES[kind].map((figure, i) => [

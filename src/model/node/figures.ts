@@ -33,6 +33,7 @@ export const FIGURES = {
     figure("errors", "Errors", "", "sum"),
     figure("median", "Median", "ms", "traffic"),
     figure("p95", "95 %", "ms", "max"),
+    figure("clientErrors", "4xx", "", "sum"),
   ],
   service: [
     figure("cpu", "CPU", "%", "mean", "sum"),

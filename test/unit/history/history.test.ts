@@ -21,6 +21,7 @@ import { never } from "../../support/control-calls.ts";
 import { eventually } from "../../support/eventually.ts";
 import { HISTORY_START_MS, HistoryHost } from "../../support/history-host.ts";
 import { ProjectCluster } from "../../support/project-cluster.ts";
+import { aStatus, aTask } from "../../support/rows.ts";
 
 const site = (values: Values, name = "shop.test"): Measured => ({
   kind: "site",
@@ -31,7 +32,7 @@ const site = (values: Values, name = "shop.test"): Measured => ({
 
 t.test("a minute without requests is zero, and one without a daemon is a gap", async t => {
   const host = new HistoryHost(t.testdir());
-  await host.pass(2, minute => (minute === 0 ? [site([10, 1, 5, 9])] : []));
+  await host.pass(2, minute => (minute === 0 ? [site([10, 1, 5, 9, 3])] : []));
   host.clock.advance(MS_PER_MINUTE);
   host.restart();
   await host.pass(1, () => [site([7, 0, 1, 1], "other.test"), site([20, 0, 6, 8])]);
@@ -41,6 +42,7 @@ t.test("a minute without requests is zero, and one without a daemon is a gap", a
     errors: [1, 0, null, 0],
     median: [5, null, null, 6],
     p95: [9, null, null, 8],
+    clientErrors: [3, 0, null, null],
   });
 });
 
@@ -128,6 +130,11 @@ t.test("incidents of one subject that begin together are one entry", async t => 
     at(9, "consequence", "db", "no task"),
     at(11, "start", "", "m1 started"),
     at(11, "start", "", "m2 started"),
+    { ...at(20, "pause", "shop_db", "routine backup"), untilMs: 20 * MS_PER_MINUTE + 2_500 },
+    { ...at(21, "release", "shop", "release"), untilMs: 30 * MS_PER_MINUTE },
+    at(22, "task", "shop_web", "web fails"),
+    at(28, "task", "shop_worker", "worker fails"),
+    at(40, "pause", "shop_db", "long backup"),
   ]);
   t.same(
     episodes.map(one => [one, ...one.further].map(({ text }) => text).join()),
@@ -139,6 +146,8 @@ t.test("incidents of one subject that begin together are one entry", async t => 
       "m1 down",
       "m2 down",
       "m1 started,m2 started",
+      "release,web fails,worker fails",
+      "long backup",
     ],
   );
 });
@@ -284,7 +293,22 @@ t.test("a problem that returns or becomes another one has its own time", async t
 
 t.test("a site without a ready task is down, unless that is intended", async t => {
   const down = { host: "shop.test", path: "", serviceId: "s", running: 0, wanted: 1 };
-  const texts = (more: object) => siteOutages([{ ...down, ...more } as never]).map(one => one.text);
+  const { store } = new ProjectCluster();
+  const texts = (more: object) =>
+    siteOutages([{ ...down, ...more } as never], store.view).map(one => one.text);
+  const row = aTask({ id: "old", serviceId: "s", status: aStatus("starting") });
+  store.put({ op: "create", table: "tasks", row });
+  t.same(texts({}), [], "its first start");
+  store.put(
+    { op: "taskStatus", id: "old", status: aStatus("shutdown") },
+    {
+      op: "create",
+      table: "tasks",
+      row: { ...row, id: "new", clientWait: { ports: [80], untilMs: 1 } },
+    },
+  );
+  t.same(texts({}), [], "its visitors wait");
+  store.put({ op: "taskStatus", id: "new", status: aStatus("failed") });
   t.same(texts({}), ["shop.test is down"]);
   t.same(
     [{ running: 1 }, { wanted: 0 }, { isInMaintenance: true }, { redirect: "a" }].flatMap(texts),

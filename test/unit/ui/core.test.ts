@@ -5,6 +5,7 @@ import type { DoctorReport } from "../../../src/model/answers/data-path-status.t
 import { specChanges } from "../../../src/model/service/spec-changes.ts";
 import type { Node, Service, Task } from "../../../src/model/state/rows.ts";
 import { duration } from "../../../src/model/text/durations.ts";
+import { firstStep } from "../../../ui/core/charts.ts";
 import {
   COLOURS,
   clusterView,
@@ -431,4 +432,10 @@ t.test("a certificate is valid, expired, awaited or missing", async t => {
   t.equal(text(60_000, 0), "expired");
   t.equal(text(0, 85_000), "next try in 25 s");
   t.equal(text(0, 30_000), "none");
+});
+
+t.test("a chart begins with its first value, which may be zero", async t => {
+  const figures = { requests: [null, null, 0, 4], median: [null, null, null, 9], p95: [null] };
+  t.equal(firstStep([{ kind: "site", name: "a.test", owner: "web", figures }]), 2);
+  t.equal(firstStep([]), 0);
 });
