@@ -109,7 +109,7 @@ module.exports = {
           "^src/(base|files|model|system)/",
           "^src/feed/core/",
           "^src/daemon/(main|config)\\.ts$",
-          "^src/images/(content|archive-index|core/archive-filter)\\.ts$",
+          "^src/images/(content|archive-(index|writer)|tar-entries|core/archive-filter)\\.ts$",
           "^src/tunnel/stream\\.ts$",
           "^src/api/(own-request|route|routes/table)\\.ts$",
         ],

@@ -3,7 +3,7 @@ import { text } from "node:stream/consumers";
 import { finished } from "node:stream/promises";
 import { knownLayers } from "../../src/images/archive-index.ts";
 import { areLayers } from "../../src/images/core/archive-filter.ts";
-import { tarEntries } from "../../src/worker/project-files/image-reader.ts";
+import { tarEntries } from "../../src/images/tar-entries.ts";
 import { CliError } from "../errors.ts";
 import { withSaved } from "../image-push.ts";
 import type { LocalImage } from "../local-docker.ts";

@@ -1,16 +1,14 @@
 import { createHash } from "node:crypto";
-import { on } from "node:events";
 import { posix } from "node:path";
-import { finished, PassThrough, type Readable } from "node:stream";
 import { text } from "node:stream/consumers";
-import { extract, type Headers } from "tar-stream";
-import { errorMessage, isSwarmError, orNull, SwarmError } from "../../base/errors.ts";
+import { isSwarmError, orNull } from "../../base/errors.ts";
 import { Turns } from "../../base/turns.ts";
 import { MIB } from "../../base/units.ts";
 import { createContainer } from "../../engine/create-container.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import type { ImageAnswer } from "../../images/content.ts";
 import { idleContainer } from "../../images/holds.ts";
+import { type TarEntry, tarEntries } from "../../images/tar-entries.ts";
 import { type FileOwner, ownerOf } from "../core/file-owner.ts";
 
 const LABEL = "swarmd.reads-image";
@@ -19,41 +17,6 @@ const ARCHIVE_TIMEOUT_MS = 60_000;
 const TEXT_MAX_BYTES = 4 * MIB;
 const LINKS_MAX = 8;
 const OWNERS_MAX = 1_000;
-
-export interface TarEntry {
-  readonly header: Headers;
-  readonly content: Readable;
-}
-
-/** The entries of an archive. The reader takes the content of each before it asks for the next. */
-export async function* tarEntries(source: Readable): AsyncGenerator<TarEntry, void> {
-  const archive = extract();
-  const entries = on(archive, "entry", { close: ["finish"] } as object);
-  // After a failure, a stream of tar-stream ends as if it were whole, or never. So readers get a copy.
-  let content = new PassThrough();
-  let failure: Error | null = null;
-  archive.on("error", (error: Error) => {
-    failure = error;
-    // A reader that begins later still gets the error.
-    content.on("error", () => undefined).destroy(error);
-  });
-  finished(source, error => {
-    const reason = `the Docker Engine stopped sending files: ${errorMessage(error)}`;
-    if (error) archive.destroy(new SwarmError("unavailable", reason, {}, error));
-  });
-  source.pipe(archive);
-  try {
-    for await (const [header, stream, next] of entries) {
-      if (failure !== null) throw failure;
-      content = stream.pipe(new PassThrough());
-      yield { header, content };
-      content.resume();
-      next();
-    }
-  } finally {
-    source.destroy();
-  }
-}
 
 type ReadPath = (path: string) => AsyncGenerator<TarEntry, void>;
 

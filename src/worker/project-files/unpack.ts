@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { SwarmError } from "../../base/errors.ts";
 import { MB } from "../../base/units.ts";
 import { syncDir } from "../../files/durable.ts";
+import type { TarEntry } from "../../images/tar-entries.ts";
 import type { FileEntry } from "../../model/node/file-entry.ts";
 import {
   FILES_MAX,
@@ -10,7 +11,6 @@ import {
 } from "../../model/service/options/project-files.ts";
 import { type FileTree, parentOf } from "../../model/volumes/fill-plan.ts";
 import type { FileOwner } from "../core/file-owner.ts";
-import type { TarEntry } from "./image-reader.ts";
 import { createDirectory, createFile, createLink, hashOf } from "./new-files.ts";
 
 /** The first name in the Engine's archive. */

@@ -23,8 +23,8 @@ import { packFiles } from "../../../cli/compose/files-image.ts";
 import { inspectPath } from "../../../cli/compose/path-content.ts";
 import { type PrepareOptions, prepareSources } from "../../../cli/compose/prepare-sources.ts";
 import { contentDigest } from "../../../src/images/content.ts";
+import { tarEntries } from "../../../src/images/tar-entries.ts";
 import { FILES_MAX_BYTES } from "../../../src/model/service/options/project-files.ts";
-import { tarEntries } from "../../../src/worker/project-files/image-reader.ts";
 import { runProgram } from "../../support/cli-rig.ts";
 import { exactly } from "../../support/exactly.ts";
 

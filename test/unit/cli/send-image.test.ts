@@ -7,7 +7,7 @@ import { text } from "node:stream/consumers";
 import t, { type Test } from "tap";
 import { sendImage } from "../../../cli/compose/send-image.ts";
 import { SendMeter } from "../../../cli/format/send-meter.ts";
-import { tarEntries } from "../../../src/worker/project-files/image-reader.ts";
+import { tarEntries } from "../../../src/images/tar-entries.ts";
 import { tar } from "../../lab/tar.ts";
 import { runProgram } from "../../support/cli-rig.ts";
 import { exactly } from "../../support/exactly.ts";
