@@ -37,6 +37,8 @@ type Listing = ReadonlyMap<string, BigIntStats>;
 
 /** What is needed to find the writes of a command, also after a restart of swarmd. */
 interface CopyRecord {
+  /** The inodes of what the fill has removed from the copy. COMPAT(0.6): its records lack them. */
+  readonly removed?: readonly (readonly [path: string, inode: string])[];
   readonly volume: string;
   readonly databases: readonly string[];
   /** For each path of the copy: its `stampOf`, and the inode that the volume had there. */
@@ -92,13 +94,15 @@ export class RunCopies {
     const [inodes, databases] = await Directory.use(volume, root => linkAll(root, copy));
     await copyManifest(volume, copy);
     await fill(copy).finally(() => rm(manifestPathOf(copy), { force: true }));
-    const entries = [...(await Directory.use(copy, listAll))].map(([path, found]) => {
+    const listing = await Directory.use(copy, listAll);
+    const removed = [...inodes].filter(([path]) => !listing.has(path));
+    const entries = [...listing].map(([path, found]) => {
       const inode = inodes.get(path) ?? "";
       return [path, stampOf(found, inode), inode] as const;
     });
     await mkdir(dirname(record), { recursive: true, mode: PRIVATE_DIRECTORY });
     await rm(`${record}${PARTIAL}`, { force: true });
-    const text = JSON.stringify({ volume, databases, entries } satisfies CopyRecord);
+    const text = JSON.stringify({ volume, databases, entries, removed } satisfies CopyRecord);
     await createFile(`${record}${PARTIAL}`, [Buffer.from(text)], null);
     await rename(`${record}${PARTIAL}`, record);
     await syncDir(dirname(record));
@@ -217,10 +221,11 @@ async function isSqlite(dir: Directory, name: string, found: BigIntStats): Promi
 async function writeBack(
   from: Directory,
   to: Directory,
-  { entries }: CopyRecord,
+  { entries, removed }: CopyRecord,
   taskId: string,
 ): Promise<void> {
   const before = new Map(entries.map(([path, stamp, inode]) => [path, { stamp, inode }]));
+  const onlyInVolume = new Map(removed);
   const now = await listAll(from);
   const changed = new Set<string>();
   for (const [path, stamp, inode] of entries.toReversed()) {
@@ -249,7 +254,7 @@ async function writeBack(
     });
   };
   for (const [path, found] of now) {
-    const { stamp, inode = "" } = before.get(path) ?? {};
+    const { stamp, inode = onlyInVolume.get(path) ?? "" } = before.get(path) ?? {};
     if (stampOf(found, inode) === stamp) continue;
     const name = posix.basename(path);
     if (found.isDirectory()) await inVolume(path, async () => undefined);

@@ -270,6 +270,16 @@ t.test("a one-off task has the present files, and the service gets only its writ
   t.notOk(existsSync(task.mounts[0]?.Source ?? ""));
 });
 
+t.test("a one-off task can write a file that its checkout no longer has", async t => {
+  const { host, checkout, up } = await aHost(t);
+  const web = await up(track(checkout(["./site:/site"], { "site/lock": "released" }), "site"));
+  const [spec = {}] = await host.specsOf(checkout(["./site:/site"], { "site/": "" }));
+  const task = await host.startTask(asOneOff(spec, false));
+  writeFileSync(host.placeOf(task, "/site/lock"), "run");
+  await host.endTask(task);
+  t.same(web.seen(), { "/site/lock": "run" });
+});
+
 t.test("a full disk is named, and leaves the volume whole and no copy of it", async t => {
   const { host, checkout, up } = await aHost(t);
   const web = await up(checkout(["./site:/site"], { "site/index": "released" }));
