@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import t from "tap";
+import { findProblems } from "../../../src/control/problems.ts";
 import { NetworkTables } from "../../../src/dispatcher/core/network-tables.ts";
 import { withReplicas } from "../../../src/model/service/edit-spec.ts";
 import { CLIENT_WAIT_MS } from "../../../src/model/state/client-wait.ts";
@@ -149,6 +150,20 @@ t.test("with start-first, the limit counts from the stop of the old task", async
   t.strictSame(clientWait?.ports, [80], "it refuses nobody beside the old task");
   world.store.put({ op: "taskStatus", id, status: aStatus("running", { pid: 1 }) });
   t.strictSame(world.pass(LIMIT_S - 5).fates, ["served", "waits"]);
+});
+
+t.test("a site whose old task is still stopping needs no attention", async t => {
+  const world = await World.serving();
+  await world.call("edge.on", { front: { noCertificates: true } });
+  world.busy.add("app:1");
+  await world.up({ web: { ...WEB, image: "app:2", labels: { "swarmd.host": "a.test:80" } } });
+  const { store, clock } = world.pass(5);
+  const problems = findProblems(store.view, { nowMs: clock.nowMs(), managers: [] }, new Map());
+  t.strictSame(world.runs(), ["web app:1"]);
+  t.match(
+    problems.find(({ kind }) => kind === "site"),
+    { level: "note", detail: /no task is ready/ },
+  );
 });
 
 t.test("neither a new leader nor another release extends the limit", async t => {

@@ -15,6 +15,7 @@ import type { Service } from "../../../model/state/rows.ts";
 import { isServing } from "../../../model/state/serving.ts";
 import { answerText, BAD_REQUEST, REDIRECT_LOOP } from "../../../model/state/site-check.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
+import { isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { plural } from "../../../model/text/amounts.ts";
 import { rollbackCommand } from "../../../model/text/compose-commands.ts";
@@ -68,16 +69,24 @@ export function siteProblems(
     const lockouts = service === undefined ? [] : lockoutProblems(service, open);
     const errors =
       hasErrors && lockouts.length === 0 ? [errorProblem(view, service, seen, nowMs)] : lockouts;
-    const all = [...faults.flatMap(faultProblem), ...ejected, ...errors].map((problem): Problem => {
-      const follows =
-        (isExplained || errors.includes(problem)) && struck.has(stackAt(problem.owner));
-      return follows ? { ...problem, cause: "down" } : problem;
-    });
+    const all = [...faults.flatMap(alike => faultProblem(view, alike)), ...ejected, ...errors].map(
+      (problem): Problem => {
+        const follows =
+          (isExplained || errors.includes(problem)) && struck.has(stackAt(problem.owner));
+        return follows ? { ...problem, cause: "down" } : problem;
+      },
+    );
     return isExplained ? all.map(problem => ({ ...problem, level: "note" as const })) : all;
   });
 }
 
-function faultProblem([site, ...others]: readonly SiteView[]): readonly Problem[] {
+/** The old task counts as running while it stops, although visitors already wait for the new one. */
+function isBeingReplaced(view: StateView, { serviceId }: SiteView): boolean {
+  const wanted = view.tasksOfService(serviceId).filter(task => isWanted(task.desiredState));
+  return wanted.some(task => task.clientWait) && !wanted.some(task => isServing(view, task));
+}
+
+function faultProblem(view: StateView, [site, ...others]: readonly SiteView[]): readonly Problem[] {
   if (site === undefined) return [];
   const name = routeKey(site);
   const more = others.length === 0 ? "has" : `and ${plural(others.length, "other name")} have`;
@@ -85,7 +94,10 @@ function faultProblem([site, ...others]: readonly SiteView[]): readonly Problem[
     {
       key: `site/${name}`,
       kind: "site",
-      level: site.running === 0 || site.isInMaintenance ? "note" : "urgent",
+      level:
+        site.running === 0 || site.isInMaintenance || isBeingReplaced(view, site)
+          ? "note"
+          : "urgent",
       text: `${name} ${more} a problem`,
       detail: site.problem,
       command: "swarmd edge ls",
