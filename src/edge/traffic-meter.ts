@@ -170,11 +170,11 @@ export class TrafficMeter {
         open: open.get(site) ?? 0,
       };
       const unanswered = estimate(own, ended, one => one.isUnanswered === true);
+      // The log may also have the 404s from before the site existed, which no counter has.
+      const counted = own.slice(Math.max(0, own.length - ended));
+      const clientErrors = estimate(counted, ended, isClientError);
       if (requests + slice.errors + own.length > 0)
-        this.#minuteOf(site).add(
-          { ...slice, errors: errors + unanswered },
-          estimate(own, ended, isClientError),
-        );
+        this.#minuteOf(site).add({ ...slice, errors: errors + unanswered }, clientErrors);
       this.#windowOf(site).add(slice, this.#readAtMs);
     }
     for (const [site, window] of this.#windows) {
