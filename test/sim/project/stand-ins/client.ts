@@ -42,3 +42,6 @@ export const replyList: typeof lists.replyList = async (response, items, toJson)
 /** No user of this simulation chains an undo to a failed `up`. */
 export const noteUp = async (): Promise<void> => undefined;
 export const failedUp = async (): Promise<null> => null;
+
+/** No simulated image has a VOLUME, and the simulated API cannot inspect containers. */
+export const refuseUnkeptVolumes = async (): Promise<void> => undefined;
