@@ -19,7 +19,7 @@ export async function explainStayingServices(
   const reasons = new Map(plan.skipped.map(({ service, reason }) => [service, reason]));
   const staying = (await client.get<ApiService[]>("/services"))
     .map(({ Spec }) => readService(Spec))
-    // Global services and later runs of jobs use new hosts by themselves, and companions follow their service.
+    // Global services and later jobs use new hosts by themselves. Companions follow their service.
     .filter(
       ({ mode, schedule, main }) => mode === "replicated" && schedule === null && main === null,
     )

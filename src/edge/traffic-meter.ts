@@ -189,7 +189,7 @@ function isClientError({ status, isUnanswered }: SampledRequest): boolean {
   return Math.floor(status / 100) === 4 && isUnanswered !== true;
 }
 
-/** For requests that HAProxy does not count, such as abandoned ones: their share of the sample gives their number. */
+/** HAProxy counts neither abandoned requests nor 4xx here. Their share of the sample gives their number. */
 function estimate(
   sample: readonly SampledRequest[],
   ended: number,
