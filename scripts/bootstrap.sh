@@ -167,10 +167,11 @@ install_obstacle() {
 # For the tests of clients: Debian has neither docker 29 nor docker compose 2.
 prepare_conda_programs() {
   if [ "${CI:-}" != true ] && [ "$part" != kernel ] || ! has micromamba; then return; fi
-  for name in rclone restic docker-cli docker-compose; do
+  for package in rclone restic docker-cli docker-compose=5.5.1; do
+    name=${package%=*}
     [ ! -x "$CACHE/$name/bin/${name%-cli}" ] || continue
     say "installing $name from conda-forge into $CACHE/$name"
-    micromamba create --yes --quiet --prefix "$CACHE/$name" --channel conda-forge "$name" >&2 ||
+    micromamba create --yes --quiet --prefix "$CACHE/$name" --channel conda-forge "$package" >&2 ||
       die "micromamba could not install $name"
   done
 }

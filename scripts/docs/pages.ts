@@ -6,6 +6,8 @@ import { KNOWN_ROUTES } from "../../src/api/routes/known-requests.ts";
 import { SETTINGS, variableOf } from "../../src/daemon/config.ts";
 import type { Family } from "../../src/metrics/core/exposition.ts";
 import { LABEL_ROWS } from "../../src/model/service/labels.ts";
+import { ACCEPTED_BY_TOPIC } from "../../test/twin/core/accepted.ts";
+import { COMPOSE_VERSION } from "../../test/twin/recordings.ts";
 import { code, table, text } from "./markdown.ts";
 import { allFamilies } from "./metrics.ts";
 
@@ -18,6 +20,7 @@ export async function referencePages(): Promise<Readonly<Record<string, string>>
     "metrics.md": ["Metrics", metrics(allFamilies())],
     "api.md": ["API endpoints under /swarmd/v1", api()],
     "roles.md": ["Requests and roles", roles()],
+    "compose-differences.md": ["Differences from docker compose", composeDifferences()],
   } as const;
   return Object.fromEntries(
     Object.entries(pages).map(([name, [title, body]]) => [
@@ -129,4 +132,15 @@ function roles(): string {
     "users). Requests that are not listed need `admin`. Some changes need a higher role, such as " +
     "adding a mount.\n\n";
   return intro + table(["request", "role"], rows);
+}
+
+function composeDifferences(): string {
+  const intro =
+    `[A test](../testing.md#the-twin) runs the same steps with docker compose ${COMPOSE_VERSION} and ` +
+    "with `swarmd compose`, and compares what the containers see. It accepts only these differences.\n";
+  const topics = Object.entries(ACCEPTED_BY_TOPIC).map(([topic, rows]) => {
+    const cells = rows.map(({ difference, reason }) => [text(difference), text(reason)]);
+    return `## ${topic}\n\n${table(["with swarmd", "why"], cells)}`;
+  });
+  return [intro, ...topics].join("\n");
 }

@@ -13,13 +13,13 @@ import { clientAddr } from "./plan.ts";
 const PORT = 5000;
 const START_TIMEOUT_MS = 60_000;
 
-function addressOf({ config }: LabContext): string {
-  return `${clientAddr(config.network)}:${PORT}`;
+export function registryAddress(network: string): string {
+  return `${clientAddr(network)}:${PORT}`;
 }
 
 /** The registry ends with the lab's network. */
 export async function startRegistry(lab: LabContext): Promise<void> {
-  const [addr, path] = [addressOf(lab), join(lab.dir, "registry")];
+  const [addr, path] = [registryAddress(lab.config.network), join(lab.dir, "registry")];
   const storage = { filesystem: { rootdirectory: path } };
   await writeFile(`${path}.yml`, JSON.stringify({ version: "0.1", storage, http: { addr } }));
   const serve = 'setsid -f docker-registry serve "$0.yml" </dev/null >"$0.log" 2>&1';
@@ -32,11 +32,11 @@ export async function startRegistry(lab: LabContext): Promise<void> {
 
 /** The arguments with which an Engine uses the registry. */
 export function mirrorArgs(lab: LabContext): readonly string[] {
-  const addr = addressOf(lab);
+  const addr = registryAddress(lab.config.network);
   return ["--registry-mirror", `http://${addr}`, "--insecure-registry", addr];
 }
 
 /** The name under which an image of Docker Hub is pushed: an Engine pushes nothing to a mirror. */
 export function mirroredName(lab: LabContext, image: string): string {
-  return `${addressOf(lab)}/${image.includes("/") ? "" : "library/"}${image}`;
+  return `${registryAddress(lab.config.network)}/${image.includes("/") ? "" : "library/"}${image}`;
 }

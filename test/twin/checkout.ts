@@ -1,0 +1,146 @@
+import { chmod, lchown, mkdir, rm, symlink, writeFile } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { stringify } from "yaml";
+import type { LabHost } from "../lab/lab.ts";
+import { DEFAULT_NETWORK } from "../lab/plan.ts";
+import { registryAddress } from "../lab/registry.ts";
+import type { RunResult } from "../lab/run.ts";
+import { until } from "../support/e2e.ts";
+import { dataDirectories, type Facts, parseFacts } from "./core/facts.ts";
+import type { Files, Step } from "./core/history.ts";
+import { type Container, runningContainers, type Side, watchStarts } from "./side.ts";
+
+const COMMAND_TIMEOUT_MS = 240_000;
+/** The owner of the checkout. */
+const USER = 1000;
+const COMMIT = `git init -q && git add -A &&
+  git -c user.name=test -c user.email=test@example.com commit -q --allow-empty -m step`;
+
+/** A project's directory for one side. It takes steps, and observes the project's containers. */
+export class Checkout {
+  readonly project: string;
+  readonly #side: Side;
+  readonly #machine: LabHost;
+  readonly #dir: string;
+  #started: string[] = [];
+  #ofCommand: Facts = {};
+  #stopWatching = (): void => undefined;
+
+  /** The commands run on `machine`, whose Engine builds the images. */
+  constructor(side: Side, machine: LabHost, dir: string) {
+    this.project = basename(dir);
+    this.#side = side;
+    this.#machine = machine;
+    this.#dir = dir;
+  }
+
+  async open(): Promise<void> {
+    await mkdir(this.#dir, { recursive: true });
+    this.#stopWatching = await watchStarts(this.#side, this.project, service => {
+      this.#started.push(service);
+    });
+  }
+
+  /** Returns the output of the command. */
+  async take({ files, command }: Step): Promise<string> {
+    await this.#write(files);
+    this.#started = [];
+    const { code, stdout, stderr } = await this.#shell(command);
+    this.#ofCommand = {
+      "command exit code": String(code),
+      ...parseFacts("command", stdout.replaceAll(this.project, "PROJECT")),
+    };
+    return stdout + stderr;
+  }
+
+  /** Waits until jobs have ended and servers listen. */
+  observe(): Promise<Facts> {
+    return until(`the containers of ${this.project} settle`, async () => {
+      if (await this.#side.isBusy(this.project)) return null;
+      const containers = await runningContainers(this.#side, this.project);
+      const seen = await Promise.all(containers.map(one => this.#factsOf(one)));
+      const running = containers.map(({ service }) => service);
+      const counts = [count(running, "running"), count(this.#started, "started")];
+      return Object.assign({}, this.#ofCommand, ...counts, ...seen) as Facts;
+    });
+  }
+
+  /** Each container stores a file wherever it can with `docker compose`, whose facts these are. */
+  async storeData(facts: Facts, step: number): Promise<void> {
+    const containers = await runningContainers(this.#side, this.project);
+    const writes = containers.map(async ({ name, run }) => {
+      const files = dataDirectories(facts, name).map(path => `${path}/stored-${step}-${name}`);
+      if (files.length > 0) await run(`echo data | tee ${files.join(" ")}`);
+    });
+    await Promise.all(writes);
+  }
+
+  async close(): Promise<void> {
+    this.#stopWatching();
+    await this.#must(`cd / && compose -p $PROJECT down --remove-orphans
+      volumes=$(${this.#side.client} volume ls -q | grep "\\b$PROJECT[_-]") || exit 0
+      ${this.#side.client} volume rm $volumes`);
+  }
+
+  async #factsOf({ name, mounts, run }: Container): Promise<Facts> {
+    const output = await run("[ -e /dev/shm/ready ] && observe && echo complete");
+    if (!output.trim().endsWith("complete")) throw new Error(`${name} is not ready: ${output}`);
+    const sources = mounts.map(({ Type, Name = "", Source, Destination }) => {
+      const volume = /^[0-9a-f]{64}$/.test(Name) ? "anonymous" : "volume";
+      const source = Type === "volume" ? volume : Source.replace(this.#dir, ".");
+      return Type === "tmpfs" ? "" : `@source ${Destination}=${source}`;
+    });
+    return parseFacts(name, [...sources, output].join("\n").replaceAll(this.project, "PROJECT"));
+  }
+
+  async #write(files: Files): Promise<void> {
+    for (const [name, content] of Object.entries(files)) {
+      const path = join(this.#dir, name);
+      if (content === null) await rm(path, { force: true });
+      else await this.#writeFile(path, typeof content === "string" ? content : stringify(content));
+    }
+    if (this.#side.name === "swarmd" && Object.keys(files).length > 0) await this.#must(COMMIT);
+  }
+
+  async #writeFile(path: string, text: string): Promise<void> {
+    await mkdir(dirname(path), { recursive: true });
+    if (text.startsWith("->")) await symlink(text.slice(2), path);
+    else {
+      await writeFile(path, text);
+      await chmod(path, text.startsWith("#!") ? 0o755 : 0o644);
+    }
+    for (let own = path; own.startsWith(this.#dir); own = dirname(own))
+      await lchown(own, USER, USER);
+  }
+
+  async #must(script: string): Promise<void> {
+    const { code, stdout, stderr } = await this.#shell(script);
+    if (code !== 0) throw new Error(`${this.project}: ${script}: ${stdout}${stderr}`);
+  }
+
+  #shell(command: string): Promise<RunResult> {
+    const script = `compose() { ${this.#side.compose} "$@"; }
+      show() { echo "@output text=$(tr '\\n' ' ')"; }
+      set -o pipefail; cd ${this.#dir}
+      ${command}`;
+    const env = {
+      PATH: this.#machine.loginEnv()["PATH"],
+      HOME: dirname(this.#dir),
+      TMPDIR: dirname(this.#dir),
+      DOCKER_HOST: `unix://${this.#machine.dockerSocketPath}`,
+      // The builder that all Engines of the lab have.
+      DOCKER_BUILDKIT: "0",
+      GIT_CONFIG_PARAMETERS: `'safe.directory=${this.#dir}'`,
+      ENGINE: `unix://${this.#side.hosts[0]?.dockerSocketPath}`,
+      PROJECT: this.project,
+      REGISTRY: registryAddress(DEFAULT_NETWORK),
+      HOST: this.#side.hosts[0]?.addr,
+    };
+    return this.#machine.tryExec(["bash", "-c", script], { env, timeoutMs: COMMAND_TIMEOUT_MS });
+  }
+}
+
+function count(services: readonly string[], kind: string): Facts {
+  const times = (service: string): string => String(services.filter(one => one === service).length);
+  return Object.fromEntries(services.map(one => [`${one} ${kind} containers`, times(one)]));
+}

@@ -1,0 +1,68 @@
+/** A history is what a user does with one project. It does not say which result is right. */
+
+export type Service = Readonly<Record<string, unknown>>;
+
+export interface ComposeFile {
+  readonly services: Readonly<Record<string, Service>>;
+  readonly [key: string]: unknown;
+}
+
+/** By path. Null deletes the file, "->TARGET" makes a link, and a text with "#!" is executable. */
+export type Files = Readonly<Record<string, string | ComposeFile | null>>;
+
+/** What can happen only to a cluster. The containers must not notice it in their data. */
+export type ClusterEvent = "move a volume" | "drain a host" | "kill the leader";
+
+export interface Step {
+  /** Happens before the step. */
+  readonly event?: ClusterEvent;
+  readonly files: Files;
+  /**
+   * A line for the shell, with the command `compose`. The input of the command `show` is compared.
+   * Its variables are PROJECT, REGISTRY, and the HOST and ENGINE of the first server.
+   */
+  readonly command: string;
+}
+
+export interface History {
+  readonly name: string;
+  readonly steps: readonly Step[];
+}
+
+export const APP = "twin/app:1";
+export const DB = "twin/db:1";
+export const UP = "compose up -d";
+export const JOB = { command: ["migrate"] };
+export const HEALTHY = { healthcheck: { test: "test -e /dev/shm/ready", interval: "2s" } };
+
+/** Each string is a command. The files before it are written first. */
+export function history(name: string, ...parts: readonly (Files | string)[]): History {
+  const steps: Step[] = [];
+  let files: Files = {};
+  for (const part of parts) {
+    if (typeof part === "string") steps.push({ files, command: part });
+    files = typeof part === "string" ? {} : { ...files, ...part };
+  }
+  return { name, steps };
+}
+
+/** By default, each service is a server that answers with its name. */
+export function composeFile(services: ComposeFile["services"], rest: object = {}): ComposeFile {
+  const complete = Object.entries(services).map(([name, service]) => [
+    name,
+    { ...(!service["build"] && { image: APP }), command: ["serve", name], ...service },
+  ]);
+  return { services: Object.fromEntries(complete), ...rest };
+}
+
+export function project(services: ComposeFile["services"], rest: object = {}): Files {
+  return { "compose.yaml": composeFile(services, rest) };
+}
+
+/** A service's dependency on another. */
+export function after(name: string, condition = "started", options: object = {}): Service {
+  return { depends_on: { [name]: { condition: `service_${condition}`, ...options } } };
+}
+
+/** A variable that a step can change, as in `VERSION=2 compose up -d`. */
+export const VERSIONED = { environment: ["VERSION"] };

@@ -1,0 +1,24 @@
+digest: ad893613ff2ef589
+steps:
+  - command: compose up -d
+    changes:
+      command exit code: "0"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 file /m/code: "1"
+      web.1 owner /m/code: 0:0 644
+      web.1 process user: 0:0 in /
+      web.1 variable A: ""
+      web.1 variable IMAGE: "1"
+      web.1 writable /m/code: yes
+  - command: compose up -d
+    changes:
+      cache running containers: "1"
+      cache started containers: "1"
+      cache.1 file /m/code: "1"
+      cache.1 owner /m/code: 0:0 644
+      cache.1 process user: 0:0 in /
+      cache.1 variable A: ""
+      cache.1 variable IMAGE: "1"
+      cache.1 writable /m/code: yes
+      web started containers: null

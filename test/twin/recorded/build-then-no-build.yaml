@@ -1,0 +1,16 @@
+digest: 5c42c32fda2e4cda
+steps:
+  - command: compose up -d
+    changes:
+      command exit code: "0"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 file /m/code: "1"
+      web.1 owner /m/code: 0:0 644
+      web.1 process user: 0:0 in /
+      web.1 variable A: ""
+      web.1 variable IMAGE: "1"
+      web.1 writable /m/code: yes
+  - command: compose build && compose up -d --no-build
+    changes:
+      web.1 file /m/code: "2"

@@ -1,0 +1,20 @@
+digest: 33ec5bf13e3684ce
+steps:
+  - command: compose up -d
+    changes:
+      command exit code: "0"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 file /m/code: "1"
+      web.1 owner /m/code: 0:0 644
+      web.1 process user: 0:0 in /
+      web.1 variable A: ""
+      web.1 variable IMAGE: "1"
+      web.1 writable /m/code: yes
+  - command: compose build web
+    changes:
+      web started containers: null
+  - command: compose up -d
+    changes:
+      web started containers: "1"
+      web.1 file /m/code: "2"

@@ -1,0 +1,15 @@
+digest: 6063661560c11c76
+steps:
+  - command: cd sub && compose up -d
+    changes:
+      command exit code: "0"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 process user: 0:0 in /
+      web.1 variable IMAGE: "1"
+  - command: cd sub && compose down
+    changes:
+      web running containers: null
+      web started containers: null
+      web.1 process user: null
+      web.1 variable IMAGE: null

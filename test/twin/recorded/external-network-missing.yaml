@@ -1,0 +1,13 @@
+digest: b3e7a6de120845f4
+steps:
+  - command: compose up -d web
+    changes:
+      command exit code: "0"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 process user: 0:0 in /
+      web.1 variable IMAGE: "1"
+  - command: compose up -d
+    changes:
+      command exit code: "1"
+      web started containers: null

@@ -1,0 +1,21 @@
+digest: f5bdefdf75eb79fb
+steps:
+  - command: compose up -d
+    changes:
+      command exit code: "1"
+  - command: client volume create $PROJECT-own && compose up -d
+    changes:
+      command exit code: "0"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 file /m/data: directory
+      web.1 owner /m/data: 0:0 755
+      web.1 process user: 0:0 in /
+      web.1 source /m/data: volume
+      web.1 variable IMAGE: "1"
+      web.1 writable /m/data: yes
+  - command: compose down -v && compose up -d
+    changes:
+      web.1 file /m/data/stored-1-web.1: data
+      web.1 owner /m/data/stored-1-web.1: 0:0 644
+      web.1 writable /m/data/stored-1-web.1: yes

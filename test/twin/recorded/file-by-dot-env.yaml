@@ -1,0 +1,9 @@
+digest: f1480cd7ed240d49
+steps:
+  - command: compose up -d
+    changes:
+      command exit code: "0"
+      tool running containers: "1"
+      tool started containers: "1"
+      tool.1 process user: 0:0 in /
+      tool.1 variable IMAGE: "1"

@@ -1,0 +1,9 @@
+digest: 67be10de574a67aa
+steps:
+  - command: compose --env-file a.env up -d
+    changes:
+      command exit code: "0"
+      tool running containers: "1"
+      tool started containers: "1"
+      tool.1 process user: 0:0 in /
+      tool.1 variable IMAGE: "1"

@@ -1,0 +1,35 @@
+digest: 86bf32f815e223f0
+steps:
+  - command: compose up --wait
+    changes:
+      command exit code: "0"
+      job started containers: "1"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 file /m/schema: directory
+      web.1 file /m/schema/version: ""
+      web.1 owner /m/schema: 0:0 755
+      web.1 owner /m/schema/version: 0:0 644
+      web.1 process user: 0:0 in /
+      web.1 source /m/schema: volume
+      web.1 variable IMAGE: "1"
+      web.1 writable /m/schema: yes
+      web.1 writable /m/schema/version: yes
+  - command: compose up -d
+    changes:
+      web started containers: null
+      web.1 file /m/schema/stored-0-web.1: data
+      web.1 owner /m/schema/stored-0-web.1: 0:0 644
+      web.1 writable /m/schema/stored-0-web.1: yes
+  - command: VERSION=2 compose up -d
+    changes:
+      web.1 file /m/schema/stored-1-web.1: data
+      web.1 file /m/schema/version: "2"
+      web.1 owner /m/schema/stored-1-web.1: 0:0 644
+      web.1 writable /m/schema/stored-1-web.1: yes
+  - command: VERSION=2 compose up -d --force-recreate
+    changes:
+      web started containers: "1"
+      web.1 file /m/schema/stored-2-web.1: data
+      web.1 owner /m/schema/stored-2-web.1: 0:0 644
+      web.1 writable /m/schema/stored-2-web.1: yes

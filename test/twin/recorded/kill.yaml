@@ -1,0 +1,15 @@
+digest: b3c0389f5b05522b
+steps:
+  - command: compose up -d
+    changes:
+      command exit code: "0"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 process user: 0:0 in /
+      web.1 variable IMAGE: "1"
+  - command: compose kill web
+    changes:
+      web running containers: null
+      web started containers: null
+      web.1 process user: null
+      web.1 variable IMAGE: null

@@ -1,0 +1,38 @@
+digest: c31924300a43f991
+steps:
+  - command: compose up -d
+    changes:
+      command exit code: "0"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 file /m/src: directory
+      web.1 file /m/src/a: "1"
+      web.1 file /m/src/b: "1"
+      web.1 owner /m/src: 1000:1000 755
+      web.1 owner /m/src/a: 1000:1000 644
+      web.1 owner /m/src/b: 1000:1000 644
+      web.1 process user: 0:0 in /
+      web.1 source /m/src: ./src
+      web.1 variable IMAGE: "1"
+      web.1 writable /m/src: yes
+      web.1 writable /m/src/a: yes
+      web.1 writable /m/src/b: yes
+  - command: compose up -d
+    changes:
+      web started containers: null
+      web.1 file /m/src/a: "executable #!2"
+      web.1 file /m/src/b: null
+      web.1 file /m/src/c: link to a
+      web.1 file /m/src/stored-0-web.1: data
+      web.1 owner /m/src/a: 1000:1000 755
+      web.1 owner /m/src/b: null
+      web.1 owner /m/src/c: 1000:1000 777
+      web.1 owner /m/src/stored-0-web.1: 0:0 644
+      web.1 writable /m/src/b: null
+      web.1 writable /m/src/stored-0-web.1: yes
+  - command: compose down -v && compose up -d
+    changes:
+      web started containers: "1"
+      web.1 file /m/src/stored-1-web.1: data
+      web.1 owner /m/src/stored-1-web.1: 0:0 644
+      web.1 writable /m/src/stored-1-web.1: yes

@@ -1,0 +1,22 @@
+digest: 1e155e251317f783
+steps:
+  - command: compose up -d
+    changes:
+      command exit code: "0"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 file /m/app.conf: "1"
+      web.1 owner /m/app.conf: 1000:1000 644
+      web.1 process user: 0:0 in /
+      web.1 source /m/app.conf: ./app.conf
+      web.1 variable IMAGE: "1"
+  - command: compose up -d
+    changes:
+      web started containers: null
+  - command: compose restart
+    changes:
+      web started containers: "1"
+      web.1 file /m/app.conf: "2"
+  - command: compose up -d
+    changes:
+      web started containers: null

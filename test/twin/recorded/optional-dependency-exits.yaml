@@ -1,0 +1,10 @@
+digest: e80c1d86d8390e1b
+steps:
+  - command: compose up -d
+    changes:
+      command exit code: "0"
+      db started containers: "1"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 process user: 0:0 in /
+      web.1 variable IMAGE: "1"

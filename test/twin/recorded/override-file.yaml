@@ -1,0 +1,13 @@
+digest: 26bc14d80cbc08a9
+steps:
+  - command: compose up -d
+    changes:
+      command exit code: "0"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 process user: 0:0 in /
+      web.1 variable A: "1"
+      web.1 variable IMAGE: "1"
+  - command: compose -f compose.yaml up -d
+    changes:
+      web.1 variable A: null

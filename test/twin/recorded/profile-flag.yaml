@@ -1,0 +1,45 @@
+digest: 0fad4715be7eff92
+steps:
+  - command: compose --profile tools up -d
+    changes:
+      command exit code: "0"
+      tool running containers: "1"
+      tool started containers: "1"
+      tool.1 process user: 0:0 in /
+      tool.1 variable IMAGE: "1"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 process user: 0:0 in /
+      web.1 variable IMAGE: "1"
+  - command: compose --profile tools stop
+    changes:
+      tool running containers: null
+      tool started containers: null
+      tool.1 process user: null
+      tool.1 variable IMAGE: null
+      web running containers: null
+      web started containers: null
+      web.1 process user: null
+      web.1 variable IMAGE: null
+  - command: compose --profile tools start
+    changes:
+      tool running containers: "1"
+      tool started containers: "1"
+      tool.1 process user: 0:0 in /
+      tool.1 variable IMAGE: "1"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 process user: 0:0 in /
+      web.1 variable IMAGE: "1"
+  - command: compose --profile tools restart
+    changes: {}
+  - command: compose --profile tools down
+    changes:
+      tool running containers: null
+      tool started containers: null
+      tool.1 process user: null
+      tool.1 variable IMAGE: null
+      web running containers: null
+      web started containers: null
+      web.1 process user: null
+      web.1 variable IMAGE: null

@@ -1,0 +1,27 @@
+digest: 119df9014395c540
+steps:
+  - command: docker tag twin/app:1 $REGISTRY/twin/$PROJECT && docker push $REGISTRY/twin/$PROJECT && compose up -d
+    changes:
+      command exit code: "0"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 process user: 0:0 in /
+      web.1 variable IMAGE: "1"
+  - command: docker tag twin/app:2 $REGISTRY/twin/$PROJECT && docker push $REGISTRY/twin/$PROJECT && compose up -d
+    changes:
+      web started containers: null
+  - command: compose pull
+    changes: {}
+  - command: compose run --rm -T web sh -c 'echo $IMAGE' | show
+    changes:
+      command output text: "2"
+      one-off started containers: "1"
+  - command: compose up -d
+    changes:
+      command output text: null
+      one-off started containers: null
+      web started containers: "1"
+      web.1 variable IMAGE: "2"
+  - command: docker tag twin/app:1 $REGISTRY/twin/$PROJECT && docker push $REGISTRY/twin/$PROJECT && compose up -d --pull always
+    changes:
+      web.1 variable IMAGE: "1"

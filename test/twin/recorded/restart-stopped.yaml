@@ -1,0 +1,27 @@
+digest: 403f0e83f0c1b4c7
+steps:
+  - command: compose up -d
+    changes:
+      command exit code: "0"
+      db running containers: "1"
+      db started containers: "1"
+      db.1 process user: 0:0 in /
+      db.1 variable IMAGE: "1"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 process user: 0:0 in /
+      web.1 variable IMAGE: "1"
+  - command: compose stop web
+    changes:
+      db started containers: null
+      web running containers: null
+      web started containers: null
+      web.1 process user: null
+      web.1 variable IMAGE: null
+  - command: VERSION=2 compose restart
+    changes:
+      db started containers: "1"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 process user: 0:0 in /
+      web.1 variable IMAGE: "1"

@@ -1,0 +1,25 @@
+digest: 6d074cb503146e38
+steps:
+  - command: compose up -d
+    changes:
+      command exit code: "0"
+      tool running containers: "1"
+      tool started containers: "1"
+      tool.1 process user: 0:0 in /
+      tool.1 variable IMAGE: "1"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 process user: 0:0 in /
+      web.1 variable IMAGE: "1"
+  - command: VERSION=2 compose up -d
+    changes:
+      web.1 variable VERSION: "2"
+  - command: compose exec -T web wget -qO- localhost:8001 | show
+    changes:
+      command output text: tool
+      tool started containers: null
+      web started containers: null
+  - command: VERSION=2 compose run --rm tool true
+    changes:
+      command output text: null
+      one-off started containers: "1"

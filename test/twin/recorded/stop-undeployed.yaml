@@ -1,0 +1,16 @@
+digest: 36989763019d536f
+steps:
+  - command: compose up -d web
+    changes:
+      command exit code: "0"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 process user: 0:0 in /
+      web.1 variable IMAGE: "1"
+  - command: compose stop db
+    changes:
+      web started containers: null
+  - command: compose restart db
+    changes: {}
+  - command: compose down db
+    changes: {}

@@ -1,0 +1,19 @@
+digest: e0490f93dda94b63
+steps:
+  - command: compose up -d
+    changes:
+      command exit code: "0"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 process user: 0:0 in /
+      web.1 variable IMAGE: "1"
+  - command: compose up -d db
+    changes:
+      command exit code: "1"
+      web started containers: null
+  - command: compose stop db
+    changes: {}
+  - command: compose restart db
+    changes: {}
+  - command: compose down db
+    changes: {}

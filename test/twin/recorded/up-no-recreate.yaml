@@ -1,0 +1,12 @@
+digest: e861201abfd7eeb8
+steps:
+  - command: compose up -d
+    changes:
+      command exit code: "0"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 process user: 0:0 in /
+      web.1 variable IMAGE: "1"
+  - command: VERSION=2 compose up -d --no-recreate
+    changes:
+      web started containers: null

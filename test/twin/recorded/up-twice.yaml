@@ -1,0 +1,31 @@
+digest: e7e03adf05031f70
+steps:
+  - command: compose up -d
+    changes:
+      command exit code: "0"
+      db running containers: "1"
+      db started containers: "1"
+      db.1 process user: 0:0 in /
+      db.1 variable IMAGE: "1"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 process user: 0:0 in /
+      web.1 variable IMAGE: "1"
+  - command: compose up -d
+    changes:
+      db started containers: null
+      web started containers: null
+  - command: VERSION=2 compose up -d
+    changes:
+      web started containers: "1"
+      web.1 variable VERSION: "2"
+  - command: compose down
+    changes:
+      db running containers: null
+      db.1 process user: null
+      db.1 variable IMAGE: null
+      web running containers: null
+      web started containers: null
+      web.1 process user: null
+      web.1 variable IMAGE: null
+      web.1 variable VERSION: null

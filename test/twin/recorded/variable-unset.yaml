@@ -1,0 +1,9 @@
+digest: 659525103da52dda
+steps:
+  - command: compose up -d
+    changes:
+      command exit code: "0"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 process user: 0:0 in /
+      web.1 variable EMPTY: ""

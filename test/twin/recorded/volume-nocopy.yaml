@@ -1,0 +1,24 @@
+digest: d37fde9101fc4438
+steps:
+  - command: compose up -d
+    changes:
+      command exit code: "0"
+      db running containers: "1"
+      db started containers: "1"
+      db.1 file /m/db: directory
+      db.1 owner /m/db: 0:0 755
+      db.1 process user: 0:0 in /
+      db.1 source /m/db: volume
+      db.1 variable IMAGE: "1"
+      db.1 writable /m/db: yes
+      web running containers: "1"
+      web started containers: "1"
+      web.1 file /m/db: directory
+      web.1 file /m/db/initial: "1"
+      web.1 owner /m/db: 1000:1000 755
+      web.1 owner /m/db/initial: 1000:1000 644
+      web.1 process user: 0:0 in /
+      web.1 source /m/db: volume
+      web.1 variable IMAGE: "1"
+      web.1 writable /m/db: yes
+      web.1 writable /m/db/initial: yes

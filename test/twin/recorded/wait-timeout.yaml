@@ -1,0 +1,9 @@
+digest: 91d5cd88b9d72af1
+steps:
+  - command: compose up --wait --wait-timeout 20
+    changes:
+      command exit code: "1"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 process user: 0:0 in /
+      web.1 variable IMAGE: "1"

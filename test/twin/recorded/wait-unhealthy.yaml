@@ -1,0 +1,9 @@
+digest: 8120094c51cd1a1e
+steps:
+  - command: compose up --wait
+    changes:
+      command exit code: "1"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 process user: 0:0 in /
+      web.1 variable IMAGE: "1"

@@ -1,0 +1,18 @@
+import { CONTAINERS } from "./containers.ts";
+import { DATA } from "./data.ts";
+import { DEPENDENCIES } from "./dependencies.ts";
+import { IMAGES } from "./images.ts";
+import { LIFECYCLE } from "./lifecycle.ts";
+import { NETWORKS } from "./networks.ts";
+import { SETTINGS } from "./settings.ts";
+
+/** The situations that the end-to-end suite of `docker compose` tests, and those that trials met. */
+export const SCENARIOS = [
+  SETTINGS,
+  NETWORKS,
+  IMAGES,
+  CONTAINERS,
+  DEPENDENCIES,
+  LIFECYCLE,
+  DATA,
+].flat();

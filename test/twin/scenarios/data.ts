@@ -1,0 +1,212 @@
+import { after, DB, history, project, UP, VERSIONED } from "../core/history.ts";
+
+/** Volumes and mounted paths. After each step, each container stores a file in its mounts. */
+
+const VOLUMES = { volumes: { data: null, dumps: null } };
+const mounting = (...volumes: string[]) => project({ web: { volumes, ...VERSIONED } }, VOLUMES);
+const WITH_TOOL = project(
+  { db: { volumes: ["data:/m/db"] }, tool: { profiles: ["tools"], volumes: ["dumps:/m/dumps"] } },
+  VOLUMES,
+);
+const USER = { user: "1000:1000" };
+
+export const DATA = [
+  history(
+    "named-volume",
+    mounting("data:/m/data"),
+    UP,
+    `VERSION=2 ${UP}`,
+    `compose down && ${UP}`,
+    `compose down -v && ${UP}`,
+  ),
+  history(
+    "volume-of-inactive-profile",
+    WITH_TOOL,
+    "compose --profile tools up -d",
+    "compose down tool",
+    "compose down -v",
+    "compose --profile tools up -d",
+  ),
+  history("volume-of-one-service", mounting("data:/m/data"), UP, "compose down -v web", UP),
+  history(
+    "volume-switched",
+    mounting("data:/m/data"),
+    UP,
+    mounting("dumps:/m/data"),
+    UP,
+    mounting("data:/m/data"),
+    UP,
+  ),
+  history(
+    "volume-nocopy",
+    project(
+      {
+        db: { image: DB, volumes: ["data:/m/db:nocopy"] },
+        web: { image: DB, volumes: ["dumps:/m/db"] },
+      },
+      VOLUMES,
+    ),
+    UP,
+  ),
+  history(
+    "external-volume",
+    project(
+      { web: { volumes: ["data:/m/data"] } },
+      { volumes: { data: { external: true, name: "$PROJECT-own" } } },
+    ),
+    UP,
+    `docker -H $ENGINE volume create $PROJECT-own && ${UP}`,
+    `compose down -v && ${UP}`,
+  ),
+  history(
+    "anonymous-volume",
+    mounting("/m/data"),
+    UP,
+    `VERSION=2 ${UP}`,
+    "compose restart",
+    `compose down && ${UP}`,
+  ),
+  history(
+    "anonymous-volume-replicas",
+    mounting("/m/data"),
+    UP,
+    "compose scale web=2",
+    `${UP} --scale web=2`,
+  ),
+  history(
+    "image-volume",
+    project({ db: { image: DB } }),
+    UP,
+    project({ db: { image: "twin/db:2" } }),
+    UP,
+  ),
+  history(
+    "image-volume-never-pulled",
+    project({ db: { image: DB } }),
+    "compose pull",
+    project({ db: { image: DB, pull_policy: "never", ...VERSIONED } }),
+    UP,
+    `VERSION=2 ${UP}`,
+    "compose restart",
+  ),
+  history(
+    "volumes-from",
+    project(
+      {
+        db: { volumes: ["data:/m/db", "/m/own"], secrets: ["key"] },
+        tool: { volumes_from: ["db"] },
+      },
+      { ...VOLUMES, secrets: { key: { file: "key" } } },
+    ),
+    { key: "1" },
+    UP,
+    `${UP} --force-recreate tool`,
+  ),
+  history(
+    "run-writes-volume",
+    mounting("data:/m/data", "./out:/m/out"),
+    "compose run --rm web touch /m/data/a /m/out/b",
+    UP,
+  ),
+  history(
+    "service-renamed",
+    mounting("data:/m/data"),
+    UP,
+    project({ db: { volumes: ["data:/m/data"] } }, VOLUMES),
+    `${UP} --remove-orphans`,
+  ),
+  history(
+    "mounted-file",
+    mounting("./app.conf:/m/app.conf:ro"),
+    { "app.conf": "1" },
+    UP,
+    UP,
+    { "app.conf": "2" },
+    "compose restart",
+    UP,
+  ),
+  history(
+    "mounted-file-after-stop",
+    mounting("./app.conf:/m/app.conf:ro"),
+    { "app.conf": "1" },
+    `${UP} && compose stop`,
+    { "app.conf": "2" },
+    "compose start",
+  ),
+  history(
+    "mounted-file-reloaded",
+    mounting("./app.conf:/m/app.conf:ro"),
+    { "app.conf": "1" },
+    UP,
+    { "app.conf": "2" },
+    "compose exec -T web true",
+  ),
+  history(
+    "mounted-code",
+    mounting("./src:/m/src"),
+    { "src/a": "1", "src/b": "1" },
+    UP,
+    { "src/a": "#!2", "src/b": null, "src/c": "->a" },
+    UP,
+    `compose down -v && ${UP}`,
+  ),
+  history(
+    "mounted-code-changed-twice",
+    mounting("./src:/m/src"),
+    { "src/a": "1" },
+    `${UP} && compose exec -T web sh -c 'echo own >/m/src/a'`,
+    { "src/a": "2" },
+    UP,
+  ),
+  history("mounted-over-image", project({ db: { image: DB, volumes: ["./data:/m/db"] } }), UP),
+  history(
+    "ignored-build-output",
+    mounting("./dist:/m/dist"),
+    { ".gitignore": "dist", "dist/a": "1" },
+    UP,
+    { "dist/a": "2" },
+    UP,
+    { "dist/a": null, "dist/b": "3" },
+    UP,
+  ),
+  history(
+    "ignored-uploads",
+    mounting("./uploads:/m/uploads"),
+    { ".gitignore": "uploads", "uploads/a": "1" },
+    UP,
+    { "uploads/a": "2" },
+    UP,
+  ),
+  history(
+    "ignored-code",
+    mounting("./src:/m/src"),
+    { ".gitignore": "core", "src/a": "1", "src/core/b": "1" },
+    UP,
+    { "src/core/b": "2" },
+    UP,
+  ),
+  history(
+    "shared-path",
+    project({
+      web: { volumes: ["./src:/m/src:ro"] },
+      worker: { ...USER, ...after("web"), volumes: ["./src:/m/src"] },
+    }),
+    { "src/a": "1" },
+    UP,
+  ),
+  history(
+    "user-changes",
+    mounting("./src:/m/src"),
+    { "src/a": "1" },
+    UP,
+    project({ web: { ...USER, volumes: ["./src:/m/src"] } }),
+    UP,
+  ),
+  history(
+    "nested-path-later",
+    mounting("./data:/m/data"),
+    `${UP} && compose exec -T web mkdir -p /m/data/sub/kept`,
+    mounting("./data:/m/data", "./data/sub:/m/sub"),
+    UP,
+  ),
+];

@@ -1,0 +1,95 @@
+import { history, project, UP, VERSIONED } from "../core/history.ts";
+
+/** Networks, names and published ports. Scenarios run side by side, so each has its own ports. */
+
+const visit = (port: number): string =>
+  `curl -s --retry 5 --retry-all-errors --max-time 10 http://$HOST:${port}/ | show`;
+const SIDECAR = project({
+  web: VERSIONED,
+  tool: { network_mode: "service:web", command: ["serve", "tool", "8001"] },
+});
+const withSubnet = (subnet: string, web = {}) =>
+  project({ web }, { networks: { default: { ipam: { config: [{ subnet }] } } } });
+const address = (pattern: string): string =>
+  `compose exec -T web ip address | grep -o 'inet ${pattern}' | show`;
+
+export const NETWORKS = [
+  history(
+    "separate-networks",
+    project(
+      { web: {}, worker: { networks: ["default", "back"] }, db: { networks: ["back"] } },
+      { networks: { back: { internal: true } } },
+    ),
+    UP,
+  ),
+  history(
+    "aliases-and-links",
+    project({
+      web: { links: ["db:cache"] },
+      db: { networks: { default: { aliases: ["alias"] } } },
+    }),
+    UP,
+  ),
+  history(
+    "container-name",
+    project({ web: { container_name: "alias" } }),
+    UP,
+    "compose scale web=2",
+  ),
+  history(
+    "container-name-twice",
+    project({ web: { container_name: "cache" }, db: { container_name: "cache" } }),
+    UP,
+  ),
+  history(
+    "replica-name",
+    project({ web: { environment: { DB: "$PROJECT-db-1" } }, db: {} }),
+    UP,
+    "compose exec -T web wget -qO- $PROJECT-db-1:8000 | show",
+  ),
+  history("no-network", project({ web: {}, db: { network_mode: "none" } }), UP),
+  history("extra-hosts", project({ web: { extra_hosts: ["alias:127.0.0.1"] } }), UP),
+  history(
+    "shared-namespace",
+    SIDECAR,
+    UP,
+    `VERSION=2 ${UP}`,
+    "compose exec -T web wget -qO- localhost:8001 | show",
+    "VERSION=2 compose run --rm tool true",
+  ),
+  history("shared-namespace-missing", SIDECAR, `${UP} --no-deps tool`),
+  history(
+    "fixed-address",
+    withSubnet("10.201.0.0/24", { networks: { default: { ipv4_address: "10.201.0.77" } } }),
+    UP,
+    address("10.201[.0-9]*"),
+  ),
+  history(
+    "subnet-changes",
+    withSubnet("10.202.0.0/24"),
+    UP,
+    withSubnet("10.203.0.0/24"),
+    `${UP} && ${address("10.20.")}`,
+  ),
+  history(
+    "external-network-missing",
+    project(
+      { web: {}, db: { networks: ["shared"] } },
+      { networks: { shared: { external: true } } },
+    ),
+    `${UP} web`,
+    UP,
+  ),
+  history(
+    "published-port",
+    project({ web: { ports: ["$PORT:8000"], expose: ["9000-9002"] } }),
+    `PORT=8102 ${UP} && ${visit(8102)}`,
+    `PORT=8103 ${UP} && ${visit(8103)}`,
+  ),
+  history(
+    "published-range",
+    project({ web: { ports: ["8110-8111:8000"], scale: 2 } }),
+    UP,
+    visit(8110),
+  ),
+];

@@ -1,0 +1,118 @@
+import { createInterface } from "node:readline";
+import type { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
+import Docker from "dockerode";
+import type { ApiTask } from "../../cli/types.ts";
+import type { LabHost } from "../lab/lab.ts";
+import { api } from "../support/e2e.ts";
+
+/** The two sides of the twin. All facts come from their Engines, and none from swarmd's records. */
+
+type Labels = Readonly<Record<string, string | undefined>>;
+
+export interface Side {
+  readonly name: "compose" | "swarmd";
+  readonly hosts: readonly LabHost[];
+  /** What the command `compose` of a step runs. */
+  readonly compose: string;
+  /** The command that manages volumes. */
+  readonly client: string;
+  readonly projectLabel: string;
+  /** Returns the service and the replica of a container. All one-off containers are of "one-off". */
+  identify(labels: Labels): readonly [service: string, replica: number];
+  /** Whether containers of the project are about to start or stop. */
+  isBusy(project: string): Promise<boolean>;
+}
+
+export function composeSide(host: LabHost, program: string): Side {
+  return {
+    name: "compose",
+    hosts: [host],
+    compose: program,
+    client: "docker",
+    projectLabel: "com.docker.compose.project",
+    identify: labels => {
+      const label = (name: string): string => labels[`com.docker.compose.${name}`] ?? "";
+      if (label("oneoff") === "True") return ["one-off", 1];
+      return [label("service"), Number(label("container-number"))];
+    },
+    isBusy: async () => false,
+  };
+}
+
+export function swarmdSide(manager: LabHost, hosts: readonly LabHost[]): Side {
+  const client = `swarmd -H unix://${manager.socketPath}`;
+  const projectLabel = "com.docker.stack.namespace";
+  return {
+    name: "swarmd",
+    hosts,
+    compose: `${client} compose`,
+    client,
+    projectLabel,
+    identify: labels => {
+      const [, service = "", slot] = (labels["com.docker.swarm.task.name"] ?? "").split(/[_.]/);
+      return service.includes("-run-") ? ["one-off", 1] : [service, Number(slot)];
+    },
+    isBusy: async project => {
+      const filters = encodeURIComponent(JSON.stringify({ label: [`${projectLabel}=${project}`] }));
+      const tasks = await api<ApiTask[]>(manager, "GET", `/tasks?filters=${filters}`);
+      return tasks.some(({ Status: { State }, DesiredState }) =>
+        State === "running"
+          ? ["shutdown", "remove"].includes(DesiredState)
+          : ["assigned", "accepted", "preparing"].includes(State),
+      );
+    },
+  };
+}
+
+export interface Container {
+  readonly service: string;
+  /** Such as "web.2". The replicas are numbered without gaps. */
+  readonly name: string;
+  readonly mounts: Docker.ContainerInfo["Mounts"];
+  /** Returns the output of a script. */
+  run(script: string): Promise<string>;
+}
+
+export async function runningContainers(side: Side, project: string): Promise<Container[]> {
+  const filters = { label: [`${side.projectLabel}=${project}`] };
+  const lists = side.hosts.map(engineOf).map(async engine =>
+    (await engine.listContainers({ filters })).map(({ Id, Labels, Mounts: mounts }) => {
+      const [service, replica] = side.identify(Labels);
+      const run = (script: string): Promise<string> => runIn(engine.getContainer(Id), script);
+      return { service, replica, mounts, run };
+    }),
+  );
+  const all = (await Promise.all(lists)).flat().sort((a, b) => a.replica - b.replica);
+  return all.map(one => {
+    const replicas = all.filter(({ service }) => service === one.service);
+    return { ...one, name: `${one.service}.${replicas.indexOf(one) + 1}` };
+  });
+}
+
+/** Reports the service of each container that starts, until the returned function is called. */
+export async function watchStarts(
+  side: Side,
+  project: string,
+  onStart: (service: string) => void,
+): Promise<() => void> {
+  const filters = { event: ["start"], label: [`${side.projectLabel}=${project}`] };
+  const streams = await Promise.all(side.hosts.map(host => engineOf(host).getEvents({ filters })));
+  for (const input of streams) {
+    createInterface({ input }).on("line", line => {
+      onStart(side.identify(JSON.parse(line).Actor.Attributes)[0]);
+    });
+  }
+  return () => {
+    for (const stream of streams) (stream as Readable).destroy();
+  };
+}
+
+function engineOf(host: LabHost): Docker {
+  return new Docker({ socketPath: host.dockerSocketPath });
+}
+
+async function runIn(container: Docker.Container, script: string): Promise<string> {
+  const exec = await container.exec({ Cmd: ["sh", "-c", script], AttachStdout: true, Tty: true });
+  return text(await exec.start({ Tty: true }));
+}
