@@ -45,7 +45,7 @@ export const CI_E2E = [
   ...SHORT_E2E,
   ...e2e("services", "overlay", "overlay-publish", "compose", "compose-undo", "bucket"),
   ...e2e("access", "attention", "clients", "companions", "containers", "disks", "outcomes"),
-  ...e2e("overlay-encrypted", "overlay-faults", "recovery", "standby", "stateful"),
+  ...e2e("overlay-encrypted", "overlay-faults", "recovery", "standby", "stateful", "twin"),
   ...e2e("edge", "history", "judged-releases", "sick-hosts", "upgrade", "without-daemon"),
   ...e2e("core").map(file => withEngine(file, NEWEST_ENGINE)),
 ].sort();

@@ -13,6 +13,8 @@ import { type Container, runningContainers, type Side, watchStarts } from "./sid
 const COMMAND_TIMEOUT_MS = 240_000;
 /** The owner of the checkout. */
 const USER = 1000;
+/** A move or a drain can separate volumes that a later service needs. The user follows this advice. */
+const SEPARATED_VOLUMES = /Bring them together first: .*?(volume move \S+ \w+)/;
 const COMMIT = `git init -q && git add -A &&
   git -c user.name=test -c user.email=test@example.com commit -q --allow-empty -m step`;
 
@@ -46,6 +48,11 @@ export class Checkout {
     await this.#write(files);
     this.#started = [];
     const { code, stdout, stderr } = await this.#shell(command);
+    const [, move] = SEPARATED_VOLUMES.exec(stderr) ?? [];
+    if (move !== undefined) {
+      await this.#must(`${this.#side.client} ${move} --yes`);
+      return this.take({ files: {}, command });
+    }
     this.#ofCommand = {
       "command exit code": String(code),
       ...parseFacts("command", stdout.replaceAll(this.project, "PROJECT")),

@@ -23,8 +23,8 @@ export const TWIN_LAB: UpOptions = {
 
 export const DOCKER_COMPOSE = condaProgram(`docker-compose=${COMPOSE_VERSION}`, "docker-compose");
 
-/** After `up -d`, an old task may still serve until the new one is healthy. */
-const AGREEMENT_TIMEOUT_MS = 20_000;
+/** After `up -d`, a rolling update may still replace other replicas. */
+const AGREEMENT_TIMEOUT_MS = 45_000;
 
 export interface Comparison {
   /** Up to the first step with a fault. */

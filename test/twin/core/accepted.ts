@@ -137,6 +137,13 @@ const FILES: readonly Accepted[] = [
 const DATA: readonly Accepted[] = [
   {
     difference:
+      "Before Docker Engine 26, `up` refuses a new mount of a directory whose data is already in the volume of a directory around it.",
+    reason: "Older Engines cannot mount a part of a volume, and a new volume would hide the data.",
+    endsHistory: true,
+    covers: e => isRefusal(e, /needs Docker Engine 26/),
+  },
+  {
+    difference:
       "A mounted directory that is missing or empty starts with what the image has at that place.",
     reason: "It becomes a volume, and Docker fills new volumes in this way.",
     covers: ({ kind, source, compose }) =>
@@ -160,10 +167,11 @@ const DATA: readonly Accepted[] = [
     difference:
       "`restart` and `stop` discard the files that a container has outside its volumes, as an update does with both.",
     reason: "The next container may run on another host.",
-    covers: ({ kind, source, name, step }) =>
+    covers: ({ kind, source, name, swarmd, step }) =>
       kind === "file" &&
       source === "" &&
       name === "/m/scratch" &&
+      swarmd === undefined &&
       /restart|stop/.test(step.command),
   },
 ];

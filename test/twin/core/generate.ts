@@ -53,7 +53,7 @@ const OPTIONS = {
   networks: [["back"], ["default", "back"]],
   healthcheck: [HEALTHY.healthcheck],
   expose: [[8000]],
-  tmpfs: [["/m/tmp:mode=1777"]],
+  tmpfs: [["/m/tmp:mode=755"]],
   init: [true],
   scale: [2],
 };
@@ -118,7 +118,8 @@ class User {
   #release(): string {
     for (let count = 0; count < EDITS_PER_RELEASE; count += 1) this.#edit();
     const name = this.#server();
-    const flags = ["", "", "", "--wait", name, `--no-deps ${name}`, "--force-recreate"];
+    const alone = this.#isDown ? name : `--no-deps ${name}`;
+    const flags = ["", "", "", "--wait", name, alone, "--force-recreate"];
     return `${UP} --build --remove-orphans ${this.#pick(flags)}`.trim();
   }
 

@@ -69,7 +69,7 @@ export const DEPENDENCIES = [
   history(
     "crashing-release",
     project({ web: {} }),
-    UP,
+    "compose up --wait",
     project({ web: { ...CRASHING, ...HEALTHY } }),
     "compose up --wait",
   ),
