@@ -99,9 +99,12 @@ export async function watchStarts(
   const filters = { event: ["start"], label: [`${side.projectLabel}=${project}`] };
   const streams = await Promise.all(side.hosts.map(host => engineOf(host).getEvents({ filters })));
   for (const input of streams) {
-    createInterface({ input }).on("line", line => {
-      onStart(side.identify(JSON.parse(line).Actor.Attributes)[0]);
-    });
+    createInterface({ input })
+      .on("line", line => {
+        onStart(side.identify(JSON.parse(line).Actor.Attributes)[0]);
+      })
+      // Starts may be missing from now on, so the comparison must fail.
+      .on("error", error => onStart(`unknown (${error})`));
   }
   return () => {
     for (const stream of streams) (stream as Readable).destroy();

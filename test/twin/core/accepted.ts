@@ -1,9 +1,10 @@
 import {
   addresses,
+  deploys,
   type Evidence,
+  getsEditedFiles,
   isRefusal,
-  type Played,
-  projectSources,
+  keepsEverything,
   startsFewer,
   startsMore,
   stepsSinceEdit,
@@ -28,107 +29,144 @@ const SAYS_FILES_DIFFER = /differ[\s\S]*compose.* up/;
 const RELEASES: readonly Accepted[] = [
   {
     difference: "`up` always builds, as with `--build`. `--no-build` turns that off.",
-    reason: "The image on your machine may be older than the one that a colleague has deployed.",
-    endsHistory: true,
-    covers: ({ definition, step, steps, swarmd, kind }) =>
-      "build" in definition &&
-      steps.length > 1 &&
-      step.command.endsWith("up -d") &&
-      "app/code" in step.files &&
-      (kind === "started" || swarmd === step.files["app/code"]),
-  },
-  {
-    difference: "`up` replaces a container only if its image, settings or files have changed.",
-    reason: "`docker compose` sometimes replaces one after a build that has changed nothing.",
-    covers: e => startsFewer(e) && "build" in e.definition && isPlainUp(e.step),
-  },
-  {
-    difference:
-      "A job that has completed runs again only if it has changed, after `down`, with `up --force-recreate`, or with `restart JOB`.",
-    reason: "An `up` without a change must do nothing, so that it is always safe to repeat.",
-    covers: e => startsFewer(e) && e.service === "job" && !e.step.command.endsWith("-recreate"),
-  },
-  {
-    difference: "If a release fails, the project returns to the last release that worked.",
-    reason: "The site stays up while you correct the mistake. `up --wait` still fails.",
+    reason: "Otherwise a forgotten flag would leave the old code running.",
     endsHistory: true,
     covers: e =>
-      /is back at release/.test(e.step.output) &&
-      e.step.compose["command exit code"] !== "0" &&
-      (startsMore(e) || (e.kind === "running" && e.compose === undefined)),
+      e.step.command.endsWith("up -d") &&
+      "app/code" in e.step.files &&
+      (startsMore(e) || (e.name === "/m/code" && e.swarmd === e.step.files["app/code"])),
+  },
+  {
+    difference: "A build that gives the same image replaces no container.",
+    reason: "Nothing has changed, although `docker compose` sometimes restarts the service.",
+    // A missed change shows in the container's other facts.
+    covers: e =>
+      startsFewer(e) &&
+      "build" in e.definition &&
+      /--build(?!.*--force-recreate)/.test(e.step.command),
   },
   {
     difference:
-      "`scale` changes only the number of replicas of the named services. If their definition has changed, it tells you to run `up`.",
-    reason: "Changes go through a release, which has a backup and can be rolled back.",
+      "A job that has completed runs again only if it has changed, after `down`, with `up --force-recreate`, or with `restart JOB`. `up` names the jobs that it leaves alone.",
+    reason: "An `up` without a change does nothing, so it is always safe to repeat.",
+    // A missed change shows in the version that the job stores.
+    covers: e =>
+      startsFewer(e) &&
+      e.service === "job" &&
+      !/(--force-recreate|restart job)$/.test(e.step.command) &&
+      (!addresses(e.step, ["up"], "job") || /not run again/.test(e.step.output)),
+  },
+  {
+    difference:
+      "If a service of a release fails, even an optional dependency, the project returns to the last release that worked. Migrations stay. `up -d` exits with 1 if that happens before it returns.",
+    reason: "The site works again while you correct the mistake.",
     endsHistory: true,
-    covers: ({ step, service, kind, compose, swarmd }) =>
-      step.command.includes("compose scale") &&
-      (step.command.includes(`${service}=`)
-        ? ["started", "variable"].includes(kind) && SAYS_FILES_DIFFER.test(step.output)
-        : kind === "running" && Number(swarmd) > Number(compose)),
+    covers: e => {
+      const [, failed] = /^(\w+) has failed/m.exec(e.step.output) ?? [];
+      const hasExited =
+        `${failed} started containers` in e.step.compose &&
+        !(`${failed} running containers` in e.step.compose);
+      return (
+        hasExited &&
+        (e.kind === "exit" ? e.swarmd === "1" : e.subject === failed && keepsEverything(e))
+      );
+    },
+  },
+  {
+    difference:
+      "`scale` changes the number of replicas of the named services, and nothing else. If their definition has changed, it also tells you to run `up`.",
+    reason: "Other changes go through a release, which can be rolled back.",
+    endsHistory: true,
+    covers: e =>
+      e.step.command.includes("compose scale") &&
+      (e.step.command.includes(`${e.service}=`)
+        ? SAYS_FILES_DIFFER.test(e.step.output) &&
+          (startsFewer(e) || (e.kind === "variable" && e.swarmd === e.previous))
+        : e.kind === "running" && e.swarmd === e.previous),
   },
   {
     difference: "A network keeps its settings, such as its subnet, until `down`. `up` says so.",
     reason: "To replace a network, all of its services would have to stop.",
     covers: e =>
-      /exists with other settings/.test(e.step.output) && (startsFewer(e) || e.kind === "output"),
+      /exists with other settings/.test(e.step.output) &&
+      keepsEverything(e) &&
+      (startsFewer(e) || e.swarmd?.startsWith("inet ") === true),
   },
 ];
 
 const FILES: readonly Accepted[] = [
   {
     difference:
-      "An edit of a mounted file or secret reaches a service with its next `up`. Until then, `restart` and `start` name the files that differ, and `exec` names the read-only ones.",
+      "An edit of a mounted file or secret reaches a service with its next `up`. Until then, `restart`, `start` and `exec` warn that the files differ.",
     reason: "The hosts do not have your directory.",
-    covers: ({ kind, steps, source, service, step, subject, name }) => {
-      const isReadOnly = !(`${subject} writable ${name}` in step.compose);
-      const warners = ["restart", "start", ...(isReadOnly ? ["exec"] : [])];
-      const since = stepsSinceEdit(steps, source);
+    covers: e => {
+      const since = stepsSinceEdit(e.steps, e.source);
+      const uses = since.filter(one => addresses(one, ["restart", "start", "exec"], e.service));
       return (
-        kind === "file" &&
+        e.kind === "file" &&
+        e.swarmd === e.previous &&
         since.length > 0 &&
-        !since.some(one => addresses(one, ["up"], service)) &&
-        since.every(one => !addresses(one, warners, service) || SAYS_FILES_DIFFER.test(one.output))
+        !since.some(one => deploys(one, e)) &&
+        uses.every(one => SAYS_FILES_DIFFER.test(one.output))
       );
     },
   },
   {
-    difference: "`up` restarts the services whose mounted files or secrets have changed.",
+    difference:
+      "`up` restarts the services whose mounted files or secrets have changed. That includes a database whose init script you have edited.",
     reason: "The files belong to the release, so a rollback takes them back too.",
-    covers: e => startsMore(e) && /\b(up|run)\b/.test(e.step.command) && getsEditedFiles(e),
+    covers: e => startsMore(e) && getsEditedFiles(e),
   },
   {
     difference:
-      "`up` does not replace a file that a container has changed, nor the files of an ignored directory that containers write to. It names the files that it leaves out.",
+      "`up` does not replace a file that a container has changed, or the files of a directory that git ignores and containers write to. It names the files that it leaves out.",
     reason: "A test file on your machine must not overwrite an upload in production.",
-    covers: ({ kind, step, steps, subject, name, swarmd }) =>
+    covers: ({ kind, source, name, swarmd, previous, step, steps }) =>
       kind === "file" &&
-      swarmd !== undefined &&
-      swarmd === steps.at(-2)?.swarmd[`${subject} file ${name}`] &&
+      swarmd === previous &&
+      (source.startsWith("./uploads/") ||
+        steps.some(({ command }) => command.includes(`>${name}`))) &&
       new RegExp(`(not sent|keeps).*\\b${name.split("/").at(-1)}\\b`).test(step.output),
   },
   {
     difference:
-      "If the files of another writable directory that git ignores have changed, `up` stops before any change, until you [list it as code or data](../compose-files.md#directories-that-git-ignores).",
-    reason: "Either guess could be harmful: old code would stay, or data would be overwritten.",
-    endsHistory: true,
-    covers: e => isRefusal(e, /x-swarmd/) && /\bcode\b/.test(e.step.output),
-  },
-  {
-    difference: "Mounted files belong to the user of the containers that write to them.",
-    reason: "The users of your machine do not exist on the hosts.",
-    covers: ({ source, kind, swarmd }) =>
-      source.startsWith(".") && (kind === "owner" || (kind === "writable" && swarmd === "yes")),
+      "If you delete a file that git does not track, it stays in a writable mount, and `up` names it. A mount with `:ro` is always an exact copy.",
+    reason: "A colleague's checkout, or that of CI, may simply never have had the file.",
+    covers: ({ kind, compose, source, step }) =>
+      kind === "file" &&
+      compose === undefined &&
+      source.startsWith("./dist/") &&
+      /keeps .* git did not track/.test(step.output),
   },
   {
     difference:
-      "Secrets and configs are read-only, also if they come from a variable or from `content`.",
+      "`up` refuses changes in a writable directory that git ignores, until you [list it as code or data](../compose-files.md#directories-that-git-ignores). That is not needed for usual build output such as `dist`, or once containers have written to it.",
+    reason: "Either guess could be harmful: old code would stay, or data would be overwritten.",
+    endsHistory: true,
+    covers: e => isRefusal(e, /x-swarmd: \{code: \["\.\/src\/core"/),
+  },
+  {
+    difference:
+      "The files of a mounted path have [one owner](../compose-files.md#owners-and-modes), which swarmd chooses from the users of the services that write to it.",
+    reason: "The users of your machine do not exist on the hosts.",
+    // Lost access shows in the facts "file" and "writable". Root lacks it only on a read-only mount.
+    covers: ({ source, kind, swarmd, step, subject }) =>
+      source.startsWith(".") &&
+      (kind === "owner" ||
+        (kind === "writable" &&
+          swarmd === "yes" &&
+          !step.compose[`${subject} process user`]?.startsWith("0:"))),
+  },
+  {
+    difference:
+      "Secrets and configs are read-only, also if they come from a variable or from `content`. The plan says so.",
     reason:
-      "The Compose specification defines them so, and those from files are read-only with both.",
-    covers: ({ kind, source, name, definition }) =>
+      "Those from files are read-only with `docker compose` too, and it discards changes of the others with the container.",
+    covers: ({ kind, source, name, swarmd, definition, step }) =>
       kind === "writable" &&
       source === "" &&
+      swarmd === undefined &&
+      /read-only/.test(step.output) &&
       (name.startsWith("/run/secrets/") ||
         JSON.stringify(definition["configs"] ?? []).includes(`"${name}"`)),
   },
@@ -137,42 +175,46 @@ const FILES: readonly Accepted[] = [
 const DATA: readonly Accepted[] = [
   {
     difference:
-      "Before Docker Engine 26, `up` refuses a new mount of a directory whose data is already in the volume of a directory around it.",
+      "If `./data` is deployed and has data in `sub`, a new mount of `./data/sub` needs Docker Engine 26. With an older Engine, `up` refuses it: mount `./data` instead.",
     reason: "Older Engines cannot mount a part of a volume, and a new volume would hide the data.",
     endsHistory: true,
     covers: e => isRefusal(e, /needs Docker Engine 26/),
   },
   {
     difference:
-      "A mounted directory that is missing or empty starts with what the image has at that place.",
+      "A mounted directory that is missing or empty starts with what the image has at that place. Later images do not change these files.",
     reason: "It becomes a volume, and Docker fills new volumes in this way.",
     covers: ({ kind, source, compose }) =>
       kind === "file" && compose === undefined && /^\..*\/initial$/.test(source),
   },
   {
     difference:
-      "A replica keeps its anonymous volumes after `down` or a scale-down, and `run` shares those of the first. `down` names them, and `down -v` removes them.",
+      "A replica keeps its anonymous volumes after `down` or a scale-down, and `run` shares those of the first replica. `down` names them, with the command that removes them.",
     reason: "A database without a named volume would otherwise start empty.",
-    covers: ({ kind, source, compose, name, steps }) =>
-      kind === "file" &&
-      source.startsWith("anonymous") &&
-      (compose === undefined || name.endsWith("/initial")) &&
-      steps.some(({ command, output }) =>
-        / down\b/.test(command)
-          ? /anonymous/.test(output)
-          : /compose run|--scale|--remove-orphans/.test(command),
-      ),
+    covers: ({ kind, source, compose, swarmd, name, steps }) => {
+      const since = steps.slice(steps.findLastIndex(({ command }) => /down -v/.test(command)) + 1);
+      const isOfOlderImage = name.endsWith("/initial") && Number(swarmd) < Number(compose);
+      return (
+        kind === "file" &&
+        source.startsWith("anonymous") &&
+        (compose === undefined || isOfOlderImage) &&
+        since.some(({ command, output }) =>
+          / down\b/.test(command)
+            ? /anonymous/.test(output)
+            : /compose run|--scale|--remove-orphans/.test(command),
+        )
+      );
+    },
   },
   {
     difference:
-      "`restart` and `stop` discard the files that a container has outside its volumes, as an update does with both.",
-    reason: "The next container may run on another host.",
-    covers: ({ kind, source, name, swarmd, step }) =>
-      kind === "file" &&
-      source === "" &&
+      "`restart` and `stop` remove the container, with the files that it has outside its volumes. They say so first. `docker compose` keeps such files until the next update.",
+    reason: "As in swarm mode, a task runs only once, and each task has a new container.",
+    covers: ({ name, swarmd, step, service }) =>
       name === "/m/scratch" &&
       swarmd === undefined &&
-      /restart|stop/.test(step.command),
+      addresses(step, ["restart", "stop"], service) &&
+      /outside .*volumes/.test(step.output),
   },
 ];
 
@@ -180,22 +222,28 @@ const COMMANDS: readonly Accepted[] = [
   {
     difference:
       "There are no commands `kill`, `rm`, `pause` and `events`, and no flags such as `-t`, `-V`, `--no-recreate` and `--service-ports`. The error names what to use instead.",
-    reason: "They manage single containers, which a cluster replaces by itself.",
+    reason: "Most of them manage single containers, which a cluster replaces by itself.",
     endsHistory: true,
-    covers: e => isRefusal(e, /swarmd has no `compose .*Use /),
+    covers: e =>
+      /kill| -t |--no-recreate|--service-ports/.test(e.step.command) &&
+      isRefusal(e, /swarmd has no `compose /),
   },
   {
     difference: "`down -v SERVICE` is refused. Use `down SERVICE`, and then `swarmd volume rm`.",
     reason: "Other services may need the data, so you name each volume that is to go.",
     endsHistory: true,
-    covers: e => isRefusal(e, /--volumes is for the whole project/),
+    covers: e =>
+      /down -v \w/.test(e.step.command) && isRefusal(e, /--volumes is for the whole project/),
   },
   {
     difference:
       "`up --no-deps` is refused while a dependency is stopped or has never been deployed.",
     reason: "The cluster obeys `depends_on` at every start, so the service would wait for ever.",
     endsHistory: true,
-    covers: e => isRefusal(e, /would wait for .*--no-deps/),
+    covers: e => {
+      const [, missing] = /would wait for (\w+)/.exec(e.step.output) ?? [];
+      return !(`${missing} running containers` in e.step.compose) && isRefusal(e, /would wait for/);
+    },
   },
   {
     difference: "`run` is refused for a service with `network_mode: service:NAME`. Use `exec`.",
@@ -203,10 +251,16 @@ const COMMANDS: readonly Accepted[] = [
     covers: e => isRefusal(e, /runs only in the network of/),
   },
   {
-    difference:
-      "`ps`, `logs` and `start` fail if the project is not deployed. `up --no-start` only sends images and files, so follow it with `up`.",
+    difference: "`ps` and `logs` fail if the project is not deployed.",
     reason: "An empty list would hide that you talk to the wrong cluster.",
-    covers: e => /compose (ps|logs|start)$/.test(e.step.command) && isRefusal(e, /is not deployed/),
+    covers: e => /compose (ps|logs)$/.test(e.step.command) && isRefusal(e, /is not deployed/),
+  },
+  {
+    difference:
+      "`up --no-start` only sends images and files. Follow it with `up` instead of `start`.",
+    reason: "It prepares a release while the old one keeps running.",
+    covers: e =>
+      e.steps.at(-2)?.command === "compose up --no-start" && isRefusal(e, /is not deployed/),
   },
   {
     difference:
@@ -219,19 +273,21 @@ const COMMANDS: readonly Accepted[] = [
   },
   {
     difference:
-      "`container_name` is a name in the project's networks. It does not limit a service to one replica, and need not be unique.",
+      "`container_name` is only a name in the project's networks, so it does not limit a service to one replica. Scripts must use `compose exec` instead of `docker exec NAME`.",
     reason: "An update may run the old and the new container at the same time.",
     endsHistory: true,
-    covers: ({ step, steps }) =>
-      JSON.stringify(steps[0]?.files).includes("container_name") &&
-      step.compose["command exit code"] !== "0" &&
-      step.swarmd["command exit code"] === "0",
+    covers: e =>
+      e.steps.some(({ files }) => JSON.stringify(files).includes("container_name")) &&
+      e.step.compose["command exit code"] !== "0" &&
+      e.step.swarmd["command exit code"] === "0" &&
+      (e.kind === "exit" || (e.name === "containers" && Number(e.swarmd) > Number(e.compose ?? 0))),
   },
   {
     difference:
-      "`post_start`, `pre_stop` and [a few other keys](../compose-files.md#ignored-keys) have no effect. `up` says so.",
-    reason: "Docker's services have no such options. Use the entrypoint or a job.",
-    covers: ({ name, step }) => name === "/m/hook" && /post_start/.test(step.output),
+      "`post_start`, `pre_stop` and [a few other keys](../compose-files.md#ignored-keys) have no effect. Each `up` that starts a service with such a hook warns.",
+    reason: "Docker's services have no such options. An entrypoint can do the work of both hooks.",
+    covers: ({ name, swarmd, step }) =>
+      name === "/m/hook" && swarmd === undefined && /warning: .*post_start/.test(step.output),
   },
 ];
 
@@ -243,16 +299,3 @@ export const ACCEPTED_BY_TOPIC = {
 };
 
 export const ACCEPTED = Object.values(ACCEPTED_BY_TOPIC).flat();
-
-function isPlainUp({ command }: Played): boolean {
-  return command.includes("--build") && !command.includes("--force-recreate");
-}
-
-/** Whether this is the first step that deploys an edit to the service. */
-function getsEditedFiles(evidence: Evidence): boolean {
-  return projectSources(evidence).some(source => {
-    const since = stepsSinceEdit(evidence.steps, source);
-    const wasSent = since.slice(0, -1).some(one => addresses(one, ["up"], evidence.service));
-    return since.length > 0 && !wasSent;
-  });
-}

@@ -16,6 +16,8 @@ export interface Evidence extends Difference {
   readonly definition: Service;
   /** Of a file, as in `sourceOf`. */
   readonly source: string;
+  /** What swarmd's side had when it was last seen before this step. */
+  readonly previous: string | undefined;
   readonly step: Played;
   /** Ends with `step`. */
   readonly steps: readonly Played[];
@@ -27,32 +29,44 @@ export function evidenceOf(
   steps: readonly Played[],
 ): Evidence {
   const [service = ""] = difference.subject.split(".");
-  const file = steps.findLast(({ files }) => "compose.yaml" in files)?.files["compose.yaml"];
-  const definition = (typeof file === "object" && file?.services[service]) || {};
+  const definition = definitionOf(steps, service);
   const source = sourceOf(step.compose, difference.subject, difference.name);
-  return { ...difference, service, definition, source, step, steps };
+  const { subject, kind, name } = difference;
+  const seen = steps.slice(0, -1).findLast(({ swarmd }) => `${service}.1 process user` in swarmd);
+  const previous = seen?.swarmd[`${subject} ${kind} ${name}`];
+  return { ...difference, service, definition, source, previous, step, steps };
 }
 
-export function startsMore({ kind, compose, swarmd }: Evidence): boolean {
-  return kind === "started" && Number(swarmd ?? 0) > Number(compose ?? 0);
+function definitionOf(steps: readonly Step[], service: string): Service {
+  const file = steps.findLast(({ files }) => "compose.yaml" in files)?.files["compose.yaml"];
+  return (typeof file === "object" && file?.services[service]) || {};
 }
 
-export function startsFewer(evidence: Evidence): boolean {
-  return evidence.kind === "started" && !startsMore(evidence);
+/** Whether swarmd has replaced containers that `docker compose` has kept, each of them once. */
+export function startsMore({ kind, compose, swarmd, step, service }: Evidence): boolean {
+  const running = Number(step.swarmd[`${service} running containers`]);
+  return kind === "started" && Number(swarmd) > Number(compose ?? 0) && Number(swarmd) <= running;
 }
 
-/** Whether swarmd has failed with such a message, and has neither started nor stopped anything. */
-export function isRefusal({ step, steps }: Evidence, message: RegExp): boolean {
-  const containers = (facts: Facts = {}, kinds = /running/): string =>
-    String(
-      Object.entries(facts)
-        .filter(([key]) => kinds.test(key))
-        .sort(),
-    );
+export function startsFewer({ kind, compose, swarmd }: Evidence): boolean {
+  return kind === "started" && Number(swarmd ?? 0) < Number(compose);
+}
+
+/** Whether swarmd's side still has all containers, files and variables of the step before. */
+export function keepsEverything({ step, steps }: Evidence): boolean {
+  return Object.entries(steps.at(-2)?.swarmd ?? {})
+    .filter(([key]) => !/^command | (started|source) /.test(key))
+    .every(([key, value]) => step.swarmd[key] === value);
+}
+
+/** Whether swarmd has failed with such a message, and has changed nothing. */
+export function isRefusal(evidence: Evidence, message: RegExp): boolean {
+  const { swarmd, output } = evidence.step;
   return (
-    step.swarmd["command exit code"] !== "0" &&
-    message.test(step.output) &&
-    containers(step.swarmd, /running|started/) === containers(steps.at(-2)?.swarmd)
+    swarmd["command exit code"] !== "0" &&
+    message.test(output) &&
+    !Object.keys(swarmd).some(key => key.includes(" started ")) &&
+    keepsEverything(evidence)
   );
 }
 
@@ -67,16 +81,29 @@ export function stepsSinceEdit(steps: readonly Played[], source: string): readon
 export function addresses({ command }: Step, verbs: readonly string[], service: string): boolean {
   return command.split("&&").some(part => {
     const words = part.trim().split(" ");
-    const named = words.filter(word => /^(web|db|worker|tool|cache)$/.test(word));
-    const isMeant =
-      named.length > 0 ? named.includes(service) : service !== "tool" || words.includes("tools");
+    const named = words.filter(word => /^(web|db|worker|tool|cache|job)$/.test(word));
+    const isActive = service !== "tool" || words.includes("tools");
+    const isMeant = named.length > 0 ? named.includes(service) : isActive;
     return isMeant && words.some(word => verbs.includes(word));
   });
 }
 
-/** The paths of the project that the service mounts. */
-export function projectSources({ service, step }: Evidence): string[] {
+/** Whether a step deploys the service, itself or as a dependency. */
+export function deploys(step: Played, { steps, service }: Evidence): boolean {
+  const until = steps.slice(0, steps.indexOf(step) + 1);
+  const isDependant = (name: string): boolean =>
+    addresses(step, ["up", "run"], name) &&
+    Object.hasOwn(definitionOf(until, name)["depends_on"] ?? {}, service);
+  return (
+    addresses(step, ["up"], service) ||
+    (!step.command.includes("--no-deps") && step.command.split(" ").some(isDependant))
+  );
+}
+
+/** Whether this is the first step that deploys an edit of the service's mounted files. */
+export function getsEditedFiles(evidence: Evidence): boolean {
+  const { service, step, steps } = evidence;
   return Object.entries(step.compose)
-    .filter(([key, source]) => key.startsWith(`${service}.1 source `) && source.startsWith("."))
-    .map(([, source]) => source);
+    .filter(([key]) => key.startsWith(`${service}.1 source `))
+    .some(([, path]) => stepsSinceEdit(steps, path).find(one => deploys(one, evidence)) === step);
 }

@@ -1,6 +1,6 @@
-digest: 43a4992a6fae6163
+digest: fbccefbd0618d079
 steps:
-  - command: compose up -d
+  - command: compose up --wait
     changes:
       command exit code: "0"
       web running containers: "1"

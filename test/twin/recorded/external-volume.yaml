@@ -1,9 +1,9 @@
-digest: f5bdefdf75eb79fb
+digest: 7519b75ab5643ede
 steps:
   - command: compose up -d
     changes:
       command exit code: "1"
-  - command: client volume create $PROJECT-own && compose up -d
+  - command: docker -H $ENGINE volume create $PROJECT-own && compose up -d
     changes:
       command exit code: "0"
       web running containers: "1"
