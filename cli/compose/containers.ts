@@ -107,7 +107,7 @@ export async function exec(
   flags: ProjectExecFlags,
 ): Promise<void> {
   const deployed = await openDeployed(context, project, [service]);
-  await warnOfUnsentFiles(context, project, deployed, "read-only files");
+  if (deployed.project !== null) await warnOfUnsentFiles(context, project, deployed);
   const [task] = await containersOf(context, deployed, service, flags);
   const env = withValues(flags.env ?? [], deployed.project);
   const tty = wantsTerminal(context, flags);

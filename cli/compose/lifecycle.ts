@@ -93,6 +93,12 @@ async function awaitStart(
   await awaitOutcome(context, { kind: "start", stack, services, before }, { ...wait, afterwards });
 }
 
+/** docker compose keeps the containers, so its users do not expect this. */
+function tellOfRemoval(context: CliContext, specs: readonly NamedSpec[]): void {
+  if (specs.some(spec => runsAlways(spec) && !isStopped(spec)))
+    context.warn("The containers are removed, with the files that they have outside volumes.");
+}
+
 /** `swarmd compose stop`. */
 export async function stop(
   context: CliContext,
@@ -105,6 +111,7 @@ export async function stop(
   const specs = withoutCompanions(chosen);
   refuseCompanions(stack, specs, "stop");
   await refuseUnkeptVolumes(context, stack, chosen);
+  tellOfRemoval(context, specs);
   // A migration must not lose its database.
   await waitForJobs(context, stack, flags);
   const schedules = await activeSchedules(context, specs);
@@ -260,6 +267,7 @@ export async function restart(
   if (specs.length === 0 && first !== undefined && isNamed)
     throw new CliError(`${names[0]} runs on a schedule: swarmd cron run ${first.Name}`);
   await refuseUnkeptVolumes(context, stack, specs);
+  tellOfRemoval(context, specs);
   await waitForJobs(context, stack, flags);
   const before = await reportsBefore(context, { stack });
   const edit = (spec: NamedSpec): NamedSpec => (isStopped(spec) ? started(spec) : restarted(spec));

@@ -22,8 +22,8 @@ import { type Deployed, servicesInFile } from "./selection.ts";
 const REMEDY =
   "The containers have the deployed files and secrets. To send yours: swarmd compose up";
 
-/** With docker compose, new replicas also get the present variables. `exec` has to be quick. */
-type Extent = "read-only files" | "files" | "files and variables";
+/** With docker compose, new replicas also get the present variables. */
+type Extent = "files" | "files and variables";
 
 interface UsedObject {
   readonly kind: "secret" | "config";
@@ -44,14 +44,15 @@ function objectsOf(spec: ServiceSpec | undefined): readonly UsedObject[] {
 }
 
 function hasContent(spec: ServiceSpec, extent: Extent): boolean {
-  const mounts = readService(spec).mounts.filter(
-    ({ Type }) => extent === "files" || Type === "image",
-  );
   return (
     extent === "files and variables" ||
     objectsOf(spec).length > 0 ||
-    mounts.some(one => filesOf(one) !== null)
+    readService(spec).mounts.some(one => filesOf(one) !== null)
   );
+}
+
+function hasFilesInVolume(spec: ServiceSpec): boolean {
+  return readService(spec).mounts.some(one => one.Type !== "image" && filesOf(one) !== null);
 }
 
 /** A comparison that fails is only a warning, because the command does not depend on it. */
@@ -76,9 +77,9 @@ export async function warnOfUnsentFiles(
       : await (withVariables ? openProject : openOutline)(context, flags, names);
     const part = { ...read, selected: new Set(names) };
     const { request } =
-      extent === "read-only files"
-        ? await withReadOnlyFiles(context, part, all)
-        : (await prepare(context, part, all, { skipsImages: true })).planned;
+      withVariables || chosen.some(hasFilesInVolume)
+        ? (await prepare(context, part, all, { skipsImages: true })).planned
+        : await withReadOnlyFiles(context, part, all);
     const lines = await differences(context, project, { request, deployed: all }, withVariables);
     if (lines.length > 0) context.warn([...lines, REMEDY].join("\n"));
   } catch (error) {

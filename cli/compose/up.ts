@@ -19,7 +19,7 @@ import { afterBackup, prepareBackup, warnOfLostBackup } from "./backup.ts";
 import { serviceWarnings } from "./core/ignored.ts";
 import { checkedInputs } from "./core/inputs.ts";
 import { lostHosts } from "./core/lost-hosts.ts";
-import { adviceOf, planText } from "./core/plan-text.ts";
+import { adviceOf, planText, skippedJobsText } from "./core/plan-text.ts";
 import type { Project } from "./core/project.ts";
 import { isGlobal, servicesOf, withServices } from "./core/services.ts";
 import type { Shares } from "./core/shares.ts";
@@ -167,7 +167,7 @@ async function check(context: CliContext, draft: Draft, flags: UpFlags): Promise
   context.waitsFor?.("the leader must check the project");
   await checkNetworks(context, planned.externalNetworks);
   const outcome = await patiently(context, () =>
-    submit(context, draft, planned.request, { plan: true }),
+    submit(context, draft, planned.request, { plan: true, specs: true }),
   );
   const Inputs = checkedInputs(project, outcome.inputs, { wanted, deployed });
   const lost = lostHosts(deployed, wanted, draft.removed);
@@ -175,6 +175,7 @@ async function check(context: CliContext, draft: Draft, flags: UpFlags): Promise
   const shown = { translation: planned, sources: draft.lines, lostHosts: lost.names };
   const facts = { ...draft, ...shown, outcome, isOneHost };
   context.out(planText(facts, dryRun));
+  if (flags.forceRecreate !== true) context.out(skippedJobsText(facts));
   for (const line of serviceWarnings(project)) context.warn(`warning: ${line}`);
   const imports = await importLines(context, project, planned, outcome);
   const plan = {
@@ -320,6 +321,7 @@ function withScales(project: Project, words: readonly string[]): Project {
 
 interface DeployQuery extends Provenance {
   readonly plan?: boolean;
+  readonly specs?: boolean;
   readonly backup?: number;
   readonly takeOver?: boolean;
   readonly interruptJobs?: boolean;

@@ -182,6 +182,8 @@ export function objectSpecs(
     const content = contentOf(object, project, read);
     if (content.length === 0)
       differ(`${kind} ${object.name}: it cannot be empty, so it is one empty line`);
+    if (object.content.is !== "file")
+      differ(`${kind} ${object.name}: it is read-only, unlike with docker compose`);
     const data = content.length === 0 ? Buffer.from("\n") : content;
     return { ...object.spec, Data: data.toString("base64") };
   });

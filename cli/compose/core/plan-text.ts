@@ -77,6 +77,17 @@ export function planText(facts: PlanFacts, isWhole: boolean): string {
   return `${[headline(project), ...lines, ...(isSame ? ["No changes"] : [])].join("\n")}\n`;
 }
 
+/** docker compose runs each job again with every `up`. */
+export function skippedJobsText({ project, translation, outcome: { steps } }: PlanFacts): string {
+  const jobs = (translation.request.Services ?? [])
+    .map(readService)
+    .filter(({ isJob, schedule }) => isJob && schedule === null)
+    .filter(({ name }) => steps?.every(step => step.name !== name))
+    .map(({ name }) => unscoped(project.name, name));
+  if (jobs.length === 0) return "";
+  return `Unchanged jobs are not run again. To repeat them: swarmd compose restart ${jobs.join(" ")}\n`;
+}
+
 function sectionsOf(facts: PlanFacts): readonly Section[] {
   const { project, translation, sources, routine, outcome, shares, lostHosts, isOneHost } = facts;
   const { name } = project;

@@ -182,7 +182,10 @@ secrets: { key: { file: key } }`,
     const answers = { "GET /secrets/shop_key": { ID }, ...more };
     return (await compose(t, "restart", { specs, answers, files: { ...files, ...edits } })).err;
   };
-  t.equal(await said({}), "");
+  t.equal(
+    await said({}),
+    "The containers are removed, with the files that they have outside volumes.\n",
+  );
   t.match(await said({ users: "bob" }), /your project in \/users\n.*swarmd compose up/);
   t.match(
     await said({}, { [DEPLOY]: { objects: ["secret shop_key"] } }),
@@ -199,6 +202,16 @@ secrets: { key: { file: key } }`,
     const edited = { specs, answers, files: { ...files, users: "bob" } };
     t.match((await compose(t, line, edited)).err, /your project in \/users\n/, line);
   }
+});
+
+t.test("up names the jobs that it does not run again", async t => {
+  const said = async (line: string, ...names: string[]): Promise<string> => {
+    const steps = names.map(name => ({ name }));
+    return (await compose(t, line, { answers: { [DEPLOY]: { ...PLAN, steps } } })).out;
+  };
+  t.match(await said("up -d", "shop_web"), /not run again.* compose restart seed\n/);
+  t.notMatch(await said("up -d", "shop_seed"), /not run again/);
+  t.notMatch(await said("up -d --force-recreate"), /not run again/);
 });
 
 t.test("scale gives each replica its own anonymous volumes", async t => {
