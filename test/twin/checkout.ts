@@ -1,7 +1,7 @@
 import { chmod, lchown, mkdir, rm, symlink, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { stringify } from "yaml";
-import type { LabHost } from "../lab/lab.ts";
+import type { Lab } from "../lab/lab.ts";
 import { DEFAULT_NETWORK } from "../lab/plan.ts";
 import { registryAddress } from "../lab/registry.ts";
 import type { RunResult } from "../lab/run.ts";
@@ -22,17 +22,16 @@ const COMMIT = `git init -q && git add -A &&
 export class Checkout {
   readonly project: string;
   readonly #side: Side;
-  readonly #machine: LabHost;
+  readonly #lab: Lab;
   readonly #dir: string;
   #started: string[] = [];
   #ofCommand: Facts = {};
   #stopWatching = (): void => undefined;
 
-  /** The commands run on `machine`, whose Engine builds the images. */
-  constructor(side: Side, machine: LabHost, dir: string) {
+  constructor(side: Side, lab: Lab, dir: string) {
     this.project = basename(dir);
     this.#side = side;
-    this.#machine = machine;
+    this.#lab = lab;
     this.#dir = dir;
   }
 
@@ -130,11 +129,12 @@ export class Checkout {
       show() { echo "@output text=$(tr '\\n' ' ')"; }
       set -o pipefail; cd ${this.#dir}
       ${command}`;
+    const plain = this.#lab.host("w1");
     const env = {
-      PATH: this.#machine.loginEnv()["PATH"],
+      PATH: plain.loginEnv()["PATH"],
       HOME: dirname(this.#dir),
       TMPDIR: dirname(this.#dir),
-      DOCKER_HOST: `unix://${this.#machine.dockerSocketPath}`,
+      DOCKER_HOST: `unix://${plain.dockerSocketPath}`,
       // The builder that all Engines of the lab have.
       DOCKER_BUILDKIT: "0",
       GIT_CONFIG_PARAMETERS: `'safe.directory=${this.#dir}'`,
@@ -143,7 +143,7 @@ export class Checkout {
       REGISTRY: registryAddress(DEFAULT_NETWORK),
       HOST: this.#side.hosts[0]?.addr,
     };
-    return this.#machine.tryExec(["bash", "-c", script], { env, timeoutMs: COMMAND_TIMEOUT_MS });
+    return this.#lab.asClient(["bash", "-c", script], { env, timeoutMs: COMMAND_TIMEOUT_MS });
   }
 }
 

@@ -12,7 +12,7 @@ import { cause } from "./events.ts";
 import { COMPOSE_VERSION } from "./recordings.ts";
 import { composeSide, type Side, swarmdSide } from "./side.ts";
 
-/** m1 to m3 are the cluster. w1 is the server of `docker compose`, and the laptop for swarmd. */
+/** m1 to m3 are the cluster. w1 is the server of `docker compose`, and builds for both sides. */
 export const TWIN_LAB: UpOptions = {
   mode: "bare",
   managers: 3,
@@ -94,7 +94,7 @@ export class Twin {
   async #open(side: Side): Promise<Checkout> {
     this.#projects += 1;
     const dir = join(this.#lab.dir, "checkouts", `twin${this.#projects}`);
-    const checkout = new Checkout(side, this.#lab.host("w1"), dir);
+    const checkout = new Checkout(side, this.#lab, dir);
     await checkout.open();
     return checkout;
   }

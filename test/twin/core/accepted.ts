@@ -5,6 +5,7 @@ import {
   getsEditedFiles,
   isRefusal,
   keepsEverything,
+  sourcesOf,
   startsFewer,
   startsMore,
   stepsSinceEdit,
@@ -83,6 +84,18 @@ const RELEASES: readonly Accepted[] = [
         ? SAYS_FILES_DIFFER.test(e.step.output) &&
           (startsFewer(e) || (e.kind === "variable" && e.swarmd === e.previous))
         : e.kind === "running" && e.swarmd === e.previous),
+  },
+  {
+    difference:
+      "If a service with an anonymous volume goes from one replica to several, or back, its first replica restarts once, with its data.",
+    reason: "The service's mount changes from one volume to one for each replica.",
+    covers: e => {
+      const hasSeveral = (index: number): boolean =>
+        Number(e.steps.at(index)?.swarmd[`${e.service} running containers`]) > 1;
+      return (
+        startsMore(e) && hasSeveral(-1) !== hasSeveral(-2) && sourcesOf(e).includes("anonymous")
+      );
+    },
   },
   {
     difference: "A network keeps its settings, such as its subnet, until `down`. `up` says so.",

@@ -102,8 +102,15 @@ export function deploys(step: Played, { steps, service }: Evidence): boolean {
 
 /** Whether this is the first step that deploys an edit of the service's mounted files. */
 export function getsEditedFiles(evidence: Evidence): boolean {
-  const { service, step, steps } = evidence;
-  return Object.entries(step.compose)
-    .filter(([key]) => key.startsWith(`${service}.1 source `))
-    .some(([, path]) => stepsSinceEdit(steps, path).find(one => deploys(one, evidence)) === step);
+  const { step, steps } = evidence;
+  return sourcesOf(evidence).some(
+    path => stepsSinceEdit(steps, path).find(one => deploys(one, evidence)) === step,
+  );
+}
+
+/** What the service mounts, as in `sourceOf`. */
+export function sourcesOf({ service, step }: Evidence): string[] {
+  return Object.entries(step.compose).flatMap(([key, source]) =>
+    key.startsWith(`${service}.1 source `) ? source : [],
+  );
 }
