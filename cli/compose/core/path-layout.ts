@@ -179,6 +179,8 @@ class Layout {
     if (states?.length === 0 && this.#facts.isDataFile(path)) return path;
     if (hasSubpaths(volume)) return parent.path;
     if (isReplaceable) return path;
+    // The path of an inactive profile needs nothing of the Engine yet.
+    if (!this.#isMounted(path)) return parent.path;
     const why =
       view.engine === ""
         ? `its host is not known: ${view.facts}`

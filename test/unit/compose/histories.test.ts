@@ -237,6 +237,8 @@ class History {
   }
 }
 
+type Example = [engine: string, first: Checkout, later: ValueOf<typeof step>[]];
+
 const BARE: Checkout = {
   app: "b",
   web: null,
@@ -248,13 +250,23 @@ const BARE: Checkout = {
 };
 
 /** The empty volume of `a/sub` is left out, a task writes there through `a`, and `a/sub` comes back. */
-const RETURNING_SUBFOLDER: [string, Checkout, ValueOf<typeof step>[]] = [
+const RETURNING_SUBFOLDER: Example = [
   "28.0.0",
   { ...BARE, web: "a", tool: "a/sub", listed: "a" },
   [
     { is: "up", checkout: BARE },
     { is: "run", checkout: { ...BARE, app: "a" }, file: "a/sub/new" },
     { is: "up", checkout: { ...BARE, app: "a", tool: "a/sub" } },
+  ],
+];
+
+/** Only an inactive profile has `a/sub`, which an old Engine could not mount. */
+const UNMOUNTED_SUBFOLDER: Example = [
+  "20.10.24",
+  { ...BARE, app: "a" },
+  [
+    { is: "write", file: "a/new" },
+    { is: "up", checkout: { ...BARE, tool: "a/sub" } },
   ],
 ];
 
@@ -281,7 +293,7 @@ t.test("no history of deployments harms or hides data", async t => {
       rmSync(root, { recursive: true });
     }
   });
-  const examples = [RETURNING_SUBFOLDER];
+  const examples = [RETURNING_SUBFOLDER, UNMOUNTED_SUBFOLDER];
   await t.resolves(
     assertProperty(property, { examples, numRuns: 25 + examples.length, endOnFailure: true }),
   );
