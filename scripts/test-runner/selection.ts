@@ -47,6 +47,7 @@ export const CI_E2E = [
   ...e2e("access", "attention", "clients", "companions", "containers", "disks", "outcomes"),
   ...e2e("overlay-encrypted", "overlay-faults", "recovery", "standby", "stateful", "twin"),
   ...e2e("edge", "history", "judged-releases", "sick-hosts", "upgrade", "without-daemon"),
+  ...e2e("waiting-clients"),
   ...e2e("core").map(file => withEngine(file, NEWEST_ENGINE)),
 ].sort();
 

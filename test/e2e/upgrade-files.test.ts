@@ -6,13 +6,19 @@ import { census, disturbances, labUnavailable, nodeOf, startLab, until } from ".
 import { NO_TIMEOUT } from "../support/eventually.ts";
 import { buildRelease, RELEASES, releaseUnavailable } from "../support/releases.ts";
 
-/** Build output that 0.5 has deployed loses its visible manifest, and goes on following the project. */
+/** What earlier releases have made of a project's files and volumes still works after an upgrade. */
 
 const PRESENT = resolve(import.meta.dirname, "../../dist/swarmd.js");
 const FILE = `services:
   web: {image: busybox, init: true, command: sleep 1d, volumes: ["./dist:/dist"]}`;
 t.setTimeout(NO_TIMEOUT);
 
+function shell(host: LabHost, dir: string, program: string, script: string): Promise<string> {
+  const command = `swarmd() { ${process.execPath} ${program} "$@"; }; ${script}`;
+  return host.exec(["env", "-C", dir, "sh", "-ec", command], { timeoutMs: 300_000 });
+}
+
+// Build output of 0.5 loses its visible manifest, and goes on following the project.
 for (const release of RELEASES.filter(({ name }) => name.startsWith("0.5.0"))) {
   const skip = labUnavailable() ?? (await releaseUnavailable(release)) ?? false;
   t.test(`the files of release ${release.name}`, { skip }, async t => {
@@ -21,18 +27,7 @@ for (const release of RELEASES.filter(({ name }) => name.startsWith("0.5.0"))) {
     const lab = await startLab(t, "upgrade-files", { managers: 1, workers: 1 });
     const [m1, w1] = [lab.host("m1"), lab.host("w1")];
     const dir = join(lab.dir, "shop");
-    const sh = (script: string): Promise<string> =>
-      m1.exec(
-        [
-          "env",
-          "-C",
-          dir,
-          "sh",
-          "-ec",
-          `swarmd() { ${process.execPath} ${program} "$@"; }; ${script}`,
-        ],
-        { timeoutMs: 300_000 },
-      );
+    const sh = (script: string): Promise<string> => shell(m1, dir, program, script);
     const inside = (command: string) =>
       until("web runs", () => sh(`swarmd compose exec -T web ${command}`));
     const deploy = async (version: string, when: string): Promise<void> => {
@@ -72,5 +67,37 @@ for (const release of RELEASES.filter(({ name }) => name.startsWith("0.5.0"))) {
     );
     await deploy("v4", "after an export and an import");
     t.equal(await inside("ls -A /dist"), "app\n");
+  });
+}
+
+// 0.6 took ignored build output for data, and kept no volume of an image that is never pulled.
+for (const release of RELEASES.filter(({ name }) => name.startsWith("0.6.0"))) {
+  const skip = labUnavailable() ?? (await releaseUnavailable(release)) ?? false;
+  t.test(`the volumes of release ${release.name}`, { skip }, async t => {
+    const old = await buildRelease(release, join(t.testdir(), "release"));
+    process.env["SWARMD_BIN"] = old;
+    const lab = await startLab(t, "upgrade-volumes", { managers: 1, workers: 0 });
+    const [m1, dir] = [lab.host("m1"), join(lab.dir, "shop")];
+    const sh = (script: string, program = PRESENT) => shell(m1, dir, program, script);
+    const db = "db: {image: own, pull_policy: never, init: true, command: sleep 1d}";
+    await m1.docker(["build", "-t", "own", "-"], { input: "FROM busybox\nVOLUME /data" });
+    await mkdir(join(dir, "dist"), { recursive: true });
+    await writeFile(join(dir, "compose.yaml"), `${FILE}\n  ${db}`);
+    await sh("git init -q; echo dist >.gitignore; echo v1 >dist/app; swarmd compose up", old);
+    await sh("swarmd compose exec -T db sh -c 'echo row >/data/table'", old);
+    const before = await census([m1]);
+    process.env["SWARMD_BIN"] = PRESENT;
+    await m1.stop();
+    await m1.start();
+    await until("db answers", () => sh("swarmd compose exec -T db ls"));
+    await t.rejects(sh("swarmd compose restart db"), /which a new container would not get/);
+    t.strictSame(await disturbances(lab, before), []);
+
+    await sh("swarmd compose up; swarmd compose restart db");
+    t.equal(await sh("swarmd compose exec -T db cat /data/table"), "row\n");
+    const web = before.filter(({ name }) => name.startsWith("shop_web"));
+    t.strictSame(await disturbances(lab, web), [], "unchanged files restart nothing");
+    await sh("echo v2 >dist/app; swarmd compose up");
+    t.equal(await sh("swarmd compose exec -T web cat /dist/app"), "v2\n");
   });
 }
