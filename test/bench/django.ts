@@ -28,6 +28,14 @@ const BASE = "python:3.11-slim";
 const LARGE_MB = 1_000;
 const WAIT = { timeoutMs: COMMAND_LIMIT_MS };
 
+/** Without a fixed address, web often gets that of worker, and nginx keeps using the old one. */
+const PEER_OVERRIDE = `services:
+  nginx: { ports: ["80:80"] }
+  web: { networks: { default: { ipv4_address: 172.30.0.100 } } }
+networks:
+  default: { ipam: { config: [{ subnet: 172.30.0.0/24 }] } }
+`;
+
 /** Runs the benchmark; returns the exit code. */
 export async function benchDjango(argv: readonly string[]): Promise<number> {
   const { values } = parseArgs({
@@ -101,7 +109,7 @@ async function startLab(lab: Lab, managers: number): Promise<void> {
   await server.swarmd(["edge", "on", "--no-certificates"], WAIT);
   await server.swarmd(["bucket", "set", bucket, "--recovery-file", `${bucket}.txt`], WAIT);
   for (const copy of [dir, peer.dir]) await cp(EXAMPLE, copy, { recursive: true });
-  await writeFile(join(peer.dir, "compose.override.yaml"), 'services: {nginx: {ports: ["80:80"]}}');
+  await writeFile(join(peer.dir, "compose.override.yaml"), PEER_OVERRIDE);
 }
 
 /** The size of its files. containerd's store would report that of the compressed layers too. */
