@@ -4,6 +4,7 @@ import { join, resolve } from "node:path";
 import { inspect } from "node:util";
 import { Command, InvalidArgumentError } from "commander";
 import { stringify } from "yaml";
+import { withSignal } from "../../src/base/async.ts";
 import { Semaphore } from "../../src/base/semaphore.ts";
 import { Lab } from "../lab/lab.ts";
 import { exitWithout } from "../lab/needs.ts";
@@ -19,6 +20,7 @@ import { type Comparison, DOCKER_COMPOSE, TWIN_LAB, Twin } from "./twin.ts";
 
 const FOLDER = resolve(import.meta.dirname, "../../.twin");
 const STEPS_PER_SEED = 10;
+const EXIT_INTERRUPTED = 130;
 const SHOWN_FAULTS = 8;
 
 interface Flags {
@@ -74,12 +76,13 @@ async function smallest(twin: Twin, history: History, found: Comparison): Promis
   return last;
 }
 
-async function report(twin: Twin, history: History): Promise<Comparison> {
+async function report(twin: Twin, history: History, signal: AbortSignal): Promise<Comparison> {
   const found = await compare(twin, history)
     .then(first =>
       flags.shrink && first.faults.length > 0 ? smallest(twin, history, first) : first,
     )
     .catch((error: unknown): Comparison => ({ steps: [], faults: [inspect(error)] }));
+  signal.throwIfAborted();
   const { steps, faults } = found;
   const text = stringify(found, { lineWidth: 0, aliasDuplicateObjects: false });
   await writeFile(join(FOLDER, `${history.name}.yaml`), text);
@@ -90,31 +93,31 @@ async function report(twin: Twin, history: History): Promise<Comparison> {
   return found;
 }
 
-const histories = chosenHistories();
-exitWithout("twin", [labUnavailable, () => DOCKER_COMPOSE.lack || null]);
-
-await mkdir(FOLDER, { recursive: true });
-const lab = Lab.open(join(FOLDER, "lab"));
-const interrupt = new AbortController();
-setMaxListeners(histories.length, interrupt.signal);
-process.once("SIGINT", () => {
-  interrupt.abort();
-  void lab.down().finally(() => process.exit(130));
-});
-await lab.down();
-try {
+async function main(lab: Lab, histories: readonly History[], signal: AbortSignal): Promise<number> {
   await lab.up(TWIN_LAB);
   const twin = new Twin(lab);
   await twin.prepare();
   const lanes = new Semaphore({ slots: flags.jobs });
-  const results = await Promise.all(
-    histories.map(history => lanes.use(interrupt.signal, () => report(twin, history))),
-  );
+  setMaxListeners(histories.length + 1, signal);
+  const reports = histories.map(history => lanes.use(signal, () => report(twin, history, signal)));
+  const results = await withSignal(Promise.all(reports), signal);
   const differing = results.filter(({ faults }) => faults.length > 0).length;
   const steps = results.flatMap(result => result.steps).length;
   console.log(`${differing} of ${results.length} histories differ. The details are in ${FOLDER}.`);
   console.log(`Compared ${steps} steps, with ${twin.events.length} events in the cluster.`);
-  process.exitCode = differing === 0 ? 0 : 1;
+  return differing === 0 ? 0 : 1;
+}
+
+const histories = chosenHistories();
+exitWithout("twin", [labUnavailable, () => DOCKER_COMPOSE.lack || null]);
+await mkdir(FOLDER, { recursive: true });
+const lab = Lab.open(join(FOLDER, "lab"));
+const interrupt = new AbortController();
+process.on("SIGINT", () => interrupt.abort());
+await lab.down();
+try {
+  process.exitCode = await main(lab, histories, interrupt.signal);
 } finally {
   await lab.down();
+  if (interrupt.signal.aborted) process.exit(EXIT_INTERRUPTED);
 }
