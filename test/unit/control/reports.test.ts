@@ -5,6 +5,7 @@ import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { restarted, withReplicas } from "../../../src/model/service/edit-spec.ts";
 import { stopped } from "../../../src/model/service/stopping.ts";
 import type { Node } from "../../../src/model/state/rows.ts";
+import { forgetRuns } from "../../../src/model/volumes/homes.ts";
 import { ProjectCluster, projectSpec } from "../../support/project-cluster.ts";
 
 /** The conditions that managers report of services, and the problems of global services without a host. */
@@ -98,4 +99,14 @@ t.test("a task that waits for the host of its data says so by a code", async t =
       .find(one => one.status.state === "pending");
     t.equal(waiting?.obstacle, "home");
   }
+});
+
+t.test("crashes on a copy that the service has left are not a loop", async t => {
+  const shop = new Shop();
+  await shop.up({ web: { volume: "shop_data", node: "n1" } });
+  shop.pass().crashing.add("app:1");
+  t.match(await shop.pass(60).report(), { condition: "crash-loop" });
+  for (const change of forgetRuns(shop.store.view, "n1", ["shop_data"])) shop.store.put(change);
+  t.equal((await shop.report())?.loopedAtMs, undefined);
+  t.match(await shop.pass(300).report(), { condition: "crash-loop" }, "but later crashes are");
 });

@@ -162,11 +162,14 @@ export function withoutPastRejections(tasks: readonly Task[]): readonly Task[] {
   return tasks.filter(one => one.status.state !== "rejected" || one.createdAtMs >= startedMs);
 }
 
-/** A loop ends with an update, or when the task has clearly outlasted those that crashed. */
+/**
+ * A loop ends with an update, with another copy of the service's data, or when the task has clearly
+ * outlasted those that crashed.
+ */
 function loopOf({ view, nowMs }: ServiceDraft, { tasks, wanted }: Slot): Task | null {
   for (const task of wanted) {
     const crashes = withoutPastRejections(tasks)
-      .filter(one => one.specVersion === task.specVersion)
+      .filter(one => one.specVersion === task.specVersion && !one.hasLeftVolumes)
       .filter(one => hasCrashed(view, one) && nowMs - past(one.endedAtMs, nowMs) < RECENT_MS);
     // Only a restart makes a crash part of a loop. The history may be too short to count them.
     const count = Math.max(crashes.filter(one => one !== task).length, task.fastFailures ?? 0);
