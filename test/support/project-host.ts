@@ -115,11 +115,12 @@ export class ProjectHost {
     const views: PathVolumeView[] = [];
     const mounts = this.deployed.flatMap(spec => readService(spec).mounts);
     const pathOf = (name: string) => String(fieldsOf(this.volumes.get(name))[PATH_LABEL] ?? "");
-    const unmounted = [...this.#createdAtMs]
-      .filter(([name]) => !mounts.some(({ Source }) => Source === name))
+    const isEmpty = (name: string) => readdirSync(this.directoryOf(name)).length === 0;
+    const unused = [...this.#createdAtMs]
+      .filter(([name]) => isEmpty(name) || !mounts.some(({ Source }) => Source === name))
       .map(([name, sinceMs]) => ({ path: pathOf(name), sinceMs }));
     for (const name of this.volumes.keys()) {
-      const inner = innerPaths(pathOf(name), unmounted);
+      const inner = innerPaths(pathOf(name), unused);
       const asked = withContent.includes(name) && { offset: 0 };
       const question = { kind: "path-volume", name, inner, ...asked } as const;
       const {

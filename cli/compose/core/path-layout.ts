@@ -89,7 +89,9 @@ function hasSubpaths({ view }: KnownVolume): boolean {
  * data, and would cover what containers have written since.
  */
 function isSuperseded(own: KnownVolume, outer: KnownVolume, subpath: string): boolean {
-  if (own.mounts.length > 0 || mayHaveData(own)) return false;
+  if (mayHaveData(own)) return false;
+  // A rollback brings back the mounts of its release.
+  if (own.mounts.length > 0) return isOccupied(outer, subpath);
   if (isOccupied(outer, subpath) || outer.mounts.some(one => one.subpath === subpath)) return true;
   // A container that runs may write there at any moment. But code would get no updates among data.
   const isInUse = outer.mounts.some(one => one.subpath === "");

@@ -36,8 +36,10 @@ export async function pathVolumesOf(
   const homes = [...new Set(names)].sort().flatMap(name => homesOf(ctx.view, name).slice(0, 1));
   const asked = content === "" ? {} : { offset: 0 };
   const first = await Promise.all(homes.map(home => viewOf(ctx, home, asked)));
-  const unmounted = first.flatMap((view): readonly InnerPath[] => {
-    if (view === null || ctx.view.servicesMounting(view.name).length > 0) return [];
+  const unused = first.flatMap((view): readonly InnerPath[] => {
+    if (view === null) return [];
+    const isEmpty = typeof view.facts === "object" && view.facts.holds === "nothing";
+    if (!isEmpty && ctx.view.servicesMounting(view.name).length > 0) return [];
     const times = rows.filter(({ name }) => name === view.name).map(row => row.createdAtMs);
     return [{ path: pathOf(view), sinceMs: Math.min(...times) }];
   });
@@ -45,7 +47,7 @@ export async function pathVolumesOf(
   const views = await Promise.all(
     homes.map((home, i) => {
       const view = first[i] ?? null;
-      const inner = innerPaths(pathOf(view), unmounted);
+      const inner = innerPaths(pathOf(view), unused);
       return inner.length === 0 ? view : viewOf(ctx, home, { inner });
     }),
   );

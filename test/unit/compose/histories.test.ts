@@ -260,6 +260,18 @@ const RETURNING_SUBFOLDER: Example = [
   ],
 ];
 
+/** Likewise, but a rollback mounts the empty volume again. */
+const ROLLED_BACK_SUBFOLDER: Example = [
+  "28.0.0",
+  { ...BARE, app: "a/sub" },
+  [
+    { is: "up", checkout: BARE },
+    { is: "run", checkout: { ...BARE, app: "a" }, file: "a/sub/new" },
+    { is: "rollback" },
+    { is: "up", checkout: { ...BARE, app: "a" } },
+  ],
+];
+
 /** Only an inactive profile has `a/sub`, which an old Engine could not mount. */
 const UNMOUNTED_SUBFOLDER: Example = [
   "20.10.24",
@@ -293,7 +305,7 @@ t.test("no history of deployments harms or hides data", async t => {
       rmSync(root, { recursive: true });
     }
   });
-  const examples = [RETURNING_SUBFOLDER, UNMOUNTED_SUBFOLDER];
+  const examples = [RETURNING_SUBFOLDER, ROLLED_BACK_SUBFOLDER, UNMOUNTED_SUBFOLDER];
   await t.resolves(
     assertProperty(property, { examples, numRuns: 25 + examples.length, endOnFailure: true }),
   );
