@@ -7,6 +7,7 @@ import {
   followsProject,
   guessedPaths,
   isOccupied,
+  isSurelyOccupied,
   isWritten,
   type KnownVolume,
   labelledPath,
@@ -86,12 +87,11 @@ function hasSubpaths({ view }: KnownVolume): boolean {
 
 /**
  * Whether a path now lives in the volume above it. Its own volume has been left out because it had no
- * data, and would cover what containers have written since.
+ * data, and would cover what containers have written since. A rollback may have mounted it again.
  */
 function isSuperseded(own: KnownVolume, outer: KnownVolume, subpath: string): boolean {
   if (mayHaveData(own)) return false;
-  // A rollback brings back the mounts of its release.
-  if (own.mounts.length > 0) return isOccupied(outer, subpath);
+  if (own.mounts.length > 0) return isSurelyOccupied(outer, subpath);
   if (isOccupied(outer, subpath) || outer.mounts.some(one => one.subpath === subpath)) return true;
   // A container that runs may write there at any moment. But code would get no updates among data.
   const isInUse = outer.mounts.some(one => one.subpath === "");

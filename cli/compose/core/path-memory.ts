@@ -137,6 +137,12 @@ export function isOccupied(volume: KnownVolume, path: string): boolean {
   return volume.view?.occupied?.includes(path) === true && (states?.some(isWritten) ?? true);
 }
 
+/** As `isOccupied`, but false if the files there may be those that a deployment has sent. */
+export function isSurelyOccupied(volume: KnownVolume, path: string): boolean {
+  const isKnown = !followsProject(volume) || statesBelow(volume, path) !== null;
+  return isKnown && isOccupied(volume, path);
+}
+
 const GUESSED_WORDS_MAX = 6;
 
 /** COMPAT(0.3): its volumes have no label. These are the usual paths that such a name may stand for. */

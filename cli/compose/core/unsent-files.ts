@@ -1,13 +1,15 @@
 import type { PathState } from "../../../src/model/node/path-volumes.ts";
 import { hasAlwaysFollowed, isInAny, namedPaths } from "../../../src/model/volumes/fill-plan.ts";
 import { composeError } from "../../compose-file/core/errors.ts";
-import { isWithin, relativePath } from "../../compose-file/core/paths.ts";
+import { cleanPath } from "../../compose-file/core/paths.ts";
 import { differingFiles, type IgnoredContent } from "./ignored-folders.ts";
 import {
   factsOf,
   isOccupied,
+  isSurelyOccupied,
   isWritten,
   type KnownVolume,
+  labelledPath,
   type PathMemory,
   statesBelow,
 } from "./path-memory.ts";
@@ -129,23 +131,27 @@ function refuseOldHost(path: ProjectPath, ignored: IgnoredContent, volume: Known
   );
 }
 
-/** After a rollback, both the volume of a path and the one above it may have got files for it. */
+/** After a rollback or a `run`, both the volume of a path and the one above it may have files for it. */
 function coveredFiles(
   paths: readonly ProjectPath[],
   volumes: PathMemory["volumes"],
 ): readonly string[] {
   const homes = paths.filter(({ volume, subpath }) => volume !== null && subpath === "");
-  return homes.flatMap(outer => {
-    const known = volumes.get(outer.volume ?? "");
+  return [...volumes].flatMap(([name, outer]) => {
+    const above = labelledPath(outer);
+    const isCovering = ({ shown, deployed }: ProjectPath): boolean => {
+      const subpath = outer.view?.occupied?.find(
+        one => cleanPath(`${above}/${one}`) === cleanPath(shown),
+      );
+      const hasFiles = deployed.length > 0 ? isSurelyOccupied : isOccupied;
+      return subpath !== undefined && hasFiles(outer, subpath);
+    };
     return homes
-      .filter(
-        ({ path }) =>
-          known && isWithin(outer.path, path) && isOccupied(known, relativePath(outer.path, path)),
-      )
+      .filter(isCovering)
       .map(
         ({ shown }) =>
-          `the volume of ${shown} covers files that containers have written there through ${outer.shown}. ` +
-          `To get them: swarmd volume export ${outer.volume}`,
+          `the volume of ${shown} covers files that containers have written there through ${above}. ` +
+          `To get them: swarmd volume export ${name}`,
       );
   });
 }

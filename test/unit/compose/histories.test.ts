@@ -70,6 +70,8 @@ class History {
   #count = 0;
   /** The model: what containers have written to the directory. */
   readonly #written = new Map<string, string>();
+  /** The writes that another volume covers. The user has been told how to get them. */
+  readonly #covered = new Set<string>();
   /** Places on the host that are data, with the files that they had then. */
   readonly #data = new Map<string, ReadonlyMap<string, string>>();
   /** Files in volumes that cannot be had again. */
@@ -155,10 +157,14 @@ class History {
     for (const path of files.filter(one => this.#follows(spec, container, one)))
       assert.equal(seen.get(`/p/${path}`), `version ${this.#count}`, `${spec.Name} gets ${path}`);
     for (const [path, text] of this.#written) {
+      const isNamed = (line: string) => line.startsWith(`the volume of ./${dirname(path)} covers`);
+      if (seen.get(`/p/${path}`) !== text && this.#host.warnings.some(isNamed))
+        this.#covered.add(text);
       const isMounted = container.mounts.some(({ Target = "" }) =>
         isAtOrBelow(Target, `/p/${path}`),
       );
-      if (isMounted) assert.equal(seen.get(`/p/${path}`), text, `${spec.Name} sees ${path}`);
+      if (isMounted && !this.#covered.has(text))
+        assert.equal(seen.get(`/p/${path}`), text, `${spec.Name} sees ${path}`);
     }
   }
 
@@ -272,6 +278,17 @@ const ROLLED_BACK_SUBFOLDER: Example = [
   ],
 ];
 
+/** A task writes to a new volume of `a/sub`, while the service still writes there through `a`. */
+const SPLIT_SUBFOLDER: Example = [
+  "20.10.24",
+  { ...BARE, app: "a", files: ["a/code"] },
+  [
+    { is: "run", checkout: { ...BARE, tool: "a/sub" }, file: "a/sub/app.db" },
+    { is: "write", file: "a/sub/new" },
+    { is: "up", checkout: { ...BARE, app: "a/sub" } },
+  ],
+];
+
 /** Only an inactive profile has `a/sub`, which an old Engine could not mount. */
 const UNMOUNTED_SUBFOLDER: Example = [
   "20.10.24",
@@ -284,7 +301,7 @@ const UNMOUNTED_SUBFOLDER: Example = [
 
 t.setTimeout(NO_TIMEOUT);
 
-t.test("no history of deployments harms or hides data", async t => {
+t.test("no history of deployments harms data, or hides it without a word", async t => {
   const steps = fc.array(step, { minLength: 4, maxLength: 9 });
   const engines = fc.constantFrom<string>("28.0.0", "28.0.0", "20.10.24");
   const property = fc.asyncProperty(engines, checkout, steps, async (engine, first, later) => {
@@ -305,7 +322,12 @@ t.test("no history of deployments harms or hides data", async t => {
       rmSync(root, { recursive: true });
     }
   });
-  const examples = [RETURNING_SUBFOLDER, ROLLED_BACK_SUBFOLDER, UNMOUNTED_SUBFOLDER];
+  const examples = [
+    RETURNING_SUBFOLDER,
+    ROLLED_BACK_SUBFOLDER,
+    SPLIT_SUBFOLDER,
+    UNMOUNTED_SUBFOLDER,
+  ];
   await t.resolves(
     assertProperty(property, { examples, numRuns: 25 + examples.length, endOnFailure: true }),
   );
