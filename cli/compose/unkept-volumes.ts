@@ -33,10 +33,11 @@ export async function refuseUnkeptVolumes(
     .map(({ Name }) => Name);
   if (names.length === 0) return;
   const named = specs.flatMap(spec => readService(spec).mounts).map(({ Source }) => Source);
-  for (const { ID, service, host } of (await placedTasks(context, stack, names)).filter(
-    isReachable,
-  )) {
-    const { Mounts = [] } = await context.client().get<Container>(`/containers/${ID}/json`);
+  const tasks = (await placedTasks(context, stack, names)).filter(isReachable);
+  for (const { Status, service, host } of tasks) {
+    const id = Status.ContainerStatus?.ContainerID;
+    if (!id) continue;
+    const { Mounts = [] } = await context.client().get<Container>(`/containers/${id}/json`);
     const lost = Mounts.find(
       ({ Name = "", Source }) =>
         isEngineVolumeName(Name) &&

@@ -254,12 +254,12 @@ t.test("a container of 0.6 is replaced only after a copy of its anonymous volume
     ID: "t",
     ServiceID: "shop_db",
     DesiredState: "running",
-    Status: { State: "running" },
+    Status: { State: "running", ContainerStatus: { ContainerID: "c" } },
   };
   const answers = {
     ...WITH_VOLUME,
     "GET /tasks": [task],
-    "GET /containers/t/json": {
+    "GET /containers/c/json": {
       Mounts: [{ Name: "a".repeat(64), Source: "/old", Destination: "/data" }],
     },
   };
