@@ -113,7 +113,7 @@ t.test("an image for several processors, without the layers that a node has", as
   const id = store.add({ mediaType: "index", manifests });
   const image = imageOf(id, ["sha256:1", "sha256:2"]);
   const content = await store.start(t);
-  t.same(await layerBlobs(content, image), [base, last]);
+  t.same(await layerBlobs(content, image), [{ digest: base }, { digest: last }]);
 
   const whole = await writtenArchive(await filesOfBlobs(content, image, "app:2", 0));
   const nameOf = (digest: string): string => digest.replace("sha256:", "blobs/sha256/");
