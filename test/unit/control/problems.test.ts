@@ -231,8 +231,8 @@ t.test("a global service that has given up on a host is missing there", async t 
 });
 
 t.test("a step that has completed and is not restarted is not missing", async t => {
-  const ended = (ranMs: number, status = {}): readonly string[] => {
-    const cluster = new Cluster({ spec: aSpec("web", ONCE) });
+  const ended = (ranMs: number, status = {}, Labels = {}): readonly string[] => {
+    const cluster = new Cluster({ spec: aSpec("web", { ...ONCE, Labels }) });
     const runningSinceMs = cluster.clock.nowMs() - ranMs;
     return cluster
       .addFailed({ status: aStatus("complete", status), runningSinceMs })
@@ -246,8 +246,9 @@ t.test("a step that has completed and is not restarted is not missing", async t 
     exactly([/^urgent: web has 0 of 1 task/]),
     "a worker that was stopped is",
   );
+  t.same(ended(3_600_000, { listening: [5432] }), [], "ports count only in a compose project");
   t.match(
-    ended(3_600_000, { listening: [5432] }),
+    ended(3_600_000, { listening: [5432] }, { "swarmd.compose": "true" }),
     exactly([/^urgent: web has 0 of 1 task/]),
     "a server that was stopped is",
   );
