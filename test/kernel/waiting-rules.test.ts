@@ -6,7 +6,7 @@ import { NO_TIMEOUT } from "../support/eventually.ts";
 import { testFolder } from "../support/test-labs.ts";
 import { testWaitingRules } from "../support/waiting-rules.ts";
 
-/** Needs one machine and no swarmd, so it takes only minutes. */
+/** Tests the rules that let connections wait, on one machine and without swarmd. */
 
 t.setTimeout(NO_TIMEOUT);
 
