@@ -2,6 +2,7 @@ import type { Lab, LabHost } from "../lab/lab.ts";
 import { untilRunning } from "../support/e2e.ts";
 import { eventually } from "../support/eventually.ts";
 import { NumberedWriter } from "../support/standbys.ts";
+import { quantile } from "./cluster/samples.ts";
 
 export const LONG = { timeoutMs: 7_200_000 };
 const CLIENT = "env PGPASSWORD=x PGCONNECT_TIMEOUT=2 psql -U postgres -At";
@@ -39,4 +40,9 @@ export function writerOn(host: LabHost, port = 5432): Promise<NumberedWriter> {
     image: "postgres",
     write: `timeout 3 ${CLIENT} -h ${host.addr} -p ${port} -c "${sql}"`,
   });
+}
+
+export function summary(values: readonly number[], digits: number): string {
+  const [least, median, most] = [0, 0.5, 1].map(share => quantile(values, share).toFixed(digits));
+  return `median ${median} (${least} to ${most})`;
 }

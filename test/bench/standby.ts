@@ -4,18 +4,18 @@ import { parseArgs } from "node:util";
 import { GIB, MS_PER_S } from "../../src/base/units.ts";
 import { poolPathsOf } from "../../src/engine/pool-links.ts";
 import type { VolumeView } from "../../src/model/answers/slot-views.ts";
-import { ROUND_MS, SHORT_ROUND_MS } from "../../src/model/volumes/standbys.ts";
+import { ROUND_MS } from "../../src/model/volumes/standbys.ts";
 import { writeClockWrapper } from "../chaos/project/clock.ts";
 import { Lab, type LabHost } from "../lab/lab.ts";
 import { importProgram } from "../lab/programs.ts";
 import { buildSwarmd } from "../support/build.ts";
 import { api, untilRunning } from "../support/e2e.ts";
 import { eventually } from "../support/eventually.ts";
-import { missingIn, untilStandby } from "../support/standbys.ts";
+import { untilStandby } from "../support/standbys.ts";
 import { loadNow, readMachine } from "./cluster/machine.ts";
-import { quantile } from "./cluster/samples.ts";
 import { benchComparison } from "./standby-compare.ts";
-import { createDatabase, inDatabase, LONG, writerOn } from "./standby-databases.ts";
+import { benchCuts } from "./standby-cuts.ts";
+import { createDatabase, inDatabase, LONG, summary } from "./standby-databases.ts";
 import { benchEvents } from "./standby-events.ts";
 import { benchBackups, benchSpace } from "./standby-pool.ts";
 import { benchRest } from "./standby-rest.ts";
@@ -28,14 +28,14 @@ Three managers on this machine, as root, and PostgreSQL with swarmd.data=standby
   commits       pgbench in turn with the same database with swarmd.data=keep, and the pause of a move
   rounds        how long rounds take at 100 transactions a second, and the size of the pools
   events        outage and lost writes in ordinary events, beside swarmd.failover=never and keep
-  cuts          the host loses power while a client on another one writes twice a second
+  cuts          the host loses power at a random moment, with a light writer and under pgbench
   compare       what the comparison of a copy with its source costs, while a client writes
   space         the size of the pools beside their data, after it has grown and after it was deleted
   backups       a second backup of 100,000 unchanged files, in turn with restic by hand
   rest          what an armed standby costs its hosts while nothing is written, beside swarmd.data=keep
 
   --only LIST   these parts (rest,commits,compare,space,backups,cuts)
-  --cuts N      power cuts (10)
+  --cuts N      power cuts for each of the two loads (10)
   --minutes N   length of the part rounds (60)
   --gb N        size of the data of the parts rounds, compare and space (1)
   --lab DIR     directory of the lab it makes and removes (${LAB_DIR})
@@ -66,7 +66,7 @@ export async function benchStandby(argv: readonly string[]): Promise<number> {
     backups: benchBackups,
     events: benchEvents,
     rest: benchRest,
-    cuts: lab => cuts(lab, Number(values.cuts)),
+    cuts: lab => benchCuts(lab, Number(values.cuts)),
   };
   const chosen = values.only.split(",").map(name => parts[name]);
   if (values.help || chosen.includes(undefined)) {
@@ -86,11 +86,6 @@ export async function benchStandby(argv: readonly string[]): Promise<number> {
     await lab.down();
   }
   return 0;
-}
-
-function summary(values: readonly number[], digits: number): string {
-  const [least, median, most] = [0, 0.5, 1].map(share => quantile(values, share).toFixed(digits));
-  return `median ${median} (${least} to ${most})`;
 }
 
 async function commits(lab: Lab): Promise<void> {
@@ -182,32 +177,4 @@ async function rounds(lab: Lab, gb: number, minutes: number): Promise<void> {
 
 function gibOf(outputOfDu: string): string {
   return (Number.parseInt(outputOfDu, 10) / GIB).toFixed(1);
-}
-
-/** Each cut has a new database, because one fails over by itself only once in an hour. */
-async function cuts(lab: Lab, count: number): Promise<void> {
-  const m1 = lab.host("m1");
-  const [outages, losses]: [number[], number[]] = [[], []];
-  for (let cut = 0; cut < count; cut += 1) {
-    const name = `db${cut}`;
-    await createDatabase(lab, name, "standby", "--publish", "5432:5432");
-    const writer = await writerOn(m1);
-    await writer.next();
-    // The first armed round has the writes of the database's start, which lengthen the interval after it.
-    await untilStandby(lab, m1, name);
-    const { home } = await untilStandby(lab, m1, name);
-    // The cuts are spread evenly over the time between two rounds.
-    await writer.next(Date.now() + ((cut + 0.5) / count) * SHORT_ROUND_MS);
-    const cutMs = Date.now();
-    await home.poweroff();
-    const { atMs } = await writer.next(Date.now() + MS_PER_S);
-    await writer.stop();
-    const present = await inDatabase(lab, name, "psql", "-Atc", "SELECT n FROM r");
-    const [first] = missingIn(present, await writer.acknowledged());
-    outages.push((atMs - cutMs) / MS_PER_S);
-    losses.push(Math.max(0, cutMs - (first?.atMs ?? cutMs)) / MS_PER_S);
-    await Promise.all([home.poweron(), m1.swarmd(["service", "rm", name], LONG)]);
-  }
-  console.log(`${count} power cuts, seconds until a write succeeds: ${summary(outages, 1)}`);
-  console.log(`seconds of writes lost: ${summary(losses, 1)}; ${loadNow()}`);
 }
