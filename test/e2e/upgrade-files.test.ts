@@ -99,5 +99,7 @@ for (const release of RELEASES.filter(({ name }) => name.startsWith("0.6.0"))) {
     t.strictSame(await disturbances(lab, web), [], "unchanged files restart nothing");
     await sh("echo v2 >dist/app; swarmd compose up");
     t.equal(await sh("swarmd compose exec -T web cat /dist/app"), "v2\n");
+    await sh("swarmd compose rollback 1");
+    t.equal(await sh("swarmd compose exec -T db cat /data/table"), "row\n", "after a rollback");
   });
 }

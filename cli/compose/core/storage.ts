@@ -1,5 +1,6 @@
 import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { isDatabaseDirectory } from "../../../src/model/service/database-servers.ts";
+import { withMounts } from "../../../src/model/service/edit-spec.ts";
 import { isLocalFileSystem } from "../../../src/model/service/local-volumes.ts";
 import { DATA_LABEL } from "../../../src/model/service/options/data.ts";
 import { CRON_LABEL } from "../../../src/model/service/options/schedule.ts";
@@ -91,17 +92,14 @@ function named(
 
 /** A deployed service with the anonymous volumes that `named` gives to several replicas. */
 export function withVolumePerReplica(spec: NamedSpec, project: string, name: string): NamedSpec {
-  const { container, mounts } = readService(spec);
+  const { mounts } = readService(spec);
   if (mounts.length === 0) return spec;
   const Mounts = mounts.map(mount => {
     const inSlot = (slot: string): string =>
       anonymousVolume(project, name, mount.Target ?? "", slot);
     return mount.Source === inSlot("1") ? { ...mount, Source: inSlot("{{.Task.Slot}}") } : mount;
   });
-  return {
-    ...spec,
-    TaskTemplate: { ...spec.TaskTemplate, ContainerSpec: { ...container, Mounts } },
-  };
+  return withMounts(spec, Mounts);
 }
 
 /** The service and the mode of each entry of `volumes_from`. */

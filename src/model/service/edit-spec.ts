@@ -1,6 +1,7 @@
 import type {
   ContainerSpec,
   Driver,
+  Mount,
   NamedSpec,
   NetworkAttachmentConfig,
   ServiceSpec,
@@ -33,6 +34,10 @@ export function withReplicas<S extends ServiceSpec>(spec: S, replicas: number): 
 
 export function withImage<S extends ServiceSpec>(spec: S, image: string): S {
   return withContainer(spec, { Image: image });
+}
+
+export function withMounts<S extends ServiceSpec>(spec: S, Mounts: readonly Mount[]): S {
+  return withContainer(spec, { Mounts });
 }
 
 /**

@@ -1,6 +1,7 @@
 import type { Labels, ServiceSpec } from "../api/service-spec.ts";
-import { IMAGE_NOTE } from "./edit-spec.ts";
+import { IMAGE_NOTE, withLabel, withMounts } from "./edit-spec.ts";
 import { IMAGE_VOLUMES_LABEL } from "./options/compose.ts";
+import { DATA_LABEL } from "./options/data.ts";
 import { readService } from "./read-service.ts";
 
 /** What a service of a compose project records about the VOLUME instructions of its image. */
@@ -36,6 +37,26 @@ export function mayHaveUnkeptVolumes(spec: ServiceSpec | undefined): boolean {
   const isRead =
     IMAGE_VOLUMES_LABEL in labels || (image.includes("@") && image !== labels[IMAGE_NOTE]);
   return isCompose && mode === "replicated" && data !== "disposable" && !isRead;
+}
+
+/**
+ * COMPAT(0.6): a rollback to such a spec keeps the volumes that hold its data now. It also keeps the
+ * order of updates, so that two containers do not open that data.
+ */
+export function withKeptImageVolumes<S extends ServiceSpec>(earlier: S, present: ServiceSpec): S {
+  if (!mayHaveUnkeptVolumes(earlier)) return earlier;
+  const { mounts, labels } = readService(present);
+  const own = readService(earlier).mounts;
+  const kept = mounts.filter(
+    ({ Target = "" }) =>
+      imageVolumesOf(labels).volumes.includes(Target) && own.every(one => one.Target !== Target),
+  );
+  if (kept.length === 0) return earlier;
+  const { UpdateConfig = {}, RollbackConfig = {} } = present;
+  return [IMAGE_VOLUMES_LABEL, DATA_LABEL].reduce(
+    (spec, key) => withLabel(spec, key, labels[key]),
+    { ...withMounts(earlier, [...own, ...kept]), UpdateConfig, RollbackConfig },
+  );
 }
 
 /** Whether the Engine has made up this name of a volume. */

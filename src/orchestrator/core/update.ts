@@ -2,6 +2,7 @@ import { deepEqual } from "../../base/deep-equal.ts";
 import { MS_PER_S, NS_PER_MS } from "../../base/units.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { withNewestAuth, withSuccessors } from "../../model/service/edit-spec.ts";
+import { withKeptImageVolumes } from "../../model/service/image-volumes.ts";
 import { imagesOf } from "../../model/service/images.ts";
 import { readService, type UpdatePolicy } from "../../model/service/read-service.ts";
 import { sameAddresses } from "../../model/service/spec-equality.ts";
@@ -274,7 +275,7 @@ function rollBack(draft: ServiceDraft, reason: string): void {
     return;
   }
   const message = rolledBackText(reason);
-  draft.setSpec(withNewestAuth(previousSpec, [spec]), {
+  draft.setSpec(withNewestAuth(withKeptImageVolumes(previousSpec, spec), [spec]), {
     previousSpec: null,
     previousSpecVersion: 0,
     allocated: draft.service.allocated && sameAddresses(spec, previousSpec),

@@ -7,6 +7,7 @@ import {
   withObjectIds,
 } from "../../../model/service/edit-spec.ts";
 import { onNewestHosts, tiedHost } from "../../../model/service/host-tie.ts";
+import { withKeptImageVolumes } from "../../../model/service/image-volumes.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { publishedKey } from "../../../model/service/service-port.ts";
 import { sameService } from "../../../model/service/spec-equality.ts";
@@ -115,7 +116,8 @@ export function specsToRestore(
       return row === undefined || stackOf(row.spec.Labels) === stack ? id : row.id;
     });
     const own = present.filter(one => one.Name === spec.Name);
-    return withNewestAuth(own.reduce(withStateOf, newest), own.length > 0 ? own : present);
+    const withData = own.reduce(withKeptImageVolumes, newest);
+    return withNewestAuth(own.reduce(withStateOf, withData), own.length > 0 ? own : present);
   });
 }
 

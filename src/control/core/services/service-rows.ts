@@ -2,6 +2,7 @@ import { SERVICE_SPEC_SHAPE } from "../../../model/api/api-shapes.ts";
 import type { NamedSpec, PortConfig } from "../../../model/api/service-spec.ts";
 import { withNewestAuth } from "../../../model/service/edit-spec.ts";
 import { onNewestHosts } from "../../../model/service/host-tie.ts";
+import { withKeptImageVolumes } from "../../../model/service/image-volumes.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { scaledAfter } from "../../../model/service/replicas.ts";
 import { isScheduled, nextScheduleState } from "../../../model/service/schedule-state.ts";
@@ -118,7 +119,7 @@ export function rollbackOf(service: Service, nowMs: number): ServiceUpdate {
   }
   const [earlier = service.previousSpec] = onNewestHosts([service.previousSpec], [[service.spec]]);
   return {
-    spec: withNewestAuth(earlier, [service.spec]),
+    spec: withNewestAuth(withKeptImageVolumes(earlier, service.spec), [service.spec]),
     updateStatus: {
       state: "rollback_started",
       startedAtMs: nowMs,
