@@ -1,6 +1,6 @@
 import { type EdgeView, siteUrl } from "../../src/model/answers/edge-view.ts";
-import { mayBeUnawaitedStep } from "../../src/model/service/lifetime.ts";
 import { readService } from "../../src/model/service/read-service.ts";
+import { mayBeUndeclaredStep } from "../../src/model/service/role.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import type { CliContext } from "../context.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
@@ -36,7 +36,7 @@ export async function printAddresses(
   const state =
     siteNotes.length > 0 ? `is deployed, but ${siteNotes.join(", and ")}` : "is running";
   context.out(`${stack} ${state}${lines.length === 0 ? "" : ":"}\n${lines.sort().join("")}`);
-  for (const { ID, Spec } of services.filter(one => mayBeUnawaitedStep(one.Spec))) {
+  for (const { ID, Spec } of services.filter(one => mayBeUndeclaredStep(one.Spec))) {
     const tasks = await context
       .client()
       .get<ApiTask[]>("/tasks", { filters: JSON.stringify({ service: [ID] }) });

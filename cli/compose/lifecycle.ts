@@ -1,6 +1,7 @@
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import { restarted, withReplicas } from "../../src/model/service/edit-spec.ts";
 import { readService } from "../../src/model/service/read-service.ts";
+import { runsContinuously } from "../../src/model/service/role.ts";
 import { sameTasks } from "../../src/model/service/spec-equality.ts";
 import { isPlacedNowhere, isStopped, started, stopped } from "../../src/model/service/stopping.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
@@ -36,12 +37,6 @@ import { warnOfUnsentFiles } from "./unsent-files.ts";
 /** The commands that stop and start the services of a project. None of them makes a release. */
 
 const namesOf = (specs: readonly NamedSpec[]): readonly string[] => specs.map(({ Name }) => Name);
-
-/** A job has done its work or will, and a schedule has no container between its runs. */
-function runsAlways(spec: NamedSpec): boolean {
-  const { isJob, schedule } = readService(spec);
-  return !isJob && schedule === null;
-}
 
 /** A companion stops and starts with its main service. */
 function withoutCompanions(specs: readonly NamedSpec[]): readonly NamedSpec[] {
@@ -95,7 +90,7 @@ async function awaitStart(
 
 /** docker compose keeps the containers, so its users do not expect this. */
 function tellOfRemoval(context: CliContext, specs: readonly NamedSpec[]): void {
-  if (specs.some(spec => runsAlways(spec) && !isStopped(spec)))
+  if (specs.some(spec => runsContinuously(spec) && !isStopped(spec)))
     context.warn("The containers are removed, with the files that they have outside volumes.");
 }
 
@@ -116,7 +111,7 @@ export async function stop(
   await waitForJobs(context, stack, flags);
   const schedules = await activeSchedules(context, specs);
   await changeInOrder(context, stack, schedules, { verb: "Suspending", edit: stopped });
-  await stopInOrder(context, stack, specs.filter(runsAlways), flags);
+  await stopInOrder(context, stack, specs.filter(runsContinuously), flags);
   tellLeftOut(context, deployed, "stop");
   const lost = downLines(stack, await placedTasks(context, stack, namesOf(chosen)));
   if (lost.length > 0)
@@ -187,7 +182,7 @@ export async function start(
   const afterwards = `The services are started. To stop them: ${back}`;
   await awaitStart(
     context,
-    { stack, specs: specs.filter(runsAlways), before },
+    { stack, specs: specs.filter(runsContinuously), before },
     { ...flags, afterwards },
   );
 }
@@ -197,7 +192,7 @@ function startsAll({ all, chosen, isNamed }: Deployed): boolean {
 }
 
 function refuseEmpty(stack: string, specs: readonly NamedSpec[]): void {
-  for (const spec of specs.filter(runsAlways)) {
+  for (const spec of specs.filter(runsContinuously)) {
     const { name, mode, replicas, main } = readService(started(spec));
     if (mode !== "replicated" || replicas > 0 || main !== null) continue;
     const own = unscoped(stack, name);
@@ -226,7 +221,7 @@ function refuseDisabledJobs(stack: string, specs: readonly NamedSpec[]): void {
 function restartable(chosen: readonly NamedSpec[], withJobs: boolean): NamedSpec[] {
   const isRepeated = (spec: NamedSpec): boolean =>
     withJobs && readService(spec).schedule === null && !isDisabledJob(spec);
-  return withoutCompanions(chosen).filter(spec => runsAlways(spec) || isRepeated(spec));
+  return withoutCompanions(chosen).filter(spec => runsContinuously(spec) || isRepeated(spec));
 }
 
 /** Adds the services that depend on the chosen ones with `restart: true`, unless they are stopped. */
@@ -312,7 +307,7 @@ export async function scale(
   const edit = (spec: NamedSpec): NamedSpec => {
     const [name = "", count = 0] = counts.get(spec.Name) ?? [];
     const draft = started(count > 1 ? withVolumePerReplica(spec, stack, name) : spec);
-    if (!runsAlways(spec) || readService(spec).isGlobal)
+    if (!runsContinuously(spec) || readService(spec).isGlobal)
       throw new CliError(`${unscoped(stack, spec.Name)} is a job or global, and cannot be scaled`);
     checkScalable(draft, count);
     return withReplicas(draft, count);

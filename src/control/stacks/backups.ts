@@ -9,6 +9,7 @@ import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { serviceCode } from "../../model/service/code.ts";
 import { imagesOf } from "../../model/service/images.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { roleOf } from "../../model/service/role.ts";
 import { sameTasks } from "../../model/service/spec-equality.ts";
 import type { Change } from "../../model/state/change.ts";
 import { patchOf } from "../../model/state/change.ts";
@@ -24,7 +25,7 @@ import { standbysOf } from "../../model/volumes/standbys.ts";
 import { usersOf } from "../../model/volumes/users.ts";
 import { againIfStale, type OperationContext } from "../context.ts";
 import { refusePlainly } from "../core/errors.ts";
-import { isStep, servicesOfStack } from "../core/releases/history.ts";
+import { servicesOfStack } from "../core/releases/history.ts";
 import type { Step } from "../core/releases/steps.ts";
 import type { Moment } from "../core/services/service-rows.ts";
 import { backupsOf } from "../ops/bucket/backup-choice.ts";
@@ -270,7 +271,8 @@ function putsDataAtRisk(view: StateView, steps: readonly Step[]): boolean {
     if (after === undefined) return false;
     const { isJob, schedule, image } = readService(after);
     if (isJob) return schedule === null;
-    if (before !== undefined && isStep(view, before)) return !sameTasks(before.spec, after);
+    if (before !== undefined && roleOf(view, before) === "step")
+      return !sameTasks(before.spec, after);
     return hasData(view, after) && image !== readService(before?.spec).image;
   };
   return steps.some(mayChangeData);

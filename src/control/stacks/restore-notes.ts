@@ -3,6 +3,7 @@ import type { ProjectRestoreView } from "../../model/answers/project-data.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { serviceCode } from "../../model/service/code.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { roleOf } from "../../model/service/role.ts";
 import type { DataHistory } from "../../model/state/data-history.ts";
 import { otherCodeText } from "../../model/state/data-history.ts";
 import { releasesOf } from "../../model/state/releases.ts";
@@ -11,7 +12,7 @@ import type { StateView } from "../../model/state/view.ts";
 import { backupOf } from "../../model/volumes/backups.ts";
 import { homesOf, hostOfVolume } from "../../model/volumes/homes.ts";
 import { keepsData, mountedNames } from "../../model/volumes/users.ts";
-import { isStep, servicesOfStack } from "../core/releases/history.ts";
+import { servicesOfStack } from "../core/releases/history.ts";
 import type { Step } from "../core/releases/steps.ts";
 import { unseenText } from "../core/releases/undo-steps.ts";
 import type { Moment } from "../core/services/service-rows.ts";
@@ -80,10 +81,9 @@ export function jobsLacking(
   specs: readonly NamedSpec[],
   history: DataHistory | undefined,
 ): readonly string[] {
-  const isJob = (spec: NamedSpec): boolean =>
-    isStep(view, { id: view.serviceByName(spec.Name)?.id ?? "", spec });
   return specs
-    .filter(spec => isJob(spec) && !history?.jobs.includes(serviceCode(spec)))
+    .filter(spec => roleOf(view, { id: view.serviceByName(spec.Name)?.id ?? "", spec }) === "step")
+    .filter(spec => !history?.jobs.includes(serviceCode(spec)))
     .map(({ Name }) => Name);
 }
 

@@ -17,14 +17,3 @@ export function lifetimeOf(spec: ServiceSpec | undefined): "once" | "at interval
   if (restart.condition !== "any") return "once";
   return restart.delayMs > RESTART_AT_ONCE_MS ? "at intervals" : "always";
 }
-
-/** Whether the service looks like a migration, but is not a job, so that no release waits for its end. */
-export function mayBeUnawaitedStep(spec: ServiceSpec): boolean {
-  const { isJob, schedule, restart, ports, hostRoutes } = readService(spec);
-  return (
-    !isJob &&
-    schedule === null &&
-    restart.condition === "none" &&
-    ports.length + hostRoutes.length === 0
-  );
-}

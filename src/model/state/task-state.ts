@@ -89,3 +89,11 @@ export const NO_IMAGE_ROOM_TEXT = "not enough disk space for the image";
 
 /** The error of a task that must stop because its container is unhealthy. */
 export const UNHEALTHY_TEXT = "dockerexec: unhealthy container";
+
+/** How long a task that has ended was running. */
+export function ranMs(task: {
+  readonly runningSinceMs: number;
+  readonly endedAtMs: number;
+}): number {
+  return task.runningSinceMs === 0 ? 0 : task.endedAtMs - task.runningSinceMs;
+}

@@ -2,6 +2,7 @@ import { isIn } from "../../base/lookups.ts";
 import type { NamedSpec } from "../api/service-spec.ts";
 import type { DiskAmount } from "../node/volume-work.ts";
 import { readService } from "../service/read-service.ts";
+import { declaredRole } from "../service/role.ts";
 import { mayHaveStarted } from "../state/job-start.ts";
 import type { Task } from "../state/rows.ts";
 import { stackOf } from "../state/stack-names.ts";
@@ -123,8 +124,7 @@ export function restoreBefore(
 
 /** Whether this is a job that a restore only delays. It ends scheduled runs and those of `compose run`. */
 export function outlastsRestore(spec: NamedSpec | undefined): boolean {
-  const { isJob, schedule, oneOff } = readService(spec);
-  return isJob && schedule === null && oneOff === null;
+  return declaredRole(spec) === "step" && readService(spec).oneOff === null;
 }
 
 /** Whether the slow workers must not run, while the other tasks still do. */

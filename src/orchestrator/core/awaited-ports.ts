@@ -3,10 +3,9 @@ import { awaitsListening, portsToTakeOver } from "../../model/service/listening.
 import { readService } from "../../model/service/read-service.ts";
 import { sameTasks } from "../../model/service/spec-equality.ts";
 import type { Task } from "../../model/state/rows.ts";
-import { isTerminal } from "../../model/state/task-state.ts";
+import { isTerminal, ranMs } from "../../model/state/task-state.ts";
 import type { ServiceDraft, Slot } from "./draft.ts";
 import { isUp } from "./nodes.ts";
-import { ranMs } from "./restart-delay.ts";
 
 /** A task that ended sooner without a port may still have been starting. */
 const SLOW_START_MS = 2 * MS_PER_MINUTE;

@@ -1,7 +1,7 @@
 import { lifetimeOf } from "../../model/service/lifetime.ts";
 import { type RestartPolicyMs, readService } from "../../model/service/read-service.ts";
 import type { Task } from "../../model/state/rows.ts";
-import { wasInterrupted } from "../../model/state/task-state.ts";
+import { ranMs, wasInterrupted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 
 /** Whether the task ended without being told to, and not because of its host. */
@@ -62,10 +62,6 @@ function steadyFailures(view: StateView, { slot, serviceId }: Task): number {
 
 function failedFast(task: Task): boolean {
   return ["failed", "rejected"].includes(task.status.state) && ranMs(task) < FAST_MS;
-}
-
-export function ranMs({ runningSinceMs, endedAtMs }: Task): number {
-  return runningSinceMs === 0 ? 0 : endedAtMs - runningSinceMs;
 }
 
 /** Fast failures in a row, this task included. A task that was stopped counts as none. */

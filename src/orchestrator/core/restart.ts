@@ -1,5 +1,6 @@
 import { readService } from "../../model/service/read-service.ts";
 import { mayOverlap } from "../../model/service/relocation.ts";
+import { declaredRole } from "../../model/service/role.ts";
 import { circleThrough, servicesAfter } from "../../model/service/start-order.ts";
 import { mayHaveStarted } from "../../model/state/job-start.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
@@ -274,9 +275,9 @@ function isLost(draft: ServiceDraft, task: Task): boolean {
 function outlastsDrain({ service, view, kind }: ServiceDraft, task: Task): boolean {
   // A companion ends with its main task.
   if (kind === "main") return true;
-  const { isCompose, isJob, schedule, oneOff } = readService(service.spec);
-  const isStep = isCompose && isJob && schedule === null && oneOff === null;
-  return (isStep && mayHaveStarted(task)) || isNeededOnNode(view, service, task);
+  const { isCompose, oneOff } = readService(service.spec);
+  const mayFinish = isCompose && declaredRole(service.spec) === "step" && oneOff === null;
+  return (mayFinish && mayHaveStarted(task)) || isNeededOnNode(view, service, task);
 }
 
 /** A drain keeps the stop order, so that a worker can still tell its queue that a job is done. */

@@ -1,6 +1,7 @@
 import { isIn, remembered } from "../../base/lookups.ts";
 import { HOMES_FEATURE } from "../../model/service/options/data.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { runsContinuously } from "../../model/service/role.ts";
 import type { Change, RowEvent } from "../../model/state/change.ts";
 import { EMPTY_PLAN, type Plan, type Planner } from "../../model/state/planner.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
@@ -167,9 +168,9 @@ function forget(view: StateView, service: Service): readonly Change[] {
 
 /** Which of two users owns a record. A job that has ended says little about where the data is needed. */
 export function rankOf(service: Service): number {
-  const { stateful, isJob, schedule } = readService(service.spec);
+  const { stateful } = readService(service.spec);
   return (
-    Number(stateful) * 4 + Number(keepsData(service)) * 2 + Number(!isJob && schedule === null)
+    Number(stateful) * 4 + Number(keepsData(service)) * 2 + Number(runsContinuously(service.spec))
   );
 }
 

@@ -3,6 +3,7 @@ import { isIn, remembered } from "../../base/lookups.ts";
 import { compareText } from "../../base/text.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { runsContinuously } from "../../model/service/role.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
@@ -198,14 +199,11 @@ export class DataNeeds {
     const live = traces.flatMap(([id, isLive]) => (isLive ? id : []));
     const recorded = plain.flatMap(name => homesOf(view, name)).map(({ nodeId }) => nodeId);
     // A job works on the data of the services that run.
-    const first = runsToEnd(view, task) ? [...live, ...ran, ...owned] : [...ran, ...owned, ...live];
+    const first = runsContinuously(specOfTask(view, task)?.spec)
+      ? [...ran, ...owned, ...live]
+      : [...live, ...ran, ...owned];
     return [...new Set([...first, ...recorded, ...traces.map(([id]) => id)])];
   }
-}
-
-function runsToEnd(view: StateView, task: Task): boolean {
-  const { isJob, schedule } = readService(specOfTask(view, task)?.spec);
-  return isJob || schedule !== null;
 }
 
 /** The slot's volumes that every node reaches. The scope of a driver is known when a node has one of them. */

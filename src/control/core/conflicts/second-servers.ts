@@ -96,9 +96,9 @@ function areCopies(a: NamedSpec, b: NamedSpec): boolean {
 function mayRunBeside(view: StateView, spec: NamedSpec, other: Service): boolean {
   const tasks = view.tasksOfService(other.id);
   if (tasks.some(({ status }) => !isTerminal(status.state))) return true;
-  const isStep = (one: NamedSpec): boolean =>
+  const isDeployedJob = (one: NamedSpec): boolean =>
     readService(one).isJob && readService(one).oneOff === null;
-  if (isStep(spec) || isStep(other.spec)) return false;
+  if (isDeployedJob(spec) || isDeployedJob(other.spec)) return false;
   return readService(other.spec).isJob ? tasks.length === 0 : countOf(other.spec) > 0;
 }
 

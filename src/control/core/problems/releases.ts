@@ -3,6 +3,7 @@ import { MS_PER_MINUTE } from "../../../base/units.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import { keptImageNotes } from "../../../model/answers/stack-views.ts";
 import { isUndone } from "../../../model/service/code.ts";
+import { roleOf } from "../../../model/service/role.ts";
 import { sameTasks } from "../../../model/service/spec-equality.ts";
 import { withStateOf } from "../../../model/service/stopping.ts";
 import type { Release } from "../../../model/state/release-rows.ts";
@@ -16,7 +17,6 @@ import { composeCommand, rollbackCommand } from "../../../model/text/compose-com
 import { commandToRepeat, readRestores } from "../../../model/volumes/project-restores.ts";
 import { hasCrashed } from "../../../orchestrator/core/restart-delay.ts";
 import { visibleServices } from "../lookup.ts";
-import { isStep } from "../releases/history.ts";
 import { overdueOf, releaseProgressOf } from "../releases/progress.ts";
 import { isWorking } from "../releases/release-planner.ts";
 import { obstacleOf, restoreText } from "../releases/restore-progress.ts";
@@ -91,7 +91,11 @@ function hasFailedToReturn(
   nowMs: number,
 ): boolean {
   const service = view.serviceByName(name);
-  if (service === undefined || isStep(view, service) || failure?.keptImages?.includes(name))
+  if (
+    service === undefined ||
+    roleOf(view, service) === "step" ||
+    failure?.keptImages?.includes(name)
+  )
     return false;
   // A service with an author was changed by a user after the rollback.
   return authorOf(service) === null && releaseProgressOf(view, service, nowMs).state === "failed";

@@ -2,8 +2,8 @@ import { dataHistory } from "../../../bucket/core/project-record.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { changeLine } from "../../../model/service/change-words.ts";
 import { projectCode, releaseCode } from "../../../model/service/code.ts";
-import { lifetimeOf } from "../../../model/service/lifetime.ts";
 import { readService } from "../../../model/service/read-service.ts";
+import { roleOf } from "../../../model/service/role.ts";
 import { sameTasks } from "../../../model/service/spec-equality.ts";
 import {
   asReleased,
@@ -21,7 +21,6 @@ import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { visibleServices } from "../lookup.ts";
 import type { Moment } from "../services/service-rows.ts";
-import { isStoppedServer } from "../services/verdict.ts";
 import { keptReleases } from "./kept-releases.ts";
 import { releaseProgressOf } from "./progress.ts";
 
@@ -37,18 +36,6 @@ export function servicesOfStack(view: StateView, stack: string): readonly Servic
   return [...visibleServices(view)]
     .filter(({ spec }) => stackOf(spec.Labels) === stack && readService(spec).oneOff === null)
     .sort((a, b) => (a.spec.Name < b.spec.Name ? -1 : 1));
-}
-
-/** Whether the service does its work once: it is a job, or its tasks have exited for good with 0. */
-export function isStep(view: StateView, { id, spec }: Pick<Service, "id" | "spec">): boolean {
-  const { isJob, isCompose, schedule, startsFirst } = readService(spec);
-  if (schedule !== null || lifetimeOf(spec) !== "once") return false;
-  if (isJob) return true;
-  // Its earlier task may still serve.
-  if (startsFirst && !isCompose) return false;
-  const tasks = view.tasksOfService(id);
-  const [last] = tasks.toSorted((a, b) => b.createdAtMs - a.createdAtMs);
-  return last?.status.state === "complete" && !isStoppedServer(view, last);
 }
 
 /** One line for each service that differs between two lists. */
@@ -83,7 +70,7 @@ export function outsideChanges(view: StateView, stack: string): OutsideChanges |
   const releases = releasesOf(view, stack);
   const services = servicesOfStack(view, stack);
   const wasRolledBack = releases.at(-1)?.state === "rolled back";
-  const steps = services.filter(service => wasRolledBack && isStep(view, service));
+  const steps = services.filter(service => wasRolledBack && roleOf(view, service) === "step");
   const counts = (spec: NamedSpec): boolean => !steps.some(step => step.spec.Name === spec.Name);
   const changes = changesBetween(
     stack,

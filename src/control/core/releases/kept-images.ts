@@ -3,13 +3,13 @@ import { databaseDirectories } from "../../../model/service/database-servers.ts"
 import { localMounts } from "../../../model/service/local-volumes.ts";
 import { isBuiltImage } from "../../../model/service/options/project-files.ts";
 import { readService } from "../../../model/service/read-service.ts";
+import { roleOf } from "../../../model/service/role.ts";
 import { sameTasks } from "../../../model/service/spec-equality.ts";
 import { withStateOf } from "../../../model/service/stopping.ts";
 import type { Task } from "../../../model/state/rows.ts";
 import { type StateView, specOfTask } from "../../../model/state/view.ts";
 import { writableKeptVolumes } from "../../../model/volumes/users.ts";
 import { compareByAge } from "../../../orchestrator/core/draft.ts";
-import { isStep } from "./history.ts";
 import type { Step } from "./steps.ts";
 
 /**
@@ -58,7 +58,8 @@ export function sparingData(
 
 /** The spec that has last run on the volumes to which the step would give another image. */
 function newerWriter(view: StateView, { before, after }: Step): NamedSpec | undefined {
-  if (before === undefined || after === undefined || isStep(view, before)) return undefined;
+  if (before === undefined || after === undefined || roleOf(view, before) === "step")
+    return undefined;
   const last = view.tasksOfService(before.id).filter(mayHaveRun).sort(compareByAge).at(-1);
   const spec = last && specOfTask(view, last)?.spec;
   if (spec === undefined || imageOf(spec) === imageOf(after)) return undefined;

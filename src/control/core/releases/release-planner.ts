@@ -1,5 +1,6 @@
 import { errorMessage, isSwarmError } from "../../../base/errors.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
+import { roleOf } from "../../../model/service/role.ts";
 import { sameTasks } from "../../../model/service/spec-equality.ts";
 import { isStopped } from "../../../model/service/stopping.ts";
 import type { Change, RowEvent } from "../../../model/state/change.ts";
@@ -21,7 +22,7 @@ import type { StateView } from "../../../model/state/view.ts";
 import { stopsServices } from "../../../model/volumes/project-restores.ts";
 import { removedParts } from "../../../orchestrator/core/held-versions.ts";
 import { checkReferences } from "../conflicts/references.ts";
-import { isStep, servicesOfStack, withOutsideChanges } from "./history.ts";
+import { servicesOfStack, withOutsideChanges } from "./history.ts";
 import { type Culprits, sparingData } from "./kept-images.ts";
 import { hasFailedSiteCheck, type ReleaseProgress, releaseProgressOf } from "./progress.ts";
 import { runsOfJob } from "./running-jobs.ts";
@@ -145,7 +146,9 @@ function resultsOf(
 }
 
 function stepsOf(view: StateView, { watched }: Release): readonly Service[] {
-  return watched.flatMap(name => view.serviceByName(name) ?? []).filter(one => isStep(view, one));
+  return watched
+    .flatMap(name => view.serviceByName(name) ?? [])
+    .filter(one => roleOf(view, one) === "step");
 }
 
 function startedJobs(view: StateView, release: Release): readonly string[] {

@@ -2,6 +2,7 @@ import { errorMessage, isSwarmError } from "../../../base/errors.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { isUndone } from "../../../model/service/code.ts";
 import { readService } from "../../../model/service/read-service.ts";
+import { declaredRole, roleOf } from "../../../model/service/role.ts";
 import { isScheduled } from "../../../model/service/schedule-state.ts";
 import { isStopped, started, stopped } from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
@@ -27,7 +28,7 @@ import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { occupiesNode } from "../../../scheduler/core/node-info.ts";
 import { checkReferences } from "../conflicts/references.ts";
 import { updateServiceChanges } from "../services/service-rows.ts";
-import { appendRelease, isStep, servicesOfStack } from "./history.ts";
+import { appendRelease, servicesOfStack } from "./history.ts";
 import { endRuns, planJobWait } from "./restore-jobs.ts";
 import { changeLines, type Step, stepChanges } from "./steps.ts";
 import { markUndone, stepsWithData, unseenJobs } from "./undo-steps.ts";
@@ -88,8 +89,7 @@ function stepsOf(restore: OpenRestore): readonly Step[] {
 
 /** A job ends by itself, and a companion with its main service. */
 function isStoppable(spec: NamedSpec): boolean {
-  const { isJob, schedule, main } = readService(spec);
-  return main === null && (!isJob || schedule !== null) && !isStopped(spec);
+  return readService(spec).main === null && declaredRole(spec) !== "step" && !isStopped(spec);
 }
 
 function withStopped({ stopped: known = [] }: VolumeMove, names: readonly string[]): MoveStep {
@@ -99,7 +99,8 @@ function withStopped({ stopped: known = [] }: VolumeMove, names: readonly string
 /** Also those that were started meanwhile. Not steps and suspended schedules: a start would run them. */
 function stopServices({ view, stack, parts, nowMs }: OpenRestore): readonly Change[] {
   const running = servicesOfStack(view, stack).filter(
-    one => isStoppable(one.spec) && !isStep(view, one) && one.schedule?.suspended !== true,
+    one =>
+      isStoppable(one.spec) && roleOf(view, one) !== "step" && one.schedule?.suspended !== true,
   );
   const [first, ...others] = parts;
   // It takes over the services that a failed restore has left stopped.

@@ -1,6 +1,5 @@
 import { SwarmError } from "../../../base/errors.ts";
-import { readService } from "../../../model/service/read-service.ts";
-import { isScheduled } from "../../../model/service/schedule-state.ts";
+import { declaredRole } from "../../../model/service/role.ts";
 import { type Change, MAX_CHANGES_PER_TRANSACTION, patchOf } from "../../../model/state/change.ts";
 import { mayHaveStarted } from "../../../model/state/job-start.ts";
 import type { Service, Task } from "../../../model/state/rows.ts";
@@ -16,8 +15,7 @@ import { servicesOfStack } from "./history.ts";
 
 /** Runs on a schedule are not steps of a release. */
 function tasksOfStep(view: StateView, service: Service): readonly Task[] {
-  const isStep = readService(service.spec).isJob && !isScheduled(service);
-  return isStep ? view.tasksOfService(service.id) : [];
+  return declaredRole(service.spec) === "step" ? view.tasksOfService(service.id) : [];
 }
 
 /** Nobody waits for a node that is down. */

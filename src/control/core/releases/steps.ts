@@ -9,6 +9,7 @@ import {
 import { onNewestHosts, tiedHost } from "../../../model/service/host-tie.ts";
 import { withKeptImageVolumes } from "../../../model/service/image-volumes.ts";
 import { readService } from "../../../model/service/read-service.ts";
+import { declaredRole, roleOf } from "../../../model/service/role.ts";
 import { publishedKey } from "../../../model/service/service-port.ts";
 import { sameService } from "../../../model/service/spec-equality.ts";
 import { withStateOf } from "../../../model/service/stopping.ts";
@@ -25,7 +26,7 @@ import {
   updateServiceChanges,
 } from "../services/service-rows.ts";
 import { objectNamed } from "../services/versions.ts";
-import { isStep, servicesOfStack } from "./history.ts";
+import { servicesOfStack } from "./history.ts";
 
 export const NO_RUNS = { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 0 } } as const;
 
@@ -137,12 +138,12 @@ export function stepsBackTo(
   const removals = [...present].flatMap(([name, before]) => (wanted.has(name) ? [] : { before }));
   const returns = specsToRestore(view, target, failed).flatMap((spec): Step | [] => {
     const before = present.get(spec.Name);
-    const { mode, isJob, schedule } = readService(spec);
+    const { mode, isJob } = readService(spec);
     const isSameMode = before !== undefined && isUpdate({ before, after: spec });
-    if (isSameMode && isStep(view, before)) {
+    if (isSameMode && roleOf(view, before) === "step") {
       if (!isJob || outcomeOfJob(view, before, nowMs) === "complete") return [];
     }
-    if (!isJob || schedule !== null) {
+    if (declaredRole(spec) !== "step") {
       return isSameMode && sameService(before.spec, spec) ? [] : { before, after: spec };
     }
     // A global job has no count.

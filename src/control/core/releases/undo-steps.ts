@@ -2,8 +2,8 @@ import { hasCompleted } from "../../../bucket/core/project-record.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { runKey, serviceCode } from "../../../model/service/code.ts";
 import { withReplicas } from "../../../model/service/edit-spec.ts";
-import { mayBeUnawaitedStep } from "../../../model/service/lifetime.ts";
 import { readService } from "../../../model/service/read-service.ts";
+import { mayBeUndeclaredStep } from "../../../model/service/role.ts";
 import { sameTasks } from "../../../model/service/spec-equality.ts";
 import { isStopped, placedNowhere, started, stopped } from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
@@ -44,7 +44,7 @@ export function stepsWithData(
 /** If the present version of such a step runs or has failed, only the history tells it from a server. */
 function withoutRepeat(view: StateView, step: Step, history: DataHistory | undefined): Step {
   const { before, after } = step;
-  if (!after || !mayBeUnawaitedStep(after) || !history?.jobs.includes(serviceCode(after)))
+  if (!after || !mayBeUndeclaredStep(after) || !history?.jobs.includes(serviceCode(after)))
     return step;
   // A database that somebody has stopped has exited with 0 too.
   const isServer =

@@ -4,6 +4,7 @@ import { refusal } from "../../../model/api/validate-errors.ts";
 import { withNetworks } from "../../../model/service/edit-spec.ts";
 import { WITH_LABEL } from "../../../model/service/options/companion.ts";
 import { readService } from "../../../model/service/read-service.ts";
+import { runsContinuously } from "../../../model/service/role.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
@@ -40,14 +41,9 @@ function checkMain({ Name: name }: ServiceSpec, { spec: main }: Service): void {
         `for service ${name}, too`,
     );
   }
-  if (!runsAllTheTime(main)) {
+  if (!runsContinuously(main)) {
     throw refusal(`service ${main.Name} runs as a job, and jobs cannot have companions`);
   }
-}
-
-function runsAllTheTime(spec: ServiceSpec): boolean {
-  const { schedule, isJob } = readService(spec);
-  return schedule === null && !isJob;
 }
 
 /** Refuses a number of tasks other than that of the main service. Jobs are refused later. */
@@ -79,7 +75,7 @@ export function checkCompanions(
 ): void {
   const companions = view.companionsOf(Name).map(({ spec }) => spec.Name);
   const isCompanion = readService(next).main !== null;
-  if (companions.length === 0 || (runsAllTheTime(next) && !isCompanion)) return;
+  if (companions.length === 0 || (runsContinuously(next) && !isCompanion)) return;
   const what = isCompanion ? "be a companion itself" : "run on a schedule";
   throw refusal(
     `service ${Name} has companions (${companions.join(", ")}) and cannot ${what}: remove them first`,

@@ -6,13 +6,14 @@ import type { ServiceVerdict } from "../../../model/answers/verdict.ts";
 import { lifetimeOf } from "../../../model/service/lifetime.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { replicasOf } from "../../../model/service/replicas.ts";
+import { isUnexpectedExit } from "../../../model/service/role.ts";
 import { isScheduled } from "../../../model/service/schedule-state.ts";
 import { isStopped } from "../../../model/service/stopping.ts";
 import { conditionLabels, isUnder } from "../../../model/state/conditions.ts";
 import type { PlanContext } from "../../../model/state/planner.ts";
 import { hostnameOf, type Service, type Task } from "../../../model/state/rows.ts";
 import { isServing, isShuttingDown, isSilent } from "../../../model/state/serving.ts";
-import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
+import { isTerminal, isWanted, ranMs } from "../../../model/state/task-state.ts";
 import { updateText } from "../../../model/state/update-text.ts";
 import { type StateView, specOfTask } from "../../../model/state/view.ts";
 import { duration } from "../../../model/text/durations.ts";
@@ -21,7 +22,7 @@ import { ServiceDraft, type Slot } from "../../../orchestrator/core/draft.ts";
 import { outcomeOfJob } from "../../../orchestrator/core/jobs.ts";
 import { nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { hopelessStatus, needsTask } from "../../../orchestrator/core/outlook.ts";
-import { hasCrashed, ranMs } from "../../../orchestrator/core/restart-delay.ts";
+import { hasCrashed } from "../../../orchestrator/core/restart-delay.ts";
 import { waitText } from "../../../orchestrator/core/start-conditions.ts";
 import { taskProblemText } from "../../../orchestrator/core/task-words.ts";
 import { isUpdating } from "../../../orchestrator/core/update.ts";
@@ -37,10 +38,6 @@ export const RECENT_MS = 10 * MS_PER_MINUTE;
 /** Programs often crash once or twice while their database starts. */
 const LOOP_CRASHES = 3;
 const RECOVERY_MS = 30_000;
-/** A step may listen for a moment, as a database does while it is set up. */
-const STEP_MS = 10 * MS_PER_MINUTE;
-/** A worker opens no port, so only its time tells it from a step. */
-const LONGEST_STEP_MS = 180 * MS_PER_MINUTE;
 /** Followers judge too, by their own clocks. */
 const SKEW_MS = MS_PER_MINUTE;
 
@@ -139,19 +136,8 @@ export function works({ state }: Pick<ServiceVerdict, "state">): boolean {
 /** The last task of the slot if it has done its work. Its successor may wait for the next interval. */
 function workOf({ view, nowMs }: ServiceDraft, { tasks }: Slot): Task | null {
   const last = tasks.findLast(({ startAfterMs }) => startAfterMs <= nowMs);
-  const isComplete = last?.status.state === "complete" && !isStoppedServer(view, last);
+  const isComplete = last?.status.state === "complete" && !isUnexpectedExit(view, last);
   return isComplete && lifetimeOf(specOfTask(view, last)?.spec) !== "always" ? last : null;
-}
-
-/** A database that somebody stops exits with 0 too. Unlike a long step, it has taken clients. */
-export function isStoppedServer(view: StateView, task: Task): boolean {
-  const { state, listening } = task.status;
-  if (state !== "complete" || ranMs(task) < STEP_MS) return false;
-  const spec = specOfTask(view, task)?.spec;
-  const { isJob, isCompose, stateful, ports, hostRoutes } = readService(spec);
-  const isServer =
-    stateful || (isCompose && listening !== undefined) || ports.length + hostRoutes.length > 0;
-  return (isServer || ranMs(task) >= LONGEST_STEP_MS) && !isJob && lifetimeOf(spec) === "once";
 }
 
 /** Of one replica. Once a later task has started, the reason of a rejection and its advice are outdated. */
@@ -237,7 +223,7 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
       condition: "crash-loop",
       reason: `${taskProblemText(view, crash)}, ${LOOP_CRASHES} times in a row`,
     };
-  if (replicas.some(own => own.slice(-1).some(last => isStoppedServer(view, last))))
+  if (replicas.some(own => own.slice(-1).some(last => isUnexpectedExit(view, last))))
     return {
       state: "failed",
       condition: "exited",

@@ -1,0 +1,81 @@
+import { MS_PER_MINUTE } from "../../base/units.ts";
+import type { ServiceSpec } from "../api/service-spec.ts";
+import type { Service, Task } from "../state/rows.ts";
+import { ranMs } from "../state/task-state.ts";
+import { type StateView, specOfTask } from "../state/view.ts";
+import { databaseDirectories } from "./database-servers.ts";
+import { lifetimeOf } from "./lifetime.ts";
+import { readService } from "./read-service.ts";
+import { servicesAfter } from "./start-order.ts";
+
+/**
+ * - `server`: visitors or other services call it.
+ * - `worker`: it keeps running, and nobody is known to call it.
+ * - `step`: it does its work once, like a migration.
+ * - `scheduled job`: it runs at the times of its schedule.
+ */
+export type ServiceRole = "server" | "worker" | "step" | "scheduled job";
+
+type Named = Pick<Service, "id" | "spec">;
+
+/** A step may listen for a moment, as a database does while it is set up. */
+const STEP_MS = 10 * MS_PER_MINUTE;
+/** A worker opens no port, so only its time tells it from a step. */
+const LONGEST_STEP_MS = 180 * MS_PER_MINUTE;
+
+/** What the spec declares wins over what the tasks have done (docs/design/interruptions.md). */
+export function roleOf(view: StateView, service: Named): ServiceRole {
+  const declared = declaredRole(service.spec);
+  if (declared !== null) return declared;
+  if (hasFinished(view, service)) return "step";
+  return hasCallers(view, service) ? "server" : "worker";
+}
+
+/** The part of `roleOf` that needs no guess. Null unless the service is a job or has a schedule. */
+export function declaredRole(spec: ServiceSpec | undefined): "step" | "scheduled job" | null {
+  const { isJob, schedule } = readService(spec);
+  if (schedule !== null) return "scheduled job";
+  return isJob ? "step" : null;
+}
+
+export function runsContinuously(spec: ServiceSpec | undefined): boolean {
+  return declaredRole(spec) === null;
+}
+
+/** Whether the last task has exited with 0, and is not meant to start again. */
+function hasFinished(view: StateView, { id, spec }: Named): boolean {
+  const { isCompose, startsFirst } = readService(spec);
+  // With start-first, an earlier task may still serve.
+  if (lifetimeOf(spec) !== "once" || (startsFirst && !isCompose)) return false;
+  const [last] = view.tasksOfService(id).toSorted((a, b) => b.createdAtMs - a.createdAtMs);
+  return last?.status.state === "complete" && !isUnexpectedExit(view, last);
+}
+
+function hasCallers(view: StateView, service: Named): boolean {
+  const { ports, usesIngress, traefikRoutes } = readService(service.spec);
+  return (
+    usesIngress ||
+    ports.length + traefikRoutes.length > 0 ||
+    servicesAfter(view, service).length > 0 ||
+    databaseDirectories(service.spec).length > 0
+  );
+}
+
+/** A database that somebody stops exits with 0 too. Unlike a long step, it has taken clients. */
+export function isUnexpectedExit(view: StateView, task: Task): boolean {
+  const { state, listening } = task.status;
+  if (state !== "complete" || ranMs(task) < STEP_MS) return false;
+  const spec = specOfTask(view, task)?.spec;
+  const { isJob, isCompose, stateful, ports, hostRoutes } = readService(spec);
+  const hadClients =
+    stateful || (isCompose && listening !== undefined) || ports.length + hostRoutes.length > 0;
+  return (hadClients || ranMs(task) >= LONGEST_STEP_MS) && !isJob && lifetimeOf(spec) === "once";
+}
+
+/** Whether the service looks like a migration, but is not a job, so that no release waits for its end. */
+export function mayBeUndeclaredStep(spec: ServiceSpec): boolean {
+  const { restart, ports, hostRoutes } = readService(spec);
+  return (
+    runsContinuously(spec) && restart.condition === "none" && ports.length + hostRoutes.length === 0
+  );
+}
