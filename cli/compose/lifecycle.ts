@@ -187,8 +187,8 @@ export async function start(
   );
 }
 
-function startsAll({ all, chosen, isNamed }: Deployed): boolean {
-  return !isNamed && all.filter(isStopped).every(spec => chosen.includes(spec));
+function startsAll({ all, chosen }: Deployed): boolean {
+  return all.filter(isStopped).every(spec => chosen.includes(spec));
 }
 
 function refuseEmpty(stack: string, specs: readonly NamedSpec[]): void {
@@ -314,6 +314,8 @@ export async function scale(
   };
   // A refusal comes before the first change.
   chosen.forEach(edit);
+  if (chosen.some(spec => isStopped(spec) && readService(edit(spec)).replicas > 0))
+    await settleRestore(context, stack, false);
   const before = await reportsBefore(context, { stack });
   await changeInOrder(context, stack, chosen, { verb: "Scaling", edit });
   await warnOfUnsentFiles(context, project, deployed, "files and variables");

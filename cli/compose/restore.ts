@@ -161,10 +161,15 @@ export async function settleRestore(
       `the data of ${name} is being restored, so no service can start yet: ${running.text}`,
     );
   if (!restores.some(({ phase }) => phase === "torn")) return;
-  context.warn(
-    `warning: a restore of ${name} has failed half-way, so its volumes may not fit each other`,
-  );
-  if (isWhole) await consent(context, name, { mixedData: true });
+  const doubt = `a restore of ${name} has failed half-way, so its volumes may not fit each other`;
+  if (!isWhole) {
+    throw new CliError(
+      `${doubt}. To finish it, see swarmd status. To accept the data as it is, start the services of all ` +
+        `files and profiles: ${composeCommand(name, "start")}`,
+    );
+  }
+  context.warn(`warning: ${doubt}`);
+  await consent(context, name, { mixedData: true });
 }
 
 /** A rollback that is repeated continues the first one, and does not undo it. */

@@ -15,10 +15,10 @@ import {
 import { type Change, isStale } from "../model/state/change.ts";
 import { currentNumber } from "../model/state/releases.ts";
 import { backupOf, bucketOf, isCopyInUse } from "../model/volumes/backups.ts";
+import { whyHeld } from "../model/volumes/holds.ts";
 import { hostOf } from "../model/volumes/standbys.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 import { resticRepository } from "../recovery/repositories.ts";
-import { whyBehindBackup } from "../volumes/core/older-disk.ts";
 import { checkDisk } from "../volumes/disk-stamps.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
 import type { MoverDeps } from "../volumes/open-move.ts";
@@ -163,13 +163,20 @@ export class BackupRun {
     const [first] = this.#rows;
     if (bucket.isPaused) throw failure("backups are paused");
     if (obstacle !== "") throw failure(obstacle);
+    const checkHolds = (): void => {
+      const held = whyHeld(store.view, names, "backup");
+      if (held !== "") throw failure(held);
+    };
     await this.#checkDisk(signal);
+    checkHolds();
     const expected = this.#rows.map(row => ({ name: row.id, isRecorded: row.last !== null }));
     await catalog.prepare(bucket, expected, signal);
     const record = async (order: number): Promise<void> => {
       // An overdue backup begins before a new leader knows this.
       if (bucketOf(this.#deps.store.view)?.replacedAtMs)
         throw failure("another cluster has replaced this one");
+      // A standby may have shown during the upload that the data is outdated.
+      checkHolds();
       await this.#write(() => ({ order }), signal);
     };
     if (first?.id === CLUSTER_BACKUP) {
@@ -215,7 +222,7 @@ export class BackupRun {
   /** A backup is due at once when a host returns, so it may come before the regular check. */
   async #checkDisk(signal: AbortSignal): Promise<void> {
     const { view } = this.#deps.store;
-    const { nodeId, names } = this.#item;
+    const { nodeId } = this.#item;
     if (nodeOf(view, nodeId)?.diskStampMs === undefined) return;
     await checkDisk(
       this.#deps,
@@ -223,8 +230,6 @@ export class BackupRun {
       question => this.#jobs.ask(nodeId, question, signal),
       signal,
     );
-    const obstacle = names.map(name => whyBehindBackup(view, name)).find(why => why !== "");
-    if (obstacle !== undefined) throw failure(obstacle);
   }
 
   /** A new copy replaces the held one. So that is uploaded first, if a release needs it. */

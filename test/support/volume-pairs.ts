@@ -14,10 +14,10 @@ import { BUCKET_ID } from "../../src/model/state/bucket-rows.ts";
 import type { Commit } from "../../src/model/state/change.ts";
 import type { SlotVolume, VolumeMove } from "../../src/model/state/volume-rows.ts";
 import { OWN_FEATURES } from "../../src/model/validation/state-features.ts";
+import { whyHeld } from "../../src/model/volumes/holds.ts";
 import { homesOf } from "../../src/model/volumes/homes.ts";
 import { isUnderWay } from "../../src/model/volumes/moves.ts";
 import { slotVolumeId } from "../../src/model/volumes/slot-volumes.ts";
-import { doubtAbout } from "../../src/model/volumes/trust.ts";
 import { movePlanner } from "../../src/orchestrator/core/move-planner.ts";
 import { runMoves } from "../../src/volumes/mover.ts";
 import { create, never, refused } from "./control-calls.ts";
@@ -274,7 +274,8 @@ class Scene {
 
   #onRemoval(nodeId: string): void {
     this.removed.set(nodeId, [...(this.removed.get(nodeId) ?? []), this.#read(nodeId)]);
-    if (doubtAbout(this.#rig.store.view, name)) this.faults.push("a copy in doubt is removed");
+    if (whyHeld(this.#rig.store.view, [name], "removal"))
+      this.faults.push("a copy in doubt is removed");
   }
 
   #onCommit({ events }: Commit): void {
@@ -286,7 +287,7 @@ class Scene {
         kind === "import" &&
         toId === "w2" &&
         phase === "stopping" &&
-        doubtAbout(store.view, name)
+        whyHeld(store.view, [name], "removal")
       )
         this.faults.push("an import replaces a copy that may be the newest");
       if (phase === "done") this.#checkDone(event.after);

@@ -6,12 +6,11 @@ import { type Backup, CLUSTER_BACKUP } from "../../model/state/bucket-rows.ts";
 import { hostnameOf } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { backupOf, isCopyInUse } from "../../model/volumes/backups.ts";
+import { whyHeld } from "../../model/volumes/holds.ts";
 import { homesOf, hostOfVolume } from "../../model/volumes/homes.ts";
 import { isUnderWay, isWaiting, moveOf } from "../../model/volumes/moves.ts";
-import { doubtAbout } from "../../model/volumes/trust.ts";
 import { groupOf } from "../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
-import { whyBehindBackup } from "../../volumes/core/older-disk.ts";
 
 /** What the leader does next with the bucket. */
 
@@ -45,9 +44,8 @@ export function backupSource(view: StateView, name: string): Pick<WorkItem, "nod
   if (node === undefined || isGone(node)) {
     return { nodeId: "", obstacle: `node ${hostOfVolume(view, home)} is down or was removed` };
   }
-  // A stale copy must not become the newest backup.
-  const doubt = doubtAbout(view, name) || whyBehindBackup(view, name);
-  if (doubt !== "") return { nodeId: "", obstacle: doubt };
+  const held = whyHeld(view, [name], "backup");
+  if (held !== "") return { nodeId: "", obstacle: held };
   const obstacle = runsOlder(`node ${hostnameOf(node)}`);
   return node.description?.backsUp ? { nodeId: node.id, obstacle: "" } : { nodeId: "", obstacle };
 }
@@ -61,14 +59,10 @@ export function hasMovedDuringRun(view: StateView, { id, run }: Backup): boolean
   return homesOf(view, id).some(({ nodeId }) => nodeId !== run.nodeId);
 }
 
-/** Whether no move is working on the volume, and none has left it half-way. */
+/** Whether no move is working on the volume. */
 export function isAtRest(view: StateView, name: string): boolean {
   const move = moveOf(view, name);
-  const isTorn = view
-    .table("moves")
-    .unordered()
-    .some(one => one.isTorn && one.names.includes(name));
-  return !isTorn && !isCopyInUse(view, name) && (move === undefined || isWaiting(move));
+  return !isCopyInUse(view, name) && (move === undefined || isWaiting(move));
 }
 
 /** A state from the middle of a project's restore would bring that project back stopped. */

@@ -6,7 +6,8 @@ import type { Change } from "../../model/state/change.ts";
 import { MAX_CHANGES_PER_TRANSACTION } from "../../model/state/change.ts";
 import type { Service } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { whyRestoring, whyTorn } from "../../model/volumes/project-restores.ts";
+import { holdOnProject, holdText } from "../../model/volumes/holds.ts";
+import { whyRestoring } from "../../model/volumes/project-restores.ts";
 import { isKept, mountedNames } from "../../model/volumes/users.ts";
 import type { OperationContext } from "../context.ts";
 import { checkConflicts, locksOf } from "../core/conflicts/conflicts.ts";
@@ -90,8 +91,8 @@ export function checkNotRestoring(view: StateView, stack: string): void {
 /** For changes that start services. */
 export function checkDataIsWhole(view: StateView, stack: string): void {
   checkNotRestoring(view, stack);
-  const torn = whyTorn(view, stack);
-  if (torn !== "") refusePlainly(torn);
+  const hold = holdOnProject(view, stack, "start");
+  if (hold !== undefined) refusePlainly(holdText(hold));
 }
 
 /** Runs while nothing else writes the stack, or what its services could conflict with. */

@@ -19,8 +19,8 @@ import { unscoped } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { composeCommand, undoCommand } from "../../model/text/compose-commands.ts";
 import { backupOf, bucketOf } from "../../model/volumes/backups.ts";
+import { holdOnProject, holdText } from "../../model/volumes/holds.ts";
 import { homesOf } from "../../model/volumes/homes.ts";
-import { whyTorn } from "../../model/volumes/project-restores.ts";
 import { standbysOf } from "../../model/volumes/standbys.ts";
 import { usersOf } from "../../model/volumes/users.ts";
 import { againIfStale, type OperationContext } from "../context.ts";
@@ -74,8 +74,8 @@ export async function requestProjectBackup(
   const names = theVolumes(ctx.view, name);
   if (theBucket(ctx.view).isPaused)
     refusePlainly("this cluster writes nothing to the bucket before swarmd bucket resume");
-  const torn = whyTorn(ctx.view, name);
-  if (torn !== "") refusePlainly(torn);
+  const hold = holdOnProject(ctx.view, name, "backup");
+  if (hold !== undefined) refusePlainly(holdText(hold));
   if (prepare) return prepareBackup(ctx, names);
   const isPrepared = (volume: string): boolean => {
     const { isUnclaimed = false, isProjectRequested, run, copy } = backupOf(ctx.view, volume) ?? {};

@@ -69,27 +69,15 @@ const WAIT_REASONS = {
     meaning: "The volume was moved, restored elsewhere or removed, and has no home now.",
     remedy: "Go back to the old copy (`swarmd volume use`), or remove it: `swarmd volume rm`.",
   },
-  doubt: {
-    text: "waits for its newest data: {doubt}",
-    meaning:
-      "The cluster's state or a host's disk was restored, and another node may have newer data.",
-    remedy: "Let all nodes connect, or choose a copy: `swarmd volume use`.",
-  },
-  replaced: {
-    text: "waits because another cluster has replaced this one",
-    meaning:
-      "The cluster was recovered on other hosts while these were off, so their data is outdated.",
-    remedy: "Follow the advice of `swarmd status`.",
+  hold: {
+    text: "waits, because its data is on hold: {reason}",
+    meaning: "A volume may have outdated or partly restored data.",
+    remedy: "Choose the data with one of the commands in the message, or let all nodes connect.",
   },
   restore: {
     text: "waits for swarmd volume restore {volume}, because no node has that volume",
     meaning: "The volume is lost, and the bucket has a backup of it.",
     remedy: "Restore it, or start with an empty volume: `swarmd service release`.",
-  },
-  torn: {
-    text: "waits because a restore of its project has failed half-way",
-    meaning: "The project's volumes may not fit each other.",
-    remedy: "Follow the advice of `swarmd status`.",
   },
   move: {
     text: "waits until node {node} has {volumes}",

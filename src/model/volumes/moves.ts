@@ -117,9 +117,7 @@ export function restoreBefore(
   return view
     .table("moves")
     .unordered()
-    .find(
-      move => (isHolding(move) || move.isTorn) && move.project?.stack === stackOf(spec?.Labels),
-    );
+    .find(move => isHolding(move) && move.project?.stack === stackOf(spec?.Labels));
 }
 
 /** Whether this is a job that a restore only delays. It ends scheduled runs and those of `compose run`. */
@@ -140,11 +138,7 @@ export function isSlowWorker(view: StateView, task: Task): boolean {
 
 /** Whether `holdOn` may give another answer after this change of a move. */
 export function changesHold(before: VolumeMove | null, after: VolumeMove | null): boolean {
-  return (
-    before?.phase !== after?.phase ||
-    before?.isTorn !== after?.isTorn ||
-    holdsWorkers(before) !== holdsWorkers(after)
-  );
+  return before?.phase !== after?.phase || holdsWorkers(before) !== holdsWorkers(after);
 }
 
 /** What rsync needs to compare changed files (docs/design/volumes.md has a measured pause). */

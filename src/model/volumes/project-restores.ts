@@ -2,7 +2,7 @@ import { groupBy } from "../../base/group-by.ts";
 import { type Change, patchOf } from "../state/change.ts";
 import type { StateView } from "../state/view.ts";
 import type { MovePhase, ProjectRestore, RestorePhase, VolumeMove } from "../state/volume-rows.ts";
-import { composeCommand, undoCommand } from "../text/compose-commands.ts";
+import { undoCommand } from "../text/compose-commands.ts";
 import { isUnderWay } from "./moves.ts";
 
 /** The restore of a project has a move for each node. They end together (docs/design/undo.md). */
@@ -78,16 +78,6 @@ export function tornRestoreOf(view: StateView, stack: string): ProjectRestore | 
 /** The command that repeats a restore with the same data. */
 export function commandToRepeat({ stack, returnsTo, atMs }: ProjectRestore): string {
   return undoCommand(stack, returnsTo, atMs);
-}
-
-/** The refusal of what would run code on half replaced volumes, or back them up. Else empty. */
-export function whyTorn(view: StateView, stack: string): string {
-  const torn = tornRestoreOf(view, stack);
-  if (torn === undefined) return "";
-  return (
-    `a restore of ${stack} has failed half-way, so its volumes may not fit each other.` +
-    `\nTo finish it: ${commandToRepeat(torn)}\nTo accept the data as it is: ${composeCommand(stack, "start")}`
-  );
 }
 
 /** From the first order to install on, the volumes may not fit each other until all have their data. */

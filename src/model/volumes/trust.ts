@@ -1,23 +1,14 @@
 import type { StateView } from "../state/view.ts";
 import type { SlotVolume, VolumeFields } from "../state/volume-rows.ts";
-import { homesOf, hostOfVolume } from "./homes.ts";
+import { hostOfVolume } from "./homes.ts";
 import { readVolume } from "./read-volume.ts";
 
 /** A restored state may name a home that was left since (docs/design/volumes.md). */
 
-/** Whether this is a home that may not have the newest data. No task starts on it. */
+/** Whether this is a home that may not have the newest data. */
 export function isInDoubt(volume: VolumeFields): boolean {
   const { trust } = readVolume(volume);
   return trust === "unverified" || trust === "outdated";
-}
-
-/**
- * Why the home of the volume may not have its newest data, with the remedy. Empty if there is no doubt.
- * Until then the volume is neither backed up nor moved, and its other copies are not removed.
- */
-export function doubtAbout(view: StateView, name: string): string {
-  const home = homesOf(view, name).find(isInDoubt);
-  return home === undefined ? "" : doubtText(view, home);
 }
 
 /** The host with a newer copy than this home. Empty if none is known. */
@@ -33,27 +24,32 @@ export function isOldEntry(view: StateView, home: SlotVolume): boolean {
   return isDown && hostOfNewer(view, home) === hostOfVolume(view, home);
 }
 
-export function doubtText(view: StateView, home: SlotVolume): string {
+/** Why a home is in doubt, and what a user can do about it. */
+export function restoredHomeAdvice(
+  view: StateView,
+  home: SlotVolume,
+): { readonly reason: string; readonly remedy: string } {
   const { name } = home;
   const [host, newer] = [hostOfVolume(view, home), hostOfNewer(view, home)];
   const use = (on: string): string => `swarmd volume use ${on}/${name}`;
   if (isOldEntry(view, home)) {
-    return (
-      `another node named ${host} has a copy of volume ${name}. If the host has joined again, ` +
-      `remove its old entry: swarmd node rm ${home.nodeId}`
-    );
+    return {
+      reason: `another node named ${host} has a copy of volume ${name}`,
+      remedy: `if the host has joined again, remove its old entry with swarmd node rm ${home.nodeId}`,
+    };
   }
   if (newer !== "") {
-    return (
-      `node ${newer} has a copy of volume ${name} that may be newer than that of node ${host}: ` +
-      `choose with ${use(newer)}, or ${use(host)}`
-    );
+    return {
+      reason: `node ${newer} has a copy of volume ${name} that may be newer than that of node ${host}`,
+      remedy: `choose with ${use(newer)}, or ${use(host)}`,
+    };
   }
   if (readVolume(home).trust === "unverified") {
-    return `not all nodes have said whether they have a newer copy of volume ${name} than node ${host}`;
+    const reason = `not all nodes have said whether they have a newer copy of volume ${name} than node ${host}`;
+    return { reason, remedy: "" };
   }
-  return (
-    `node ${host} has an old copy of volume ${name}: ` +
-    `connect the host with the newer one, or go back to the old one with ${use(host)}`
-  );
+  return {
+    reason: `node ${host} has an old copy of volume ${name}`,
+    remedy: `connect the host with the newer one, or go back to the old one with ${use(host)}`,
+  };
 }

@@ -7,9 +7,8 @@ import type { Service, Task } from "../../model/state/rows.ts";
 import { isTerminal, isWanted, wasInterrupted, withReason } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";
+import { holdOnTask } from "../../model/volumes/holds.ts";
 import { holdOn } from "../../model/volumes/moves.ts";
-import { olderVolumeOf } from "../../model/volumes/older-home.ts";
-import { hasReplacedData } from "../../model/volumes/replaced-cluster.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 import { answersToAwait } from "./awaited-answers.ts";
 import { portsToAwait } from "./awaited-ports.ts";
@@ -251,8 +250,9 @@ function heirsOf(draft: ServiceDraft, task: Task, slot: Slot): readonly Task[] {
 function followsData(draft: ServiceDraft, task: Task): boolean {
   // A companion ends with its main task.
   if (draft.kind !== "main" && occupiesNode(task)) {
-    if (holdOn(draft.view, task) || olderVolumeOf(draft.view, task, task.nodeId)) return true;
-    if (hasReplacedData(draft.view, task)) return true;
+    if (holdOn(draft.view, task)) return true;
+    const isWaitingJob = readService(draft.service.spec).isJob && !mayHaveStarted(task);
+    if (holdOnTask(draft.view, task, isWaitingJob ? "start" : "run", task.nodeId)) return true;
   }
   if (!draft.isStateful) return false;
   const home = homeOf(draft, task.slot);

@@ -13,8 +13,8 @@ import {
 import type { Node, Service, Task } from "../../model/state/rows.ts";
 import { isTerminal, type TaskState } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { togglesHold } from "../../model/volumes/holds.ts";
 import { changesHold, restoreBefore } from "../../model/volumes/moves.ts";
-import { awaitsChoice } from "../../model/volumes/older-home.ts";
 import { mountedNames, servicesOfVolumes } from "../../model/volumes/users.ts";
 import { holdBackUnproven } from "./canary.ts";
 import { planClientWaits } from "./client-waits.ts";
@@ -109,9 +109,7 @@ function keysOf(event: RowEvent, view: StateView): Iterable<string> {
       [event.before, event.after].flatMap(row => row?.name ?? []),
     );
   }
-  if (event.table === "standbys" && awaitsChoice(event.after) && !awaitsChoice(event.before))
-    return servicesOfVolumes(view, event.after?.names ?? []);
-  if (event.table === "bucket" && event.after?.replacedAtMs)
+  if (togglesHold(event))
     return view
       .table("services")
       .unordered()

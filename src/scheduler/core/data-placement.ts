@@ -7,20 +7,18 @@ import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";
 import { awaitsRestore, isAwaited } from "../../model/volumes/backups.ts";
+import { holdOnTask } from "../../model/volumes/holds.ts";
 import { isHome, recordOn } from "../../model/volumes/homes.ts";
 import { holdOn, MOVED_AT_ONCE_MAX } from "../../model/volumes/moves.ts";
-import { olderVolumeOf } from "../../model/volumes/older-home.ts";
 import { readVolume } from "../../model/volumes/read-volume.ts";
-import { hasReplacedData } from "../../model/volumes/replaced-cluster.ts";
 import { standbyGroups } from "../../model/volumes/standbys.ts";
-import { doubtText, isInDoubt } from "../../model/volumes/trust.ts";
 import type { VolumeGroup } from "../../model/volumes/users.ts";
 import type { ClusterTracker } from "./cluster-info.ts";
 import { type DataNeed, DataNeeds } from "./data-need.ts";
 import { type Explanation, explain, nodeUnsuitable, noSuitableNode } from "./explain.ts";
 import { lackedRoom } from "./failures.ts";
 import { isInterrupted, refusedBy } from "./filters.ts";
-import { homeWait, moveWait, oldCopyWait, splitWait, volumeNoteOn } from "./home-wait.ts";
+import { holdWait, homeWait, moveWait, oldCopyWait, splitWait, volumeNoteOn } from "./home-wait.ts";
 import { type NodeInfo, occupiesNode, serviceTasks } from "./node-info.ts";
 import { demandOfGroup } from "./pair-demand.ts";
 import { filtersOf, type TaskGroup } from "./survey.ts";
@@ -63,10 +61,10 @@ export class DataPlacement {
   /** The caller assigns the task if the decision has a node. */
   decide(group: TaskGroup, task: Task, spec: NamedSpec): DataDecision {
     const { view } = this.#deps;
-    if (hasReplacedData(view, task)) return { wait: waitReason("replaced", {}) };
     const move = holdOn(view, task);
-    if (move !== undefined)
-      return { wait: moveWait(view, move), obstacle: move.phase === "failed" ? "other" : "move" };
+    if (move !== undefined) return { wait: moveWait(view, move), obstacle: "move" };
+    const hold = holdOnTask(view, task, "start", "");
+    if (hold !== undefined) return { wait: holdWait(hold) };
     const need = this.#needs.of(task, spec);
     const lost = need.kept.find(name => awaitsRestore(view, name));
     if (lost !== undefined) return { wait: waitReason("restore", { volume: lost }) };
@@ -78,15 +76,8 @@ export class DataPlacement {
     const nodeId = place.node.id;
     const old = need.kept.map(name => recordOn(view, nodeId, name)).find(one => one?.isSuperseded);
     if (old !== undefined) return { wait: oldCopyWait(view, old) };
-    const doubted = [...need.kept, ...need.plain]
-      .flatMap(name => recordOn(view, nodeId, name) ?? [])
-      .find(isInDoubt);
-    if (doubted) return { wait: waitReason("doubt", { doubt: doubtText(view, doubted) }) };
-    const older = olderVolumeOf(view, task, nodeId);
-    if (older !== undefined) {
-      const doubt = `the standby of volume ${older} has newer data than its home: see swarmd status`;
-      return { wait: waitReason("doubt", { doubt }) };
-    }
+    const holdHere = holdOnTask(view, task, "start", nodeId);
+    if (holdHere !== undefined) return { wait: holdWait(holdHere) };
     const isThere = (name: string): boolean => {
       const volume = recordOn(view, nodeId, name);
       return volume !== undefined && isHome(volume);

@@ -3,6 +3,7 @@ import { hostnameOf, type Node, type Task } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { SlotVolume, VolumeMove } from "../../model/state/volume-rows.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";
+import { type Hold, holdText } from "../../model/volumes/holds.ts";
 import { homesOf, hostOfVolume, isHome, recordOn } from "../../model/volumes/homes.ts";
 import type { DataNeed } from "./data-need.ts";
 
@@ -57,10 +58,13 @@ function stateOf({ status, spec, description }: Node): string {
   return spec.Availability === "drain" ? "drained" : "paused";
 }
 
-export function moveWait(view: StateView, { names, toId, phase }: VolumeMove): string {
-  if (phase === "failed") return waitReason("torn", {});
+export function moveWait(view: StateView, { names, toId }: VolumeMove): string {
   const node = hostOf(view, { nodeId: toId, volumes: names });
   return waitReason("move", { volumes: volumesText(names), node });
+}
+
+export function holdWait(hold: Hold): string {
+  return waitReason("hold", { reason: holdText(hold) });
 }
 
 export function splitWait(view: StateView, homes: DataNeed["homes"]): string {

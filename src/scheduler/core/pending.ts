@@ -6,8 +6,8 @@ import type { RowEvent } from "../../model/state/change.ts";
 import type { Node, Service, Task } from "../../model/state/rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { togglesHold } from "../../model/volumes/holds.ts";
 import { changesHold } from "../../model/volumes/moves.ts";
-import { awaitsChoice } from "../../model/volumes/older-home.ts";
 import { mayHaveLocalVolumes } from "../../model/volumes/slot-volumes.ts";
 import { occupiesNode } from "./node-info.ts";
 import { awaitsScheduler, ServiceQueue } from "./service-queue.ts";
@@ -81,13 +81,9 @@ export class PendingServices {
     if (event.table === "services") {
       return concernsOthers(event.before, event.after) && this.#markAll();
     }
-    if (event.table === "volumes") return this.#markAll();
-    if (event.table === "standbys") {
-      const isDisarmed = event.before?.isArmed === true && !event.after?.isArmed;
-      const isChosen = awaitsChoice(event.before) && !awaitsChoice(event.after);
-      return (isDisarmed || isChosen) && this.#markAll();
-    }
-    if (event.table === "bucket") return Boolean(event.before?.replacedAtMs) && this.#markAll();
+    if (event.table === "volumes" || togglesHold(event)) return this.#markAll();
+    if (event.table === "standbys")
+      return event.before?.isArmed === true && !event.after?.isArmed && this.#markAll();
     if (event.table === "backups")
       return event.before?.isAwaited === true && !event.after?.isAwaited && this.#markAll();
     if (event.table === "moves") return changesHold(event.before, event.after) && this.#markAll();

@@ -15,6 +15,7 @@ import type {
 import { EMPTY_PLAN, earliest } from "../../model/state/planner.ts";
 import type { Task, TaskStatus } from "../../model/state/rows.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
+import { holdOnTask } from "../../model/volumes/holds.ts";
 import { restoreBefore } from "../../model/volumes/moves.ts";
 import { Affinity, neededFirst } from "./affinity.ts";
 import { ClusterTracker } from "./cluster-info.ts";
@@ -304,6 +305,7 @@ class Pass {
     if (
       first.stateful === true ||
       dependsOnData(this.#view, spec) ||
+      holdOnTask(this.#view, first, "start", "") ||
       restoreBefore(this.#view, spec)
     ) {
       this.#planByData(group, spec, [...bound, ...free]);

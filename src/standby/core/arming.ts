@@ -6,6 +6,7 @@ import { type Change, patchOf } from "../../model/state/change.ts";
 import type { Standby, StandbyCopy } from "../../model/state/standby-rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { MoveFields } from "../../model/state/volume-rows.ts";
+import { holdsOfKind } from "../../model/volumes/holds.ts";
 import { tasksMounting } from "../../model/volumes/homes.ts";
 import { isHolding, moveOf } from "../../model/volumes/moves.ts";
 import {
@@ -15,7 +16,6 @@ import {
   STARTING,
   standbysOf,
 } from "../../model/volumes/standbys.ts";
-import { doubtAbout } from "../../model/volumes/trust.ts";
 import { usersOf } from "../../model/volumes/users.ts";
 import { elapsedMs } from "../../orchestrator/core/elapsed.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
@@ -124,7 +124,7 @@ export function isInQuestion(view: StateView, { names, homeId }: Standby): boole
   return names.some(name => {
     const move = moveOf(view, name);
     const isLeaving = move && move.kind !== "move" && isHolding(move) && move.toId !== homeId;
-    return isLeaving || doubtAbout(view, name) !== "";
+    return isLeaving || holdsOfKind(view, name, "restored-state").length > 0;
   });
 }
 

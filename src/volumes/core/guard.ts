@@ -5,6 +5,7 @@ import { type Change, patchOf } from "../../model/state/change.ts";
 import type { Standby } from "../../model/state/standby-rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { whyHeld } from "../../model/volumes/holds.ts";
 import {
   homesOf,
   hostOfVolume,
@@ -16,7 +17,6 @@ import {
 import { whyIrreplaceable } from "../../model/volumes/lost-writes.ts";
 import { whyMoving } from "../../model/volumes/moves.ts";
 import { fenceStandbys, hostOf, indexOfRound, sentIndexOf } from "../../model/volumes/standbys.ts";
-import { doubtAbout, isInDoubt } from "../../model/volumes/trust.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 import { isInUse } from "./listing.ts";
 
@@ -131,12 +131,14 @@ function isBeingMoved(view: StateView, { name, moveId }: Request): string {
   return moveId === undefined ? whyMoving(view, [name]) : "";
 }
 
-/** Tasks without a label may have started on other nodes during the copy. */
+/** During the copy, a hold may have begun, or tasks without a label may have started on other nodes. */
 function hasLostItsSource(view: StateView, request: Request): string {
   if (request.action !== "overwrite") return "";
   const { name, fromId } = request;
-  const isThere = homesOf(view, name).some(home => home.nodeId === fromId && !isInDoubt(home));
-  return isThere ? "" : `another copy of volume ${name} was used meanwhile`;
+  const isThere = homesOf(view, name).some(home => home.nodeId === fromId);
+  return isThere
+    ? whyHeld(view, [name], "move")
+    : `another copy of volume ${name} was used meanwhile`;
 }
 
 function hasDataOfItsOwn(view: StateView, request: Request): string {
@@ -156,11 +158,11 @@ function isUsedByContainer(_: StateView, { name, found }: Request): string {
   return container === undefined ? "" : `container ${container} uses volume ${name}: stop it first`;
 }
 
-/** After a restore of the state, a copy that is listed as left may have the newest data. */
+/** While the volume is on hold, a copy that is listed as left may have the newest data. */
 function mayBeTheNewest(view: StateView, request: Request): string {
   const { nodeId, name, found } = request;
   const record = recordOn(view, nodeId, name);
-  const doubt = record !== undefined && isHome(record) ? "" : doubtAbout(view, name);
+  const doubt = record !== undefined && isHome(record) ? "" : whyHeld(view, [name], "removal");
   if (doubt === "" || request.action !== "replace") return doubt;
   if (request.force || found === undefined || found.isEmpty) return "";
   return `${doubt}. To set that copy aside, add --force`;

@@ -7,10 +7,10 @@ import { formatBytes } from "../../model/service/resources.ts";
 import { callsFor, conditionLabels } from "../../model/state/conditions.ts";
 import { hostnameOf, type Node } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { whyHeld } from "../../model/volumes/holds.ts";
 import { homesOf } from "../../model/volumes/homes.ts";
 import { isUnderWay, MOVED_AT_ONCE_MAX, whyMoving } from "../../model/volumes/moves.ts";
 import { standbyOn } from "../../model/volumes/standbys.ts";
-import { doubtAbout } from "../../model/volumes/trust.ts";
 import {
   groupOf,
   isKept,
@@ -25,7 +25,6 @@ import { nodeUnsuitable } from "../../scheduler/core/explain.ts";
 import { demandOfGroup } from "../../scheduler/core/pair-demand.ts";
 import { Survey } from "../../scheduler/core/survey.ts";
 import { mayDestroy } from "./guard.ts";
-import { whyBehindBackup } from "./older-disk.ts";
 
 /** Whether volumes can move, and where to. All of this is decided before anything stops. */
 
@@ -59,9 +58,9 @@ export function obstacleAtSource(
       `set the service label ${DATA_LABEL}=keep first`
     );
   }
+  const held = whyHeld(view, group.names, "move");
+  if (held !== "") return held;
   for (const name of group.names) {
-    const doubt = doubtAbout(view, name) || whyBehindBackup(view, name);
-    if (doubt !== "") return doubt;
     const volume = report.volumes.find(one => one.name === name);
     if (volume === undefined) return `the node does not have volume ${name} any more`;
     if (volume.obstacle !== "") return `swarmd cannot copy volume ${name}: ${volume.obstacle}`;

@@ -2,7 +2,6 @@ import { type Change, patchOf } from "../../model/state/change.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { SlotVolume } from "../../model/state/volume-rows.ts";
 import { backupOf, newGeneration } from "../../model/volumes/backups.ts";
-import { homesOf, hostOfVolume } from "../../model/volumes/homes.ts";
 import { readVolume } from "../../model/volumes/read-volume.ts";
 
 /** What follows when the disk of a node has gone back in time (docs/design/volumes.md). */
@@ -36,11 +35,4 @@ export function wentBackChanges(
         ...newGeneration(view, hasNewerBackup ? [home.name] : [], nowMs),
       ];
     });
-}
-
-/** Why the volume is neither backed up nor moved: that would choose its older data. Empty if it may be. */
-export function whyBehindBackup(view: StateView, name: string): string {
-  const home = homesOf(view, name).find(({ wentBack }) => wentBack?.hasNewerBackup);
-  if (home === undefined) return "";
-  return `the disk of node ${hostOfVolume(view, home)} is older than the last backup: see swarmd status`;
 }

@@ -44,10 +44,8 @@ t.test(
   "a cluster that was replaced while it was off stops the tasks of its kept volumes",
   async t => {
     const sim = await returned(HOUR);
-    t.same(
-      [sim.where("db"), sim.where("web")],
-      ["waits because another cluster has replaced this one", "n2"],
-    );
+    t.match(sim.where("db"), /^waits.*another cluster has replaced this one/);
+    t.equal(sim.where("web"), "n2");
     sim.store.put({ op: "delete", table: "bucket", id: BUCKET_ID });
     t.equal(sim.where("db"), "n1");
   },

@@ -1,6 +1,6 @@
 import t from "tap";
 import { MS_PER_DAY } from "../../../src/base/units.ts";
-import { isAtRest } from "../../../src/bucket/core/agenda.ts";
+import { backupSource, isAtRest } from "../../../src/bucket/core/agenda.ts";
 import { newBackup } from "../../../src/bucket/core/bucket-view.ts";
 import { pinnedBackups } from "../../../src/bucket/core/projects.ts";
 import { restoreProblems } from "../../../src/control/core/problems/releases.ts";
@@ -10,7 +10,7 @@ import { restoresOf } from "../../../src/control/core/releases/restore-progress.
 import { updateServiceChanges } from "../../../src/control/core/services/service-rows.ts";
 import { projectVolumes } from "../../../src/control/stacks/backups.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
-import { stopped } from "../../../src/model/service/stopping.ts";
+import { started, stopped } from "../../../src/model/service/stopping.ts";
 import { BUCKET_ID } from "../../../src/model/state/bucket-rows.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import { currentNumber, releasesOf } from "../../../src/model/state/releases.ts";
@@ -257,7 +257,7 @@ t.test("after an order it waits for the host, and a user who gives up starts not
   );
   t.match(await refused(shop.up(version(2))), /failed half-way.*rollback --data 1/s);
   t.match(await refused(shop.rollBack()), /failed half-way/);
-  t.notOk(isAtRest(shop.store.view, "shop_db"), "such data gets no backup");
+  t.match(backupSource(shop.store.view, "shop_db").obstacle, /half-way/);
   await shop.undo({ to: 1 });
   t.same(shop.fill().install().pass(20).runs(), V1);
   t.match(shop.progress, { state: "done", isUndoable: false }, "what it has replaced was torn");
@@ -355,6 +355,17 @@ t.test("neither a global job nor a waiting compose run meets the restored data",
   t.ok(shop.started.includes("migrate:2"), "the next deployment runs the job");
 });
 
+t.test("no client starts a service on mixed data, unless it starts them all", async t => {
+  const shop = await Shop.deployed();
+  await shop.release(2);
+  await shop.undo();
+  for (const move of shop.fill().parts) shop.report(move, { phase: "failed", isTorn: true });
+  for (const name of ["db", "api"]) await shop.update(name, started);
+  t.same(shop.pass(10).runs(), []);
+  await shop.update("web", started);
+  t.same(shop.pass(20).runs(), V2);
+});
+
 t.test("a migration does not continue on mixed data without the user's consent", async t => {
   const shop = await Shop.deployed();
   await shop.release(2, shop.backUp(), 4, FAILING_MIGRATION);
@@ -363,10 +374,7 @@ t.test("a migration does not continue on mixed data without the user's consent",
   for (const move of shop.fill().parts) shop.report(move, { phase: "failed", isTorn: true });
   t.same(shop.pass(30).started, []);
   const tasks = shop.store.view.table("tasks").unordered();
-  t.match(
-    tasks.map(({ status }) => status.err).join(),
-    /restore of its project has failed half-way/,
-  );
+  t.match(tasks.map(({ status }) => status.err).join(), /restore of shop has failed half-way/);
   for (const move of shop.store.view.table("moves").unordered())
     shop.store.put(acceptTorn(move, "admin"));
   t.ok(shop.pass(5).started.includes("migrate:bad"));

@@ -48,7 +48,13 @@ t.test("an older disk keeps the newer backups until the user has chosen", async 
   await goBack();
   t.match(
     problems(),
-    exactly([{ level: "urgent", detail: /data.*files/, command: "swarmd volume restore data" }]),
+    exactly([
+      {
+        level: "urgent",
+        detail: /data.*files.*volume use n1.data.*volume restore data/,
+        command: "swarmd volume backup --list data",
+      },
+    ]),
   );
   t.match(backupSource(scene.store.view, "data").obstacle, "older than the last backup");
   scene.move(["data", "files"], "", "n1");

@@ -5,7 +5,7 @@ import { oldCopyProblems } from "../../../src/control/core/problems/volumes.ts";
 import { nodeRemoval } from "../../../src/control/ops/nodes/nodes.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import type { Change } from "../../../src/model/state/change.ts";
-import { doubtAbout } from "../../../src/model/volumes/trust.ts";
+import { whyHeld } from "../../../src/model/volumes/holds.ts";
 import { isReplaceable } from "../../../src/volumes/core/guard.ts";
 import { VolumeMarker } from "../../../src/volumes/marker.ts";
 import { DataCluster, type DataForm } from "../../support/data-cluster.ts";
@@ -15,7 +15,7 @@ import { elapse } from "../../support/virtual-run.ts";
 
 /** After the restore of an older state, no task starts on a copy that was left since. */
 
-const WAITS = "waits for its newest data: ";
+const WAITS = "waits, because its data is on hold: ";
 const ON_N2 =
   "node n2 has a copy of volume data that may be newer than that of node n1: " +
   "choose with swarmd volume use n2/data, or swarmd volume use n1/data";
@@ -120,12 +120,12 @@ for (const form of [{ data: "keep" }, { data: "stateful" }, {}] as const) {
     t.same(world.problems(), [
       "db waits, because it would start on an old copy of its data: swarmd volume use n2/data",
     ]);
-    t.equal(doubtAbout(world.sim.store.view, "data"), ON_N2);
+    t.equal(whyHeld(world.sim.store.view, ["data"], "removal"), ON_N2);
     t.same(world.marks(), old.marks(), "the evidence stays");
     await world.move("", "n2");
     t.equal(await world.where(), "n2");
     t.same(world.problems(), []);
-    t.equal(doubtAbout(world.sim.store.view, "data"), "");
+    t.equal(whyHeld(world.sim.store.view, ["data"], "removal"), "");
   });
 }
 
@@ -259,7 +259,10 @@ for (const data of ["keep", "stateful"] as const) {
     world.sim.joinAgain("n1", "again", { keepsEntry: true });
     await world.where();
     const { store, clock } = world.sim;
-    t.match(doubtAbout(store.view, "data"), /remove its old entry: swarmd node rm n1$/);
+    t.match(
+      whyHeld(store.view, ["data"], "removal"),
+      /remove its old entry with swarmd node rm n1$/,
+    );
     store.put(...nodeRemoval(store.view, "n1", clock.nowMs()));
     const note = data === "stateful" ? ": uses data of node n1; also found: node n2 has data" : "";
     t.equal(await world.where(), `again${note}`);
@@ -295,5 +298,5 @@ t.test("replicas that each have a copy do not wait for each other", async t => {
   old.sim.deploy("db", { replicas: 3 });
   await old.where();
   const world = old.restore(t, old.sim.saved(), { n3: "unknown" });
-  t.equal(doubtAbout(world.sim.store.view, "data"), "");
+  t.equal(whyHeld(world.sim.store.view, ["data"], "removal"), "");
 });

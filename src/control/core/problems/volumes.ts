@@ -6,22 +6,36 @@ import { hasMounts } from "../../../model/service/local-volumes.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
+import type { SlotVolume } from "../../../model/state/volume-rows.ts";
 import { duration } from "../../../model/text/durations.ts";
-import { hostOfVolume, isHome, tasksMounting } from "../../../model/volumes/homes.ts";
+import { type Hold, type HoldKind, holdsOfKind, holdText } from "../../../model/volumes/holds.ts";
+import { hostOfVolume, recordOn, tasksMounting } from "../../../model/volumes/homes.ts";
 import { claimedVolumes, otherClaimant } from "../../../model/volumes/owners.ts";
-import { readVolume } from "../../../model/volumes/read-volume.ts";
 import { standbysOf } from "../../../model/volumes/standbys.ts";
-import { doubtText, hostOfNewer, isOldEntry } from "../../../model/volumes/trust.ts";
+import { hostOfNewer, isOldEntry } from "../../../model/volumes/trust.ts";
 import { isKept, namesOfSlot, usersOf } from "../../../model/volumes/users.ts";
 import { isUp } from "../../../orchestrator/core/nodes.ts";
 import { databaseServices, secondServers } from "../conflicts/second-servers.ts";
 import { visibleServices } from "../lookup.ts";
 
+function homesOnHold(
+  view: StateView,
+  kind: HoldKind,
+): readonly { readonly home: SlotVolume; readonly hold: Hold }[] {
+  const names = new Set([...view.table("volumes").all()].map(({ name }) => name));
+  return [...names].flatMap(name =>
+    holdsOfKind(view, name, kind).flatMap(hold => {
+      const home = recordOn(view, hold.nodeId ?? "", name);
+      return home === undefined ? [] : { home, hold };
+    }),
+  );
+}
+
 /** Services whose data is not the newest, after the restore of an older state. One volume stands for all. */
 export function oldCopyProblems(view: StateView): readonly Problem[] {
   const problems = new Map<string, Problem>();
-  for (const home of view.table("volumes").unordered()) {
-    if (readVolume(home).trust !== "outdated") continue;
+  for (const { home, hold } of homesOnHold(view, "restored-state")) {
+    if (hold.remedy === "") continue;
     for (const { service } of usersOf(view, home.name)) {
       const { name: owner, isGlobal } = readService(service.spec);
       if (isGlobal || problems.has(service.id)) continue;
@@ -38,7 +52,7 @@ export function oldCopyProblems(view: StateView): readonly Problem[] {
         text: runs
           ? `${owner} may run on an old copy of its data`
           : `${owner} waits, because it would start on an old copy of its data`,
-        detail: doubtText(view, home),
+        detail: holdText(hold),
         command: isOldEntry(view, home) ? "swarmd node ls" : choice,
         link: "#/storage",
         owner,
@@ -50,30 +64,27 @@ export function oldCopyProblems(view: StateView): readonly Problem[] {
 
 /** One for each host. It offers the choice for one volume after the other. A standby makes its own offer. */
 export function olderDiskProblems(view: StateView): readonly Problem[] {
-  const homes = [...view.table("volumes").all()].filter(
-    row =>
-      row.wentBack && isHome(row) && !standbysOf(view, [row.name]).some(one => one.isHomeEmpty),
+  const held = [...homesOnHold(view, "behind-backup"), ...homesOnHold(view, "older-disk")].filter(
+    ({ home }) => !standbysOf(view, [home.name]).some(one => one.isHomeEmpty),
   );
-  return [...groupBy(homes, ({ nodeId }) => nodeId)].flatMap(([nodeId, all]): Problem | [] => {
-    const first = all.find(({ wentBack }) => wentBack?.hasNewerBackup) ?? all[0];
-    if (first?.wentBack === undefined) return [];
-    const {
-      name,
-      wentBack: { byMs, hasNewerBackup },
-    } = first;
-    const host = hostOfVolume(view, first);
-    const keep = `swarmd volume use ${host}/${name}`;
+  return [...groupBy(held, ({ home }) => home.nodeId)].flatMap(([nodeId, all]): Problem | [] => {
+    if (all[0] === undefined) return [];
+    const { home, hold } = all[0];
+    const [{ name }, host] = [home, hostOfVolume(view, home)];
+    const hasNewerBackup = hold.kind === "behind-backup";
     const choice = hasNewerBackup
-      ? `${name} has a newer backup, and gets no further ones until you choose. ` +
-        `To continue with the older data instead: ${keep}`
+      ? `The last backup of ${name} is newer than that disk, but lacks what was written since the host ` +
+        `returned. It gets no further backups until you choose: ${hold.remedy}`
       : `swarmd has no newer backup of ${name}. Confirm the older data to end this warning`;
     return {
       key: `older-disk/${nodeId}`,
       kind: "data",
       level: hasNewerBackup ? "urgent" : "warning",
-      text: `The disk of ${host} has gone back in time by up to ${duration(byMs)}`,
-      detail: `later writes are missing in ${listed(all.map(one => one.name))}. ${choice}`,
-      command: hasNewerBackup ? `swarmd volume restore ${name}` : keep,
+      text: `The disk of ${host} has gone back in time by up to ${duration(home.wentBack?.byMs ?? 0)}`,
+      detail: `later writes are missing in ${listed(all.map(one => one.home.name))}. ${choice}`,
+      command: hasNewerBackup
+        ? `swarmd volume backup --list ${name}`
+        : `swarmd volume use ${host}/${name}`,
       link: "#/storage",
       owner: "",
     };

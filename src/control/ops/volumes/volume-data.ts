@@ -12,12 +12,12 @@ import { isWanted } from "../../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../../model/state/view.ts";
 import type { MoveFields } from "../../../model/state/volume-rows.ts";
 import { timeOfDay } from "../../../model/text/durations.ts";
+import { whyHeld } from "../../../model/volumes/holds.ts";
 import { homesOf, recordOn, tasksMounting } from "../../../model/volumes/homes.ts";
 import { exportCommand, lostWritesOf } from "../../../model/volumes/lost-writes.ts";
 import { whyMoving } from "../../../model/volumes/moves.ts";
 import { readVolume } from "../../../model/volumes/read-volume.ts";
 import { fenceStandbys, hasAllWrites, standbyOn } from "../../../model/volumes/standbys.ts";
-import { doubtAbout } from "../../../model/volumes/trust.ts";
 import { groupOf, usersOf } from "../../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { givenUp } from "../../../orchestrator/core/slot-release.ts";
@@ -159,7 +159,7 @@ function promote(
   const isLost = isGone(nodeOf(view, homeId));
   // A lost home is never verified. If the standby's node has newer data, the move keeps that too.
   if (!isLost && homesOf(view, name).some(one => readVolume(one).trust === "unverified"))
-    refuse(doubtAbout(view, name));
+    refuse(whyHeld(view, [name], "move"));
   if (!force && !isHomeEmpty && !isLost) {
     refuse(
       `node ${host} has the standby of volume ${name}, which lacks the last writes on node ${home}: ` +

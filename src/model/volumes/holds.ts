@@ -1,0 +1,212 @@
+import { isIn } from "../../base/lookups.ts";
+import { readService } from "../service/read-service.ts";
+import type { RowEvent } from "../state/change.ts";
+import type { Task } from "../state/rows.ts";
+import { stackOf } from "../state/stack-names.ts";
+import type { Standby } from "../state/standby-rows.ts";
+import { type StateView, specOfTask } from "../state/view.ts";
+import type { ProjectRestore, SlotVolume } from "../state/volume-rows.ts";
+import { composeCommand } from "../text/compose-commands.ts";
+import { bucketOf } from "./backups.ts";
+import { homesOf, hostOfVolume } from "./homes.ts";
+import { commandToRepeat, tornRestoreOf } from "./project-restores.ts";
+import { mayHaveLocalVolumes, volumesOn } from "./slot-volumes.ts";
+import { hostOf, isCurrent } from "./standbys.ts";
+import { isInDoubt, restoredHomeAdvice } from "./trust.ts";
+import { isKept, namesOfSlot, withCompanions } from "./users.ts";
+
+/**
+ * A volume is on hold while it may have the wrong data. Holds are derived from the state and never stored.
+ * docs/design/volumes.md gives the reasons for the table.
+ */
+
+export type HoldKind =
+  | "replaced-cluster"
+  | "partial-restore"
+  | "restored-state"
+  | "behind-standby"
+  | "behind-backup"
+  | "older-disk";
+
+/** `run` is for tasks that have started already, and `removal` for the copies that are not the home. */
+export type HeldAction = "start" | "run" | "backup" | "move" | "removal";
+
+export interface Hold {
+  readonly kind: HoldKind;
+  /** The node whose copy is in doubt. Absent if the doubt concerns all nodes. */
+  readonly nodeId?: string;
+  readonly reason: string;
+  /** What ends the hold. Empty if it ends by itself. */
+  readonly remedy: string;
+}
+
+type Doubt = Omit<Hold, "kind">;
+
+interface HoldRule {
+  readonly bars: Readonly<Record<HeldAction, boolean>>;
+  readonly find: (view: StateView, name: string) => readonly Doubt[];
+}
+
+/** If a volume has several holds, users are told of the first one. */
+const HOLDS: Readonly<Record<HoldKind, HoldRule>> = {
+  "replaced-cluster": {
+    bars: { start: true, run: true, backup: true, move: true, removal: true },
+    find: (view, name) => (bucketOf(view)?.replacedAtMs && isKept(view, name) ? [REPLACED] : []),
+  },
+  "partial-restore": {
+    bars: { start: true, run: false, backup: true, move: false, removal: false },
+    find: (view, name) =>
+      view
+        .table("moves")
+        .unordered()
+        .filter(({ isTorn, names }) => isTorn && isIn(names, name))
+        .flatMap(({ project }) => tornRestoreOf(view, project?.stack ?? "") ?? [])
+        .map(partialRestore),
+  },
+  "restored-state": {
+    bars: { start: true, run: false, backup: true, move: true, removal: true },
+    find: (view, name) =>
+      homesOf(view, name)
+        .filter(isInDoubt)
+        .map(home => ({ nodeId: home.nodeId, ...restoredHomeAdvice(view, home) })),
+  },
+  "behind-standby": {
+    bars: { start: true, run: true, backup: true, move: true, removal: true },
+    find: (view, name) =>
+      view
+        .table("standbys")
+        .unordered()
+        .filter(row => isAheadOfHome(row) && isIn(row.names, name) && isCurrent(view, row))
+        .map(row => behindStandby(view, row, name)),
+  },
+  "behind-backup": {
+    bars: { start: false, run: false, backup: true, move: true, removal: true },
+    find: (view, name) =>
+      homesOf(view, name)
+        .filter(({ wentBack }) => wentBack?.hasNewerBackup === true)
+        .map(home => behindBackup(view, home)),
+  },
+  "older-disk": {
+    bars: { start: false, run: false, backup: false, move: true, removal: true },
+    find: (view, name) =>
+      homesOf(view, name)
+        .filter(({ wentBack }) => wentBack?.hasNewerBackup === false)
+        .map(home => olderDisk(view, home)),
+  },
+};
+
+export const HOLD_KINDS = Object.keys(HOLDS) as readonly HoldKind[];
+
+export function holdsOfKind(view: StateView, name: string, kind: HoldKind): readonly Hold[] {
+  return HOLDS[kind].find(view, name).map(doubt => ({ ...doubt, kind }));
+}
+
+function holdsAgainst(
+  view: StateView,
+  names: readonly string[],
+  action: HeldAction,
+): readonly Hold[] {
+  const kinds = HOLD_KINDS.filter(kind => HOLDS[kind].bars[action]);
+  return kinds.flatMap(kind => names.flatMap(name => holdsOfKind(view, name, kind)));
+}
+
+/** The refusal if a hold on one of the volumes bars the action. Else empty. */
+export function whyHeld(view: StateView, names: readonly string[], action: HeldAction): string {
+  const [hold] = holdsAgainst(view, names, action);
+  return hold === undefined ? "" : holdText(hold);
+}
+
+export function holdText({ reason, remedy }: Hold): string {
+  return remedy === "" ? reason : `${reason}: ${remedy}`;
+}
+
+/** A partial restore also holds the services without a volume, because they use the data of the others. */
+export function holdOnProject(
+  view: StateView,
+  stack: string,
+  action: HeldAction,
+): Hold | undefined {
+  const kind = "partial-restore";
+  const restore = HOLDS[kind].bars[action] ? tornRestoreOf(view, stack) : undefined;
+  return restore && { ...partialRestore(restore), kind };
+}
+
+/** The hold that bars the task on the node. With an empty `nodeId`: one that bars it on every node. */
+export function holdOnTask(
+  view: StateView,
+  task: Task,
+  action: "start" | "run",
+  nodeId: string,
+): Hold | undefined {
+  const spec = specOfTask(view, task)?.spec;
+  if (spec === undefined) return undefined;
+  const node = view.table("nodes").get(nodeId);
+  const names = withCompanions(view, { id: task.serviceId, spec }).flatMap(service => {
+    if (!mayHaveLocalVolumes(service.spec)) return [];
+    const onNode = node === undefined ? [] : volumesOn(service, task.slot, node);
+    const { isGlobal, data } = readService(service.spec);
+    const acceptsAnyCopy = isGlobal || data === "disposable";
+    const mounted = new Set([...namesOfSlot(service, task.slot), ...onNode]);
+    return [...mounted].filter(name => !acceptsAnyCopy || isKept(view, name));
+  });
+  return (
+    holdsAgainst(view, names, action).find(hold => (hold.nodeId ?? nodeId) === nodeId) ??
+    holdOnProject(view, stackOf(spec.Labels), action)
+  );
+}
+
+/** Whether a hold begins or ends with this change. Planners watch the records of volumes anyway. */
+export function togglesHold({ table, before, after }: RowEvent): boolean {
+  if (table === "bucket") return Boolean(before?.replacedAtMs) !== Boolean(after?.replacedAtMs);
+  if (table === "moves") return Boolean(before?.isTorn) !== Boolean(after?.isTorn);
+  return table === "standbys" && isAheadOfHome(before) !== isAheadOfHome(after);
+}
+
+function isAheadOfHome(row: Standby | null): boolean {
+  return Boolean(row?.isHomeEmpty && row.isHomeOlder && row.copy && !row.copy.isDetached);
+}
+
+const REPLACED: Doubt = {
+  reason: "another cluster has replaced this one",
+  remedy: "choose one of the two, as swarmd status explains",
+};
+
+function partialRestore(restore: ProjectRestore): Doubt {
+  return {
+    reason: `a restore of ${restore.stack} has failed half-way, so its volumes may not fit each other`,
+    remedy:
+      `finish it with ${commandToRepeat(restore)}, ` +
+      `or accept the data as it is with ${composeCommand(restore.stack, "start")}`,
+  };
+}
+
+function behindStandby(view: StateView, { homeId, copy }: Standby, name: string): Doubt {
+  return {
+    nodeId: homeId,
+    reason: `the standby of volume ${name} has newer data than its home`,
+    remedy:
+      `promote it with swarmd volume use --force ${copy?.hostname}/${name}, ` +
+      `or keep the older data with swarmd volume use ${hostOf(view, homeId)}/${name}`,
+  };
+}
+
+function behindBackup(view: StateView, home: SlotVolume): Doubt {
+  const { nodeId, name } = home;
+  const host = hostOfVolume(view, home);
+  return {
+    nodeId,
+    reason: `the disk of node ${host} is older than the last backup of volume ${name}`,
+    remedy:
+      `keep the present data with swarmd volume use ${host}/${name}, ` +
+      `or replace it with swarmd volume restore ${name}`,
+  };
+}
+
+function olderDisk(view: StateView, home: SlotVolume): Doubt {
+  const host = hostOfVolume(view, home);
+  return {
+    nodeId: home.nodeId,
+    reason: `the disk of node ${host} has gone back in time`,
+    remedy: `confirm its data with swarmd volume use ${host}/${home.name}`,
+  };
+}
