@@ -137,6 +137,9 @@ export async function confirmAndRestoreAll(
       .own("POST /swarmd/v1/bucket/recover", { query: { plan: true } });
     if (plan.removed.length > 0) {
       context.out(`The entries of these lost nodes will be removed: ${plan.removed.join(", ")}\n`);
+      context.out(
+        "A host that still exists has newer data than the bucket: let it connect first.\n",
+      );
       await confirm(context, "Continue?");
     }
   }

@@ -48,7 +48,7 @@ t.test(
     const status = await agency.lose(lab.host("w1"));
     t.same(
       status.match(/(?<=Next: swarmd ).*/g)?.filter(next => next !== "volume ls --all"),
-      ["volume restore w1", "volume use --force m1/p4_data"],
+      ["node ps w1", "volume use --force m1/p4_data"],
       status,
     );
     await until("--json names each service", async () =>

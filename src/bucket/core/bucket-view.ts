@@ -136,7 +136,7 @@ function backupProblem(
 ): string {
   if (isLost && (isAwaited || last !== null)) {
     if (bucket.isPaused)
-      return "not restored yet. When all hosts have joined, run: swarmd bucket restore";
+      return "its host has not connected. If the old hosts are permanently lost, run: swarmd bucket restore";
     return `its host is down or gone. If that is permanent, run: swarmd volume restore ${name}`;
   }
   if (failure !== null && schedule !== OFF && !bucket.isPaused && !isBadLuck(failure))

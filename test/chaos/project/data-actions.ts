@@ -65,7 +65,7 @@ export async function restoreLost(user: User, host = ""): Promise<boolean> {
   const problems = (await problemsOf(world)).filter(
     ({ text }) => host === "" || text.includes(` ${host} `),
   );
-  const advice = problems.map(({ command }) => command);
+  const advice = problems.flatMap(({ command, detail }) => [command, detail.split("run: ").at(-1)]);
   const promotion = (await problemsOf(world)).find(({ command }) =>
     command.includes("volume use --force"),
   );

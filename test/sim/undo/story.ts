@@ -243,7 +243,9 @@ export class UndoStory {
       await world.call("move.cancel", { name: DATABASE });
       world.isStuck = false;
       await world.tick(2);
-      line = restoreProblems(world.store.view)[0]?.command ?? "";
+      line =
+        /finish it with (.*?), or/.exec(restoreProblems(world.store.view)[0]?.detail ?? "")?.[1] ??
+        "";
       demand(line, "code and data fit", "status does not know of the mixed data");
     }
     const { isOk, output } = await this.#restore(line);

@@ -19,7 +19,7 @@ import { aSpec } from "../../support/control-calls.ts";
 import { DataCluster } from "../../support/data-cluster.ts";
 import { exactly } from "../../support/exactly.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
-import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
+import { aCluster, aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const MANAGERS = ["m1", "m2", "m3"];
@@ -279,6 +279,22 @@ t.test("a host that is away is the cause of what its services lack", async t => 
   t.equal(stranded().problems()[0]?.cause, undefined);
 });
 
+t.test("with autolock, a silent manager may only need its key", async t => {
+  const silent = { status: DOWN, isHostOn: true };
+  const cluster = new Cluster()
+    .setNode("w1", silent)
+    .setNode("m2", { ...silent, certRole: "manager" });
+  const commandOf = (id: string) =>
+    cluster.problems().find(({ key }) => key === `host/${id}`)?.command;
+  t.match(commandOf("m2"), "systemctl restart");
+  const spec = { ...aCluster().spec, EncryptionConfig: { AutoLockManagers: true } };
+  cluster.store.put({ op: "create", table: "cluster", row: aCluster({ spec }) });
+  t.equal(commandOf("m2"), "swarmd unlock-key -q | swarmd host ssh m2 swarmd unlock");
+  t.match(commandOf("w1"), "systemctl restart");
+  const managers = [{ nodeId: "m2", leader: false, voter: true, reachable: false }];
+  t.match(cluster.problems({ managers })[0], { key: "quorum", detail: "swarmd unlock" });
+});
+
 t.test("also while the task on that host stays, because no other host has its data", async t => {
   const sim = new DataCluster().deploy("db", { data: "keep" });
   sim.setNode(sim.where("db"), "down", "active");
@@ -524,40 +540,62 @@ t.test("a dead host and its services name the restore of a volume that has a bac
     releasedTask: null,
   };
   cluster.store.put({ op: "create", table: "volumes", row });
+  const problems = (last: BackupView["last"]) =>
+    cluster.problems({ backups: [{ ...BACKUP, name: "pg", problem: "", isLost: true, last }] });
   const commands = (last: BackupView["last"]): readonly string[] =>
-    cluster
-      .problems({ backups: [{ ...BACKUP, name: "pg", problem: "", isLost: true, last }] })
-      .map(({ command }) => command);
+    problems(last).map(({ command }) => command);
   const restore = "swarmd volume restore pg";
-  t.same(commands({ atMs: 0, bytes: 1, pauseMs: 0 }), ["swarmd node ps m2", restore, restore]);
-  t.same(commands(null), ["swarmd node ps m2", "swarmd node ps w1", "swarmd ps web"]);
+  const last = { atMs: 0, bytes: 1, pauseMs: 0 };
+  const offers = (backup: BackupView["last"]): readonly boolean[] =>
+    problems(backup).map(({ detail }) => detail.endsWith(`permanently lost, run: ${restore}`));
+  t.same(offers(last), [false, true, true]);
+  t.same(offers(null), [false, false, false]);
+  t.same(
+    commands(last),
+    ["swarmd node ps m2", "swarmd node ps w1", "swarmd ps web"],
+    "w1 may return",
+  );
   cluster.store.put({ op: "delete", table: "nodes", id: "w1" });
   cluster.store.put({ op: "delete", table: "tasks", id: "t1" });
   cluster.add({ nodeId: "", status: aStatus("pending", { err: "waits for node w1" }) }).after(2);
-  t.same(commands({ atMs: 0, bytes: 1, pauseMs: 0 }), ["swarmd node ps m2", restore], "removed");
+  t.same(commands(last), ["swarmd node ps m2", restore], "removed");
 });
 
-t.test("after a restore of the state, the restore of the volumes comes first", async t => {
-  const cluster = new Cluster().add().after(2).setNode("m2", { status: DOWN });
-  const bucket = { id: BUCKET_ID, address: "/mnt", credentials: {}, password: "", isPaused: true };
-  const home = { nodeId: "w1", name: "shop_db", serviceName: "web", slot: 1, releasedTask: null };
-  cluster.store.put(
-    { op: "create", table: "bucket", row: bucket },
-    { op: "create", table: "volumes", row: { ...home, id: slotVolumeId("w1", "shop_db") } },
-  );
-  const saved = { ...BACKUP, last: { atMs: 0, bytes: 1, pauseMs: 0 } };
-  const first = (backup: BackupView) => cluster.problems({ backups: [backup] })[0];
-  const restore = { command: "swarmd bucket restore", detail: /restore shop_db$/ };
-  t.equal(first(saved)?.key, "host/m2", "the host of the volume has connected");
-  cluster.setNode("w1", { status: { ...DOWN, state: "unknown" } });
-  t.match(first(saved), restore, "right after the restore, no host is down yet");
-  cluster.setNode("w1", { status: DOWN });
-  const lost = { ...saved, isLost: true };
-  t.match(first(lost), restore);
-  t.equal(first({ ...lost, last: null })?.key, "host/m2", "the bucket has no backup of it");
-  cluster.store.put({ op: "patch", table: "bucket", id: BUCKET_ID, fields: { isPaused: false } });
-  t.equal(first(lost)?.key, "host/m2", "the cluster was not restored");
-});
+t.test(
+  "after a restore of the state, the hosts of the volumes come before their backups",
+  async t => {
+    const cluster = new Cluster().add().after(2).setNode("m2", { status: DOWN });
+    const bucket = {
+      id: BUCKET_ID,
+      address: "/mnt",
+      credentials: {},
+      password: "",
+      isPaused: true,
+    };
+    const home = { nodeId: "w1", name: "shop_db", serviceName: "web", slot: 1, releasedTask: null };
+    cluster.store.put(
+      { op: "create", table: "bucket", row: bucket },
+      { op: "create", table: "volumes", row: { ...home, id: slotVolumeId("w1", "shop_db") } },
+    );
+    const saved = { ...BACKUP, last: { atMs: 0, bytes: 1, pauseMs: 0 } };
+    const first = (backup: BackupView) => cluster.problems({ backups: [backup] })[0];
+    const restore = {
+      command: "swarmd node ls",
+      detail: /shop_db still exist.*lost.*bucket restore$/,
+    };
+    t.equal(first(saved)?.key, "host/m2", "the host of the volume has connected");
+    cluster.setNode("w1", { status: { ...DOWN, state: "unknown" } });
+    t.match(first(saved), restore, "right after the restore, no host is down yet");
+    cluster.setNode("w1", { status: DOWN });
+    const lost = { ...saved, isLost: true };
+    t.match(first(lost), restore);
+    t.equal(first({ ...lost, last: null })?.key, "host/m2", "the bucket has no backup of it");
+    cluster.store.put({ op: "delete", table: "nodes", id: "w1" });
+    t.equal(first(lost)?.command, "swarmd bucket restore", "the user has given up the host");
+    cluster.store.put({ op: "patch", table: "bucket", id: BUCKET_ID, fields: { isPaused: false } });
+    t.equal(first(lost)?.key, "host/m2", "the cluster was not restored");
+  },
+);
 
 t.test(
   "a problem is unexamined while a greater one hides it, or its fix has no result",

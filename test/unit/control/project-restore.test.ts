@@ -253,7 +253,7 @@ t.test("after an order it waits for the host, and a user who gives up starts not
   t.same(shop.pass(10).runs(), []);
   t.match(
     restoreProblems(shop.store.view),
-    exactly([{ command: "swarmd compose -p shop rollback --data 1" }]),
+    exactly([{ detail: /rollback --data 1.*shop start$/, command: "swarmd volume moves" }]),
   );
   t.match(await refused(shop.up(version(2))), /failed half-way.*rollback --data 1/s);
   t.match(await refused(shop.rollBack()), /failed half-way/);
@@ -466,7 +466,7 @@ t.test("the advice after a failure half-way names the same data", async t => {
   shop.setNode(second?.toId ?? "", "ready", "active");
   t.match(
     restoreProblems(shop.store.view),
-    exactly([{ command: `--data 1 --at ${new Date(atMs).toISOString()}` }]),
+    exactly([{ detail: `--data 1 --at ${new Date(atMs).toISOString()}` }]),
   );
   t.match(
     await shop.pass(10).undo({ to: 1, atMs }),

@@ -20,11 +20,17 @@ const NOTE = {
   link: "#/storage",
 } as const;
 
+/** Until its node is removed, a host may return with newer data than the backup. */
+function mayReturn(view: StateView, name: string): boolean {
+  return homesOf(view, name).some(({ nodeId }) => nodeOf(view, nodeId) !== undefined);
+}
+
 /**
  * Names the restore, if a backup can replace volumes that `isOwn` accepts and no live host has. `host` stands
  * for all of them.
  */
 export function withRestore(
+  view: StateView,
   problem: Problem,
   backups: readonly BackupView[],
   isOwn: (volume: string) => boolean,
@@ -34,13 +40,14 @@ export function withRestore(
     isLost && last && isOwn(name) ? name : [],
   );
   if (lost.length === 0) return problem;
-  const advice = `if the host is permanently lost, restore ${listed(lost)}`;
+  const command = `swarmd volume restore ${(lost.length > 1 && host) || lost[0]}`;
+  const hasChoice = lost.some(name => mayReturn(view, name));
+  const advice = hasChoice
+    ? `bring the host back if you can, because it has the newest data of ${listed(lost)}. ` +
+      `If it is permanently lost, run: ${command}`
+    : `if the host is permanently lost, restore ${listed(lost)}`;
   const detail = problem.detail === "" ? advice : `${problem.detail}; ${advice}`;
-  return {
-    ...problem,
-    detail,
-    command: `swarmd volume restore ${(lost.length > 1 && host) || lost[0]}`,
-  };
+  return { ...problem, detail, command: hasChoice ? problem.command : command };
 }
 
 function failures(backups: readonly BackupView[]): readonly Problem[] {
@@ -59,7 +66,7 @@ function failures(backups: readonly BackupView[]): readonly Problem[] {
     }));
 }
 
-/** After `swarmd restore`, this is the next step, and most other problems follow from it. */
+/** After `swarmd restore`, most other problems follow from this one. */
 export function unrestoredProblems(
   view: StateView,
   backups: readonly BackupView[],
@@ -75,8 +82,13 @@ export function unrestoredProblems(
   );
   if (lost.length === 0) return [];
   const text = "The cluster was restored, but its volumes were not";
-  const detail = `join the other hosts first, and then restore ${listed(lost)}`;
-  const command = "swarmd bucket restore";
+  const restore = "swarmd bucket restore";
+  const hasChoice = lost.some(name => mayReturn(view, name));
+  const detail = hasChoice
+    ? `if the hosts of ${listed(lost)} still exist, let them connect, because they have newer data than ` +
+      `the bucket. If they are permanently lost, join the new hosts, and run: ${restore}`
+    : `join the other hosts first, and then restore ${listed(lost)}`;
+  const command = hasChoice ? "swarmd node ls" : restore;
   return [
     {
       ...NOTE,

@@ -27,6 +27,8 @@ export interface ManagerHealth {
 /** A cluster needs so many managers to survive the loss of one. */
 const SAFE_MANAGERS = 3;
 
+const UNLOCK_ADVICE = "after a restart, a manager is locked until you run swarmd unlock on it";
+
 /** `ofServices` names the services that lack tasks because a host is down. */
 export function hostProblems(
   view: StateView,
@@ -52,6 +54,7 @@ export function hostProblems(
       continue;
     }
     const effects = [
+      !isReady && mayBeLocked(view, node) ? UNLOCK_ADVICE : "",
       isAway && isAtLimit ? "the cluster cannot lose another manager" : "",
       affected.length > 0 ? `short of tasks: ${listed(affected)}` : "",
     ];
@@ -65,19 +68,31 @@ export function hostProblems(
       continue;
     }
     if (lacksOnlyDaemon(node)) {
-      const advice =
-        "its host answers, so its containers may still run, but nothing restarts them: start swarmd there";
-      const command = `swarmd host ssh ${nodeHostname(view, node.id)} systemctl restart swarmd`;
-      problems.push({ ...absence(view, node, [advice, ...effects]), command });
+      problems.push(missingDaemon(view, node, effects));
       continue;
     }
     const isOwn = (volume: string): boolean =>
       homesOf(view, volume).some(({ nodeId }) => nodeId === node.id);
     const name = nodeHostname(view, node.id);
     const ref = view.volumesNamed(name).length > 0 ? node.id : name;
-    problems.push(withRestore(absence(view, node, effects), backups, isOwn, ref));
+    problems.push(withRestore(view, absence(view, node, effects), backups, isOwn, ref));
   }
   return problems.filter(problem => problem !== null);
+}
+
+/** A locked manager cannot read its own key, so it cannot tell the others that it is locked. */
+function mayBeLocked(view: StateView, node: Node | undefined): boolean {
+  const [cluster] = view.table("cluster").unordered();
+  return node?.certRole === "manager" && cluster?.spec.EncryptionConfig.AutoLockManagers === true;
+}
+
+function missingDaemon(view: StateView, node: Node, effects: readonly string[]): Problem {
+  const state = "its host answers, so its containers may still run, but nothing restarts them";
+  const ssh = `swarmd host ssh ${nodeHostname(view, node.id)}`;
+  const [advice, command] = mayBeLocked(view, node)
+    ? ["start swarmd there if it has stopped", `swarmd unlock-key -q | ${ssh} swarmd unlock`]
+    : ["start swarmd there", `${ssh} systemctl restart swarmd`];
+  return { ...absence(view, node, [`${state}: ${advice}`, ...effects]), command };
 }
 
 /** Null while this manager knows a leader, and can write. */
@@ -92,10 +107,11 @@ export function quorumProblem(view: StateView, managers: readonly ManagerHealth[
   const full = managers.find(({ isReadOnly }) => isReadOnly);
   if (full !== undefined) return readOnlyProblem(view, full);
   if (managers.some(({ leader }) => leader)) return null;
-  const away = managers
-    .filter(({ reachable }) => !reachable)
-    .map(one => nodeHostname(view, one.nodeId));
-  const reason = away.length > 0 ? `unreachable managers: ${listed(away)}. ` : "";
+  const away = managers.filter(({ reachable }) => !reachable).map(({ nodeId }) => nodeId);
+  const names = listed(away.map(id => nodeHostname(view, id)));
+  const needsKey = away.some(id => mayBeLocked(view, view.table("nodes").get(id)));
+  const advice = needsKey ? ` (${UNLOCK_ADVICE})` : "";
+  const reason = away.length > 0 ? `unreachable managers: ${names}${advice}. ` : "";
   const isGated = view
     .table("standbys")
     .unordered()

@@ -52,7 +52,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
     if (problem.kind === "crash-loop") return withSuspectedRelease(view, problem);
     const isOwn = (volume: string): boolean =>
       usersOf(view, volume).some(({ service }) => service.spec.Name === problem.owner);
-    return problem.kind === "tasks" ? withRestore(problem, restorable, isOwn) : problem;
+    return problem.kind === "tasks" ? withRestore(view, problem, restorable, isOwn) : problem;
   });
   return [
     ...replacedProblems(view),

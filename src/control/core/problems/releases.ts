@@ -14,7 +14,8 @@ import { overdueUpdateText } from "../../../model/state/update-text.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import type { RestorePhase } from "../../../model/state/volume-rows.ts";
 import { composeCommand, rollbackCommand } from "../../../model/text/compose-commands.ts";
-import { commandToRepeat, readRestores } from "../../../model/volumes/project-restores.ts";
+import { holdOnProject } from "../../../model/volumes/holds.ts";
+import { readRestores } from "../../../model/volumes/project-restores.ts";
 import { hasCrashed } from "../../../orchestrator/core/restart-delay.ts";
 import { visibleServices } from "../lookup.ts";
 import { overdueOf, releaseProgressOf } from "../releases/progress.ts";
@@ -178,15 +179,16 @@ export function restoreProblems(view: StateView): readonly Problem[] {
       restores.find(({ phase }) => KEEPS_STOPPED.includes(phase)) ??
       restores.findLast(({ phase }) => phase === "torn");
     if (restore === undefined) return [];
-    const [isTorn, text] = [restore.phase === "torn", restoreText(view, restore)];
+    const hold = restore.phase === "torn" ? holdOnProject(view, stack, "start") : undefined;
+    const text = restoreText(view, restore);
     const state = obstacleOf(view, restore.parts) === "" ? "is in progress" : "cannot continue";
     return {
       key: `restore/${stack}`,
       kind: "data",
       level: "urgent",
-      text: `${stack} is stopped, because its restore ${isTorn ? "has failed half-way" : state}`,
-      detail: isTorn ? `${text}. Its volumes may not fit each other` : text,
-      command: isTorn ? commandToRepeat(restore) : "swarmd volume moves",
+      text: `${stack} is stopped, because its restore ${hold ? "has failed half-way" : state}`,
+      detail: hold ? `${text}. Its volumes may not fit each other: ${hold.remedy}` : text,
+      command: "swarmd volume moves",
       link: `#/stacks/${stack}`,
       owner: stack,
     };
