@@ -29,13 +29,25 @@ export async function updateNode(
   });
 }
 
+/** The manager that gets the requests cannot serve any after its own demotion. */
+async function withSelfLast(
+  client: ApiClient,
+  refs: readonly string[],
+): Promise<readonly string[]> {
+  const { ID, Spec, Description } = await readNode(client, "self");
+  const isSelf = (ref: string): boolean =>
+    ID.startsWith(ref) || ["self", Spec.Name, Description?.Hostname].includes(ref);
+  return refs.toSorted((a, b) => Number(isSelf(a)) - Number(isSelf(b)));
+}
+
 export async function setRole(
   context: CliContext,
   refs: readonly string[],
   role: "manager" | "worker",
 ): Promise<void> {
   const client = context.client();
-  await changeEach(context, refs, async ref => {
+  const ordered = role === "worker" && refs.length > 1 ? await withSelfLast(client, refs) : refs;
+  await changeEach(context, ordered, async ref => {
     const node = await readNode(client, ref);
     if (node.Spec.Role === role) {
       context.out(`Node ${ref} is already a ${role}.\n`);
