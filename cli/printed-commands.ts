@@ -5,23 +5,19 @@ import type { Command } from "commander";
  * of them, and cannot know the user's flags. So these are added here, as the message is printed.
  */
 
-/** The commands about projects and their data. Others also advise what to run on another machine. */
-const ADVISERS = ["compose", "stack", "volume", "bucket", "status"];
+/** The commands about projects and their data. Others also advise what to run on another daemon. */
+const KEEPS_HOST = ["compose", "stack", "volume", "bucket", "status"];
 /** Their output is the user's own text, or is meant for programs. */
-const PRINTS_DATA = /^(config|inspect|logs|exec|top|--json|--format(=.*)?)$/;
+const PRINTS_DATA = /^(config|inspect|logs?|events|exec|top|completion|--json|--format(=.*)?)$/;
+/** The commands that reach a cluster. The others, such as `join` and `unlock`, are run on one host. */
 const ADVISED = [
-  ...ADVISERS,
-  "cron",
-  "edge",
-  "host",
-  "logs",
-  "network",
-  "node",
-  "ps",
-  "secret",
-  "service",
+  ...["access", "backup", "bucket", "ca", "config", "cp", "cron", "edge", "events", "exec"],
+  ...["forward", "host", "image", "info", "join-token", "logs", "network", "node", "notify"],
+  ...["plan", "ps", "run", "scale", "secret", "service", "stack", "stats", "status", "top", "ui"],
+  ...["unlock-key", "up", "update", "upgrade", "volume"],
 ];
-const COMMAND = /\bswarmd (?:compose (?:-p (\S+) )?)?([a-z]+)\b/g;
+/** `volume lift-gate` is run on the host of the volume. */
+const COMMAND = /\bswarmd (?!volume lift-gate)(?:compose (?:-p (\S+) )?)?([a-z][a-z-]*)\b/g;
 /** Quotes from a container's log. */
 const LOG_LINE = "  | ";
 
@@ -39,14 +35,22 @@ function shellWord(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
+function clusterFlags(program: Command, advised: string): readonly string[] {
+  const up = program.commands.find(one => one.name() === "up");
+  const ofUp = up ? givenFlags(up, name => name === "context") : [];
+  if (ofUp.length > 0) return ofUp;
+  const keepsHost = KEEPS_HOST.includes(program.args[0] ?? "") && advised !== "swarmd up";
+  return givenFlags(program, name => keepsHost || name === "context");
+}
+
 /** Gives each command in the text the cluster, the project and the files that the user has named. */
 export function withGivenFlags(program: Command, text: string): string {
-  if (!ADVISERS.includes(program.args[0] ?? "") || text.startsWith(LOG_LINE)) return text;
+  if (text.startsWith(LOG_LINE)) return text;
   const compose = program.commands.find(one => one.name() === "compose");
   return text.replace(COMMAND, (short, project: string | undefined, verb: string) => {
-    const start = ["swarmd", ...givenFlags(program, () => true)];
+    const start = ["swarmd", ...clusterFlags(program, short)];
     if (!short.startsWith("swarmd compose "))
-      return verb !== "compose" && ADVISED.includes(verb) ? [...start, verb].join(" ") : short;
+      return ADVISED.includes(verb) ? [...start, verb].join(" ") : short;
     // A sentence may also speak of `swarmd compose` itself.
     const isVerb = compose?.commands.some(one => one.name() === verb) ?? project !== undefined;
     if (!isVerb || verb === "version") return short;

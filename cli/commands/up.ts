@@ -78,7 +78,7 @@ async function run(context: CliContext, hosts: readonly string[], flags: UpFlags
 }
 
 export function addUpCommand(program: Command, context: CliContext): void {
-  const command = program
+  const command: Command = program
     .command("up")
     .description("Create a cluster from hosts that have only ssh, or add hosts to it")
     .argument("[host...]", "[USER@]HOST[:PORT], or a name in ssh's configuration")
@@ -108,6 +108,11 @@ export function addUpCommand(program: Command, context: CliContext): void {
     .option("--upgrade", "also upgrade swarmd on these hosts, as swarmd upgrade does")
     .option("--user <name>", "user for hosts that are listed without one")
     .option("-y, --yes", "do not prompt for confirmation")
-    .action((hosts: readonly string[], flags: UpFlags) => run(context, hosts, flags));
+    .action((hosts: readonly string[], flags: UpFlags) => {
+      // As for all other commands, the context may also be named before the command.
+      const { context: before = flags.context } = program.opts<{ context?: string }>();
+      const isNamed = command.getOptionValueSource("context") === "cli";
+      return run(context, hosts, isNamed ? flags : { ...flags, context: before });
+    });
   addFromSwarmFlags(command);
 }

@@ -32,10 +32,11 @@ t.test("times", async t => {
     t.throws(() => read(text), /use 14:00/, text);
 });
 
-async function printedBy(line: string, text: string): Promise<string> {
+async function printedBy(line: string, text: string, name = "compose"): Promise<string> {
   const program = newProgram();
-  await loadCommands(program, newContext(program, never), "compose");
-  for (const verb of program.commands.flatMap(one => one.commands)) verb.action(() => undefined);
+  await loadCommands(program, newContext(program, never), name);
+  for (const verb of program.commands.flatMap(one => [one, ...one.commands]))
+    verb.action(() => undefined);
   await program.parseAsync(splitShell(line), { from: "user" });
   return outputWithGivenFlags(program, text);
 }
@@ -53,4 +54,25 @@ t.test("advice has the cluster, the project and the files of the command", async
   for (const text of ["swarmd compose needs swarmd 0.3", "swarmd join", "  | swarmd compose up"])
     t.equal(await printedBy(`${start} up`, text), text);
   t.equal(await printedBy(`${start} config`, "a: swarmd compose up"), "a: swarmd compose up");
+});
+
+t.test("no advice in a drill reaches another cluster", async t => {
+  const commands = [
+    "bucket restore",
+    "scale db=0",
+    "up HOST",
+    "ca --rotate",
+    "compose -p shop start",
+  ];
+  const advice = (start: string): string => commands.map(one => `${start} ${one}`).join(", ");
+  const onHost = "Run there: swarmd unlock, swarmd leave --force, swarmd volume lift-gate";
+  for (const [name, line] of Object.entries({
+    up: "up --context drill --restore shop.recovery spare",
+    status: "--context drill status",
+    node: "--context drill node drain spare",
+  })) {
+    t.equal(await printedBy(line, advice("swarmd"), name), advice("swarmd --context drill"), line);
+    t.equal(await printedBy(line, onHost, name), onHost);
+  }
+  t.equal(await printedBy("up host", advice("swarmd"), "up"), advice("swarmd"));
 });
