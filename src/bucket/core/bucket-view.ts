@@ -7,7 +7,14 @@ import { backupOf, bucketOf } from "../../model/volumes/backups.ts";
 import { homesOf } from "../../model/volumes/homes.ts";
 import { usersOf } from "../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
-import { backupPolicyOf, CHECK_EVERY_MS, DEFAULT_POLICY, keptNames, OFF } from "./policy.ts";
+import {
+  backupPolicyOf,
+  CHECK_EVERY_MS,
+  DEFAULT_POLICY,
+  keptNames,
+  OFF,
+  safestSchedule,
+} from "./policy.ts";
 import { CLOCK_TOLERANCE_MS } from "./snapshots.ts";
 
 /** The last backup, the next one and the problem of each volume, from the state alone. */
@@ -53,9 +60,10 @@ function backupView(
   { nowMs, read }: { readonly nowMs: number; readonly read: ReadDueTimes },
 ): BackupView {
   const isCluster = name === CLUSTER_BACKUP;
-  const { schedule, pauseLimitMs } = isCluster
+  const { schedules, pauseLimitMs } = isCluster
     ? { ...DEFAULT_POLICY, pauseLimitMs: 0 }
     : backupPolicyOf(view, name);
+  const schedule = safestSchedule(schedules, read);
   const stored = backupOf(view, name);
   const row = stored ?? newBackup(name, nowMs);
   const { last, failure, check } = row;

@@ -1,7 +1,8 @@
-import { MIB, MS_PER_DAY } from "../../base/units.ts";
+import { MIB, MS_PER_DAY, MS_PER_HOUR } from "../../base/units.ts";
 import type { BackupJob } from "../../model/node/backup-work.ts";
 import { BEFORE_LABEL } from "../../model/service/options/backup.ts";
 import { readService } from "../../model/service/read-service.ts";
+import type { ReadDueTimes } from "../../model/service/schedule.ts";
 import type { Retention } from "../../model/state/bucket-rows.ts";
 import { CLUSTER_BACKUP } from "../../model/state/bucket-rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
@@ -14,8 +15,8 @@ import { isInUse } from "../../volumes/core/listing.ts";
 /** Which volumes are backed up, and how. */
 
 export interface BackupPolicy {
-  /** A cron expression, or `off`. */
-  readonly schedule: string;
+  /** The cron expressions that its users ask for. Empty if it gets no backups. */
+  readonly schedules: readonly string[];
   readonly keep: Retention;
   /** 0: no pause. */
   readonly pauseLimitMs: number;
@@ -23,10 +24,13 @@ export interface BackupPolicy {
 
 export const OFF = "off";
 export const DEFAULT_POLICY: BackupPolicy = {
-  schedule: "@hourly",
+  schedules: ["@hourly"],
   keep: { hours: 24, days: 14, weeks: 8 },
   pauseLimitMs: 5_000,
 };
+
+/** Schedules are compared in a fixed week, so that the choice between them never changes. */
+const HOURS_OF_A_WEEK = Array.from({ length: 7 * 24 }, (_, hour) => hour * MS_PER_HOUR);
 
 export const CHECK_EVERY_MS = 7 * MS_PER_DAY;
 /** For all repositories together. Free tiers allow downloads of 1 GB a day. */
@@ -45,19 +49,33 @@ function skips({ service, slot }: VolumeUser, name: string): boolean {
 export function backupPolicyOf(view: StateView, name: string): BackupPolicy {
   const users = usersOf(view, name);
   const labels = users.map(({ service }) => readService(service.spec).backup);
-  const schedules = labels.flatMap(({ schedule }) => schedule ?? []).sort();
+  const named = [...new Set(labels.flatMap(({ schedule }) => schedule ?? []))].sort();
   const keeps = labels.flatMap(({ keep }) => keep ?? []);
   const pauses = labels.flatMap(({ pauseMs }) => pauseMs ?? []);
   const most = (key: keyof Retention): number => Math.max(...keeps.map(keep => keep[key]));
-  const schedule = schedules.find(one => one !== OFF) ?? schedules[0] ?? DEFAULT_POLICY.schedule;
+  const schedules =
+    named.length === 0 ? DEFAULT_POLICY.schedules : named.filter(one => one !== OFF);
   return {
-    schedule: users.some(user => skips(user, name)) ? OFF : schedule,
+    schedules: users.some(user => skips(user, name)) ? [] : schedules,
     keep:
       keeps.length === 0
         ? DEFAULT_POLICY.keep
         : { hours: most("hours"), days: most("days"), weeks: most("weeks") },
     pauseLimitMs: pauses.length === 0 ? DEFAULT_POLICY.pauseLimitMs : Math.max(...pauses),
   };
+}
+
+export function isBackedUp(view: StateView, name: string): boolean {
+  return backupPolicyOf(view, name).schedules.length > 0;
+}
+
+/** The schedule whose longest wait for a backup is the shortest, or `off`. */
+export function safestSchedule(schedules: readonly string[], read: ReadDueTimes): string {
+  const longestWaitMs = (schedule: string): number => {
+    const times = read(schedule, "UTC");
+    return Math.max(...HOURS_OF_A_WEEK.map(ms => (times.next(ms) ?? Number.MAX_SAFE_INTEGER) - ms));
+  };
+  return schedules.toSorted((a, b) => longestWaitMs(a) - longestWaitMs(b))[0] ?? OFF;
 }
 
 /** The kept volumes that services use, also if only the bucket has them. Sorted. */

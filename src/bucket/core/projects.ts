@@ -9,7 +9,7 @@ import type { StateView } from "../../model/state/view.ts";
 import { backupOf } from "../../model/volumes/backups.ts";
 import { groupOf, usersOf } from "../../model/volumes/users.ts";
 import { backupSource, isAtRest, type WorkItem } from "./agenda.ts";
-import { backupPolicyOf, keptNames, OFF } from "./policy.ts";
+import { isBackedUp, keptNames, OFF } from "./policy.ts";
 
 /** Which volumes of a compose project are backed up together, and when (docs/design/undo.md). */
 
@@ -31,9 +31,7 @@ export function projectOf(view: StateView, name: string): string {
 
 /** The project's volumes that are backed up. Sorted. */
 export function volumesOfProject(view: StateView, stack: string): readonly string[] {
-  return keptNames(view).filter(
-    name => projectOf(view, name) === stack && backupPolicyOf(view, name).schedule !== OFF,
-  );
+  return keptNames(view).filter(name => projectOf(view, name) === stack && isBackedUp(view, name));
 }
 
 /** The times of the volume's backups that releases need. */

@@ -1,6 +1,6 @@
 import { listed } from "../../../base/text.ts";
 import { MS_PER_S } from "../../../base/units.ts";
-import { backupPolicyOf, keptNames, OFF } from "../../../bucket/core/policy.ts";
+import { isBackedUp, keptNames, OFF } from "../../../bucket/core/policy.ts";
 import type { BackupView } from "../../../model/answers/bucket-views.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import { BACKUP_LABEL, PAUSE_LABEL } from "../../../model/service/options/backup.ts";
@@ -132,7 +132,7 @@ function endedBackups(view: StateView): readonly Problem[] {
     const user = usersOf(view, name)
       .map(({ service }) => readService(service.spec))
       .find(({ data, isGlobal }) => data === "prefer" && !isGlobal);
-    if (user === undefined || backupPolicyOf(view, name).schedule === OFF) return [];
+    if (user === undefined || !isBackedUp(view, name)) return [];
     return {
       ...NOTE,
       key: `backup/${name}`,

@@ -9,12 +9,13 @@ import {
   preferred,
 } from "../../../bucket/core/choice.ts";
 import { withheldUntil } from "../../../bucket/core/former-owners.ts";
-import { backupPolicyOf } from "../../../bucket/core/policy.ts";
+import { backupPolicyOf, safestSchedule } from "../../../bucket/core/policy.ts";
 import type { ListedBackup } from "../../../model/answers/bucket-views.ts";
 import type { Snapshot } from "../../../model/node/backup-work.ts";
 import { backupOf } from "../../../model/volumes/backups.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
+import { readDueTimes } from "../../../orchestrator/due-times.ts";
 import { namesInCluster } from "../../../volumes/core/listing.ts";
 import type { OperationContext } from "../../context.ts";
 import { refuse, rpcError } from "../../core/errors.ts";
@@ -61,7 +62,8 @@ async function historyOf(
   atMs: number | null,
 ): Promise<History> {
   const all = await backupsOf(ctx, name);
-  const { schedule, pauseLimitMs } = backupPolicyOf(ctx.view, name);
+  const { schedules, pauseLimitMs } = backupPolicyOf(ctx.view, name);
+  const schedule = safestSchedule(schedules, readDueTimes);
   return { name, policy: `${schedule} ${pauseLimitMs}`, all, candidates: preferred(all, atMs) };
 }
 

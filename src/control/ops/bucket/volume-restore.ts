@@ -1,4 +1,4 @@
-import { backupPolicyOf, keptNames, OFF } from "../../../bucket/core/policy.ts";
+import { isBackedUp, keptNames } from "../../../bucket/core/policy.ts";
 import { recordOf } from "../../../bucket/core/project-backups.ts";
 import { projectOf } from "../../../bucket/core/projects.ts";
 import type { RecoveryView, RestoreView } from "../../../model/answers/bucket-views.ts";
@@ -75,9 +75,7 @@ async function chooseAll(ctx: OperationContext, args: RestoreArgs): Promise<Back
   if (stranger !== undefined) {
     refuse(`no service keeps both ${args.name} and ${stranger}: restore one after the other`);
   }
-  const rest = group.filter(
-    name => !names.includes(name) && backupPolicyOf(view, name).schedule !== OFF,
-  );
+  const rest = group.filter(name => !names.includes(name) && isBackedUp(view, name));
   const isLost = (name: string): boolean => liveHomes(view, [name]).length === 0;
   const lost = rest.filter(isLost).slice(0, BACKED_UP_AT_ONCE - names.length);
   const choice = await chooseBackups(ctx, names, lost, args.atMs);
@@ -276,7 +274,7 @@ async function recover(
   });
   const lost = missing.map(name => ({
     name,
-    isBackedUp: backupPolicyOf(view, name).schedule !== OFF,
+    isBackedUp: isBackedUp(view, name),
     foundOn: copies.flatMap(copy => (copy.name === name ? copy.host : [])),
   }));
   return { removed, lost, unmet };
