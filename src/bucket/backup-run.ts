@@ -24,7 +24,13 @@ import { NodeJobs } from "../volumes/node-jobs.ts";
 import type { MoverDeps } from "../volumes/open-move.ts";
 import type { Catalog } from "./catalog.ts";
 import type { ClusterBackup } from "./cluster-backup.ts";
-import { hasMovedDuringRun, START_AGAIN, type WorkItem } from "./core/agenda.ts";
+import {
+  backupSource,
+  hasMovedDuringRun,
+  isAtRest,
+  START_AGAIN,
+  type WorkItem,
+} from "./core/agenda.ts";
 import { neededCopy } from "./core/needed-copies.ts";
 import { backupPolicyOf, commandsBefore, sampleBytes } from "./core/policy.ts";
 import { projectRecord } from "./core/project-record.ts";
@@ -68,6 +74,7 @@ export class BackupRun {
   readonly #joint: JointBackup | undefined;
   /** It has made no copy, because a restore reads the previous one. */
   #hasYielded = false;
+  #hasReachedBucket = false;
 
   /** @param joint - the backup of a project, of which the item is a part. */
   constructor(item: WorkItem, deps: BackupRunDeps, joint?: JointBackup) {
@@ -124,11 +131,13 @@ export class BackupRun {
         return this.#write(() => START_AGAIN, signal);
       if (this.#joint?.isDropped) return this.#write(dropped, signal);
       logger.error("a backup has failed", { volumes: names, error: result.message });
-      return this.#write(({ failure, generation }, i) => {
+      await this.#write(({ failure, generation }, i) => {
         // A restore has replaced that data meanwhile, as after the loss of its host.
         if (generation !== this.#rows[i]?.generation) return START_AGAIN;
         return { run: null, failure: { atMs, ...result, count: (failure?.count ?? 0) + 1 } };
       }, signal);
+      if (this.#mayLackRoom()) await this.#cleanUp(bucket, signal, { mayBeFull: true });
+      return;
     }
     const held = backupOf(this.#deps.store.view, names[0] ?? "")?.unsent;
     await this.#write((row, i) => {
@@ -171,6 +180,7 @@ export class BackupRun {
     checkHolds();
     const expected = this.#rows.map(row => ({ name: row.id, isRecorded: row.last !== null }));
     await catalog.prepare(bucket, expected, signal);
+    this.#hasReachedBucket = true;
     const record = async (order: number): Promise<void> => {
       // An overdue backup begins before a new leader knows this.
       if (bucketOf(this.#deps.store.view)?.replacedAtMs)
@@ -340,7 +350,20 @@ export class BackupRun {
       .some(row => row.run?.id !== runId || hasMovedDuringRun(view, row));
   }
 
-  async #cleanUp(bucket: Bucket, signal: AbortSignal): Promise<void> {
+  /** Each provider reports a full bucket differently, so any repeated failure without a known cause counts. */
+  #mayLackRoom(): boolean {
+    const { view } = this.#deps.store;
+    const isUnexplained = (name: string): boolean => {
+      const { count = 0, isDisturbed = false } = backupOf(view, name)?.failure ?? {};
+      return count > 1 && !isDisturbed && backupSource(view, name).obstacle === "";
+    };
+    const { names } = this.#item;
+    // A restore may be reading one of the expired backups.
+    const isIdle = names.every(name => isAtRest(view, name));
+    return this.#hasReachedBucket && isIdle && names.every(isUnexplained);
+  }
+
+  async #cleanUp(bucket: Bucket, signal: AbortSignal, { mayBeFull = false } = {}): Promise<void> {
     const { store, catalog, clock, logger } = this.#deps;
     const volumes = this.#rows.map(({ id }) => ({
       name: id,
@@ -350,13 +373,16 @@ export class BackupRun {
     const stack = projectOf(store.view, this.#item.names[0] ?? "");
     const all = stack === "" ? [] : volumesOfProject(store.view, stack);
     const project = all.length <= PROJECT_VOLUMES_MAX ? all : [];
-    const problem = await failureMessage(catalog.expire(bucket, volumes, signal, project));
+    const isUnfinished = this.#rows.some(({ cleanUp }) => cleanUp.problem !== "");
+    const options = { project, mayBeFull, isUnfinished };
+    const problem = await failureMessage(catalog.expire(bucket, volumes, signal, options));
     signal.throwIfAborted();
     if (problem !== "") {
       logger.warn("old backups are removed later", { volumes: this.#item.names, error: problem });
     }
     await this.#write(({ cleanUp }) => {
-      return { cleanUp: { atMs: problem === "" ? clock.nowMs() : cleanUp.atMs, problem } };
+      const isComplete = problem === "" && !mayBeFull;
+      return { cleanUp: { atMs: isComplete ? clock.nowMs() : cleanUp.atMs, problem } };
     }, signal);
   }
 

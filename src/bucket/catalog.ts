@@ -23,7 +23,7 @@ import type { BucketFiles } from "./files/files.ts";
 import { openFiles } from "./files/open.ts";
 import { quickly } from "./quickly.ts";
 import { BackupRepository, type Contents } from "./repository.ts";
-import { failure } from "./restic.ts";
+import { failure, type Pruning } from "./restic.ts";
 
 const ANSWER_LIMIT_MS = 25_000;
 /** Network file systems may show a new file late. */
@@ -226,7 +226,7 @@ export class Catalog {
     bucket: Bucket,
     volumes: readonly (Keeping & { readonly name: string })[],
     signal: AbortSignal,
-    project: readonly string[] = [],
+    { project = [], ...pruning }: Pruning & { readonly project?: readonly string[] } = {},
   ): Promise<void> {
     await this.#ownReceipts(openFiles(bucket, this.#clock, signal), bucket);
     const all: (Contents & Keeping & { readonly repository: BackupRepository })[] = [];
@@ -242,10 +242,12 @@ export class Catalog {
       const old = new Set(olds[i]);
       const kept = [...contents.complete, ...contents.unconfirmed].filter(one => !old.has(one));
       const needed = new Set(kept.flatMap(one => tagValues(one, "needs")));
-      const unused = contents.all.filter(one =>
-        tagValues(one, "image").some(name => !needed.has(name)),
-      );
-      await contents.repository.forget(contents, [...old, ...unused]);
+      const released = new Set([...old].flatMap(one => tagValues(one, "needs")));
+      // The next attempt needs the images that a failed backup has uploaded.
+      const isUnused = (name: string): boolean =>
+        !needed.has(name) && (!pruning.mayBeFull || released.has(name));
+      const unused = contents.all.filter(one => tagValues(one, "image").some(isUnused));
+      await contents.repository.forget(contents, [...old, ...unused], pruning);
     }
   }
 

@@ -6,7 +6,7 @@ import { RECEIPTS_DIR, type Receipt, receiptName, receiptsIn } from "./core/rece
 import { completeIn, receiptKey, snapshotsIn, type Tagged } from "./core/snapshots.ts";
 import type { BucketFiles } from "./files/files.ts";
 import { openFiles } from "./files/open.ts";
-import { Restic } from "./restic.ts";
+import { type Pruning, Restic } from "./restic.ts";
 
 export interface Contents {
   /** With images, and the snapshots that users have made. */
@@ -87,11 +87,18 @@ export class BackupRepository {
   }
 
   /** The receipts go first, so that a backup that is listed is always whole. */
-  async forget({ receipts }: Contents, snapshots: readonly Tagged[]): Promise<void> {
+  async forget(
+    { receipts }: Contents,
+    snapshots: readonly Tagged[],
+    pruning: Pruning,
+  ): Promise<void> {
     const keys = new Set(snapshotsIn(snapshots).map(receiptKey));
     const old = receipts.filter(receipt => keys.has(receiptKey(receipt)));
     await this.#files.remove(old.map(receipt => this.#pathOf(RECEIPTS_DIR, receiptName(receipt))));
-    await this.restic.forget(snapshots.map(({ id }) => id));
+    await this.restic.forget(
+      snapshots.map(({ id }) => id),
+      pruning,
+    );
   }
 
   #list(dir: string): Promise<readonly string[]> {

@@ -50,6 +50,13 @@ export function failure(text: string): SwarmError {
   return new SwarmError("failed_precondition", text);
 }
 
+export interface Pruning {
+  /** Files that are partly in use stay, because repacking them needs room in the bucket. */
+  readonly mayBeFull?: boolean;
+  /** The last attempt has failed, and may have removed snapshots without their data. */
+  readonly isUnfinished?: boolean;
+}
+
 type RunOptions = Pick<ProgramOptions, "cwd" | "write" | "read">;
 
 /** What a snapshot has: a directory below `cwd`, or one file that `write` produces. */
@@ -162,9 +169,10 @@ export class Restic {
   }
 
   /** Removes snapshots, and the data that no other one needs. */
-  async forget(ids: readonly string[]): Promise<void> {
-    if (ids.length === 0) return;
-    await this.#locking(["forget", "--prune", ...ids]);
+  async forget(ids: readonly string[], { mayBeFull, isUnfinished }: Pruning = {}): Promise<void> {
+    const flags = mayBeFull ? ["--max-repack-size", "0"] : [];
+    if (ids.length > 0) await this.#locking(["forget", "--prune", ...flags, ...ids]);
+    else if (isUnfinished) await this.#locking(["prune", ...flags]);
   }
 
   /** If a lock is in the way, those of processes that have died are removed. */

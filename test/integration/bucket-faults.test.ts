@@ -1,11 +1,20 @@
 import { execFileSync } from "node:child_process";
-import { randomInt } from "node:crypto";
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { randomBytes, randomInt } from "node:crypto";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import type { Clock } from "../../src/base/clock.ts";
 import { errorMessage } from "../../src/base/errors.ts";
-import { MS_PER_HOUR } from "../../src/base/units.ts";
+import { KIB, MIB, MS_PER_HOUR } from "../../src/base/units.ts";
 import { Catalog } from "../../src/bucket/catalog.ts";
 import { receiptName, receiptsIn, writerOf } from "../../src/bucket/core/receipts.ts";
 import { tagsOf } from "../../src/bucket/core/snapshots.ts";
@@ -39,6 +48,8 @@ class Site {
   readonly catalog: Catalog;
   /** As in its state. */
   lastOrder = 0;
+  /** By name: further files of the next backups. */
+  files: Record<string, Uint8Array> = {};
   readonly #dir: string;
 
   constructor(address: string, scratch: string, fields: Partial<Bucket> = {}) {
@@ -55,6 +66,8 @@ class Site {
     const cwd = mkdtempSync(join(this.#dir, "still-"));
     mkdirSync(join(cwd, "_data"));
     writeFileSync(join(cwd, "_data/hour"), `${hour}`);
+    for (const [file, content] of Object.entries(this.files))
+      writeFileSync(join(cwd, "_data", file), content);
     const tags = tagsOf({
       atMs,
       bytes: 1,
@@ -169,6 +182,10 @@ async function world(t: Test, dirs: readonly string[]) {
   });
   return {
     proxy,
+    bytesOf: (dir: string): number =>
+      readdirSync(filesAt(dir), { recursive: true, encoding: "utf8" })
+        .map(path => statSync(join(filesAt(dir), path), { throwIfNoEntry: false }))
+        .reduce((sum, one) => sum + (one?.isFile() ? one.size : 0), 0),
     isUnchanged: (dir: string): boolean => filesOf(filesAt(dir)) === before,
     site: (dir: string, fields: Partial<Bucket> = {}) =>
       new Site(`${proxy.address}/${dir}`, scratch, fields),
@@ -271,6 +288,26 @@ t.test("a bucket has one writer, and an upload alone is not a backup", { skip },
   await takeOver(production, true);
   await production.catalog.prepare(production.bucket, [], never);
   await t.rejects(copy.backUp("data", 29), /a copy of its servers/);
+});
+
+t.test("a full bucket loses its expired backups, and takes new ones again", { skip }, async t => {
+  const { site: siteAt, proxy, bytesOf } = await world(t, ["shop"]);
+  const site = siteAt("shop");
+  // It shares a pack with data that expires, so restic would like to repack it.
+  const lasting = randomBytes(MIB);
+  for (const hour of [30, 40, 50, 60, 70]) {
+    site.files = { lasting, changing: randomBytes(MIB) };
+    await site.backUp("data", hour);
+  }
+  const quota = bytesOf("shop") + 32 * KIB;
+  proxy.room = () => quota - bytesOf("shop");
+  await site.catalog.expire(site.bucket, [{ name: "data", keep: KEEP }], never, {
+    mayBeFull: true,
+  });
+  t.ok(proxy.room() > 2 * MIB);
+  site.files = { lasting, changing: randomBytes(MIB) };
+  await site.backUp("data", 80);
+  t.same(await site.restore("data"), [80, 70, 60]);
 });
 
 t.test("a backup in a host's own copy of the directory is a failure", { skip }, async t => {

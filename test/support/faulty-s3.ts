@@ -23,6 +23,9 @@ export class FaultyS3 {
   readonly #target: URL;
   readonly #troubles = new Map<string, Trouble & { readonly hits: Map<string, number> }>();
 
+  /** The bytes that the bucket can still take. Larger files are refused. */
+  room = (): number => Number.POSITIVE_INFINITY;
+
   private constructor(address: string) {
     this.#target = new URL(address.slice("s3:".length));
   }
@@ -52,7 +55,8 @@ export class FaultyS3 {
     this.#server.close().closeAllConnections();
   }
 
-  #faultOf({ url = "", method = "" }: IncomingMessage): Trouble["fault"] | null {
+  #faultOf({ url = "", method = "", headers }: IncomingMessage): Trouble["fault"] | null {
+    if (method === "PUT" && Number(headers["content-length"]) > this.room()) return "403";
     const { pathname, searchParams } = new URL(url, "http://s3");
     const prefix = searchParams.get("prefix");
     const [dir = ""] = (prefix ?? pathname.slice(this.#target.pathname.length + 1)).split("/");

@@ -20,6 +20,7 @@ import { newDueTimesReader } from "../../../src/orchestrator/due-times.ts";
 import { volumeWarnings } from "../../../src/volumes/core/warnings.ts";
 import { DataCluster, type DataForm, dataSpec } from "../../support/data-cluster.ts";
 import { exactly } from "../../support/exactly.ts";
+import { causeHold } from "../../support/holds.ts";
 import { elapse } from "../../support/virtual-run.ts";
 
 /** When the leader backs up what, and what a backup means for the tasks of its volume. */
@@ -527,5 +528,34 @@ t.test("backups do not end silently when an update drops the label", async t => 
   for (const Labels of [{ "swarmd.backup": "off" }, { "swarmd.data": "disposable" }]) {
     sim.updateService("db", { ...spec, Labels });
     t.same(backupProblems(view, []), []);
+  }
+});
+
+t.test("backups that keep failing make room, unless the volume is on hold", async t => {
+  const { sim, lead, pass, node, bucket, status } = world(t);
+  lead();
+  await pass(1);
+  node.error = "quota exceeded";
+  while (!status()?.failure) await pass(1);
+  t.equal(bucket.expire, 0, "not after a single failure");
+  await pass(3);
+  t.equal(bucket.expire, 1);
+  sim.store.put(causeHold(sim.store.view, "behind-backup", "data"));
+  await pass(30);
+  t.match(status()?.problem, /older than the last backup/);
+  t.equal(bucket.expire, 1);
+});
+
+t.test("of two schedules for a volume, the one with the shorter gaps applies", async t => {
+  for (const [rare, frequent] of [
+    ["@daily", "@hourly"],
+    ["@monthly", "@weekly"],
+    ["*/10 * * * *", "*/5 * * * *"],
+    ["*/5 9-17 * * 1-5", "@every 2h"],
+    ["off", "@yearly"],
+  ] as const) {
+    const { sim, status } = world(t, {}, { "swarmd.backup": rare });
+    sim.addService("web", { ...dataSpec("web"), Labels: { "swarmd.backup": frequent } });
+    t.equal(status()?.schedule, frequent);
   }
 });
