@@ -160,7 +160,10 @@ class Life {
     const owner = this.#owner;
     const problems = await this.#scene.problems();
     const kinds = new Set(problems.map(({ kind }) => kind));
-    for (const advice of new Set(problems.map(({ command }) => command))) {
+    const offers = problems.map(
+      ({ command, detail }) => /permanently lost, run: (.*)/.exec(detail)?.[1] ?? command,
+    );
+    for (const advice of new Set(offers)) {
       if (advice.startsWith("swarmd volume use")) await owner.run(advice.replace("swarmd ", ""));
       else await restoreAsAdvised(owner, advice);
     }
