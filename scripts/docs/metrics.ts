@@ -65,6 +65,7 @@ function logFamilies(): readonly Family[] {
     ...indexes,
     role: "leader",
     leaderId: 1,
+    lastTerm: 1,
     transferTarget: 0,
     conf,
     progress: [{ ...peer, ...flow, state: "replicate" }],

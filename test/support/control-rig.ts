@@ -85,6 +85,7 @@ class ScriptedRaft implements RaftNode {
       lastIndex: 10,
       role: this.leaderId === this.raftId ? "leader" : "follower",
       leaderId: this.leaderId,
+      lastTerm: 1,
       transferTarget: 0,
       conf,
       progress: this.progress,

@@ -30,15 +30,22 @@ export function groupHandlers(deps: {
 }): Handlers<typeof GroupService> {
   return {
     ask: async ({ raftId, commit }) => {
-      const { applied, leaderId } = deps.raft.status();
+      const { applied, leaderId, lastTerm, lastIndex } = deps.raft.status();
       const known = deps.store.view.table("members").get(String(raftId)) !== undefined;
       const verdict: GroupVerdict = known ? "member" : applied >= commit ? "retired" : "unknown";
-      return { verdict, hasLeader: leaderId !== 0 };
+      const end = known ? { lastTerm, lastIndex } : { lastTerm: 0, lastIndex: 0 };
+      return { verdict, hasLeader: leaderId !== 0, ...end };
     },
   };
 }
 
-export interface GroupAnswer {
+/** The last entry of a manager's log. COMPAT(0.6): its managers do not report it, so both are 0. */
+export interface LogEnd {
+  readonly lastTerm: number;
+  readonly lastIndex: number;
+}
+
+export interface GroupAnswer extends LogEnd {
   readonly addr: string;
   readonly verdict: GroupVerdict;
   readonly hasLeader: boolean;
@@ -72,10 +79,9 @@ async function askThrough(
 ): Promise<GroupAnswer | null> {
   try {
     const options = { signal, timeoutMs: ASK_TIMEOUT_MS };
-    const { verdict, hasLeader } = await channel.unary(GroupService.ask, request, options);
-    if (verdict !== "member" && verdict !== "retired")
-      return { addr, verdict: "unknown", hasLeader };
-    return { addr, verdict, hasLeader };
+    const { verdict, ...rest } = await channel.unary(GroupService.ask, request, options);
+    if (verdict !== "member" && verdict !== "retired") return { ...rest, addr, verdict: "unknown" };
+    return { ...rest, addr, verdict };
   } catch {
     signal.throwIfAborted();
     return null;

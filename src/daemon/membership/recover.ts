@@ -7,6 +7,7 @@ import type { IdSource } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Rng } from "../../base/rng.ts";
 import { NS_PER_MS } from "../../base/units.ts";
+import { nodeHostname } from "../../control/core/lookup.ts";
 import type { BucketAccess } from "../../model/state/bucket-rows.ts";
 import { externalCaUrls } from "../../model/state/external-ca.ts";
 import type { Availability, Cluster, Node } from "../../model/state/rows.ts";
@@ -22,7 +23,7 @@ import { ExternalCa, type OwnCertificate } from "../../tls/external-ca.ts";
 import type { IdentityStore } from "../../tls/identity-store.ts";
 import { prepareNewGroup, readOldGroup } from "../disk/group-logs.ts";
 import type { NodeState } from "../disk/node-state.ts";
-import { askAllMembers } from "../group/ask-group.ts";
+import { askAllMembers, type GroupAnswer, type LogEnd } from "../group/ask-group.ts";
 import { hostPart } from "../node/addresses.ts";
 import type { Manager } from "../node/manager.ts";
 import { newRaftId } from "../node/manager-side.ts";
@@ -47,7 +48,7 @@ export interface PreparedGroup {
 
 /**
  * Throws failed_precondition unless the quorum is lost: this is the only manager, or the managers
- * that answer, this one included, are not a majority.
+ * that answer, this one included, are not a majority. None of them may have a newer state.
  */
 export async function checkQuorumLost(
   manager: Manager,
@@ -71,7 +72,7 @@ export async function checkQuorumLost(
   }
   const needed = Math.floor(conf.voters.length / 2) + 1;
   const alive = 1 + answers.length;
-  if (others.length === 0 || alive < needed) return;
+  if (others.length === 0 || alive < needed) return checkNewestLog(manager, answers);
   const where = answers.map(answer => answer.addr).join(", ");
   throw new SwarmError(
     "failed_precondition",
@@ -79,6 +80,20 @@ export async function checkQuorumLost(
       `${where}) and ${needed} are enough. A new cluster would lose their further writes. Remove ` +
       "managers that are gone with `swarmd node demote` and `swarmd node rm`",
     { alive, needed },
+  );
+}
+
+/** Compares as in an election, because a log may have acknowledged writes beyond its commit index. */
+function checkNewestLog({ raft, store }: Manager, answers: readonly GroupAnswer[]): void {
+  const compare = (a: LogEnd, b: LogEnd): number =>
+    a.lastTerm - b.lastTerm || a.lastIndex - b.lastIndex;
+  const newest = answers.toSorted(compare).at(-1);
+  if (newest === undefined || compare(newest, raft.status()) <= 0) return;
+  const nodeId = store.members().find(({ addr }) => addr === newest.addr)?.nodeId ?? "";
+  throw new SwarmError(
+    "failed_precondition",
+    `manager ${nodeHostname(store.view, nodeId)} (${newest.addr}) has a newer state than this one: run ` +
+      "this command there. To give up its last changes instead, stop swarmd there first",
   );
 }
 

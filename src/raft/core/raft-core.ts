@@ -218,6 +218,7 @@ export class RaftCore implements RaftCoreApi {
       commit: log.committed,
       applied: log.applied,
       lastIndex: log.lastIndex,
+      lastTerm: log.last.term,
       role,
       leaderId,
       transferTarget,

@@ -204,6 +204,8 @@ export interface RaftStatus {
   readonly commit: number;
   readonly applied: number;
   readonly lastIndex: number;
+  /** The term of the entry at `lastIndex`. */
+  readonly lastTerm: number;
   readonly role: RaftRole;
   readonly leaderId: RaftId;
   readonly transferTarget: RaftId;

@@ -198,6 +198,7 @@ t.test("metrics of the log and the managers", async t => {
     lastIndex: 100,
     role: "leader",
     leaderId: 1,
+    lastTerm: 1,
     transferTarget: 0,
     conf: { voters: [1, 2], votersOutgoing: [], learners: [3], learnersNext: [], autoLeave: false },
     progress: [1, 2, 3].map(id => ({

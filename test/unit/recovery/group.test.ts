@@ -261,23 +261,25 @@ t.test("the prepared log replaces the old one when node.json names it", async t 
 t.test("a returning manager learns whether it is still a member", async t => {
   const store = new ReplicatedStore({}, DEPS);
   store.apply({ index: 5, data: transaction(ROWS) });
+  const end = { lastTerm: 3, lastIndex: 52 };
+  const hidden = { lastTerm: 0, lastIndex: 0 };
   const ask = async (raftId: number, commit: number, leaderId = 2) => {
-    const raft = { status: () => ({ applied: 50, leaderId }) } as never;
+    const raft = { status: () => ({ applied: 50, leaderId, ...end }) } as never;
     const call = {} as never;
     return groupHandlers({ raft, store }).ask({ raftId, commit }, call);
   };
-  t.same(await ask(7, 900), { verdict: "member", hasLeader: true });
+  t.same(await ask(7, 900), { verdict: "member", hasLeader: true, ...end });
   t.same(
     await ask(9, 50),
-    { verdict: "retired", hasLeader: true },
+    { verdict: "retired", hasLeader: true, ...hidden },
     "a member whose removal is applied is told so",
   );
   t.same(
     await ask(9, 51),
-    { verdict: "unknown", hasLeader: true },
+    { verdict: "unknown", hasLeader: true, ...hidden },
     "about a member with a higher commit index nothing is certain",
   );
-  t.same(await ask(7, 1, 0), { verdict: "member", hasLeader: false });
+  t.same(await ask(7, 1, 0), { verdict: "member", hasLeader: false, ...end });
 });
 
 t.test("a running manager asks about its membership only in doubt", async t => {

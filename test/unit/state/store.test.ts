@@ -46,6 +46,7 @@ class OneNodeRaft implements RaftNode {
       lastIndex: this.#index,
       role: "leader",
       leaderId: 1,
+      lastTerm: 1,
       transferTarget: 0,
       conf: EMPTY_CONF_STATE,
       progress: [],

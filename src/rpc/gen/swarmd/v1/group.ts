@@ -38,6 +38,9 @@ export interface AskGroupResponse {
   verdict: string;
   /** Whether this manager knows a leader at the moment. */
   hasLeader: boolean;
+  /** The last entry of this manager's log. Both are 0 unless the caller is a member. */
+  lastTerm: number;
+  lastIndex: number;
 }
 
 function createBaseAskGroupRequest(): AskGroupRequest {
@@ -98,7 +101,7 @@ export const AskGroupRequest: MessageFns<AskGroupRequest> = {
 };
 
 function createBaseAskGroupResponse(): AskGroupResponse {
-  return { verdict: "", hasLeader: false };
+  return { verdict: "", hasLeader: false, lastTerm: 0, lastIndex: 0 };
 }
 
 export const AskGroupResponse: MessageFns<AskGroupResponse> = {
@@ -108,6 +111,12 @@ export const AskGroupResponse: MessageFns<AskGroupResponse> = {
     }
     if (message.hasLeader !== false) {
       writer.uint32(16).bool(message.hasLeader);
+    }
+    if (message.lastTerm !== 0) {
+      writer.uint32(24).uint64(message.lastTerm);
+    }
+    if (message.lastIndex !== 0) {
+      writer.uint32(32).uint64(message.lastIndex);
     }
     return writer;
   },
@@ -139,6 +148,22 @@ export const AskGroupResponse: MessageFns<AskGroupResponse> = {
             }
 
             message.hasLeader = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.lastTerm = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.lastIndex = longToNumber(reader.uint64());
             continue;
           }
         }
