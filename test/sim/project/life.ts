@@ -161,7 +161,7 @@ class Life {
     const problems = await this.#scene.problems();
     const kinds = new Set(problems.map(({ kind }) => kind));
     const offers = problems.map(
-      ({ command, detail }) => /permanently lost, run: (.*)/.exec(detail)?.[1] ?? command,
+      ({ command, detail }) => /run: (swarmd volume restore \S+)$/.exec(detail)?.[1] ?? command,
     );
     for (const advice of new Set(offers)) {
       if (advice.startsWith("swarmd volume use")) await owner.run(advice.replace("swarmd ", ""));

@@ -548,7 +548,7 @@ t.test("a dead host and its services name the restore of a volume that has a bac
   const last = { atMs: 0, bytes: 1, pauseMs: 0 };
   const offers = (backup: BackupView["last"]): readonly boolean[] =>
     problems(backup).map(({ detail }) => detail.endsWith(`permanently lost, run: ${restore}`));
-  t.same(offers(last), [false, true, true]);
+  t.same(offers(last), [false, true, false]);
   t.same(offers(null), [false, false, false]);
   t.same(
     commands(last),

@@ -42,6 +42,8 @@ export function withRestore(
   if (lost.length === 0) return problem;
   const command = `swarmd volume restore ${(lost.length > 1 && host) || lost[0]}`;
   const hasChoice = lost.some(name => mayReturn(view, name));
+  // The problem of its host has the advice.
+  if (hasChoice && problem.cause === "down") return problem;
   const advice = hasChoice
     ? `bring the host back if you can, because it has the newest data of ${listed(lost)}. ` +
       `If it is permanently lost, run: ${command}`
