@@ -350,7 +350,7 @@ export class BackupRun {
       .some(row => row.run?.id !== runId || hasMovedDuringRun(view, row));
   }
 
-  /** Each provider reports a full bucket differently, so any repeated failure without a known cause counts. */
+  /** Providers report a full bucket differently, so any repeated failure of unknown cause counts. */
   #mayLackRoom(): boolean {
     const { view } = this.#deps.store;
     const isUnexplained = (name: string): boolean => {

@@ -45,8 +45,10 @@ export function restoredHomeAdvice(
     };
   }
   if (readVolume(home).trust === "unverified") {
-    const reason = `not all nodes have said whether they have a newer copy of volume ${name} than node ${host}`;
-    return { reason, remedy: "" };
+    return {
+      reason: `not all nodes have said whether they have a newer copy of volume ${name} than node ${host}`,
+      remedy: "",
+    };
   }
   return {
     reason: `node ${host} has an old copy of volume ${name}`,
