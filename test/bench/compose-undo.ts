@@ -14,6 +14,9 @@ import { call } from "./cluster/api.ts";
 
 const WAIT = { timeoutMs: 1_800_000, everyMs: 50 };
 const DROP = "DROP TABLE orders";
+const BEFORE_UNDO = /^v2-\d+ ERROR: +relation "orders" does not exist/;
+/** Without it, a dropped packet would count as down until TCP repeats it. */
+const CONNECT_LIMIT_S = "0.2";
 
 export interface UndoOptions {
   readonly mb: number;
@@ -40,10 +43,13 @@ function filling(mb: number): readonly string[] {
 
 export async function measureUndo(lab: Lab, { mb, rounds, peer }: UndoOptions): Promise<Figures> {
   const figures: Figures = new Map();
+  const record = (name: string, ms: number): void => {
+    figures.set(name, [...(figures.get(name) ?? []), ms / MS_PER_S]);
+  };
   const timed = async (name: string, work: () => Promise<unknown>): Promise<void> => {
     const startMs = performance.now();
     await work();
-    figures.set(name, [...(figures.get(name) ?? []), (performance.now() - startMs) / MS_PER_S]);
+    record(name, performance.now() - startMs);
   };
   const [m3, laptop] = [lab.host("m3"), lab.host("w1")];
   const dir = join(lab.dir, "undo");
@@ -56,12 +62,38 @@ export async function measureUndo(lab: Lab, { mb, rounds, peer }: UndoOptions): 
       export DOCKER_HOST=unix://${laptop.dockerSocketPath}; volumes=${laptop.paths.docker}/volumes; cd ${dir}`;
     return laptop.exec(["sh", "-ec", `${env}; compose() { ${peer} "$@"; }; ${script}`], WAIT);
   };
-  const untilServed = ({ addr }: LabHost, version = "v1"): Promise<boolean> => {
-    const ask = async (): Promise<boolean> =>
-      new RegExp(`^${version} 1\n`).test(
-        (await lab.asClient(["curl", "-s", `http://${addr}:8080/cgi-bin/order?rows`])).stdout,
-      );
+  const visit = async ({ addr }: LabHost): Promise<string> => {
+    const url = `http://${addr}:8080/cgi-bin/order?rows`;
+    return (await lab.asClient(["curl", "-s", "--connect-timeout", CONNECT_LIMIT_S, url])).stdout;
+  };
+  const untilServed = (host: LabHost, version = "v1"): Promise<boolean> => {
+    const ask = async (): Promise<boolean> => (await visit(host)).startsWith(`${version} 1\n`);
     return eventually(ask, { what: "the old code serves the old rows", ...WAIT });
+  };
+  /** The site is down from the start of the last request that reached the new code and its database. */
+  const watchUndo = async (
+    side: string,
+    host: LabHost,
+    undo: () => Promise<unknown>,
+  ): Promise<void> => {
+    await eventually(async () => BEFORE_UNDO.test(await visit(host)), {
+      what: "the new code serves",
+      ...WAIT,
+    });
+    const startMs = performance.now();
+    let upMs = startMs;
+    const isUndone = async (): Promise<boolean> => {
+      const askedMs = performance.now();
+      const answer = await visit(host);
+      if (BEFORE_UNDO.test(answer)) upMs = askedMs;
+      return answer.startsWith("v1 1\n");
+    };
+    const watch = async (): Promise<void> => {
+      await eventually(isUndone, { what: "the old code serves the old rows", ...WAIT });
+      record(`${side}, until the site answers`, performance.now() - startMs);
+      record(`${side}, the site is down`, performance.now() - upMs);
+    };
+    await Promise.all([undo(), watch()]);
   };
   const untilIdle = async (): Promise<void> => {
     const isIdle = async (): Promise<boolean> => {
@@ -120,22 +152,24 @@ export async function measureUndo(lab: Lab, { mb, rounds, peer }: UndoOptions): 
     await edit(`v2-${round}`, DROP);
     await compose("up");
     await untilIdle();
-    const undone = timed("swarmd compose rollback --data, until it exits", () =>
-      compose("rollback", "--data", "--yes"),
+    await watchUndo("swarmd", m3, () =>
+      timed("swarmd compose rollback --data, until it exits", () =>
+        compose("rollback", "--data", "--yes"),
+      ),
     );
-    await Promise.all([undone, timed("swarmd, until the site answers", () => untilServed(m3))]);
     await compose("backup");
     if (peer === null) continue;
+    // The copy to the standby must not slow down the other side.
+    await untilStandby(lab, m3, "shop_db", () => true);
     await byHand("compose up -d");
     await edit("v1", first);
     // Like swarmd, it keeps the present data, and fetches the old one while the site runs.
-    await timed("restic and docker compose by hand, until the site answers", async () => {
-      await byHand(`restic -q restore latest --target $volumes/../new; sync -f $volumes; compose down
+    await watchUndo("restic and docker compose by hand", laptop, () =>
+      byHand(`restic -q restore latest --target $volumes/../new; sync -f $volumes; compose down
         for name in shop_db shop_uploads; do
           mv $volumes/$name/_data $volumes/$name/old; mv $volumes/../new/$name/_data $volumes/$name/
-        done; compose up -d`);
-      await untilServed(laptop);
-    });
+        done; compose up -d`),
+    );
     await byHand("compose stop; rm -r $volumes/*/old $volumes/../new");
   }
   await writeUndoShop(dir, { version: "kept", sql: first, data: "keep" });

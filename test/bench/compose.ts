@@ -19,7 +19,8 @@ deploy: the laptop deploys examples/shop with a task of web on each host and wit
 unchanged, and with one changed source file.
 
 undo: a project has PostgreSQL with a standby, and uploads on another host. It measures how long a release
-waits for its backup, and rollback --data after a migration has dropped a table. The bucket is a directory.
+waits for its backup, and rollback --data after a migration has dropped a table: its whole time, and how long
+the site is down. The bucket is a directory.
 At the end it removes the standby, and measures the wait for the backup again.
 
   --peer      in turn with docker compose, and restic, on the laptop. $DOCKER_COMPOSE names its
