@@ -6,6 +6,7 @@ import { readService } from "../../model/service/read-service.ts";
 import { formatBytes } from "../../model/service/resources.ts";
 import { callsFor, conditionLabels } from "../../model/state/conditions.ts";
 import { hostnameOf, type Node } from "../../model/state/rows.ts";
+import { stackOf } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { whyHeld } from "../../model/volumes/holds.ts";
 import { homesOf } from "../../model/volumes/homes.ts";
@@ -19,6 +20,7 @@ import {
   type VolumeGroup,
 } from "../../model/volumes/users.ts";
 import { ClusterTracker } from "../../scheduler/core/cluster-info.ts";
+import { DataNeeds } from "../../scheduler/core/data-need.ts";
 import { dataRefusal } from "../../scheduler/core/data-placement.ts";
 import { type Demand, demandOf, NO_DEMAND } from "../../scheduler/core/demand.ts";
 import { nodeUnsuitable } from "../../scheduler/core/explain.ts";
@@ -94,6 +96,9 @@ export class MoveTargets {
   readonly #reports: ReadonlyMap<string, VolumeReport | string>;
   readonly #cluster = new ClusterTracker();
   readonly #promised = new Map<string, DiskAmount>();
+  /** By compose project: the node of its last move. */
+  readonly #projectTargets = new Map<string, string>();
+  readonly #needs: DataNeeds;
 
   constructor(
     view: StateView,
@@ -103,6 +108,7 @@ export class MoveTargets {
     this.#view = view;
     this.#fromId = fromId;
     this.#reports = reports;
+    this.#needs = new DataNeeds(view);
     this.#cluster.reset();
     this.#cluster.read(view, Number.POSITIVE_INFINITY);
   }
@@ -114,11 +120,8 @@ export class MoveTargets {
       candidates.map(node => [node.id, this.#objection(node, group, demand, size)]),
     );
     const unfit = this.#cluster.ids.filter(id => objections.get(id) !== "");
-    // A standby has the data already.
-    const standby = candidates.find(({ id }) => {
-      return objections.get(id) === "" && standbyOn(this.#view, id, group.names) !== undefined;
-    });
-    const avoided = standby ? this.#cluster.ids.filter(id => id !== standby.id) : unfit;
+    const preferred = this.#preferredFor(group, candidates).find(id => objections.get(id) === "");
+    const avoided = preferred ? this.#cluster.ids.filter(id => id !== preferred) : unfit;
     const lastResorts = new Map(avoided.map(id => [id, 1]));
     const survey = new Survey(
       { serviceId: "", demand, avoided: new Set<string>(), lastResorts },
@@ -133,7 +136,24 @@ export class MoveTargets {
     }
     this.#cluster.claim(node.id, { serviceId: "", demand, assignedGeneric: [], wanted: true });
     this.#promised.set(node.id, this.#withPromised(node.id, size));
+    for (const project of this.#projectsOf(group)) this.#projectTargets.set(project, node.id);
     return node;
+  }
+
+  /** A standby has the data already. Otherwise, as in the scheduler, a project's volumes stay together. */
+  #preferredFor(group: VolumeGroup, candidates: readonly Node[]): readonly string[] {
+    return [
+      ...candidates.flatMap(({ id }) => (standbyOn(this.#view, id, group.names) ? id : [])),
+      ...this.#projectsOf(group).flatMap(project => this.#projectTargets.get(project) ?? []),
+      ...group.users.flatMap(({ service }) => this.#needs.nodesOfProject(service)),
+    ];
+  }
+
+  /** Without replicas that have a volume each, because those are meant to spread. */
+  #projectsOf({ users }: VolumeGroup): readonly string[] {
+    return users
+      .filter(({ service }) => this.#needs.nodesOfProject(service).length > 0)
+      .map(({ service }) => stackOf(service.spec.Labels));
   }
 
   #withPromised(nodeId: string, size: DiskAmount): DiskAmount {

@@ -15,7 +15,6 @@ import { standbysOf } from "../../../model/volumes/standbys.ts";
 import { groupOf, isKept } from "../../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { resticRepository } from "../../../recovery/repositories.ts";
-import { DataNeeds } from "../../../scheduler/core/data-need.ts";
 import { freeAsideName } from "../../../volumes/aside-name.ts";
 import type { Permit } from "../../../volumes/core/guard.ts";
 import { lackOfRoom, MoveTargets } from "../../../volumes/core/move-plan.ts";
@@ -111,16 +110,7 @@ export async function nodeToRestoreOn(
   const candidates = readyNodes(ctx).filter(({ description }) => description?.backsUp);
   // Without names: data on the target is not an obstacle, because it is kept.
   const reports = await reportsOf(ctx, candidates, [], 0);
-  const [targets, needs] = [new MoveTargets(view, "", reports), new DataNeeds(view)];
-  for (const id of new Set(group.users.flatMap(({ service }) => needs.nodesOfProject(service)))) {
-    const beside = targets.take(
-      group,
-      size,
-      candidates.filter(one => one.id === id),
-    );
-    if (typeof beside !== "string") return beside;
-  }
-  const node = targets.take(group, size, candidates);
+  const node = new MoveTargets(view, "", reports).take(group, size, candidates);
   return typeof node === "string" ? refuse(`no node can take volume ${name}: ${node}`) : node;
 }
 

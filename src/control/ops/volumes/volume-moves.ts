@@ -13,7 +13,7 @@ import { managerWithout } from "../../../model/validation/state-features.ts";
 import { homesOf, isHome, recordOn } from "../../../model/volumes/homes.ts";
 import { isRoutine, lastCopyMs, MOVE_KINDS, moveOf } from "../../../model/volumes/moves.ts";
 import { failParts, isPastReturn, partsOf } from "../../../model/volumes/project-restores.ts";
-import { fenceStandbys, standbyOn } from "../../../model/volumes/standbys.ts";
+import { fenceStandbys, standbyOn, standbysOf } from "../../../model/volumes/standbys.ts";
 import { usersOf, type VolumeGroup } from "../../../model/volumes/users.ts";
 import { lossOf, patchMove } from "../../../orchestrator/core/move-planner.ts";
 import { occupiesNode } from "../../../scheduler/core/node-info.ts";
@@ -205,6 +205,8 @@ async function moveAll(
     }
   }
   if (groups.length === 0) return [];
+  // The other volumes of a project follow those that go to their standby.
+  groups.sort((a, b) => standbysOf(view, b.names).length - standbysOf(view, a.names).length);
   const candidates = readyNodes(ctx).filter(({ id }) => id !== from.id);
   return startMoves(ctx, { ...args, from, groups, candidates, drains: true });
 }
