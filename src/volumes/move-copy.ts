@@ -2,6 +2,7 @@ import { sleep } from "../base/clock.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
 import { bucketOf } from "../model/volumes/backups.ts";
 import { resticRepository } from "../recovery/repositories.ts";
+import { pooledStageOf } from "./core/pooled-stage.ts";
 import type { OpenMove, Step } from "./open-move.ts";
 
 /** The steps of moves that fill the stages on the target. */
@@ -22,7 +23,9 @@ export async function download({ id, row, jobs, deps, signal }: OpenMove): Promi
   if (bucket === undefined) throw new SwarmError("failed_precondition", "no bucket is set");
   const volumes = row.names.map((name, i) => {
     const { snapshot = "", length, copyOf, heldAtMs } = row.backups?.[i] ?? {};
-    return { name, repository: resticRepository(bucket, name), snapshot, length, copyOf, heldAtMs };
+    const repository = resticRepository(bucket, name);
+    const pooled = pooledStageOf(deps.store.view, row, name);
+    return { name, repository, snapshot, length, copyOf, heldAtMs, pooled };
   });
   await jobs.run(row.toId, { action: "restore", stageId: id, volumes }, signal, `${id}-restore`);
 }

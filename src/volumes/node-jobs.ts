@@ -13,6 +13,7 @@ import { hostnameOf } from "../model/state/rows.ts";
 import type { StateView } from "../model/state/view.ts";
 import type { VolumeMove } from "../model/state/volume-rows.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
+import { pooledStageOf } from "./core/pooled-stage.ts";
 
 const RESTARTED = "its daemon has restarted";
 const RETRY_MS = 250;
@@ -121,9 +122,10 @@ export class NodeJobs {
       nodeId: move.fromId,
       job: { id, name, action: "send", isLast, hasList, ...(isLast && { unused }) },
     } as const;
+    const pooled = pooledStageOf(view, move, name);
     const to = {
       nodeId: move.toId,
-      job: { id, name, action: "receive", stageId: move.id, flushedAtMs, hasList },
+      job: { id, name, action: "receive", stageId: move.id, flushedAtMs, hasList, pooled },
     } as const;
     const endOn = await this.connect({ from, to }, onProgress, signal);
     const { bytes } = await endOn(move.toId);

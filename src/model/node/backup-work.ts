@@ -1,5 +1,6 @@
 import { countOf, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
 import type { ProjectRecord } from "../state/data-history.ts";
+import type { PooledStage } from "./standby-work.ts";
 
 /** What managers order nodes to do with the bucket (docs/design/bucket.md). */
 
@@ -98,6 +99,7 @@ export type BucketJob =
         Pick<BackupPart, "snapshot" | "length"> & {
           readonly copyOf?: string | undefined;
           readonly heldAtMs?: number | undefined;
+          readonly pooled?: PooledStage | undefined;
         })[];
     }
   /** Restores the newest snapshot into a stage, compares the files with it, and removes them. */

@@ -126,6 +126,19 @@ export type RoundJob = {
   | { readonly action: "receive-round"; readonly bytes: number }
 );
 
+/**
+ * The stage of a volume with a standby belongs in the pool, so that its tasks wait for no further copy.
+ * COMPAT(0.6): its nodes ignore this, and copy the volume when they create its container.
+ */
+export interface PooledStage {
+  /** The volumes that fail over together, and so share a subvolume. */
+  readonly group: readonly string[];
+  /** Those of them that keep their data. */
+  readonly staying: readonly string[];
+  /** An estimate. The pool grows if more arrives. */
+  readonly bytes: number;
+}
+
 /** Copies the volumes into one subvolume of the pool, or out of the pool. */
 export interface PoolJob {
   readonly action: "pool";

@@ -8,7 +8,7 @@ import {
   decodeBackupResult,
 } from "./backup-work.ts";
 import type { Permitted } from "./permitted.ts";
-import type { RoundJob, StandbyJob } from "./standby-work.ts";
+import type { PooledStage, RoundJob, StandbyJob } from "./standby-work.ts";
 
 /** What managers ask nodes about their volumes, and order them to do (docs/design/volumes.md). */
 
@@ -124,6 +124,7 @@ export type CopyJob = { readonly id: string; readonly name: string } & (
       /** Null in the last copy. Else files that changed later are compared again in the next one. */
       readonly flushedAtMs: number | null;
       readonly hasList?: boolean;
+      readonly pooled?: PooledStage | undefined;
     }
   | { readonly action: "export" }
   /** Downloads the files into the stage, and exports that. */

@@ -5,7 +5,12 @@ import { Turns } from "../../base/turns.ts";
 import type { AroundSnapshot, VolumeSnapshot } from "../../bucket/host/shadow-copies.ts";
 import { dataFolderOf, dataPathOf } from "../../engine/pool-links.ts";
 import type { Answerers, Question } from "../../model/node/questions.ts";
-import type { PoolReport, RoundJob, StandbyJob } from "../../model/node/standby-work.ts";
+import type {
+  PooledStage,
+  PoolReport,
+  RoundJob,
+  StandbyJob,
+} from "../../model/node/standby-work.ts";
 import type { NodeDescription } from "../../model/state/rows.ts";
 import type { HostVolumes, PoolWorker } from "../../volumes/host/host-volumes.ts";
 import type { TaskStandbys } from "../../worker/docker/executor.ts";
@@ -123,6 +128,15 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
     if (job.action === "pool") return this.#pooling.work(job, signal);
     if (job.action === "promote") return this.#snapshots.promote(job, signal);
     return this.#snapshots.drop(job.standbyId, job.rounds, signal);
+  }
+
+  createStage(
+    stageId: string,
+    name: string,
+    pooled: PooledStage,
+    signal: AbortSignal,
+  ): Promise<void> {
+    return this.#pooling.createStage(stageId, name, pooled, signal);
   }
 
   transfer(job: RoundJob, stream: Duplex, signal: AbortSignal): Promise<void> {

@@ -1,19 +1,26 @@
-import { mkdir, readdir, stat } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { mkdir, stat } from "node:fs/promises";
+import { join } from "node:path";
 import { orMissing, SwarmError } from "../../base/errors.ts";
 import type { IdSource } from "../../base/ids.ts";
-import { dataPathOf, type PoolPlace, poolPlaceOf } from "../../engine/pool-links.ts";
+import {
+  dataPathOf,
+  type PoolPlace,
+  poolPlaceOf,
+  removePooledData,
+} from "../../engine/pool-links.ts";
 import type { EngineVolume } from "../../engine/volumes.ts";
 import { flush } from "../../files/durable.ts";
-import { removeTree } from "../../files/remove-tree.ts";
-import type { PoolJob, PoolReport } from "../../model/node/standby-work.ts";
+import type { PooledStage, PoolJob, PoolReport } from "../../model/node/standby-work.ts";
 import { folderOf, isEmptyFolder, listVolumes } from "../../volumes/host/folders.ts";
 import { bytesOf } from "../../volumes/host/measure.ts";
 import { copyFolder, finishCopy, prepareNextRound } from "../../volumes/host/rsync.ts";
 import { Stages } from "../../volumes/host/stages.ts";
 import { type UserWatch, watchUsers } from "../../volumes/host/volume-users.ts";
 import { copyManifest } from "../../worker/project-files/manifest-place.ts";
+import { hashOf } from "../../worker/project-files/new-files.ts";
 import { btrfs, type Pool, type PoolDeps } from "./pool.ts";
+
+const HASH_CHARS = 24;
 
 export interface PoolingDeps extends PoolDeps {
   readonly pool: Pool;
@@ -80,8 +87,7 @@ export class Pooling {
       for (const name of strays) {
         const wanted = { subvolume, folder: ids.newId() };
         const place = await this.#stages.link(job.stageId, name, wanted, signal);
-        if ((await orMissing(stat(place.subvolume))) === null)
-          await btrfs(["subvolume", "create", place.subvolume], signal);
+        await ensureSubvolume(place.subvolume, signal);
         const isNew = (await mkdir(dataPathOf(place), { recursive: true })) !== undefined;
         if (isNew) bytes += await bytesOf(await folderOf(this.#deps.engine, name, signal), signal);
       }
@@ -89,6 +95,34 @@ export class Pooling {
       sizer.isLive = true;
       await sizer.reserve(bytes, signal);
       await this.#copy(job, strays, signal);
+    }, signal);
+  }
+
+  /** Creates a stage in the subvolume that its volume will need. A stage that exists stays where it is. */
+  async createStage(
+    stageId: string,
+    name: string,
+    { group, staying, bytes }: PooledStage,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { pool, ids } = this.#deps;
+    await pool.find(signal);
+    if (await this.#stages.exists(stageId, name, signal)) return;
+    await pool.use(async (mount, { sizer }) => {
+      // In a subvolume of its own, the rounds of the present data do not send the stage.
+      const own = join(mount, `data-${hashOf(`${stageId} ${group}`).slice(0, HASH_CHARS)}`);
+      const subvolume = subvolumeOf(await placesOf(this.#deps, staying, signal)) ?? own;
+      await ensureSubvolume(subvolume, signal);
+      sizer.isLive = true;
+      await sizer.reserve(bytes, signal);
+      const place = { subvolume, folder: ids.newId() };
+      // Even after a power cut, the link must lead to a directory.
+      await mkdir(dataPathOf(place), { recursive: true });
+      await btrfs(["filesystem", "sync", subvolume], signal);
+      await this.#stages.link(stageId, name, place, signal).catch(async (error: unknown) => {
+        await removePooledData(place);
+        throw error;
+      });
     }, signal);
   }
 
@@ -117,7 +151,6 @@ export class Pooling {
         if (!isLast) await prepareNextRound(to, flushedAtMs, signal);
         else await finishCopy(copy, flushedAtMs, signal);
         if (isLast) await copyManifest(from, to);
-        if (isLast && job.isPooled) await removeSiblings(to);
         await flush(to, signal);
       }
     };
@@ -134,9 +167,6 @@ export class Pooling {
   }
 }
 
-/** The lists of the copy would be in every snapshot. */
-async function removeSiblings(dir: string): Promise<void> {
-  for (const name of await readdir(dirname(dir))) {
-    if (name !== "_data") await removeTree(join(dirname(dir), name));
-  }
+async function ensureSubvolume(path: string, signal: AbortSignal): Promise<void> {
+  if ((await orMissing(stat(path))) === null) await btrfs(["subvolume", "create", path], signal);
 }

@@ -19,6 +19,8 @@ import { failureOf, outputOf, recordsOf, runProgram } from "./programs.ts";
 const FORMAT = "%i %C@ %T@ %s %b %P\\0";
 /** As `comm` prints it: with a tab if it is in the second list only. */
 const RECORD = /^(\t?)\S+ \S+ (\S+) (\d+) (\d+) (.+)$/s;
+const COPIED_LIST = "copied-files";
+const PRESENT_LIST = "present-files";
 const BLOCK_BYTES = 512;
 /** A time that makes rsync compare a file's content. Not 0 or 1, which reproducible builds use. */
 export const LOST_TIME_S = 7_654_321;
@@ -97,8 +99,8 @@ export class FileLists {
 
   private constructor(copy: string, signal: AbortSignal) {
     this.#copy = copy;
-    this.#copied = join(dirname(copy), "copied-files");
-    this.#present = join(dirname(copy), "present-files");
+    this.#copied = join(dirname(copy), COPIED_LIST);
+    this.#present = join(dirname(copy), PRESENT_LIST);
     this.#signal = signal;
   }
 
@@ -174,3 +176,9 @@ export class FileLists {
 }
 
 const NOT_IN_COPY: readonly string[] = ["ENOENT", "ENOTDIR", "ELOOP"];
+
+/** For a copy that gets no further round. */
+export async function removeLists(copy: string): Promise<void> {
+  for (const name of [COPIED_LIST, PRESENT_LIST])
+    await rm(join(dirname(copy), name), { force: true });
+}

@@ -13,7 +13,12 @@ import type {
   UpkeepJob,
 } from "../../model/node/backup-work.ts";
 import type { Answerers, Question } from "../../model/node/questions.ts";
-import type { PromoteJob, RoundJob, StandbyJob } from "../../model/node/standby-work.ts";
+import type {
+  PooledStage,
+  PromoteJob,
+  RoundJob,
+  StandbyJob,
+} from "../../model/node/standby-work.ts";
 import type { TunnelTarget } from "../../model/node/tunnel.ts";
 import type { CopyJob, JobOnNode, LocalJob, StreamJob } from "../../model/node/volume-work.ts";
 import type { TunnelEnd } from "../../tunnel/dialer.ts";
@@ -47,6 +52,12 @@ export interface BucketWorker {
 
 /** Does the jobs that use the pool. */
 export interface PoolWorker {
+  createStage(
+    stageId: string,
+    name: string,
+    pooled: PooledStage,
+    signal: AbortSignal,
+  ): Promise<void>;
   work(job: StandbyJob, signal: AbortSignal): Promise<void>;
   transfer(job: RoundJob, stream: Duplex, signal: AbortSignal): Promise<void>;
 }
@@ -261,7 +272,11 @@ export class HostVolumes {
   ): Promise<void> {
     const { stageId, name } = job;
     if (job.action === "receive") {
-      const { flushedAtMs, hasList = false } = job;
+      const { flushedAtMs, hasList = false, pooled } = job;
+      if (pooled)
+        await this.#deps.pool
+          .createStage(stageId, name, pooled, signal)
+          .catch((error: unknown) => this.#warnOfPool(error, signal));
       const dir = await this.#stages.open(stageId, name, signal);
       await receiveFolder({ dir, stream, signal }, { flushedAtMs, hasList });
       if (flushedAtMs !== null) return;
@@ -302,8 +317,7 @@ export class HostVolumes {
     } else if (job.action === "promote") {
       await this.#promote(job, signal);
     } else if (job.action === "restore") {
-      await this.#deps.bucket.restore(job, signal);
-      for (const { name } of job.volumes) await this.#stages.complete(job.stageId, name, signal);
+      await this.#restore(job, signal);
     } else if (job.action === "set-aside") {
       await this.#stages.setAside(job.name, job.keptAs, signal);
       await removeVolume(job, this.#deps, signal);
@@ -314,6 +328,33 @@ export class HostVolumes {
     } else {
       await this.#stages.discard(id => id === job.stageId, signal);
     }
+  }
+
+  async #restore(job: RestoreJob, signal: AbortSignal): Promise<void> {
+    const { bucket, pool } = this.#deps;
+    const { stageId, volumes } = job;
+    // These come first, because the pool takes a part of the free space as its reserve.
+    await bucket.restore({ ...job, volumes: volumes.filter(({ pooled }) => !pooled) }, signal);
+    try {
+      for (const volume of volumes) {
+        if (!volume.pooled) continue;
+        await pool.createStage(stageId, volume.name, volume.pooled, signal);
+        await bucket.restore({ ...job, volumes: [volume] }, signal);
+      }
+    } catch (error) {
+      // A damaged pool may be the reason for the restore.
+      this.#warnOfPool(error, signal);
+      await this.#stages.discard(id => id === stageId, signal);
+      await bucket.restore(job, signal);
+    }
+    for (const { name } of volumes) await this.#stages.complete(stageId, name, signal);
+  }
+
+  #warnOfPool(error: unknown, signal: AbortSignal): void {
+    signal.throwIfAborted();
+    this.#deps.logger.warn("cannot put new data into the pool, and tries the disk", {
+      error: errorMessage(error),
+    });
   }
 
   /** A promotion that a restart has interrupted is finished, and not made again. */

@@ -13,6 +13,7 @@ import { type EngineVolume, inspectVolume } from "../../engine/volumes.ts";
 import { replaceFile, syncDir } from "../../files/durable.ts";
 import type { Installation } from "../../model/node/volume-work.ts";
 import { packManifest } from "../../worker/project-files/manifest-place.ts";
+import { removeLists } from "./file-list.ts";
 import {
   checkUnused,
   type Engine,
@@ -69,6 +70,10 @@ export class Stages {
     await replaceFile(notePath(stage), await completeNote(stage));
   }
 
+  async exists(stageId: string, name: string, signal: AbortSignal): Promise<boolean> {
+    return (await inspectVolume(this.#engine, stageName(stageId, name), signal)) !== null;
+  }
+
   /** A new stage will have its data at that place of the pool. Returns the place that the stage has. */
   async link(
     stageId: string,
@@ -118,6 +123,9 @@ export class Stages {
       const fresh = holder.Mountpoint;
       changed.push(fresh);
       if (holder.Name === name) continue;
+      const place = await poolPlaceOf(holder);
+      // The lists of the copy would be in every snapshot.
+      if (place !== null) await removeLists(dataPathOf(place));
       const { Mountpoint: dir } = await this.#create(name, labels, signal);
       const hasData = await mayHaveData(dir);
       if (needsEmpty && hasData)
