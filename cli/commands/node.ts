@@ -12,7 +12,7 @@ import { freeInodes, freeSpace } from "../format/disk.ts";
 import { inspectObjects } from "../format/inspect.ts";
 import { type Column, printList } from "../format/list.ts";
 import { prettyNode } from "../format/pretty-node.ts";
-import { awaitDrain, prepareDrain } from "../node/drain.ts";
+import { awaitDrain, fetchImagesForDrain, prepareDrain } from "../node/drain.ts";
 import { refuseTies, servicesTiedTo } from "../node/tied-services.ts";
 import { readNode, resolveSelf, setRole, updateNode } from "../node/update.ts";
 import { printTasks } from "../tasks.ts";
@@ -123,8 +123,9 @@ async function drain(context: CliContext, ref: string, flags: DrainFlags): Promi
       "Nothing was changed. To drain the node anyway, stop each of these services first: " +
         "swarmd compose -p PROJECT stop SERVICE",
     );
-    await moveAllVolumes(context, node.ID, flags);
   }
+  await fetchImagesForDrain(context, node, flags);
+  if (flags.moveData === true) await moveAllVolumes(context, node.ID, flags);
   await confirmDrain(context, node.ID, flags.yes === true);
   await updateNode(client, node.ID, spec => ({ ...spec, Availability: "drain" }));
   context.out(`${ref}\n`);

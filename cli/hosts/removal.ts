@@ -3,7 +3,7 @@ import { type ApiClient, ApiError } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { sshContextsOf } from "../docker-contexts.ts";
 import { CliError } from "../errors.ts";
-import { awaitDrain, prepareDrain } from "../node/drain.ts";
+import { awaitDrain, fetchImagesForDrain, prepareDrain } from "../node/drain.ts";
 import { refuseTies, servicesTiedTo } from "../node/tied-services.ts";
 import { setRole, updateNode } from "../node/update.ts";
 import type { ApiInfo, ApiNode } from "../types.ts";
@@ -49,7 +49,7 @@ export async function removeHost(
   const remove = async (host: RemoteHost | null): Promise<void> => {
     // A successor is only restarted while all managers work, so a dead one goes first.
     if (host === null) await removeLostNode(context, node);
-    else await settleVolumes(context, node, flags);
+    else await prepareRemoval(context, node, flags);
     if (successor !== null) await replaceBy(context, successor, cluster);
     const finish = async (asked: CliContext): Promise<void> => {
       if (host !== null) await removeNode(asked, node, await host.client(), flags.timeout);
@@ -76,13 +76,14 @@ async function removeLostNode(context: CliContext, node: ApiNode): Promise<void>
   context.out(`${nameOf(node)} is removed. If its host returns, run there: swarmd leave --force\n`);
 }
 
-/** Moves the volumes, or makes sure that they may stay. */
-async function settleVolumes(
+/** Sends the images ahead. Moves the volumes, or makes sure that they may stay. */
+async function prepareRemoval(
   context: CliContext,
   node: ApiNode,
   flags: RemovalFlags,
 ): Promise<void> {
   const isForced = flags.force === true;
+  if (!isForced) await fetchImagesForDrain(context, node, flags);
   if (flags.moveData === true) {
     await moveAllVolumes(context, node.ID, flags);
     // Some volumes cannot move.

@@ -1,7 +1,8 @@
 import { compareTaskStates, isTerminal } from "../../src/model/state/task-state.ts";
+import { orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
-import { follow, Pending, type Wait } from "../follow.ts";
+import { follow, Pending, type Wait, type WaitFlags } from "../follow.ts";
 import type { Reports } from "../outcome/core/operation.ts";
 import { reportsBefore } from "../outcome/reports.ts";
 import { awaitOutcome } from "../outcome/wait.ts";
@@ -15,6 +16,26 @@ interface Drain {
   readonly node: ApiNode;
   readonly services: readonly string[];
   readonly before: Reports;
+}
+
+/** Waits until other nodes have the images of the node's tasks. Throws if they cannot get one. */
+export async function fetchImagesForDrain(
+  context: CliContext,
+  node: ApiNode,
+  { timeout }: WaitFlags,
+): Promise<void> {
+  if (node.Status.State !== "ready") return;
+  const name = node.Description?.Hostname ?? node.ID;
+  const afterwards = `Nothing was changed. To drain the node anyway: swarmd node update --availability drain ${name}`;
+  const params = { ref: node.ID };
+  await follow(context, { afterwards, timeout }, async () => {
+    const request = context.client().own("POST /swarmd/v1/nodes/{ref}/prepare-drain", { params });
+    // COMPAT(0.6): its managers do not have this route.
+    const { lack = "", isPulling } = (await orNull(request, [404, 501])) ?? {};
+    if (lack === "") return;
+    if (isPulling) return new Pending(lack);
+    throw new CliError(`${lack}\n${afterwards}`);
+  });
 }
 
 /** Call it before the node is drained. */

@@ -1,6 +1,8 @@
 import { sleep } from "../base/clock.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import { withLinked } from "../base/linked-controller.ts";
+import { type AskForImage, fetchImages } from "../images/before-stop.ts";
+import { needsOfMove } from "../images/core/needs.ts";
 import { type Change, MAX_CHANGES_PER_TRANSACTION } from "../model/state/change.ts";
 import type { Task } from "../model/state/rows.ts";
 import type { VolumeMove } from "../model/state/volume-rows.ts";
@@ -8,7 +10,6 @@ import { holdsWorkers, isRoutine, isSlowWorker } from "../model/volumes/moves.ts
 import { failParts } from "../model/volumes/project-restores.ts";
 import { heldTasks } from "../orchestrator/core/move-planner.ts";
 import { commitChanges, forgetChanges } from "./core/move-end.ts";
-import { imageQuestions, lackText } from "./core/move-images.ts";
 import { copyInPlace, copyToTarget, download, flushSource, inRounds } from "./move-copy.ts";
 import { besidePresentData, install, overOlderState } from "./move-install.ts";
 import { endWait, type MoverDeps, OpenMove, type Step } from "./open-move.ts";
@@ -57,9 +58,9 @@ export function runMove(
       // A release may bring other images during the copy.
       const live = [
         endWait,
-        fetchImages,
+        awaitImages,
         ...copying,
-        fetchImages,
+        awaitImages,
         awaitJobs,
         stopWorkers,
         stopTasks,
@@ -73,19 +74,17 @@ export function runMove(
   });
 }
 
-async function fetchImages(move: OpenMove): Promise<void> {
-  const { row, jobs, deps, signal } = move;
-  for (const question of imageQuestions(deps.store.view, row)) {
-    for (;;) {
-      const { lack, isPulling } = await jobs.ask(row.toId, question, signal);
-      if (lack === "") break;
-      const message = lackText(deps.store.view, row.toId, question.image, lack);
-      if (!isPulling) throw new SwarmError("failed_precondition", message);
-      if (move.row.message !== message) await move.patch({ message });
-      await sleep(deps.clock, PULL_POLL_MS, signal);
-    }
+async function awaitImages(move: OpenMove): Promise<void> {
+  const { jobs, deps, signal } = move;
+  const { view } = deps.store;
+  const ask: AskForImage = (nodeId, question) => jobs.ask(nodeId, question, signal);
+  for (;;) {
+    const { lack: message, isPulling } = await fetchImages(view, needsOfMove(view, move.row), ask);
+    if (message === "") return endWait(move);
+    if (!isPulling) throw new SwarmError("failed_precondition", message);
+    if (move.row.message !== message) await move.patch({ message });
+    await sleep(deps.clock, PULL_POLL_MS, signal);
   }
-  await endWait(move);
 }
 
 /** A job that is stopped runs again from its start, which it may not bear. */
@@ -110,7 +109,7 @@ async function stopWorkers(move: OpenMove): Promise<void> {
   await move.until(row => !heldTasks(view, row).some(isSlow));
   // What has changed meanwhile must not lengthen the pause.
   const copying = isRoutine(move.row) ? STEPS[move.row.kind].copying : [];
-  for (const step of [...copying, fetchImages, awaitJobs]) await step(move);
+  for (const step of [...copying, awaitImages, awaitJobs]) await step(move);
 }
 
 function stopTasks(move: OpenMove): Promise<void> {

@@ -220,6 +220,7 @@ const SAMPLES: { readonly [K in RequestName]?: (p: string, view: Rows) => Sample
   "POST /swarmd/v1/bucket/volumes/{name}/restore": p => ({ params: [`${p}_old`] }),
   "DELETE /swarmd/v1/moves/{name}": p => ({ params: [`${p}_moving`] }),
   "POST /swarmd/v1/nodes/{ref}/move-data": () => node,
+  "POST /swarmd/v1/nodes/{ref}/prepare-drain": () => node,
   "GET /swarmd/v1/replicas/{ref}/tie": p => ({ params: [`${p}_db.1`] }),
   "POST /swarmd/v1/replicas/{ref}/release": p => ({ params: [`${p}_db.1`] }),
   "POST /networks/create": p => ({ json: { Name: `${p}_new`, Driver: "overlay" } }),

@@ -7,4 +7,10 @@ export const HAND_OVER_ROUTES = [
     operation: "node.handOver",
     help: "Returns the replicas that must still be replaced before the node reboots, and any fault.",
   }),
+  operationRoute({
+    method: "POST",
+    pattern: "/swarmd/v1/nodes/{ref}/prepare-drain",
+    operation: "node.prepareDrain",
+    help: "Has other nodes fetch the images of the node's tasks. Returns what they still lack.",
+  }),
 ] as const satisfies readonly ApiRoute[];

@@ -1,6 +1,7 @@
 import { isNamedBy } from "../../bucket/core/choice.ts";
 import { dataHistory } from "../../bucket/core/project-record.ts";
 import { volumesOfProject } from "../../bucket/core/projects.ts";
+import { needsOfRestore } from "../../images/core/needs.ts";
 import { isLimited } from "../../model/access/projects.ts";
 import type { ProjectRestoreView } from "../../model/answers/project-data.ts";
 import { runsOlder } from "../../model/state/abilities.ts";
@@ -28,6 +29,7 @@ import { changeLines, type Step, specsToRestore } from "../core/releases/steps.t
 import { standingUndo } from "../core/releases/undo-choice.ts";
 import { stepsWithData } from "../core/releases/undo-steps.ts";
 import { idsFrom } from "../derived-ids.ts";
+import { requireImages } from "../needed-images.ts";
 import { checkHostsAreOff } from "../ops/volumes/silent-hosts.ts";
 import { switchChanges } from "../ops/volumes/volume-data.ts";
 import type { None } from "../views.ts";
@@ -35,7 +37,6 @@ import { checkedChanges, checkNotRestoring } from "./apply-steps.ts";
 import { provenanceFields } from "./provenance.ts";
 import type { Source } from "./restore-choice.ts";
 import { type Choice, chooseByRelease, chooseByTime, stillUploading } from "./restore-choice.ts";
-import { fetchImages } from "./restore-images.ts";
 import { describeRestore } from "./restore-notes.ts";
 import { type Part, partsFor, volumesOf } from "./restore-parts.ts";
 
@@ -84,8 +85,8 @@ export async function restoreProject(
   if (choice.question !== undefined && !isPlan) refusePlainly(choice.question);
   const steps = await checkedSteps(ctx, args, choice);
   const present = servicesOfStack(view, stack).map(({ spec }) => spec);
-  if (!isPlan)
-    await fetchImages(ctx, choice.target ? specsToRestore(view, choice.target) : present);
+  const specs = choice.target ? specsToRestore(view, choice.target) : present;
+  if (!isPlan) await requireImages(ctx, needsOfRestore(view, specs), "refuse");
   const description = describeRestore(ctx, stack, choice, steps);
   const locks = choice.sources.flatMap(volumesOf).map(name => `volume/${name}` as const);
   return ctx.exclusive([`stack/${stack}`, "volumes", ...locks], async () => {

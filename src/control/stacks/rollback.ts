@@ -1,4 +1,5 @@
 import { SwarmError } from "../../base/errors.ts";
+import { needsOfRollback } from "../../images/core/needs.ts";
 import { isLimited } from "../../model/access/projects.ts";
 import type { RollbackOutcome } from "../../model/answers/stack-views.ts";
 import { isLaterCode, releaseCode } from "../../model/service/code.ts";
@@ -13,7 +14,7 @@ import { sparingJobs } from "../core/releases/running-jobs.ts";
 import { changeLines, specsToRestore, stepsBackTo } from "../core/releases/steps.ts";
 import { unseenText } from "../core/releases/undo-steps.ts";
 import { idsFrom } from "../derived-ids.ts";
-import { fetchEarlierImage } from "../ops/services/earlier-images.ts";
+import { requireImages } from "../needed-images.ts";
 import { checkDataIsWhole, checkedChanges, withLocks } from "./apply-steps.ts";
 import { provenanceFields } from "./provenance.ts";
 import { earlierSecretNotes, jobsLacking } from "./restore-notes.ts";
@@ -137,6 +138,9 @@ export async function rollBackStack(
     await ctx.submit(args.interruptsJobs === true ? all : sparingJobs(view, stack, all));
     return { release: history.number, returnsTo, changes, ...warned };
   };
-  if (!isPlan) await Promise.all(specs.map(spec => fetchEarlierImage(ctx, spec)));
+  if (!isPlan)
+    await Promise.all(
+      specs.map(spec => requireImages(ctx, needsOfRollback(ctx.view, spec, ctx.nowMs), "continue")),
+    );
   return withLocks(ctx, stack, specs, () => againIfStale(attempt));
 }

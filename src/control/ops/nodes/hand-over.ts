@@ -1,9 +1,14 @@
-import { VIEWERS } from "../../access/subjects.ts";
+import { needsOfDrain } from "../../../images/core/needs.ts";
+import { ADMINS, VIEWERS } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
 import { findNode } from "../../core/lookup.ts";
 import { handOverOf } from "../../core/tasks/hand-over.ts";
+import { lackOfImages } from "../../needed-images.ts";
 import { operation } from "../../operation.ts";
 import type { Ref } from "../../views.ts";
+
+/** Several nodes may be asked for an image, one after the other. */
+const IMAGES_TIMEOUT_MS = 60_000;
 
 export const HAND_OVER_OPERATIONS = {
   /** On the leader, because one of an earlier release replaces no tasks, and must say so. */
@@ -11,5 +16,12 @@ export const HAND_OVER_OPERATIONS = {
     kind: "leader",
     access: VIEWERS,
     run: ({ view }: OperationContext, { ref }: Ref) => handOverOf(view, findNode(view, ref).id),
+  }),
+  "node.prepareDrain": operation({
+    kind: "leader",
+    timeoutMs: IMAGES_TIMEOUT_MS,
+    access: ADMINS,
+    run: (ctx: OperationContext, { ref }: Ref) =>
+      lackOfImages(ctx, needsOfDrain(ctx.view, findNode(ctx.view, ref).id), "continue"),
   }),
 };

@@ -1,4 +1,5 @@
 import { SwarmError } from "../../../base/errors.ts";
+import { needsOfRollback } from "../../../images/core/needs.ts";
 import type { ServicePlan } from "../../../model/answers/service-plan.ts";
 import type { NamedVerdict } from "../../../model/answers/verdict.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
@@ -39,12 +40,12 @@ import {
 import { serviceStatus } from "../../core/services/status.ts";
 import { verdictOf } from "../../core/services/verdict.ts";
 import { createWithPast, type ServicePast } from "../../core/tasks/past-tasks.ts";
+import { requireImages } from "../../needed-images.ts";
 import { operation } from "../../operation.ts";
 import { readSpec } from "../../read-spec.ts";
 import type { Create, Filters, None, Ref, ServiceView, Versioned, Written } from "../../views.ts";
 import { createOnce } from "../creation.ts";
 import { dataWarnings } from "../volumes/volume-reports.ts";
-import { fetchEarlierImage } from "./earlier-images.ts";
 import { probeRequirements } from "./host-requirements.ts";
 
 /** The update of a service with 20,000 tasks takes seconds, and plans run one after another. */
@@ -135,7 +136,15 @@ async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Pr
   const previous = isBack ? findService(ctx.view, args.ref).previousSpec : null;
   await probeRequirements(ctx, given);
   if (previous !== null)
-    await fetchEarlierImage(ctx, rollbackOf(findService(ctx.view, args.ref), ctx.nowMs).spec);
+    await requireImages(
+      ctx,
+      needsOfRollback(
+        ctx.view,
+        rollbackOf(findService(ctx.view, args.ref), ctx.nowMs).spec,
+        ctx.nowMs,
+      ),
+      "continue",
+    );
   const before = await ctx.exclusive([...locksOf(given), ...locksOf(previous ?? {})], async () => {
     const service = findService(ctx.view, args.ref);
     const auth = args.registryAuth || inheritedAuth(service, args.registryAuthFrom);

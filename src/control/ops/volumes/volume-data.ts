@@ -1,4 +1,4 @@
-import { mayTake } from "../../../images/core/rights.ts";
+import { needsOfMove } from "../../../images/core/needs.ts";
 import type { MoveOffer } from "../../../model/answers/slot-views.ts";
 import { askNode } from "../../../model/node/ask.ts";
 import type { DirectoryCopy } from "../../../model/node/compose-mounts.ts";
@@ -24,13 +24,13 @@ import { givenUp } from "../../../orchestrator/core/slot-release.ts";
 import { occupiesNode } from "../../../scheduler/core/node-info.ts";
 import { doubtAboutCopy } from "../../../standby/core/evidence.ts";
 import { fenced, type Permit } from "../../../volumes/core/guard.ts";
-import { imageQuestions, lackText } from "../../../volumes/core/move-images.ts";
 import { splitWarnings } from "../../../volumes/core/warnings.ts";
 import { CLUSTER } from "../../access/subjects.ts";
 import { ofVolume, ofVolumeGroup } from "../../access/volumes.ts";
 import { againIfStale, askerOf, type OperationContext } from "../../context.ts";
 import { refuse, rpcError } from "../../core/errors.ts";
 import { findNode, nodeHostname } from "../../core/lookup.ts";
+import { requireImages } from "../../needed-images.ts";
 import { operation } from "../../operation.ts";
 import { permitOf, withVolumesLocked } from "./permits.ts";
 import { checkHostsAreOff } from "./silent-hosts.ts";
@@ -177,23 +177,6 @@ function promote(
   return startSwitch(ctx, node, { id, kind: "failover", standbyId, names });
 }
 
-/** A choice of a copy stops the tasks at once, so the node gets their images before it is recorded. */
-async function fetchImages(ctx: OperationContext, node: Node, name: string): Promise<void> {
-  const { view, signal } = ctx;
-  if (isGone(node)) return;
-  const { names } = groupOf(view, [name], () => true);
-  const questions = imageQuestions(view, { kind: "use", names, fromId: "", toId: node.id });
-  const fetches = questions.map(async question => {
-    // Managers give a worker their copy only when the move is recorded.
-    if (question.image.includes("@") && !mayTake(view, question.image, node.id)) return;
-    const { lack } = await askNode(askerOf(ctx), node.id, question, signal);
-    if (lack === "") return;
-    const why = lackText(view, node.id, question.image, lack);
-    refuse(`nothing was changed, because ${why}. Try again when the node has it`);
-  });
-  await Promise.all(fetches);
-}
-
 /** The other volumes of its users come along if the node has them, because they belong together. */
 async function useVolume(
   ctx: OperationContext,
@@ -210,7 +193,10 @@ async function useVolume(
         `${exportCommand(view, record)}, and import that file: see swarmd volume import --help`,
     );
   }
-  await fetchImages(ctx, node, args.name);
+  const group = groupOf(view, [args.name], () => true).names;
+  // The tasks stop as soon as the choice is recorded.
+  const needs = needsOfMove(view, { kind: "use", names: group, fromId: "", toId: node.id });
+  if (!isGone(node)) await requireImages(ctx, needs, "refuse");
   let { force } = args;
   if (args.ifOff) {
     const silent = silentTasks(view, [args.name], node).map(({ nodeId }) =>
@@ -226,7 +212,6 @@ async function useVolume(
     return withVolumesLocked(ctx, standby.names, () =>
       promote(ctx, node, standby, { ...args, force }),
     );
-  const group = groupOf(view, [args.name], () => true).names;
   // The node is asked under the lock, so that its copy is not removed after its answer.
   return withVolumesLocked(ctx, group, async () => {
     const { volumes } = await reportOf(ctx, node, group);

@@ -1,0 +1,32 @@
+import { fetchImages } from "../images/before-stop.ts";
+import type { ImageNeed } from "../images/core/needs.ts";
+import { askAll } from "../model/node/ask.ts";
+import type { ImageLack } from "../model/node/image-lack.ts";
+import { askerOf, type OperationContext } from "./context.ts";
+import { refusePlainly } from "./core/errors.ts";
+
+/** A rollback or a drain is often the answer to a sick node, so it continues without that node's answer. */
+type IfSilent = "refuse" | "continue";
+
+export function lackOfImages(
+  ctx: OperationContext,
+  needs: readonly ImageNeed[],
+  ifSilent: IfSilent,
+): Promise<ImageLack> {
+  return fetchImages(ctx.view, needs, async (nodeId, question) => {
+    const { answers, silent } = await askAll(askerOf(ctx), [nodeId], question, ctx.signal);
+    const lack = ifSilent === "refuse" ? `it does not answer (${silent.get(nodeId)})` : "";
+    return answers.get(nodeId) ?? { lack };
+  });
+}
+
+/** Throws unless the nodes have the images after some seconds. Their pulls continue. */
+export async function requireImages(
+  ctx: OperationContext,
+  needs: readonly ImageNeed[],
+  ifSilent: IfSilent,
+): Promise<void> {
+  const { lack } = await lackOfImages(ctx, needs, ifSilent);
+  if (lack !== "")
+    refusePlainly(`nothing was changed, because ${lack}. Try again when the node has it`);
+}

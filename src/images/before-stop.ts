@@ -1,0 +1,35 @@
+import type { ImageLack } from "../model/node/image-lack.ts";
+import type { Question } from "../model/node/questions.ts";
+import { withoutPins } from "../model/service/options/cluster-image.ts";
+import type { StateView } from "../model/state/view.ts";
+import { hostOf } from "../model/volumes/standbys.ts";
+import { type ImageNeed, nodesToAsk } from "./core/needs.ts";
+
+export type AskForImage = (nodeId: string, question: Question<"get-image">) => Promise<ImageLack>;
+
+const NO_LACK: ImageLack = { lack: "" };
+
+/** Has the nodes get the images. Returns a failure, or else a pull that continues, or else no lack. */
+export async function fetchImages(
+  view: StateView,
+  needs: readonly ImageNeed[],
+  ask: AskForImage,
+): Promise<ImageLack> {
+  const answers = await Promise.all(needs.map(need => fetchImage(view, need, ask)));
+  const lacks = answers.filter(({ lack }) => lack !== "");
+  return lacks.find(({ isPulling }) => !isPulling) ?? lacks[0] ?? NO_LACK;
+}
+
+async function fetchImage(view: StateView, need: ImageNeed, ask: AskForImage): Promise<ImageLack> {
+  const { service, image, registryAuth } = need;
+  let failure: ImageLack | undefined;
+  for (const nodeId of nodesToAsk(view, need)) {
+    const answer = await ask(nodeId, { kind: "get-image", image, registryAuth });
+    if (answer.lack === "") return NO_LACK;
+    const what = `the image ${withoutPins(image)} of ${service}`;
+    const lack = `node ${hostOf(view, nodeId)} lacks ${what}: ${answer.lack}`;
+    if (answer.isPulling) return { ...answer, lack };
+    failure ??= { lack };
+  }
+  return failure ?? NO_LACK;
+}

@@ -1,0 +1,148 @@
+import { NO_IDS } from "../../base/ids.ts";
+import type { NamedSpec } from "../../model/api/service-spec.ts";
+import { authOf } from "../../model/service/edit-spec.ts";
+import { imagesOf } from "../../model/service/images.ts";
+import { isClusterImage } from "../../model/service/options/cluster-image.ts";
+import { readService } from "../../model/service/read-service.ts";
+import { runsContinuously } from "../../model/service/role.ts";
+import type { Task } from "../../model/state/rows.ts";
+import { isServing } from "../../model/state/serving.ts";
+import { type StateView, specOfTask } from "../../model/state/view.ts";
+import { homesOf } from "../../model/volumes/homes.ts";
+import type { MoveScope } from "../../model/volumes/moves.ts";
+import { imagesToTakeOver } from "../../model/volumes/standbys.ts";
+import { keepsData, mountedNames } from "../../model/volumes/users.ts";
+import { ServiceDraft } from "../../orchestrator/core/draft.ts";
+import { FreePlaces } from "../../orchestrator/core/free-places.ts";
+import { heldTasks } from "../../orchestrator/core/move-planner.ts";
+import { nodeOf } from "../../orchestrator/core/nodes.ts";
+import { platformKey } from "../../scheduler/core/demand.ts";
+import { fitsAny } from "../../scheduler/core/filters.ts";
+import { mayTake } from "./rights.ts";
+
+/** The images that must be in place before an operation stops a service (docs/design/interruptions.md). */
+
+export interface ImageNeed {
+  readonly service: string;
+  readonly image: string;
+  readonly registryAuth: string;
+  /** It is enough that one of these nodes has the image. */
+  readonly nodeIds: readonly string[];
+}
+
+/** Of the nodes that could run a service without data. */
+const ASKED_MAX = 3;
+
+export function needsOfMove(view: StateView, move: MoveScope): readonly ImageNeed[] {
+  const newestAuth = imagesToTakeOver(view, move.names);
+  const leaving = heldTasks(view, move).filter(({ nodeId }) => nodeId !== move.toId);
+  return specsToRestart(view, leaving)
+    .flatMap(spec => needsOn(view, spec, [move.toId]))
+    .map(need => ({ ...need, registryAuth: newestAuth.get(need.image) ?? need.registryAuth }));
+}
+
+/** A service with kept volumes waits for its node, or has a move of its own. */
+export function needsOfDrain(view: StateView, nodeId: string): readonly ImageNeed[] {
+  return specsToRestart(view, view.tasksOfNode(nodeId))
+    .filter(spec => homeIdsOf(view, spec).length === 0)
+    .flatMap(spec =>
+      needsOn(
+        view,
+        spec,
+        candidatesFor(view, spec).filter(id => id !== nodeId),
+      ),
+    );
+}
+
+/** `specs` are those with which the project starts again. */
+export function needsOfRestore(view: StateView, specs: readonly NamedSpec[]): readonly ImageNeed[] {
+  return specs.filter(runsContinuously).flatMap(spec => {
+    const homeIds = homeIdsOf(view, spec);
+    if (homeIds.length === 0) return needsOn(view, spec, candidatesFor(view, spec));
+    return homeIds.flatMap(id => needsOn(view, spec, [id]));
+  });
+}
+
+/** A rollback prepares each task beside the old one, unless it needs that one's address, host port or room. */
+export function needsOfRollback(
+  view: StateView,
+  spec: NamedSpec,
+  nowMs: number,
+): readonly ImageNeed[] {
+  const service = view.serviceByName(spec.Name);
+  if (service === undefined) return [];
+  const draft = new ServiceDraft(view, { ...service, spec }, { nowMs, ids: NO_IDS });
+  if (readService(spec).fixedAddresses.length === 0 && !new FreePlaces(draft).limited) return [];
+  const serving = view.tasksOfService(service.id).filter(task => isServing(view, task));
+  return [...new Set(serving.map(({ nodeId }) => nodeId))].flatMap(id => needsOn(view, spec, [id]));
+}
+
+/** A worker may take a manager's copy only when it gets the task. Until then, that copy is enough. */
+export function nodesToAsk(view: StateView, { image, nodeIds }: ImageNeed): readonly string[] {
+  const architectureOf = (id: string): string | undefined =>
+    nodeOf(view, id)?.description?.architecture;
+  const waiting = nodeIds.filter(id => image.includes("@") && !mayTake(view, image, id));
+  const managers = view
+    .table("members")
+    .unordered()
+    .map(({ nodeId }) => nodeId)
+    .filter(id => isReady(view, id));
+  if (waiting.length > 0 && isClusterImage(image)) return [...new Set([...managers, ...nodeIds])];
+  const alike = managers.filter(id => waiting.map(architectureOf).includes(architectureOf(id)));
+  return [...new Set([...nodeIds, ...alike])];
+}
+
+/** A service that is down has nothing to lose, so its image must not hold up the rescue of its data. */
+function specsToRestart(view: StateView, tasks: readonly Task[]): readonly NamedSpec[] {
+  const specs = tasks
+    .filter(
+      ({ desiredState, status }) =>
+        desiredState === "running" && ["starting", "running"].includes(status.state),
+    )
+    .flatMap(task => specOfTask(view, task)?.spec ?? []);
+  return [...new Set(specs)].filter(spec => !readService(spec).isGlobal);
+}
+
+function needsOn(
+  view: StateView,
+  spec: NamedSpec,
+  candidates: readonly string[],
+): readonly ImageNeed[] {
+  const present = runningTasksOf(view, spec)
+    .filter(({ nodeId }) => candidates.includes(nodeId))
+    .flatMap(task => imagesOf(readService(specOfTask(view, task)?.spec)));
+  // COMPAT(0.3): the question came with standbys.
+  const nodeIds = candidates
+    .filter(id => nodeOf(view, id)?.description?.keepsStandbys)
+    .slice(0, ASKED_MAX);
+  return imagesOf(readService(spec))
+    .filter(image => !present.includes(image))
+    .map(image => ({ service: spec.Name, image, registryAuth: authOf(spec), nodeIds }));
+}
+
+function runningTasksOf(view: StateView, { Name }: NamedSpec): readonly Task[] {
+  return view
+    .tasksOfService(view.serviceByName(Name)?.id ?? "")
+    .filter(({ status }) => status.state === "running");
+}
+
+function isReady(view: StateView, nodeId: string): boolean {
+  return nodeOf(view, nodeId)?.status.state === "ready";
+}
+
+function homeIdsOf(view: StateView, spec: NamedSpec): readonly string[] {
+  const names = keepsData({ spec }) ? [...mountedNames({ id: "", spec }).keys()] : [];
+  const ids = names.flatMap(name => homesOf(view, name)).map(({ nodeId }) => nodeId);
+  return [...new Set(ids)].filter(id => isReady(view, id));
+}
+
+/** The nodes that run the service come first, because they may still have its earlier images. */
+function candidatesFor(view: StateView, spec: NamedSpec): readonly string[] {
+  const { meets, platforms } = readService(spec).placement;
+  const used = new Set(runningTasksOf(view, spec).map(({ nodeId }) => nodeId));
+  return [...view.table("nodes").all()]
+    .filter(node => node.status.state === "ready" && node.spec.Availability === "active")
+    .filter(node => meets(node) && fitsAny(node.description, new Set(platforms.map(platformKey))))
+    .map(({ id }) => id)
+    .sort((a, b) => Number(used.has(b)) - Number(used.has(a)));
+}
