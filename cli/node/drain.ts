@@ -24,7 +24,6 @@ export async function fetchImagesForDrain(
   node: ApiNode,
   { timeout }: WaitFlags,
 ): Promise<void> {
-  if (node.Status.State !== "ready") return;
   const name = node.Description?.Hostname ?? node.ID;
   const afterwards = `Nothing was changed. To drain the node anyway: swarmd node update --availability drain ${name}`;
   const params = { ref: node.ID };

@@ -47,7 +47,7 @@ async function drain(t: Test, steps: readonly (readonly Task[])[], state = "read
   });
   const words = ["node", "drain", "--wait", "--timeout", "1m", "n1"];
   const ran = await runProgram(daemon.socket, words, addNodeCommands);
-  const sent = daemon.seen.find(({ method }) => method === "POST")?.body;
+  const sent = daemon.seen.findLast(({ method }) => method === "POST")?.body;
   return { ...ran, sent };
 }
 
