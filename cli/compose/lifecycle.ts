@@ -111,7 +111,7 @@ export async function stop(
   await waitForJobs(context, stack, flags);
   const schedules = await activeSchedules(context, specs);
   await changeInOrder(context, stack, schedules, { verb: "Suspending", edit: stopped });
-  await stopInOrder(context, stack, specs.filter(runsContinuously), flags);
+  await stopInOrder(context, stack, specs.filter(runsContinuously), flags, deployed.all);
   tellLeftOut(context, deployed, "stop");
   const lost = downLines(stack, await placedTasks(context, stack, namesOf(chosen)));
   if (lost.length > 0)
@@ -120,14 +120,18 @@ export async function stop(
     );
 }
 
-/** Services that depend on others stop first. */
+/** Services that depend on others stop first, also if they do so through one of `all`, such as a job. */
 export async function stopInOrder(
   context: CliContext,
   stack: string,
   specs: readonly NamedSpec[],
   flags: WaitFlags,
+  all: readonly NamedSpec[] = specs,
 ): Promise<void> {
-  for (const stage of inStages(specs).toReversed()) {
+  const stages = inStages(all).map(stage =>
+    specs.filter(({ Name }) => namesOf(stage).includes(Name)),
+  );
+  for (const stage of stages.filter(({ length }) => length > 0).toReversed()) {
     await changeInOrder(context, stack, stage, { verb: "Stopping", edit: stopped });
     await untilStopped(context, stack, namesOf(stage), flags);
   }

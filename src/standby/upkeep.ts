@@ -4,7 +4,7 @@ import { askAll } from "../model/node/ask.ts";
 import type { PoolReport } from "../model/node/standby-work.ts";
 import { patchOf } from "../model/state/change.ts";
 import type { Standby } from "../model/state/standby-rows.ts";
-import { isHolding, MOVED_AT_ONCE_MAX, moveOf } from "../model/volumes/moves.ts";
+import { MOVED_AT_ONCE_MAX, moveOf, stopsTasks } from "../model/volumes/moves.ts";
 import { detached, hasAllWrites, hostOf } from "../model/volumes/standbys.ts";
 import { usersOf } from "../model/volumes/users.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
@@ -63,7 +63,7 @@ export class Upkeep {
     if (hasAllWrites(row)) return;
     const home = nodeOf(store.view, row.homeId);
     const moves = names.flatMap(name => moveOf(store.view, name) ?? []);
-    if (home?.status.state !== "ready" || isInQuestion(store.view, row) || moves.some(isHolding))
+    if (home?.status.state !== "ready" || isInQuestion(store.view, row) || moves.some(stopsTasks))
       return;
     const question = { kind: "pool", standbyId: this.#id, names } as const;
     const { pooled, lack, rounds: present } = await this.#jobs.ask(row.homeId, question, signal);

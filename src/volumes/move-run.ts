@@ -5,10 +5,13 @@ import { type AskForImage, fetchImages } from "../images/before-stop.ts";
 import { needsOfMove } from "../images/core/needs.ts";
 import { type Change, MAX_CHANGES_PER_TRANSACTION } from "../model/state/change.ts";
 import type { Task } from "../model/state/rows.ts";
+import { isServing } from "../model/state/serving.ts";
+import type { StateView } from "../model/state/view.ts";
 import type { VolumeMove } from "../model/state/volume-rows.ts";
-import { holdsWorkers, isRoutine, isSlowWorker } from "../model/volumes/moves.ts";
+import { isRoutine, isSlowWorker } from "../model/volumes/moves.ts";
 import { failParts } from "../model/volumes/project-restores.ts";
-import { heldTasks } from "../orchestrator/core/move-planner.ts";
+import { interruptedTasks } from "../orchestrator/core/move-planner.ts";
+import { runningStepsAfter } from "../orchestrator/core/stop-order.ts";
 import { commitChanges, forgetChanges } from "./core/move-end.ts";
 import { copyInPlace, copyToTarget, download, flushSource, inRounds } from "./move-copy.ts";
 import { besidePresentData, install, overOlderState } from "./move-install.ts";
@@ -56,15 +59,7 @@ export function runMove(
     const move = new OpenMove(id, deps, signal);
     try {
       // A release may bring other images during the copy.
-      const live = [
-        endWait,
-        awaitImages,
-        ...copying,
-        awaitImages,
-        awaitJobs,
-        stopWorkers,
-        stopTasks,
-      ];
+      const live = [endWait, awaitImages, ...copying, awaitImages, finishWork, stopTasks];
       const first = move.row.phase === "copying" ? live : [];
       const steps = project ? PROJECT_STEPS : [...first, awaitStop, ...stopped, commit];
       for (const step of steps) await step(move);
@@ -87,29 +82,46 @@ async function awaitImages(move: OpenMove): Promise<void> {
   }
 }
 
-/** A job that is stopped runs again from its start, which it may not bear. */
+/** A job may start just before the workers are told to stop. They then start again, because it may need them. */
+async function finishWork(move: OpenMove): Promise<void> {
+  do {
+    await awaitJobs(move);
+    await stopWorkers(move);
+  } while (runningJob(move.deps.store.view, move.row) !== undefined);
+}
+
+/** A job that is stopped, or loses its database, runs again from its start. It may not bear that. */
+function runningJob(view: StateView, move: VolumeMove): string | undefined {
+  const tasks = interruptedTasks(view, move);
+  const [step] = tasks
+    .filter(task => isServing(view, task))
+    .flatMap(({ serviceId }) => view.table("services").get(serviceId) ?? [])
+    .flatMap(service => runningStepsAfter(view, service));
+  return step?.spec.Name ?? tasks.find(task => task.desiredState === "complete")?.serviceName;
+}
+
 async function awaitJobs(move: OpenMove): Promise<void> {
-  const jobOf = (row: VolumeMove): string | undefined =>
-    heldTasks(move.deps.store.view, row).find(task => task.desiredState === "complete")
-      ?.serviceName;
-  const job = jobOf(move.row);
-  // Workers that have stopped stay stopped.
-  const waitsFor = holdsWorkers(move.row) ? "workers" : "job";
-  if (job !== undefined) await move.patch({ waitsFor, message: `waits for the end of job ${job}` });
-  await move.until(row => jobOf(row) === undefined);
+  const { view } = move.deps.store;
+  const job = runningJob(view, move.row);
+  if (job === undefined) return;
+  await move.patch({ waitsFor: "job", message: `waits for the end of job ${job}` });
+  await move.until(row => runningJob(view, row) === undefined);
 }
 
 async function stopWorkers(move: OpenMove): Promise<void> {
   const { view } = move.deps.store;
   const isSlow = (task: Task): boolean => isSlowWorker(view, task);
-  const tasks = heldTasks(view, move.row);
+  const tasks = interruptedTasks(view, move.row);
   const worker = tasks.find(isSlow)?.serviceName;
   if (worker === undefined || tasks.every(isSlow)) return;
   await move.patch({ waitsFor: "workers", message: `lets ${worker} finish its work first` });
-  await move.until(row => !heldTasks(view, row).some(isSlow));
+  await move.until(
+    row => !interruptedTasks(view, row).some(isSlow) || runningJob(view, row) !== undefined,
+  );
+  if (runningJob(view, move.row) !== undefined) return;
   // What has changed meanwhile must not lengthen the pause.
   const copying = isRoutine(move.row) ? STEPS[move.row.kind].copying : [];
-  for (const step of [...copying, awaitImages, awaitJobs]) await step(move);
+  for (const step of [...copying, awaitImages]) await step(move);
 }
 
 function stopTasks(move: OpenMove): Promise<void> {

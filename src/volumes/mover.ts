@@ -1,7 +1,7 @@
 import { TaskGroup } from "../base/async.ts";
 import { inParts } from "../model/state/change.ts";
 import type { VolumeMove } from "../model/state/volume-rows.ts";
-import { holdsWorkers, isHolding, isRoutine, isUnderWay } from "../model/volumes/moves.ts";
+import { isRoutine, isUnderWay, stopsTasks, stopsWorkers } from "../model/volumes/moves.ts";
 import { patchMove } from "../orchestrator/core/move-planner.ts";
 import { onChanges } from "../state/on-changes.ts";
 import { runMove } from "./move-run.ts";
@@ -45,7 +45,7 @@ export async function runMoves(deps: MoverDeps, signal: AbortSignal): Promise<vo
       if (runs.has(move.id)) continue;
       const rivals = moves.filter(one => isAtWork(one) && isRoutine(one) === isRoutine(move));
       // Tasks that have stopped must not wait for other moves.
-      const hasStopped = isHolding(move) || holdsWorkers(move);
+      const hasStopped = stopsTasks(move) || stopsWorkers(move);
       if (rivals.length < AT_ONCE || hasStopped || move.step !== undefined) start(move);
     }
     const queued = moves.filter(({ id, waitsFor }) => !runs.has(id) && waitsFor !== "turn");

@@ -2,7 +2,7 @@ import { SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { type Change, isStale } from "../model/state/change.ts";
 import type { VolumeMove } from "../model/state/volume-rows.ts";
-import { holdsWorkers, isUnderWay } from "../model/volumes/moves.ts";
+import { isUnderWay, stopsWorkers } from "../model/volumes/moves.ts";
 import { type MoveStep, patchMove } from "../orchestrator/core/move-planner.ts";
 import { untilState } from "../state/on-changes.ts";
 import type { StateStore } from "../state/ports.ts";
@@ -66,13 +66,13 @@ export class OpenMove {
       const move = store.view.table("moves").get(this.id);
       return move === undefined || !isUnderWay(move) || isSo(move);
     };
-    return untilState(store, ["moves", "tasks"], isOver, this.signal);
+    return untilState(store, ["moves", "tasks", "nodes"], isOver, this.signal);
   }
 }
 
 export async function endWait(move: OpenMove): Promise<void> {
   // Workers that started again would take new jobs.
-  if (holdsWorkers(move.row)) return;
+  if (stopsWorkers(move.row)) return;
   if (move.row.waitsFor || move.row.message !== "")
     await move.patch({ waitsFor: null, message: "" });
 }

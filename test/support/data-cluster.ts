@@ -27,6 +27,7 @@ export interface DataForm {
   readonly isGlobal?: true;
   readonly graceS?: number;
   readonly companionOf?: string;
+  readonly labels?: Readonly<Record<string, string>>;
 }
 
 export function dataSpec(Name: string, form: DataForm = {}): NamedSpec {
@@ -38,6 +39,7 @@ export function dataSpec(Name: string, form: DataForm = {}): NamedSpec {
     Labels: {
       ...(data === "stateful" ? { "swarmd.stateful": "true" } : data && { "swarmd.data": data }),
       ...(form.companionOf && { "swarmd.with": form.companionOf }),
+      ...form.labels,
     },
     Mode: form.isJob
       ? job

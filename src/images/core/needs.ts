@@ -11,10 +11,10 @@ import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { homesOf } from "../../model/volumes/homes.ts";
 import type { MoveScope } from "../../model/volumes/moves.ts";
 import { imagesToTakeOver } from "../../model/volumes/standbys.ts";
-import { keepsData, mountedNames } from "../../model/volumes/users.ts";
+import { isKept, keepsData, mountedNames } from "../../model/volumes/users.ts";
 import { ServiceDraft } from "../../orchestrator/core/draft.ts";
 import { FreePlaces } from "../../orchestrator/core/free-places.ts";
-import { heldTasks } from "../../orchestrator/core/move-planner.ts";
+import { interruptedTasks } from "../../orchestrator/core/move-planner.ts";
 import { nodeOf } from "../../orchestrator/core/nodes.ts";
 import { platformKey } from "../../scheduler/core/demand.ts";
 import { fitsAny } from "../../scheduler/core/filters.ts";
@@ -35,7 +35,7 @@ const ASKED_MAX = 3;
 
 export function needsOfMove(view: StateView, move: MoveScope): readonly ImageNeed[] {
   const newestAuth = imagesToTakeOver(view, move.names);
-  const leaving = heldTasks(view, move).filter(({ nodeId }) => nodeId !== move.toId);
+  const leaving = interruptedTasks(view, move).filter(({ nodeId }) => nodeId !== move.toId);
   return specsToRestart(view, leaving)
     .flatMap(spec => needsOn(view, spec, [move.toId]))
     .map(need => ({ ...need, registryAuth: newestAuth.get(need.image) ?? need.registryAuth }));
@@ -43,15 +43,22 @@ export function needsOfMove(view: StateView, move: MoveScope): readonly ImageNee
 
 /** A service with kept volumes waits for its node, or has a move of its own. */
 export function needsOfDrain(view: StateView, nodeId: string): readonly ImageNeed[] {
-  return specsToRestart(view, view.tasksOfNode(nodeId))
-    .filter(spec => homeIdsOf(view, spec).length === 0)
-    .flatMap(spec =>
-      needsOn(
-        view,
-        spec,
-        candidatesFor(view, spec).filter(id => id !== nodeId),
-      ),
+  if (!isReady(view, nodeId)) return [];
+  return specsToRestart(view, view.tasksOfNode(nodeId)).flatMap(spec => {
+    // Labels and constraints change without a new task.
+    const present = view.serviceByName(spec.Name)?.spec;
+    if (
+      present === undefined ||
+      readService(present).stateful ||
+      homeIdsOf(view, present).length > 0
+    )
+      return [];
+    return needsOn(
+      view,
+      spec,
+      candidatesFor(view, present).filter(id => id !== nodeId),
     );
+  });
 }
 
 /** `specs` are those with which the project starts again. */
@@ -131,7 +138,9 @@ function isReady(view: StateView, nodeId: string): boolean {
 }
 
 function homeIdsOf(view: StateView, spec: NamedSpec): readonly string[] {
-  const names = keepsData({ spec }) ? [...mountedNames({ id: "", spec }).keys()] : [];
+  const names = [...mountedNames({ id: "", spec }).keys()].filter(
+    name => keepsData({ spec }) || isKept(view, name),
+  );
   const ids = names.flatMap(name => homesOf(view, name)).map(({ nodeId }) => nodeId);
   return [...new Set(ids)].filter(id => isReady(view, id));
 }

@@ -1,8 +1,9 @@
 import type { ServiceSpec } from "../api/service-spec.ts";
 import type { Service, StartWait, Task, UpdateStatus } from "../state/rows.ts";
+import { isServing } from "../state/serving.ts";
 import { scoped, stackOf } from "../state/stack-names.ts";
 import type { StateView } from "../state/view.ts";
-import { dependenciesOf, type StartCondition } from "./options/start-order.ts";
+import { type Dependency, dependenciesOf, type StartCondition } from "./options/start-order.ts";
 import { readService, type ServiceSettings } from "./read-service.ts";
 import { sameTasks } from "./spec-equality.ts";
 import { isStopped } from "./stopping.ts";
@@ -89,6 +90,51 @@ export function awaitedNames(spec: ServiceSpec): readonly string[] {
 /** The services, also those being removed, that start after the one of this name. */
 export function servicesAfter(view: StateView, { id, spec: { Name = "" } }: Named): Service[] {
   return view.dependentsOf(Name).filter(other => other.id !== id);
+}
+
+export interface FoundDependency extends Dependency {
+  readonly service: Service;
+}
+
+/**
+ * Also the indirect ones, because an application often names only its migration, and not its database.
+ * Services in a circle have no order, so they have none.
+ */
+export function allDependencies(view: StateView, service: Named): readonly FoundDependency[] {
+  const found: FoundDependency[] = [];
+  const seen = new Set([service]);
+  for (const { spec } of seen) {
+    for (const dependency of readService(spec).startsAfter) {
+      const next = findDependency(name => view.serviceByName(name), spec, dependency.name);
+      if (next === undefined) continue;
+      if (next.id === service.id) return [];
+      seen.add(next);
+      found.push({ ...dependency, service: next });
+    }
+  }
+  return found;
+}
+
+/** The reverse of `allDependencies`. */
+export function allDependents(view: StateView, service: Named): readonly Service[] {
+  const found = new Set(servicesAfter(view, service));
+  for (const one of found) {
+    if (one.id === service.id) return [];
+    for (const next of servicesAfter(view, one)) found.add(next);
+  }
+  return [...found];
+}
+
+export const CONDITION_TEXTS: Readonly<Record<StartCondition, string>> = {
+  started: "to start",
+  healthy: "to be healthy",
+  completed: "to complete",
+};
+
+/** Whether the task is healthy, or has started. A node reports the process before the checks succeed. */
+export function reaches(view: StateView, task: Task, condition: StartCondition): boolean {
+  if (condition === "healthy") return isServing(view, task);
+  return task.status.pid > 0 || task.runningSinceMs > 0 || task.status.state === "complete";
 }
 
 /** The error for a circle of services. Its first name is also the last one. */

@@ -4,13 +4,13 @@ import type { DiskAmount } from "../node/volume-work.ts";
 import { readService } from "../service/read-service.ts";
 import { declaredRole } from "../service/role.ts";
 import { mayHaveStarted } from "../state/job-start.ts";
-import type { Task } from "../state/rows.ts";
+import type { Service, Task } from "../state/rows.ts";
 import { stackOf } from "../state/stack-names.ts";
 import { compareTaskStates } from "../state/task-state.ts";
 import { type StateView, specOfTask } from "../state/view.ts";
 import type { MovePhase, VolumeMove } from "../state/volume-rows.ts";
 import { stopsSlowly } from "./slow-workers.ts";
-import { namesOfSlot, withCompanions } from "./users.ts";
+import { namesOfSlot, servicesOfVolumes, withCompanions } from "./users.ts";
 
 /** The records of one move change in one transaction. */
 export const MOVED_AT_ONCE_MAX = 50;
@@ -55,7 +55,7 @@ export function isUnderWay({ phase }: VolumeMove): boolean {
 }
 
 /** Whether no task of the move's volumes may run. */
-export function isHolding({ phase }: VolumeMove): boolean {
+export function stopsTasks({ phase }: VolumeMove): boolean {
   return phase === "stopping" || phase === "stopped";
 }
 
@@ -76,8 +76,8 @@ export function whyMoving(view: StateView, names: readonly string[]): string {
 /** What decides which tasks a move stops. */
 export type MoveScope = Pick<VolumeMove, "kind" | "names" | "fromId" | "toId">;
 
-/** Whether the task must not run while the move holds its volumes. */
-export function isHeldBy(view: StateView, task: Task, move: MoveScope): boolean {
+/** Whether the task must not run while the move switches its volumes. */
+export function isInterruptedBy(view: StateView, task: Task, move: MoveScope): boolean {
   const spec = specOfTask(view, task)?.spec;
   if (spec === undefined) return false;
   const isOnTarget = task.nodeId === move.toId;
@@ -91,25 +91,43 @@ export function isHeldBy(view: StateView, task: Task, move: MoveScope): boolean 
   });
 }
 
+/** The users of the move's volumes. The restore of a project interrupts all of its services. */
+export function interruptedServices(
+  view: StateView,
+  { names, project }: VolumeMove,
+): readonly Service[] {
+  const services = view.table("services");
+  const users = servicesOfVolumes(view, names).flatMap(id => services.get(id) ?? []);
+  const others = project
+    ? services.unordered().filter(({ spec }) => stackOf(spec.Labels) === project.stack)
+    : [];
+  return [...new Set([...users, ...others])];
+}
+
+/** As after the failure of any host, a failover stops and starts all tasks at once. */
+export function keepsOrder({ kind }: VolumeMove): boolean {
+  return kind !== "failover";
+}
+
 /** The move for which the task must stop, or must not start. */
-export function holdOn(view: StateView, task: Task): VolumeMove | undefined {
+export function interruptingMove(view: StateView, task: Task): VolumeMove | undefined {
   const moves = view.table("moves");
   if (moves.size === 0) return undefined;
   // The move would wait for a new job, which may need the workers.
   const isJob = task.desiredState === "complete" || readService(specOfTask(view, task)?.spec).isJob;
   const isNewJob = isJob && compareTaskStates(task.status.state, "assigned") < 0;
-  const holds = (move: VolumeMove): boolean =>
-    isHolding(move) || (holdsWorkers(move) && (isNewJob || isSlowWorker(view, task)));
-  const own = moves.unordered().find(move => holds(move) && isHeldBy(view, task, move));
+  const stops = (move: VolumeMove): boolean =>
+    stopsTasks(move) || (stopsWorkers(move) && (isNewJob || isSlowWorker(view, task)));
+  const own = moves.unordered().find(move => stops(move) && isInterruptedBy(view, task, move));
   const isNextRun = isJob && !mayHaveStarted(task);
-  return own ?? (isNextRun ? restoreBefore(view, specOfTask(view, task)?.spec) : undefined);
+  return own ?? (isNextRun ? delayingRestore(view, specOfTask(view, task)?.spec) : undefined);
 }
 
 /**
  * The restore of a project that must end before this job starts. Even without a volume, a migration
  * would lose its database half-way.
  */
-export function restoreBefore(
+export function delayingRestore(
   view: StateView,
   spec: NamedSpec | undefined,
 ): VolumeMove | undefined {
@@ -117,7 +135,7 @@ export function restoreBefore(
   return view
     .table("moves")
     .unordered()
-    .find(move => isHolding(move) && move.project?.stack === stackOf(spec?.Labels));
+    .find(move => stopsTasks(move) && move.project?.stack === stackOf(spec?.Labels));
 }
 
 /** Whether this is a job that a restore only delays. It ends scheduled runs and those of `compose run`. */
@@ -126,7 +144,7 @@ export function outlastsRestore(spec: NamedSpec | undefined): boolean {
 }
 
 /** Whether the slow workers must not run, while the other tasks still do. */
-export function holdsWorkers(move: VolumeMove | null): boolean {
+export function stopsWorkers(move: VolumeMove | null): boolean {
   return move?.phase === "copying" && move.waitsFor === "workers";
 }
 
@@ -136,9 +154,9 @@ export function isSlowWorker(view: StateView, task: Task): boolean {
   return spec !== undefined && stopsSlowly(view, { id: task.serviceId, spec });
 }
 
-/** Whether `holdOn` may give another answer after this change of a move. */
-export function changesHold(before: VolumeMove | null, after: VolumeMove | null): boolean {
-  return before?.phase !== after?.phase || holdsWorkers(before) !== holdsWorkers(after);
+/** Whether `interruptingMove` may give another answer after this change of a move. */
+export function changesInterruption(before: VolumeMove | null, after: VolumeMove | null): boolean {
+  return before?.phase !== after?.phase || stopsWorkers(before) !== stopsWorkers(after);
 }
 
 /** What rsync needs to compare changed files (docs/design/volumes.md has a measured pause). */

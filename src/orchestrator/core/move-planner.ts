@@ -9,7 +9,7 @@ import {
 import { hostnameOf, type Node, type Task } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { VolumeMove } from "../../model/state/volume-rows.ts";
-import { isHeldBy, isUnderWay, type MoveScope } from "../../model/volumes/moves.ts";
+import { isInterruptedBy, isUnderWay, type MoveScope } from "../../model/volumes/moves.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 import { elapsedMs } from "./elapsed.ts";
 import { isGone, nodeOf } from "./nodes.ts";
@@ -66,7 +66,7 @@ function stepOf(view: StateView, move: VolumeMove): readonly Change[] {
   // The moves of a project fail together, by their own planner.
   const message = move.project ? "" : lossOf(view, move);
   if (message !== "") return [patchMove(move, { phase: "failed", message })];
-  const hasStopped = move.phase === "stopping" && heldTasks(view, move).length === 0;
+  const hasStopped = move.phase === "stopping" && interruptedTasks(view, move).length === 0;
   return hasStopped ? [patchMove(move, { phase: "stopped" })] : [];
 }
 
@@ -109,8 +109,8 @@ export function patchMove({ id, version }: VolumeMove, fields: MoveStep): Change
 }
 
 /** The tasks that may still use the move's volumes. Those on other nodes that are down have other copies. */
-export function heldTasks(view: StateView, move: MoveScope): readonly Task[] {
+export function interruptedTasks(view: StateView, move: MoveScope): readonly Task[] {
   const nodes = [...view.table("nodes").all()].filter(node => !isGone(node));
   const tasks = nodes.flatMap(({ id }) => view.tasksOfNode(id));
-  return tasks.filter(task => occupiesNode(task) && isHeldBy(view, task, move));
+  return tasks.filter(task => occupiesNode(task) && isInterruptedBy(view, task, move));
 }

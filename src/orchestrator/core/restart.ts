@@ -1,14 +1,12 @@
 import { readService } from "../../model/service/read-service.ts";
 import { mayOverlap } from "../../model/service/relocation.ts";
-import { declaredRole } from "../../model/service/role.ts";
-import { circleThrough, servicesAfter } from "../../model/service/start-order.ts";
 import { mayHaveStarted } from "../../model/state/job-start.ts";
-import type { Service, Task } from "../../model/state/rows.ts";
+import type { Task } from "../../model/state/rows.ts";
 import { isTerminal, isWanted, wasInterrupted, withReason } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";
 import { holdOnTask } from "../../model/volumes/holds.ts";
-import { holdOn } from "../../model/volumes/moves.ts";
+import { interruptingMove } from "../../model/volumes/moves.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
 import { answersToAwait } from "./awaited-answers.ts";
 import { portsToAwait } from "./awaited-ports.ts";
@@ -23,8 +21,10 @@ import {
   restartDelayMs,
   taskRestartPolicy,
 } from "./restart-delay.ts";
+import { resumeWait } from "./resume-order.ts";
 import { isWithdrawn } from "./sick-hosts.ts";
 import { homeOf, isStarted, keptHomeOf, volumesOfNext } from "./slot-home.ts";
+import { outlastsDrain, stopsLater } from "./stop-order.ts";
 
 /**
  * A task with a fixed address cannot move before its lost predecessor releases the address. This is
@@ -176,6 +176,7 @@ function isVacant(draft: ServiceDraft, key: string): boolean {
 export function isTurnOf(draft: ServiceDraft, key: string): boolean {
   if (readService(draft.service.spec).oneOff === "waiting") return false;
   if (draft.kind === "main") return draft.view.table("tasks").get(key)?.desiredState !== "ready";
+  if (resumeWait(draft) !== "") return false;
   const before = readService(draft.service.spec).startsInOrder
     ? draft.slot(String(Number(key) - 1))
     : undefined;
@@ -250,10 +251,14 @@ function heirsOf(draft: ServiceDraft, task: Task, slot: Slot): readonly Task[] {
 function followsData(draft: ServiceDraft, task: Task): boolean {
   // A companion ends with its main task.
   if (draft.kind !== "main" && occupiesNode(task)) {
-    if (holdOn(draft.view, task)) return true;
+    const move = interruptingMove(draft.view, task);
+    if (move && !(isUp(draft.view, task) && stopsLater(draft.view, draft.service, move)))
+      return true;
     const isWaitingJob = readService(draft.service.spec).isJob && !mayHaveStarted(task);
     if (holdOnTask(draft.view, task, isWaitingJob ? "start" : "run", task.nodeId)) return true;
   }
+  // A desired state never goes back, so only a new task of the job can wait for its database.
+  if (task.desiredState === "complete" && isUnplaced(task) && resumeWait(draft) !== "") return true;
   if (!draft.isStateful) return false;
   const home = homeOf(draft, task.slot);
   if (isUnplaced(task)) return task.nodeId !== home;
@@ -268,28 +273,9 @@ function isLost(draft: ServiceDraft, task: Task): boolean {
   if (draft.isStateful && isUnplaced(task)) return false;
   if (isUnplaced(task) && staysForFirstRun(draft.view, task)) return false;
   const node = nodeOf(draft.view, task.nodeId);
-  return task.nodeId !== "" && (outlastsDrain(draft, task) ? isGone(node) : !keepsTasks(node));
-}
-
-/** A project's job, such as a migration, may not bear being stopped half-way. Swarm mode stops others. */
-function outlastsDrain({ service, view, kind }: ServiceDraft, task: Task): boolean {
   // A companion ends with its main task.
-  if (kind === "main") return true;
-  const { isCompose, oneOff } = readService(service.spec);
-  const mayFinish = isCompose && declaredRole(service.spec) === "step" && oneOff === null;
-  return (mayFinish && mayHaveStarted(task)) || isNeededOnNode(view, service, task);
-}
-
-/** A drain keeps the stop order, so that a worker can still tell its queue that a job is done. */
-function isNeededOnNode(view: StateView, service: Service, { nodeId, status }: Task): boolean {
-  if (status.state !== "running" || nodeOf(view, nodeId)?.spec.Availability !== "drain")
-    return false;
-  const isEndingHere = (other: Task): boolean =>
-    other.nodeId === nodeId && other.status.state === "running" && !other.mainTaskId;
-  return (
-    servicesAfter(view, service).some(({ id }) => view.tasksOfService(id).some(isEndingHere)) &&
-    circleThrough(view, service) === null
-  );
+  const mayStay = draft.kind === "main" || outlastsDrain(draft.view, draft.service, task);
+  return task.nodeId !== "" && (mayStay ? isGone(node) : !keepsTasks(node));
 }
 
 function staysForFirstRun(
@@ -402,6 +388,9 @@ function promoteWhenDue(draft: ServiceDraft, task: Task, run: RunState): void {
   else if (draft.formerWriter !== null && task.status.state === "ready") {
     const { task: old, volume } = draft.formerWriter;
     draft.explain(task, waitReason("writer", { service: old.serviceName, volume }));
+  } else if (task.status.state === "ready") {
+    const wait = resumeWait(draft);
+    if (wait !== "") draft.explain(task, wait);
   }
 }
 

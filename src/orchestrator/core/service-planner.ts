@@ -14,7 +14,6 @@ import type { Node, Service, Task } from "../../model/state/rows.ts";
 import { isTerminal, type TaskState } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { togglesHold } from "../../model/volumes/holds.ts";
-import { changesHold, restoreBefore } from "../../model/volumes/moves.ts";
 import { mountedNames, servicesOfVolumes } from "../../model/volumes/users.ts";
 import { holdBackUnproven } from "./canary.ts";
 import { planClientWaits } from "./client-waits.ts";
@@ -23,7 +22,8 @@ import { planGlobal } from "./global.ts";
 import { heirsOf } from "./handover.ts";
 import { endEarlier, planGlobalJob, planReplicatedJob, planScheduledRun } from "./jobs.ts";
 import { explainOrder, planMembers, removableNow } from "./members.ts";
-import { mayRun, nodeOf } from "./nodes.ts";
+import { mayRun } from "./nodes.ts";
+import { orderKeysOf } from "./order-keys.ts";
 import { preparesFirst } from "./policy.ts";
 import { cancelFailedMoves, startRelocations } from "./relocation.ts";
 import { planReplicas } from "./replicated.ts";
@@ -37,7 +37,7 @@ import { planUpdate } from "./update.ts";
 export const servicePlanner: Planner = {
   name: "services",
   keysAreIndependent: true,
-  keysOf,
+  keysOf: (event, view) => [...keysOf(event, view), ...orderKeysOf(event, view)],
   allKeys: view => [...view.table("services").all()].map(service => service.id),
   plan: planService,
 };
@@ -114,11 +114,6 @@ function keysOf(event: RowEvent, view: StateView): Iterable<string> {
       .table("services")
       .unordered()
       .map(({ id }) => id);
-  if (event.table === "moves" && changesHold(event.before, event.after)) {
-    const services = event.after?.project ? view.table("services").unordered() : [];
-    const jobs = services.flatMap(({ id, spec }) => (restoreBefore(view, spec) ? id : []));
-    return [...servicesOfVolumes(view, event.after?.names ?? []), ...jobs];
-  }
   return [];
 }
 
@@ -141,7 +136,7 @@ function keysOfTask(before: Task | null, after: Task | null, view: StateView): I
   const task = after ?? before;
   if (task === null || task.serviceId === "") return [];
   if (before !== null && mayRun(view, before) && (after === null || !mayRun(view, after))) {
-    return [...servicesOfTask(task, view), ...heirsOf(view, task), ...awaitedInDrain(view, task)];
+    return [...servicesOfTask(task, view), ...heirsOf(view, task)];
   }
   if (before === null || after === null) return servicesOfTask(task, view);
   // The wait of its clients ends with any status in which it serves on their ports.
@@ -155,14 +150,6 @@ function keysOfTask(before: Task | null, after: Task | null, view: StateView): I
     before.relocation === after.relocation &&
     (isAsBefore || !isMilestone(after, view));
   return same ? [] : servicesOfTask(task, view);
-}
-
-/** The services whose tasks may stay on a drained node until this one has ended. */
-function awaitedInDrain(view: StateView, { nodeId }: Task): readonly string[] {
-  if (nodeOf(view, nodeId)?.spec.Availability !== "drain") return [];
-  return view
-    .tasksOfNode(nodeId)
-    .flatMap(task => (task.desiredState === "running" && task.serviceId) || []);
 }
 
 /**
@@ -186,9 +173,10 @@ function isMilestone(task: Task, view: StateView): boolean {
   const { status, desiredState, serviceId, stateful, requiredVolumes } = task;
   if (stateful === true && STATEFUL_MILESTONES.includes(status.state)) return true;
   const service = view.table("services").get(serviceId);
-  // A prepared task ends its predecessor, or shows that it waits for the former writer of its volume.
+  // A prepared task ends its predecessor, or shows that it waits for a former writer or after a move.
   if (status.state === "ready" && desiredState === "ready") {
-    return requiredVolumes !== undefined || (service !== undefined && preparesFirst(service));
+    const mayWait = requiredVolumes !== undefined || view.table("moves").size > 0;
+    return mayWait || (service !== undefined && preparesFirst(service));
   }
   if (status.state !== "running") return isTerminal(status.state);
   return service !== undefined && waitsForRunning(service);

@@ -1,18 +1,23 @@
+import { NO_IDS } from "../../base/ids.ts";
 import type { Dependency } from "../../model/service/options/start-order.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { isScheduled } from "../../model/service/schedule-state.ts";
-import { findDependency, fullNames, neverMeets } from "../../model/service/start-order.ts";
+import {
+  CONDITION_TEXTS,
+  findDependency,
+  fullNames,
+  neverMeets,
+  reaches,
+} from "../../model/service/start-order.ts";
 import { isStopped } from "../../model/service/stopping.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
-import { isServing } from "../../model/state/serving.ts";
-import { stackOf } from "../../model/state/stack-names.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";
-import { outlastsRestore } from "../../model/volumes/moves.ts";
-import { restoreMovesOf } from "../../model/volumes/project-restores.ts";
 import { DirtyCheck } from "./dirty.ts";
+import { ServiceDraft } from "./draft.ts";
 import { outcomeOfJob } from "./jobs.ts";
+import { isExhausted } from "./restart.ts";
 
 /** The reason why a service must still wait, for users. Empty if it may start. */
 export function waitText(view: StateView, service: Service, nowMs: number): string {
@@ -39,12 +44,6 @@ function reasonsToWait(view: StateView, service: Service, nowMs: number): readon
   );
 }
 
-const WANTED: Readonly<Record<Dependency["condition"], string>> = {
-  started: "to start",
-  healthy: "to be healthy",
-  completed: "to complete",
-};
-
 function reasonToWait(
   view: StateView,
   { spec, startWait }: Service,
@@ -62,13 +61,11 @@ function reasonToWait(
   if (never !== null) {
     return optional ? null : { text: `service ${shown}, which ${never}`, isInVain: true };
   }
-  if (awaitsRestore(view, spec, service))
-    return { text: `${shown} ${WANTED[condition]}`, isInVain: false };
   if (isIdle(service) || meets(view, service, condition, nowMs)) return null;
   const failure = failureOf(view, service, nowMs);
   if (optional && (failure !== null || hasFailedToStart(view, service, startWait?.sinceMs ?? 0)))
     return null;
-  const text = `${shown} ${WANTED[condition]}${failure === null ? "" : `, but ${failure}`}`;
+  const text = `${shown} ${CONDITION_TEXTS[condition]}${failure === null ? "" : `, but ${failure}`}`;
   return { text, isInVain: failure !== null };
 }
 
@@ -82,13 +79,6 @@ function hasFailedToStart(view: StateView, service: Service, sinceMs: number): b
       ? endedAtMs >= sinceMs
       : isWanted(desiredState) && status.health !== undefined;
   return view.tasksOfService(service.id).some(task => hasFailed(task) && !check.isDirty(task));
-}
-
-/** A database that a restore has stopped starts again, so its migration keeps waiting. */
-function awaitsRestore(view: StateView, waiting: Service["spec"], { spec }: Service): boolean {
-  if (!outlastsRestore(waiting) || !isStopped(spec)) return false;
-  const moves = restoreMovesOf(view, stackOf(spec.Labels));
-  return moves.some(({ stopped }) => stopped?.includes(spec.Name));
 }
 
 /** Whether the service needs no task now. */
@@ -106,7 +96,7 @@ function meets(
 ): boolean {
   if (condition === "completed") return outcomeOfJob(view, service, nowMs) === "complete";
   const tasks = presentTasks(view, service);
-  return tasks.some(task => (condition === "healthy" ? isServing(view, task) : hasStarted(task)));
+  return tasks.some(task => reaches(view, task, condition));
 }
 
 /** The tasks that match the service's present spec. */
@@ -119,14 +109,6 @@ function presentTasks(view: StateView, service: Service): readonly Task[] {
   return tasks.filter(task => isWanted(task.desiredState) && !check.isDirty(task));
 }
 
-/**
- * Whether the task's container runs or has run. A node reports the process before the checks
- * succeed.
- */
-function hasStarted({ status, runningSinceMs }: Task): boolean {
-  return status.pid > 0 || runningSinceMs > 0 || status.state === "complete";
-}
-
 /** Why the service will not reach the condition without help. Null if it may still do so. */
 function failureOf(view: StateView, service: Service, nowMs: number): string | null {
   const { spec, updateStatus } = service;
@@ -137,8 +119,10 @@ function failureOf(view: StateView, service: Service, nowMs: number): string | n
   }
   const state = updateStatus?.state ?? "";
   if (state.endsWith("paused")) return `its ${updateStatus?.message}`;
-  const tasks = view.tasksOfService(service.id);
-  if (tasks.length === 0 || tasks.some(task => isWanted(task.desiredState))) return null;
+  if (view.tasksOfService(service.id).some(task => isWanted(task.desiredState))) return null;
+  // A service that was started a moment ago has only its earlier tasks.
+  const draft = new ServiceDraft(view, service, { nowMs, ids: NO_IDS });
+  if (!draft.slots().some(slot => isExhausted(draft, slot))) return null;
   return `its tasks have exited${lastError(view, service)} (${again})`;
 }
 

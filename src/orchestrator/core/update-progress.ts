@@ -2,7 +2,7 @@ import { lifetimeOf } from "../../model/service/lifetime.ts";
 import { readService, type UpdatePolicy } from "../../model/service/read-service.ts";
 import { firstVersionOfUpdate, type Node, type Task } from "../../model/state/rows.ts";
 import { compareTaskStates, isTerminal, isWanted, ranMs } from "../../model/state/task-state.ts";
-import { holdOn } from "../../model/volumes/moves.ts";
+import { interruptingMove } from "../../model/volumes/moves.ts";
 import { isInterrupted } from "../../scheduler/core/filters.ts";
 import type { DirtyCheck } from "./dirty.ts";
 import { compareByAge, type ServiceDraft, type Slot, wantedOf } from "./draft.ts";
@@ -150,7 +150,7 @@ function awaitsHome(draft: ServiceDraft, task: Task): boolean {
   if (draft.isStateful) return task.nodeId !== "";
   const home = homeOfData(draft, task);
   const isHomeAway = home !== undefined && (!keepsTasks(home) || isInterrupted(home));
-  return isHomeAway || holdOn(draft.view, task) !== undefined;
+  return isHomeAway || interruptingMove(draft.view, task) !== undefined;
 }
 
 /**

@@ -9,7 +9,7 @@ import { waitReason } from "../../model/state/wait-reasons.ts";
 import { awaitsRestore, isAwaited } from "../../model/volumes/backups.ts";
 import { holdOnTask } from "../../model/volumes/holds.ts";
 import { isHome, recordOn } from "../../model/volumes/homes.ts";
-import { holdOn, MOVED_AT_ONCE_MAX } from "../../model/volumes/moves.ts";
+import { interruptingMove, MOVED_AT_ONCE_MAX } from "../../model/volumes/moves.ts";
 import { readVolume } from "../../model/volumes/read-volume.ts";
 import { standbyGroups } from "../../model/volumes/standbys.ts";
 import type { VolumeGroup } from "../../model/volumes/users.ts";
@@ -61,7 +61,7 @@ export class DataPlacement {
   /** The caller assigns the task if the decision has a node. */
   decide(group: TaskGroup, task: Task, spec: NamedSpec): DataDecision {
     const { view } = this.#deps;
-    const move = holdOn(view, task);
+    const move = interruptingMove(view, task);
     if (move !== undefined) return { wait: moveWait(view, move), obstacle: "move" };
     const hold = holdOnTask(view, task, "start", "");
     if (hold !== undefined) return { wait: holdWait(hold) };

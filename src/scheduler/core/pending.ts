@@ -7,7 +7,7 @@ import type { Node, Service, Task } from "../../model/state/rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { togglesHold } from "../../model/volumes/holds.ts";
-import { changesHold } from "../../model/volumes/moves.ts";
+import { changesInterruption } from "../../model/volumes/moves.ts";
 import { mayHaveLocalVolumes } from "../../model/volumes/slot-volumes.ts";
 import { occupiesNode } from "./node-info.ts";
 import { awaitsScheduler, ServiceQueue } from "./service-queue.ts";
@@ -86,7 +86,8 @@ export class PendingServices {
       return event.before?.isArmed === true && !event.after?.isArmed && this.#markAll();
     if (event.table === "backups")
       return event.before?.isAwaited === true && !event.after?.isAwaited && this.#markAll();
-    if (event.table === "moves") return changesHold(event.before, event.after) && this.#markAll();
+    if (event.table === "moves")
+      return changesInterruption(event.before, event.after) && this.#markAll();
     if (event.table !== "serviceSpecs" || event.after === null) return false;
     const known = this.#entries.has(event.after.serviceId);
     if (known) this.#mark(event.after.serviceId, isCompanion(event.after.spec));

@@ -16,7 +16,7 @@ import { EMPTY_PLAN, earliest } from "../../model/state/planner.ts";
 import type { Task, TaskStatus } from "../../model/state/rows.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { holdOnTask } from "../../model/volumes/holds.ts";
-import { restoreBefore } from "../../model/volumes/moves.ts";
+import { delayingRestore } from "../../model/volumes/moves.ts";
 import { Affinity, neededFirst } from "./affinity.ts";
 import { ClusterTracker } from "./cluster-info.ts";
 import { dependsOnData } from "./data-need.ts";
@@ -306,7 +306,7 @@ class Pass {
       first.stateful === true ||
       dependsOnData(this.#view, spec) ||
       holdOnTask(this.#view, first, "start", "") ||
-      restoreBefore(this.#view, spec)
+      delayingRestore(this.#view, spec)
     ) {
       this.#planByData(group, spec, [...bound, ...free]);
       return;

@@ -8,7 +8,7 @@ import type { StateView } from "../../model/state/view.ts";
 import type { MoveFields } from "../../model/state/volume-rows.ts";
 import { holdsOfKind } from "../../model/volumes/holds.ts";
 import { tasksMounting } from "../../model/volumes/homes.ts";
-import { isHolding, moveOf } from "../../model/volumes/moves.ts";
+import { moveOf, stopsTasks } from "../../model/volumes/moves.ts";
 import {
   hasAllWrites,
   LEASE_MS,
@@ -123,7 +123,7 @@ function mismatchOf(view: StateView, row: Standby): string {
 export function isInQuestion(view: StateView, { names, homeId }: Standby): boolean {
   return names.some(name => {
     const move = moveOf(view, name);
-    const isLeaving = move && move.kind !== "move" && isHolding(move) && move.toId !== homeId;
+    const isLeaving = move && move.kind !== "move" && stopsTasks(move) && move.toId !== homeId;
     return isLeaving || holdsOfKind(view, name, "restored-state").length > 0;
   });
 }

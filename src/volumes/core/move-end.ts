@@ -11,7 +11,7 @@ import {
   recordOn,
 } from "../../model/volumes/homes.ts";
 import { lostWritesOf } from "../../model/volumes/lost-writes.ts";
-import { isHeldBy, MOVE_KINDS } from "../../model/volumes/moves.ts";
+import { isInterruptedBy, MOVE_KINDS } from "../../model/volumes/moves.ts";
 import { AS_HOME, AS_LEFT, ownedBy } from "../../model/volumes/read-volume.ts";
 import { slotVolumeId } from "../../model/volumes/slot-volumes.ts";
 import { hasAllWrites, standbysAfter } from "../../model/volumes/standbys.ts";
@@ -93,7 +93,7 @@ function endSilentTasks(
   const down = new Set(former.map(({ nodeId }) => nodeId).filter(id => isGone(nodeOf(view, id))));
   return [...down]
     .flatMap(id => view.tasksOfNode(id))
-    .filter(task => occupiesNode(task) && isHeldBy(view, task, move))
+    .filter(task => occupiesNode(task) && isInterruptedBy(view, task, move))
     .map(task =>
       givenUp(task, "its volume got other data while this node was down", move.updatedAtMs),
     );

@@ -391,6 +391,35 @@ t.test("after a failed restore, a waiting migration starts after its database", 
   t.ok(shop.pass(30).started.includes("migrate:2"));
 });
 
+t.test("a migration waits for its database when mixed data is accepted", async t => {
+  const shop = await Shop.deployed();
+  await shop.release(2, shop.backUp(), 4, {
+    migrate: { ...FAILING_MIGRATION.migrate, after: "db" },
+  });
+  await shop.undo({ to: 1 });
+  for (const move of shop.fill().parts) shop.report(move, { phase: "failed", isTorn: true });
+  shop.pass(30).started.length = 0;
+  await shop.call("stack.consent", { name: "shop", mixedData: true, interruptJobs: false });
+  t.same(shop.pass(10).started, []);
+  const moment = { view: shop.store.view, nowMs: shop.clock.nowMs() };
+  const db = moment.view.serviceByName("shop_db");
+  if (db)
+    shop.store.put(
+      ...updateServiceChanges(db, { spec: started(db.spec), updateStatus: null }, moment),
+    );
+  t.same(shop.pass(5).started, ["db:1", "migrate:bad"]);
+});
+
+t.test("a server waits for two minutes for a database that does not come back", async t => {
+  const shop = await Shop.deployed();
+  await shop.release(2);
+  await shop.undo();
+  shop.fill().missing.add("db:1");
+  t.same(shop.install().pass(10).runs(), []);
+  shop.clock.advance(120_000);
+  t.same(shop.pass(2).runs(), ["web web:1"]);
+});
+
 t.test("a node of 0.4 gets no part of a restore", async t => {
   const shop = await Shop.deployed();
   await shop.release(2);

@@ -8,6 +8,7 @@ import { GIB } from "../../../src/base/units.ts";
 import type { NodeAsker } from "../../../src/control/ports.ts";
 import type { MeasuredVolume, VolumeReport } from "../../../src/model/node/volume-work.ts";
 import { HOMES_FEATURE } from "../../../src/model/service/options/data.ts";
+import { OWN_ABILITIES } from "../../../src/model/state/abilities.ts";
 import { slotVolumeId } from "../../../src/model/volumes/slot-volumes.ts";
 import { allVolumes } from "../../../src/volumes/core/listing.ts";
 import { copiesWarning, splitWarnings } from "../../../src/volumes/core/warnings.ts";
@@ -213,6 +214,24 @@ t.test("the volumes of a node move together or not at all", async t => {
       .sort(),
     ["data", "pages"],
   );
+});
+
+t.test("a drain keeps the volumes of a project together, and spreads others", async t => {
+  const project = { "com.docker.stack.namespace": "shop", "swarmd.compose": "true" };
+  for (const [labels, targets] of [
+    [project, 1],
+    [{}, 2],
+  ] as const) {
+    const rig = await world({ data: "keep", labels });
+    rig.store.put({ op: "create", table: "nodes", row: aNode({ id: "w3" }) });
+    for (const { id, description } of rig.store.view.table("nodes").unordered()) {
+      const fields = { description: description && { ...description, ...OWN_ABILITIES } };
+      rig.store.put({ op: "patch", table: "nodes", id, fields });
+    }
+    await rig.run("wiki", "w1", { data: "keep", volumes: ["pages"], labels });
+    await rig.client.call("node.moveData", { ref: "w1", id: "move", isPlan: false }, never);
+    t.equal(new Set(movesIn(rig).map(({ toId }) => toId)).size, targets);
+  }
 });
 
 t.test("another copy is not used while a node that is down may still write", async t => {

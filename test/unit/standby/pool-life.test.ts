@@ -5,7 +5,7 @@ import { GIB, MIB, MS_PER_MINUTE } from "../../../src/base/units.ts";
 import { poolProblems } from "../../../src/control/core/problems/pools.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import { decodePoolUse, type PoolUse } from "../../../src/model/state/pool-use.ts";
-import { holdOn } from "../../../src/model/volumes/moves.ts";
+import { interruptingMove } from "../../../src/model/volumes/moves.ts";
 import { leftoversOf } from "../../../src/standby/core/leftovers.ts";
 import { lackOfExitRoom, lackOfStandbyRoom } from "../../../src/standby/core/room-notes.ts";
 import { Lease } from "../../../src/standby/lease.ts";
@@ -119,7 +119,7 @@ t.test("a volume without a standby leaves the pool, and stops no task elsewhere"
     scene.store.put({ op: "patch", table: "moves", id: move?.id ?? "", fields: { phase } });
   setPhase("stopping");
   t.same(
-    view.tasksOfNode("n1").flatMap(task => holdOn(view, task) ?? []),
+    view.tasksOfNode("n1").flatMap(task => interruptingMove(view, task) ?? []),
     [],
   );
   setPhase("failed");

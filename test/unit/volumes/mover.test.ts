@@ -324,7 +324,14 @@ t.test("a move waits for a job that has started while its workers stopped", asyn
   sim.store.put({ op: "create", table: "tasks", row });
   sim.rest();
   await settle();
-  t.match(move(), { phase: "copying", waitsFor: "workers", message: /end of job job/ });
+  t.match(move(), { phase: "copying", waitsFor: "job", message: /end of job job/ });
+  t.ok(
+    sim
+      .rest()
+      .wanted("worker")
+      .some(({ id }) => sim.containers.has(id)),
+    "the worker runs again",
+  );
   sim.store.put({ op: "patch", table: "moves", id: move()?.id ?? "", fields: { phase: "failed" } });
   await finished;
 });

@@ -2,9 +2,9 @@ import t from "tap";
 import { randomInt } from "../../../src/base/rng.ts";
 import { BUCKET_ID } from "../../../src/model/state/bucket-rows.ts";
 import { homesOf } from "../../../src/model/volumes/homes.ts";
-import { holdOn, moveOf } from "../../../src/model/volumes/moves.ts";
+import { interruptingMove, moveOf } from "../../../src/model/volumes/moves.ts";
 import { volumesOfTask } from "../../../src/model/volumes/slot-volumes.ts";
-import { heldTasks, patchMove } from "../../../src/orchestrator/core/move-planner.ts";
+import { interruptedTasks, patchMove } from "../../../src/orchestrator/core/move-planner.ts";
 import { DataCluster, type DataForm } from "../../support/data-cluster.ts";
 
 /** No task of a kept volume starts without its data, and no two nodes write it, whatever happens. */
@@ -79,7 +79,7 @@ function run(seed: number): string {
     for (const id of moves) {
       const move = view.table("moves").get(id);
       if (move?.phase === "copying") {
-        const held = heldTasks(view, move).filter(task => holdOn(view, task));
+        const held = interruptedTasks(view, move).filter(task => interruptingMove(view, task));
         const other = held.find(({ serviceName }) => serviceName !== "worker");
         if (other) return `${other.serviceName} stops while the worker finishes`;
         if (held.length === 0)

@@ -21,11 +21,11 @@ import { updateText } from "../../../model/state/update-text.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { stopsServices } from "../../../model/volumes/project-restores.ts";
 import { removedParts } from "../../../orchestrator/core/held-versions.ts";
+import { runsOfStep } from "../../../orchestrator/core/stop-order.ts";
 import { checkReferences } from "../conflicts/references.ts";
 import { servicesOfStack, withOutsideChanges } from "./history.ts";
 import { type Culprits, sparingData } from "./kept-images.ts";
 import { hasFailedSiteCheck, type ReleaseProgress, releaseProgressOf } from "./progress.ts";
-import { runsOfJob } from "./running-jobs.ts";
 import { specsToRestore, stepChanges, stepsBackTo } from "./steps.ts";
 
 /**
@@ -178,7 +178,7 @@ function planFailure(
   });
   if (target === undefined || last.origin !== "compose up") return stays(failure.reason);
   // A pull that does not end may be the reason of the failure.
-  const runs = stepsOf(view, last).flatMap(step => runsOfJob(view, step));
+  const runs = stepsOf(view, last).flatMap(step => runsOfStep(view, step));
   if (runs.some(({ status }) => status.state !== "preparing")) return EMPTY_PLAN;
   const complete = stepsBackTo(view, withOutsideChanges(releases, target), nowMs, last);
   const { steps: all, keptImages } = sparingData(view, complete, culprits);

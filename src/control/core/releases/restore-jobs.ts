@@ -13,15 +13,16 @@ import { stackOf } from "../../../model/state/stack-names.ts";
 import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { duration } from "../../../model/text/durations.ts";
-import { isHeldBy, isHolding } from "../../../model/volumes/moves.ts";
+import { isInterruptedBy, stopsTasks } from "../../../model/volumes/moves.ts";
 import type { Restore } from "../../../model/volumes/project-restores.ts";
 import { commandToRepeat, restoreMovesOf } from "../../../model/volumes/project-restores.ts";
 import { elapsedMs } from "../../../orchestrator/core/elapsed.ts";
 import { patchMove } from "../../../orchestrator/core/move-planner.ts";
 import { isEnding, isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
+import { runsOfStep } from "../../../orchestrator/core/stop-order.ts";
 import { visibleServices } from "../lookup.ts";
 import { servicesOfStack } from "./history.ts";
-import { runningJobs, runsOfJob } from "./running-jobs.ts";
+import { runningJobs } from "./running-jobs.ts";
 
 /** A restore waits for the project's jobs while the services still run, and then ends those that are left. */
 
@@ -43,7 +44,7 @@ export function planJobWait(view: StateView, restore: Restore, nowMs: number): P
     return { ...EMPTY_PLAN, changes: isKnown ? [] : [patchMove(first, { waitsFor, message })] };
   };
   // A job that is stopped half-way may leave the data that is set aside unusable.
-  const oneOff = unfinishedOneOffs(view, stack).find(one => runsOfJob(view, one).length > 0);
+  const oneOff = unfinishedOneOffs(view, stack).find(one => runsOfStep(view, one).length > 0);
   const job = runningJobs(view, stack)[0] ?? oneOff?.spec.Name;
   if (job !== undefined) return wait("job", `waits for the end of job ${job}`);
   const leftMs =
@@ -77,7 +78,7 @@ function unfinishedOneOffs(view: StateView, stack: string): readonly Service[] {
 
 /** Without its database, a run would be retried for ever, and would then meet the restored data. */
 export function endRuns(view: StateView, stack: string): readonly Change[] {
-  if (!restoreMovesOf(view, stack).some(isHolding)) return [];
+  if (!restoreMovesOf(view, stack).some(stopsTasks)) return [];
   const scheduled = servicesOfStack(view, stack).flatMap(service => {
     const { schedule, jobIteration } = service;
     if (!schedule || currentRun(service) === null) return [];
@@ -94,19 +95,19 @@ export function endRuns(view: StateView, stack: string): readonly Change[] {
 }
 
 /**
- * Cuts long grace periods short. A queue worker would keep the project down for all of its own, to finish
+ * Cuts long grace periods short. A queue worker would delay the restore by all of its own, to finish
  * work that is discarded. A database keeps its time, so that the data that is set aside is whole.
  */
 export function planShortGrace(view: StateView, stack: string, { nowMs }: PlanContext): Plan {
-  const moves = restoreMovesOf(view, stack).filter(isHolding);
+  const moves = restoreMovesOf(view, stack).filter(stopsTasks);
   if (moves.length === 0) return EMPTY_PLAN;
   const ending = servicesOfStack(view, stack).flatMap(({ id, spec, updatedAtMs }) =>
     view
       .tasksOfService(id)
       .filter(task => isEnding(view, task) && !task.isGraceOver)
       .filter(task => {
-        const isReplaced = moves.some(move => isHeldBy(view, task, move));
-        return isClient(view, { id, spec }) || !(isReplaced || hasOwnData(spec));
+        const isReplaced = moves.some(move => isInterruptedBy(view, task, move));
+        return isOnlyDependent(view, { id, spec }) || !(isReplaced || hasOwnData(spec));
       })
       .map(task => ({ task, leftMs: CLIENT_GRACE_MS - elapsedMs(nowMs, updatedAtMs) })),
   );
@@ -122,7 +123,8 @@ function hasOwnData(spec: ServiceSpec): boolean {
   return readService(spec).mounts.some(({ Source, ReadOnly }) => Source && !ReadOnly);
 }
 
-function isClient(view: StateView, service: Pick<Service, "id" | "spec">): boolean {
+/** Such a service keeps its state in those on which it depends. */
+function isOnlyDependent(view: StateView, service: Pick<Service, "id" | "spec">): boolean {
   if (databaseDirectories(service.spec).length > 0) return false;
   return awaitedNames(service.spec).length > 0 && servicesAfter(view, service).length === 0;
 }

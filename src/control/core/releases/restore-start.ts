@@ -1,6 +1,4 @@
-import { MS_PER_MINUTE } from "../../../base/units.ts";
 import { readService } from "../../../model/service/read-service.ts";
-import { findDependency, startsAfter } from "../../../model/service/start-order.ts";
 import { isStopped, started } from "../../../model/service/stopping.ts";
 import { EMPTY_PLAN, type Plan, type PlanContext } from "../../../model/state/planner.ts";
 import type { Service } from "../../../model/state/rows.ts";
@@ -14,14 +12,9 @@ import {
   leftStopped,
   restoreMovesOf,
 } from "../../../model/volumes/project-restores.ts";
-import { elapsedMs } from "../../../orchestrator/core/elapsed.ts";
 import { patchMove } from "../../../orchestrator/core/move-planner.ts";
-import { waitText } from "../../../orchestrator/core/start-conditions.ts";
 import { updateServiceChanges } from "../services/service-rows.ts";
 import { servicesOfStack } from "./history.ts";
-
-/** After this time all services start, and the release shows which one is at fault. */
-const ORDER_MS = 2 * MS_PER_MINUTE;
 
 /**
  * Starts the services of a restore that has ended, on the new data or on the old. After a failure
@@ -38,13 +31,9 @@ export function planStarts(view: StateView, stack: string, { nowMs }: PlanContex
   }
   const move = ended.find(({ stopped = [] }) => stopped.length > 0);
   if (move === undefined) return EMPTY_PLAN;
-  const waiting = stillStopped(view, move.stopped ?? []);
-  const leftMs = ORDER_MS - elapsedMs(nowMs, move.updatedAtMs);
-  const next = waiting.filter(one => leftMs <= 0 || !waitsBehindJob(view, one, waiting, nowMs));
-  const changes = next.flatMap(one =>
+  const changes = stillStopped(view, move.stopped ?? []).flatMap(one =>
     updateServiceChanges(one, { spec: started(one.spec), updateStatus: null }, { view, nowMs }),
   );
-  if (next.length < waiting.length) return { ...EMPTY_PLAN, changes, wakeAtMs: nowMs + leftMs };
   return { ...EMPTY_PLAN, changes: [...changes, patchMove(move, { stopped: [] })] };
 }
 
@@ -66,24 +55,4 @@ function starterOf(view: StateView, stack: string, torn: readonly VolumeMove[]):
 
 function stillStopped(view: StateView, names: readonly string[]): readonly Service[] {
   return names.flatMap(name => view.serviceByName(name) ?? []).filter(one => isStopped(one.spec));
-}
-
-/** An application often names only its migration, which does not run now, and not its database. */
-function waitsBehindJob(
-  view: StateView,
-  service: Service,
-  waiting: readonly Service[],
-  nowMs: number,
-): boolean {
-  const before = ({ spec }: Service): readonly Service[] =>
-    startsAfter(spec).flatMap(
-      name => findDependency(full => view.serviceByName(full), spec, name) ?? [],
-    );
-  const awaited = new Set(before(service));
-  for (const one of awaited) for (const earlier of before(one)) awaited.add(earlier);
-  return [...awaited]
-    .filter(({ spec }) => readService(spec).isJob)
-    .some(
-      job => before(job).some(one => waiting.includes(one)) || waitText(view, job, nowMs) !== "",
-    );
 }

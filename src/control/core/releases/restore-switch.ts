@@ -11,6 +11,7 @@ import type { Plan, PlanContext } from "../../../model/state/planner.ts";
 import { EMPTY_PLAN } from "../../../model/state/planner.ts";
 import type { AsideVolume, DataBefore, Release } from "../../../model/state/release-rows.ts";
 import { currentOf, releasesOf } from "../../../model/state/releases.ts";
+import type { Service } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import type { VolumeMove } from "../../../model/state/volume-rows.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
@@ -24,7 +25,8 @@ import {
   tornRestoreOf,
 } from "../../../model/volumes/project-restores.ts";
 import { lossOf, type MoveStep, patchMove } from "../../../orchestrator/core/move-planner.ts";
-import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
+import { isGone, isUp, nodeOf } from "../../../orchestrator/core/nodes.ts";
+import { stopsLater } from "../../../orchestrator/core/stop-order.ts";
 import { occupiesNode } from "../../../scheduler/core/node-info.ts";
 import { checkReferences } from "../conflicts/references.ts";
 import { updateServiceChanges } from "../services/service-rows.ts";
@@ -53,7 +55,8 @@ function stopAndSwitch(restore: OpenRestore): readonly Change[] {
   const { view, stack, parts } = restore;
   const stops = stopServices(restore);
   const isReady = parts.every(({ step }) => step === "installed") && !isAnyRunning(view, stack);
-  return stops.length === 0 && isReady ? switchServices(restore) : stops;
+  const hasStopped = stops.length === 0 && servicesToStop(view, stack).length === 0;
+  return hasStopped && isReady ? switchServices(restore) : stops;
 }
 
 /** Why the restore cannot go on. After the first order to install, it waits for a node that is down. */
@@ -97,24 +100,32 @@ function withStopped({ stopped: known = [] }: VolumeMove, names: readonly string
 }
 
 /** Also those that were started meanwhile. Not steps and suspended schedules: a start would run them. */
-function stopServices({ view, stack, parts, nowMs }: OpenRestore): readonly Change[] {
-  const running = servicesOfStack(view, stack).filter(
+function servicesToStop(view: StateView, stack: string): readonly Service[] {
+  return servicesOfStack(view, stack).filter(
     one =>
       isStoppable(one.spec) && roleOf(view, one) !== "step" && one.schedule?.suspended !== true,
   );
+}
+
+function stopServices({ view, stack, parts, nowMs }: OpenRestore): readonly Change[] {
   const [first, ...others] = parts;
+  // A service without a running task stops at once, so that it cannot start on half of the data.
+  const next = servicesToStop(view, stack).filter(
+    one =>
+      !view.tasksOfService(one.id).some(task => isUp(view, task)) || !stopsLater(view, one, first),
+  );
   // It takes over the services that a failed restore has left stopped.
-  const names = [...running.map(({ spec }) => spec.Name), ...leftStopped(view, stack)];
-  const hold = { phase: "stopping", waitsFor: null, message: "" } as const;
+  const names = [...next.map(({ spec }) => spec.Name), ...leftStopped(view, stack)];
+  const stopping = { phase: "stopping", waitsFor: null, message: "" } as const;
   const isFirst = first.phase === "copying";
   return [
-    ...(isFirst || running.length > 0
-      ? [patchMove(first, { ...withStopped(first, names), ...(isFirst && hold) })]
+    ...(isFirst || next.length > 0
+      ? [patchMove(first, { ...withStopped(first, names), ...(isFirst && stopping) })]
       : []),
-    ...running.flatMap(one =>
+    ...next.flatMap(one =>
       updateServiceChanges(one, { spec: stopped(one.spec), updateStatus: null }, { view, nowMs }),
     ),
-    ...others.filter(({ phase }) => phase === "copying").map(move => patchMove(move, hold)),
+    ...others.filter(({ phase }) => phase === "copying").map(move => patchMove(move, stopping)),
   ];
 }
 

@@ -1,11 +1,10 @@
 import { SwarmError } from "../../../base/errors.ts";
 import { declaredRole } from "../../../model/service/role.ts";
 import { type Change, MAX_CHANGES_PER_TRANSACTION, patchOf } from "../../../model/state/change.ts";
-import { mayHaveStarted } from "../../../model/state/job-start.ts";
-import type { Service, Task } from "../../../model/state/rows.ts";
+import type { Task } from "../../../model/state/rows.ts";
 import { compareTaskStates } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
+import { runsOfStep } from "../../../orchestrator/core/stop-order.ts";
 import { servicesOfStack } from "./history.ts";
 
 /*
@@ -13,21 +12,9 @@ import { servicesOfStack } from "./history.ts";
  * its database stops it too, so every change of the stack waits.
  */
 
-/** Runs on a schedule are not steps of a release. */
-function tasksOfStep(view: StateView, service: Service): readonly Task[] {
-  return declaredRole(service.spec) === "step" ? view.tasksOfService(service.id) : [];
-}
-
-/** Nobody waits for a node that is down. */
-export function runsOfJob(view: StateView, service: Service): readonly Task[] {
-  return tasksOfStep(view, service).filter(
-    task => mayHaveStarted(task) && !isGone(nodeOf(view, task.nodeId)),
-  );
-}
-
 export function runningJobs(view: StateView, stack: string): readonly string[] {
   return servicesOfStack(view, stack)
-    .filter(service => runsOfJob(view, service).length > 0)
+    .filter(service => runsOfStep(view, service).length > 0)
     .map(({ spec }) => spec.Name);
 }
 
@@ -50,7 +37,8 @@ export function sparingJobs(
   const [job] = runningJobs(view, stack);
   if (job === undefined) {
     const guards = servicesOfStack(view, stack)
-      .flatMap(service => tasksOfStep(view, service).filter(isNext))
+      .filter(({ spec }) => declaredRole(spec) === "step")
+      .flatMap(({ id }) => view.tasksOfService(id).filter(isNext))
       .slice(0, MAX_CHANGES_PER_TRANSACTION - changes.length)
       .map(task => patchOf("tasks", task, {}));
     return [...guards, ...changes];

@@ -1,0 +1,68 @@
+import { allDependencies, allDependents } from "../../model/service/start-order.ts";
+import type { RowEvent } from "../../model/state/change.ts";
+import { mayHaveStarted } from "../../model/state/job-start.ts";
+import type { Service, Task } from "../../model/state/rows.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { changesInterruption, interruptedServices, stopsTasks } from "../../model/volumes/moves.ts";
+import { nodeOf } from "./nodes.ts";
+
+/** The services whose turn in `stop-order.ts` or `resume-order.ts` may have come with this event. */
+export function orderKeysOf(event: RowEvent, view: StateView): readonly string[] {
+  if (event.table !== "moves")
+    return changedServices(event, view)
+      .flatMap(one => waitingFor(view, one))
+      .map(({ id }) => id);
+  const move = event.after ?? event.before;
+  const hasChanged =
+    changesInterruption(event.before, event.after) ||
+    event.before?.stopped?.length !== event.after?.stopped?.length;
+  if (move === null || !hasChanged) return [];
+  return interruptedServices(view, move)
+    .flatMap(one => [one, ...allDependents(view, one)])
+    .map(({ id }) => id);
+}
+
+function changedServices(
+  { table, id, before, after }: RowEvent,
+  view: StateView,
+): readonly Service[] {
+  const serviceOf = (serviceId = ""): Service[] =>
+    [view.table("services").get(serviceId) ?? []].flat();
+  if (table === "services") return before === null ? [] : [before];
+  if (table === "tasks")
+    return [before, after].some(mayBeAwaited) ? serviceOf(before?.serviceId) : [];
+  if (table !== "nodes" || before?.status.state === after?.status.state) return [];
+  return [...new Set(view.tasksOfNode(id).flatMap(({ serviceId }) => serviceOf(serviceId)))];
+}
+
+function mayBeAwaited(task: Task | null): boolean {
+  return (
+    task !== null &&
+    (task.status.state === "running" || task.status.pid > 0 || mayHaveStarted(task))
+  );
+}
+
+function waitingFor(view: StateView, service: Service): readonly Service[] {
+  const isOnDrainedNode = ({ id }: Service): boolean =>
+    view
+      .tasksOfService(id)
+      .some(
+        task =>
+          task.status.state === "running" &&
+          nodeOf(view, task.nodeId)?.spec.Availability === "drain",
+      );
+  const draining = allDependencies(view, service)
+    .map(one => one.service)
+    .filter(isOnDrainedNode);
+  const moves = view.table("moves");
+  if (moves.size === 0) return draining;
+  const stopping = moves
+    .unordered()
+    .filter(stopsTasks)
+    .map(move => interruptedServices(view, move))
+    .filter(all => all.some(({ id }) => id === service.id));
+  const prepared = allDependents(view, service).filter(({ id }) =>
+    view.tasksOfService(id).some(({ desiredState }) => desiredState === "ready"),
+  );
+  return [...draining, ...stopping.flat(), ...prepared];
+}
