@@ -24,6 +24,8 @@ export interface Container extends ReturnType<typeof programOf> {
   readonly listensAtMs: number;
   endMs: number | null;
   isKilled: boolean;
+  /** When it got its first signal. */
+  signalMs?: number;
   /** The requests that wait for the end of its pause. Null if it is not paused. */
   waiting: (() => void)[] | null;
 }
@@ -130,6 +132,7 @@ export class SimEngine extends SimExecutor {
     const container = this.running.get(this.#tasks.get(containerId) ?? "");
     if (container === undefined) return;
     container.isKilled = true;
+    container.signalMs ??= this.#scene.clock.nowMs();
     this.#tell("kill", container.id);
     this.resume(container.id);
   }

@@ -35,6 +35,7 @@ export class Machine implements DaemonParts {
   readonly engine: SimEngine;
   readonly routes: Routes;
   isOn = true;
+  lacksImage = (_image: string): boolean => false;
   /** It has a fault, or is being replaced. */
   isClaimed = false;
   readonly #scene: Scene;
@@ -133,7 +134,7 @@ export class Machine implements DaemonParts {
     const answerers: Partial<Answerers> = {
       ...work.answers,
       ...bucket.answers,
-      "get-image": async () => ({ lack: "" }),
+      "get-image": async ({ image }) => ({ lack: this.lacksImage(image) ? "not found" : "" }),
       "site-answers": (question, signal) => agent.siteAnswers(question, signal),
       "edge-traffic": async () => ({ sites: [] }),
       reach: question => this.#reach(question, session.wasServedBy(question.addr)),
