@@ -3,6 +3,7 @@ import {
   deploys,
   type Evidence,
   getsEditedFiles,
+  isListedForFiles,
   isRefusal,
   keepsEverything,
   sourcesOf,
@@ -129,6 +130,17 @@ const FILES: readonly Accepted[] = [
       "`up` restarts the services whose mounted files or secrets have changed. That includes a database whose init script you have edited.",
     reason: "The files belong to the release, so a rollback takes them back too.",
     covers: e => startsMore(e) && getsEditedFiles(e),
+  },
+  {
+    difference:
+      "Services that share a writable path get its new files together, and restart, also if `up` names only one of them. The plan lists them.",
+    reason: "They see the same directory, as on one machine.",
+    covers: e =>
+      startsMore(e) &&
+      sourcesOf(e).some(
+        path =>
+          stepsSinceEdit(e.steps, path).find(one => isListedForFiles(one, e.service)) === e.step,
+      ),
   },
   {
     difference:
@@ -267,6 +279,17 @@ const COMMANDS: readonly Accepted[] = [
     difference: "`ps` and `logs` fail if the project is not deployed.",
     reason: "An empty list would hide that you talk to the wrong cluster.",
     covers: e => /compose (ps|logs)$/.test(e.step.command) && isRefusal(e, /is not deployed/),
+  },
+  {
+    difference: "`start` and `restart` fail for a named service that is not deployed.",
+    reason: "The service does not run afterwards, so the command has not succeeded.",
+    covers: e => {
+      const [, name] = /compose (?:re)?start (\w+)$/.exec(e.step.command) ?? [];
+      return (
+        !(`${name} running containers` in e.step.compose) &&
+        isRefusal(e, new RegExp(`${name} is not deployed`))
+      );
+    },
   },
   {
     difference:

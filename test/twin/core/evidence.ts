@@ -108,6 +108,11 @@ export function getsEditedFiles(evidence: Evidence): boolean {
   );
 }
 
+/** Whether the plan of a step says that the service gets new files. */
+export function isListedForFiles({ output }: Played, service: string): boolean {
+  return new RegExp(`^  ${service}: .*\\bfiles\\b`, "m").test(output);
+}
+
 /** What the service mounts, as in `sourceOf`. */
 export function sourcesOf({ service, step }: Evidence): string[] {
   return Object.entries(step.compose).flatMap(([key, source]) =>
