@@ -211,7 +211,7 @@ function tieLines({ data, tied, paths }: Notes, { host }: DeployOutcome): readon
       const shown = filled.map(one => one.shown).join(", ");
       const why =
         filled.length === volumes.length
-          ? `may write to ${shown}. If it only reads, add :ro`
+          ? `${shown} can be written to. If no service writes there, add :ro to each mount`
           : `data in ${volumes.join(", ")}${volumes.every(isAnonymousVolume) ? FOR_CACHES : ""}`;
       return { service, why };
     });
