@@ -5,19 +5,19 @@ type Groups = Readonly<Record<string, readonly string[]>>;
 type Item = readonly [term: string, description: string];
 
 const COMMON: Groups = {
-  "Set up and deploy:": ["up", "compose", "edge", "bucket", "notify"],
+  "Set up and deploy:": ["up", "init", "join", "compose", "edge", "bucket", "notify"],
   "Inspect:": ["status", "ps", "logs", "top", "ui", "exec"],
-  "Manage:": ["service", "stack", "volume", "secret", "host", "node", "access", "upgrade"],
+  "Manage:": [
+    ...["service", "stack", "network", "volume", "secret"],
+    ...["host", "node", "access", "upgrade"],
+  ],
 };
 
 const ALL: Groups = {
   ...COMMON,
   "Tasks:": ["run", "scale", "cp", "forward", "stats", "events", "plan"],
-  "Other objects:": ["config", "network", "image", "cron"],
-  "As in docker swarm:": [
-    ...["swarm", "init", "join", "join-token", "leave"],
-    ...["update", "ca", "unlock", "unlock-key"],
-  ],
+  "Other objects:": ["config", "image", "cron"],
+  "As in docker swarm:": ["swarm", "join-token", "leave", "update", "ca", "unlock", "unlock-key"],
   "The cluster's state:": ["backup", "restore"],
   "This host:": ["info", "version", "daemon", "debug", "dial-stdio", "completion", "help"],
 };

@@ -146,7 +146,7 @@ t.test("help knows commands below others", async t => {
     await t.rejects(help(...words), { message: /outputHelp/ });
     return [...(out.match(/(?<=^ {2})[a-z][a-z-]*/gm) ?? [])];
   };
-  t.equal((await listed()).length, 19);
+  t.equal((await listed()).length, 22);
   t.match(out, "swarmd help --all");
   t.same((await listed("--all")).sort(), program.commands.map(one => one.name()).sort());
   await t.rejects(program.parseAsync(["netwrok"], { from: "user" }), /Did you mean network/);
