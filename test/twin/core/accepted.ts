@@ -1,11 +1,14 @@
 import {
   addresses,
+  changedKeys,
   deploys,
   type Evidence,
+  followsRestart,
   getsEditedFiles,
-  isListedForFiles,
+  isListed,
   isRefusal,
   keepsEverything,
+  sharesPath,
   sourcesOf,
   startsFewer,
   startsMore,
@@ -46,6 +49,20 @@ const RELEASES: readonly Accepted[] = [
       startsFewer(e) &&
       "build" in e.definition &&
       /--build(?!.*--force-recreate)/.test(e.step.command),
+  },
+  {
+    difference: "A change of only `expose` or `restart` need not replace a container.",
+    reason: "The cluster applies both, and the container stays the same.",
+    covers: e => {
+      const keys = changedKeys(e);
+      return (
+        startsFewer(e) &&
+        deploys(e.step, e) &&
+        !e.step.command.includes("--force-recreate") &&
+        keys.length > 0 &&
+        keys.every(key => ["expose", "restart"].includes(key))
+      );
+    },
   },
   {
     difference:
@@ -127,9 +144,9 @@ const FILES: readonly Accepted[] = [
   },
   {
     difference:
-      "`up` restarts the services whose mounted files or secrets have changed. That includes a database whose init script you have edited.",
+      "`up` restarts the services whose mounted files or secrets have changed. That includes a database whose init script you have edited, and the services that depend on it with `restart: true`.",
     reason: "The files belong to the release, so a rollback takes them back too.",
-    covers: e => startsMore(e) && getsEditedFiles(e),
+    covers: e => startsMore(e) && (getsEditedFiles(e) || followsRestart(e)),
   },
   {
     difference:
@@ -139,8 +156,14 @@ const FILES: readonly Accepted[] = [
       startsMore(e) &&
       sourcesOf(e).some(
         path =>
-          stepsSinceEdit(e.steps, path).find(one => isListedForFiles(one, e.service)) === e.step,
+          stepsSinceEdit(e.steps, path).find(one => isListed(one, e.service, "files")) === e.step,
       ),
+  },
+  {
+    difference:
+      "A service restarts once if another service begins to write to its read-only path, or to mount a part of its directory. The plan lists it.",
+    reason: "The path becomes a volume that both mount, so that they see the same files.",
+    covers: e => startsMore(e) && isListed(e.step, e.service, "volumes") && sharesPath(e),
   },
   {
     difference:

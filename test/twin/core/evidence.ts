@@ -108,9 +108,43 @@ export function getsEditedFiles(evidence: Evidence): boolean {
   );
 }
 
-/** Whether the plan of a step says that the service gets new files. */
-export function isListedForFiles({ output }: Played, service: string): boolean {
-  return new RegExp(`^  ${service}: .*\\bfiles\\b`, "m").test(output);
+/** Whether the plan of a step lists such a change of the service. */
+export function isListed(
+  { output }: Played,
+  service: string,
+  change: "files" | "volumes",
+): boolean {
+  const changes = output.split(/^Changes:$/m)[1] ?? "";
+  return new RegExp(`^  ${service}: .*\\b${change}\\b`, "m").test(changes);
+}
+
+/** Whether only swarmd has restarted a dependency that has `restart: true`. That is judged by itself. */
+export function followsRestart({ definition, step }: Evidence): boolean {
+  return Object.entries(definition["depends_on"] ?? {}).some(([name, how]) => {
+    const key = `${name} started containers`;
+    return how.restart === true && key in step.swarmd && !(key in step.compose);
+  });
+}
+
+/** The keys of the service that have changed since it was last deployed. */
+export function changedKeys(evidence: Evidence): string[] {
+  const { steps, service, definition } = evidence;
+  const last = steps.slice(0, -1).findLastIndex(one => deploys(one, evidence));
+  const earlier = definitionOf(steps.slice(0, last + 1), service);
+  return Object.keys({ ...earlier, ...definition }).filter(
+    key => JSON.stringify(earlier[key]) !== JSON.stringify(definition[key]),
+  );
+}
+
+/** Whether another service mounts one of this service's paths, or a path above or below it. */
+export function sharesPath(evidence: Evidence): boolean {
+  const { step, service } = evidence;
+  const others = Object.entries(step.compose).flatMap(([key, source]) =>
+    key.includes(" source ") && !key.startsWith(`${service}.`) ? `${source}/` : [],
+  );
+  return sourcesOf(evidence)
+    .flatMap(source => (source.startsWith(".") ? `${source}/` : []))
+    .some(own => others.some(other => own.startsWith(other) || other.startsWith(own)));
 }
 
 /** What the service mounts, as in `sourceOf`. */
