@@ -51,7 +51,7 @@ export function onlyOne(volumes: readonly Volume[], ref: string): VolumePlace | 
   throw new CliError(`several nodes have volume ${ref}: name ${volumes.map(refOf).join(" or ")}`);
 }
 
-/** Finds a volume as `NODE/NAME`, or by its name: then it is the copy that is in use, or the only one. */
+/** Finds a volume as `NODE/NAME`, or by its name: then it is the copy that services get, or the only one. */
 export async function findVolume(client: ApiClient, ref: string): Promise<VolumePlace | undefined> {
   const place = placeIn(ref);
   const name = place?.name ?? ref;
@@ -60,7 +60,8 @@ export async function findVolume(client: ApiClient, ref: string): Promise<Volume
     return all.filter(volume => matches(volume, ref));
   };
   const recorded = await list(true);
-  const used = recorded.filter(({ state }) => state === "in use");
+  const inUse = recorded.filter(({ state }) => state === "in use");
+  const used = inUse.length > 0 ? inUse : recorded.filter(({ isLatest }) => isLatest);
   if (used.length > 0 || place !== null)
     return onlyOne(used.length > 0 ? used : recorded, ref) ?? place ?? undefined;
   return onlyOne(await list(false), ref);
