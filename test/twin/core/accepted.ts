@@ -1,6 +1,6 @@
+import { isDeepStrictEqual } from "node:util";
 import {
   addresses,
-  changedKeys,
   deploys,
   type Evidence,
   followsRestart,
@@ -8,12 +8,14 @@ import {
   isListed,
   isRefusal,
   keepsEverything,
+  lastDeployed,
   sharesPath,
   sourcesOf,
   startsFewer,
   startsMore,
   stepsSinceEdit,
 } from "./evidence.ts";
+import type { Service } from "./history.ts";
 
 /**
  * The accepted differences from `docker compose`. `npm run docs` makes the manual's list from this table.
@@ -51,16 +53,21 @@ const RELEASES: readonly Accepted[] = [
       /--build(?!.*--force-recreate)/.test(e.step.command),
   },
   {
-    difference: "A change of only `expose` or `restart` need not replace a container.",
-    reason: "The cluster applies both, and the container stays the same.",
+    difference:
+      "A change of only `expose`, `restart` or the order of `volumes` need not replace a container.",
+    reason: "The new container would be the same.",
     covers: e => {
-      const keys = changedKeys(e);
+      const essence = ({ expose: _e, restart: _r, volumes, ...rest }: Service): unknown => [
+        rest,
+        new Set([volumes].flat()),
+      ];
+      const earlier = lastDeployed(e);
       return (
         startsFewer(e) &&
         deploys(e.step, e) &&
         !e.step.command.includes("--force-recreate") &&
-        keys.length > 0 &&
-        keys.every(key => ["expose", "restart"].includes(key))
+        !isDeepStrictEqual(earlier, e.definition) &&
+        isDeepStrictEqual(essence(earlier), essence(e.definition))
       );
     },
   },
@@ -227,6 +234,17 @@ const DATA: readonly Accepted[] = [
     reason: "Older Engines cannot mount a part of a volume, and a new volume would hide the data.",
     endsHistory: true,
     covers: e => isRefusal(e, /needs Docker Engine 26/),
+  },
+  {
+    difference:
+      "If the file mounts both `./data` and `./data/sub`, then `sub` exists as an empty directory before its service has started.",
+    reason:
+      "The volume of `./data/sub` is mounted there from the start, so that its data never has to move.",
+    covers: ({ kind, compose, swarmd, source, steps }) =>
+      kind === "file" &&
+      compose === undefined &&
+      swarmd === "directory" &&
+      steps.some(({ files }) => JSON.stringify(files).includes(`"${source}:`)),
   },
   {
     difference:

@@ -126,14 +126,11 @@ export function followsRestart({ definition, step }: Evidence): boolean {
   });
 }
 
-/** The keys of the service that have changed since it was last deployed. */
-export function changedKeys(evidence: Evidence): string[] {
-  const { steps, service, definition } = evidence;
+/** The service as it was last deployed before this step. */
+export function lastDeployed(evidence: Evidence): Service {
+  const { steps, service } = evidence;
   const last = steps.slice(0, -1).findLastIndex(one => deploys(one, evidence));
-  const earlier = definitionOf(steps.slice(0, last + 1), service);
-  return Object.keys({ ...earlier, ...definition }).filter(
-    key => JSON.stringify(earlier[key]) !== JSON.stringify(definition[key]),
-  );
+  return definitionOf(steps.slice(0, last + 1), service);
 }
 
 /** Whether another service mounts one of this service's paths, or a path above or below it. */
