@@ -237,14 +237,18 @@ const DATA: readonly Accepted[] = [
   },
   {
     difference:
-      "If the file mounts both `./data` and `./data/sub`, then `sub` exists as an empty directory before its service has started.",
+      "If services mount both `./data` and a missing `./data/sub`, the empty directory `sub` may appear in `./data` earlier. If no service can write to it, it may not appear.",
     reason:
-      "The volume of `./data/sub` is mounted there from the start, so that its data never has to move.",
-    covers: ({ kind, compose, swarmd, source, steps }) =>
+      "`docker compose` creates it in your project when a container starts, and swarmd does not write there.",
+    covers: ({ kind, compose, swarmd, source, name, subject, step, steps }) =>
       kind === "file" &&
-      compose === undefined &&
-      swarmd === "directory" &&
-      steps.some(({ files }) => JSON.stringify(files).includes(`"${source}:`)),
+      (compose ?? swarmd) === "directory" &&
+      !(`${subject} source ${name}` in step.compose) &&
+      !Object.keys(step.compose).some(key => key.startsWith(`${subject} file ${name}/`)) &&
+      (compose === undefined || swarmd === undefined) &&
+      new RegExp(`"${source}:[^":]+${swarmd ? "" : ":ro"}`).test(
+        JSON.stringify(steps.map(one => one.files)),
+      ),
   },
   {
     difference:
