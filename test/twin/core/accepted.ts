@@ -54,7 +54,7 @@ const RELEASES: readonly Accepted[] = [
   },
   {
     difference:
-      "A change of only `expose`, `restart` or the order of `volumes` need not replace a container.",
+      "A change of only `expose`, `restart` or the order of `volumes` need not replace a container. A new restart policy applies at once.",
     reason: "The new container would be the same.",
     covers: e => {
       const essence = ({ expose: _e, restart: _r, volumes, ...rest }: Service): unknown => [
@@ -84,7 +84,7 @@ const RELEASES: readonly Accepted[] = [
   },
   {
     difference:
-      "If a service of a release fails, even an optional dependency, the project returns to the last release that worked. Migrations stay. `up -d` exits with 1 if that happens before it returns.",
+      "If a service of a release fails, even an optional dependency, the project returns to the last release that worked. Changes of the database are not undone. `up -d` exits with 1 if that happens before it returns, and `up` without `-d` waits for the result.",
     reason: "The site works again while you correct the mistake.",
     endsHistory: true,
     covers: e => {
@@ -94,7 +94,8 @@ const RELEASES: readonly Accepted[] = [
         !(`${failed} running containers` in e.step.compose);
       return (
         hasExited &&
-        (e.kind === "exit" ? e.swarmd === "1" : e.subject === failed && keepsEverything(e))
+        keepsEverything(e) &&
+        (e.kind === "exit" ? e.swarmd === "1" : e.subject === failed)
       );
     },
   },
@@ -191,18 +192,18 @@ const FILES: readonly Accepted[] = [
       kind === "file" &&
       compose === undefined &&
       source.startsWith("./dist/") &&
-      /keeps .* git did not track/.test(step.output),
+      new RegExp(`keeps .*${source.slice("./dist/".length)}.* git did not track`).test(step.output),
   },
   {
     difference:
-      "`up` refuses changes in a writable directory that git ignores, until you [list it as code or data](../compose-files.md#directories-that-git-ignores). That is not needed for usual build output such as `dist`, or once containers have written to it.",
+      "`up` refuses changes in a writable directory that git ignores, until you [list it as code or data](../compose-files.md#directories-that-git-ignores). Usual build output such as `dist` counts as code without that. Another directory counts as data once a container has written to it.",
     reason: "Either guess could be harmful: old code would stay, or data would be overwritten.",
     endsHistory: true,
     covers: e => isRefusal(e, /x-swarmd: \{code: \["\.\/src\/core"/),
   },
   {
     difference:
-      "The files of a mounted path have [one owner](../compose-files.md#owners-and-modes), which swarmd chooses from the users of the services that write to it.",
+      "The files of a mounted path have [one owner](../compose-files.md#owners-and-modes), which swarmd chooses from the users of the services that write to it. If their users differ, the plan says how to let all of them write.",
     reason: "The users of your machine do not exist on the hosts.",
     // Lost access shows in the facts "file" and "writable". Root lacks it only on a read-only mount.
     covers: ({ source, kind, swarmd, step, subject }) =>
@@ -221,7 +222,7 @@ const FILES: readonly Accepted[] = [
       kind === "writable" &&
       source === "" &&
       swarmd === undefined &&
-      /read-only/.test(step.output) &&
+      /it is read-only, unlike/.test(step.output) &&
       (name.startsWith("/run/secrets/") ||
         JSON.stringify(definition["configs"] ?? []).includes(`"${name}"`)),
   },
@@ -237,7 +238,7 @@ const DATA: readonly Accepted[] = [
   },
   {
     difference:
-      "If services mount both `./data` and a missing `./data/sub`, the empty directory `sub` may appear in `./data` earlier. If no service can write to it, it may not appear.",
+      "If one service mounts `./data` and another a missing `./data/sub`, an empty `sub` may appear before the second service starts. It may be absent while it is empty and no service can write to it.",
     reason:
       "`docker compose` creates it in your project when a container starts, and swarmd does not write there.",
     covers: ({ kind, compose, swarmd, source, name, subject, step, steps }) =>
@@ -246,20 +247,21 @@ const DATA: readonly Accepted[] = [
       !(`${subject} source ${name}` in step.compose) &&
       !Object.keys(step.compose).some(key => key.startsWith(`${subject} file ${name}/`)) &&
       (compose === undefined || swarmd === undefined) &&
-      new RegExp(`"${source}:[^":]+${swarmd ? "" : ":ro"}`).test(
-        JSON.stringify(steps.map(one => one.files)),
-      ),
+      steps.some(({ files }) => JSON.stringify(files).includes(`"${source}:`)),
   },
   {
     difference:
-      "A mounted directory that is missing or empty starts with what the image has at that place. Later images do not change these files.",
+      "A mounted directory that is missing or empty starts with what the image has at that place. Later images do not change these files, and the plan says so.",
     reason: "It becomes a volume, and Docker fills new volumes in this way.",
-    covers: ({ kind, source, compose }) =>
-      kind === "file" && compose === undefined && /^\..*\/initial$/.test(source),
+    covers: ({ kind, source, compose, steps }) =>
+      kind === "file" &&
+      compose === undefined &&
+      /^\..*\/initial$/.test(source) &&
+      steps.some(({ output }) => output.includes("filled once from the image")),
   },
   {
     difference:
-      "A replica keeps its anonymous volumes after `down` or a scale-down, and `run` shares those of the first replica. `down` names them, with the command that removes them.",
+      "A replica keeps its anonymous volumes after `down` or a scale-down, and `run` shares those of the first replica. So files that an earlier image has put there, such as `node_modules`, stay too. `down` names them, with the command that removes them.",
     reason: "A database without a named volume would otherwise start empty.",
     covers: ({ kind, source, compose, swarmd, name, steps }) => {
       const since = steps.slice(steps.findLastIndex(({ command }) => /down -v/.test(command)) + 1);
@@ -341,7 +343,9 @@ const COMMANDS: readonly Accepted[] = [
       "`up --no-start` only sends images and files. Follow it with `up` instead of `start`.",
     reason: "It prepares a release while the old one keeps running.",
     covers: e =>
-      e.steps.at(-2)?.command === "compose up --no-start" && isRefusal(e, /is not deployed/),
+      e.steps.at(-2)?.command === "compose up --no-start" &&
+      e.step.command === "compose start" &&
+      isRefusal(e, /is not deployed/),
   },
   {
     difference:
