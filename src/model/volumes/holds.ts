@@ -1,4 +1,5 @@
 import { isIn } from "../../base/lookups.ts";
+import { hasMounts } from "../service/local-volumes.ts";
 import { readService } from "../service/read-service.ts";
 import type { RowEvent } from "../state/change.ts";
 import type { Task } from "../state/rows.ts";
@@ -10,10 +11,10 @@ import { composeCommand } from "../text/compose-commands.ts";
 import { bucketOf } from "./backups.ts";
 import { homesOf, hostOfVolume } from "./homes.ts";
 import { commandToRepeat, tornRestoreOf } from "./project-restores.ts";
-import { mayHaveLocalVolumes, volumesOn } from "./slot-volumes.ts";
+import { volumesOn } from "./slot-volumes.ts";
 import { hostOf, isCurrent } from "./standbys.ts";
 import { isInDoubt, restoredHomeAdvice } from "./trust.ts";
-import { isKept, namesOfSlot, withCompanions } from "./users.ts";
+import { isKept, type Mounting, namesOfSlot, withCompanions } from "./users.ts";
 
 /**
  * A volume is on hold while it may have the wrong data. Holds are derived from the state and never stored.
@@ -140,19 +141,33 @@ export function holdOnTask(
 ): Hold | undefined {
   const spec = specOfTask(view, task)?.spec;
   if (spec === undefined) return undefined;
-  const node = view.table("nodes").get(nodeId);
-  const names = withCompanions(view, { id: task.serviceId, spec }).flatMap(service => {
-    if (!mayHaveLocalVolumes(service.spec)) return [];
-    const onNode = node === undefined ? [] : volumesOn(service, task.slot, node);
-    const { isGlobal, data } = readService(service.spec);
-    const acceptsAnyCopy = isGlobal || data === "disposable";
-    const mounted = new Set([...namesOfSlot(service, task.slot), ...onNode]);
-    return [...mounted].filter(name => !acceptsAnyCopy || isKept(view, name));
-  });
-  return (
-    holdsAgainst(view, names, action).find(hold => (hold.nodeId ?? nodeId) === nodeId) ??
-    holdOnProject(view, stackOf(spec.Labels), action)
+  const ofProject = holdOnProject(view, stackOf(spec.Labels), action);
+  // The planner asks about every task, and most have no volume.
+  const isAlone = readService(spec).main === null && view.companionsOf(spec.Name).length === 0;
+  if (isAlone && !hasMounts(spec)) return ofProject;
+  const names = withCompanions(view, { id: task.serviceId, spec }).flatMap(service =>
+    neededVolumes(view, service, task.slot, nodeId),
   );
+  return (
+    holdsAgainst(view, names, action).find(hold => (hold.nodeId ?? nodeId) === nodeId) ?? ofProject
+  );
+}
+
+/** The volumes of which the slot must get the right copy. */
+function neededVolumes(
+  view: StateView,
+  service: Mounting,
+  slot: number,
+  nodeId: string,
+): readonly string[] {
+  const node = view.table("nodes").get(nodeId);
+  const mounted = new Set([
+    ...namesOfSlot(service, slot),
+    ...(node ? volumesOn(service, slot, node) : []),
+  ]);
+  const { isGlobal, data } = readService(service.spec);
+  const acceptsAnyCopy = isGlobal || data === "disposable";
+  return [...mounted].filter(name => !acceptsAnyCopy || isKept(view, name));
 }
 
 /** Whether a hold begins or ends with this change. Planners watch the records of volumes anyway. */
