@@ -77,6 +77,12 @@ async function run(context: CliContext, hosts: readonly string[], flags: UpFlags
   await Fleet.use(context, targets, takeOver ?? (fleet => up(context, fleet, options)));
 }
 
+/** As for all other commands, the context may also be named before the command. */
+export function contextNameOf(command: Command): string {
+  const isOwn = command.getOptionValueSource("context") === "cli";
+  return (isOwn ? command.opts<UpFlags>() : command.optsWithGlobals<UpFlags>()).context;
+}
+
 export function addUpCommand(program: Command, context: CliContext): void {
   const command: Command = program
     .command("up")
@@ -108,11 +114,8 @@ export function addUpCommand(program: Command, context: CliContext): void {
     .option("--upgrade", "also upgrade swarmd on these hosts, as swarmd upgrade does")
     .option("--user <name>", "user for hosts that are listed without one")
     .option("-y, --yes", "do not prompt for confirmation")
-    .action((hosts: readonly string[], flags: UpFlags) => {
-      // As for all other commands, the context may also be named before the command.
-      const { context: before = flags.context } = program.opts<{ context?: string }>();
-      const isNamed = command.getOptionValueSource("context") === "cli";
-      return run(context, hosts, isNamed ? flags : { ...flags, context: before });
-    });
+    .action((hosts: readonly string[], flags: UpFlags) =>
+      run(context, hosts, { ...flags, context: contextNameOf(command) }),
+    );
   addFromSwarmFlags(command);
 }

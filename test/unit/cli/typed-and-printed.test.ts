@@ -1,5 +1,6 @@
 import t from "tap";
 import { loadCommands } from "../../../cli/commands/load.ts";
+import { contextNameOf } from "../../../cli/commands/up.ts";
 import { parseTime } from "../../../cli/format/typed-time.ts";
 import { outputWithGivenFlags } from "../../../cli/printed-commands.ts";
 import { newContext, newProgram } from "../../../cli/program.ts";
@@ -32,13 +33,17 @@ t.test("times", async t => {
     t.throws(() => read(text), /use 14:00/, text);
 });
 
-async function printedBy(line: string, text: string, name = "compose"): Promise<string> {
+async function parsed(line: string, name: string) {
   const program = newProgram();
   await loadCommands(program, newContext(program, never), name);
   for (const verb of program.commands.flatMap(one => [one, ...one.commands]))
     verb.action(() => undefined);
   await program.parseAsync(splitShell(line), { from: "user" });
-  return outputWithGivenFlags(program, text);
+  return program;
+}
+
+async function printedBy(line: string, text: string, name = "compose"): Promise<string> {
+  return outputWithGivenFlags(await parsed(line, name), text);
 }
 
 t.test("advice has the cluster, the project and the files of the command", async t => {
@@ -75,4 +80,13 @@ t.test("no advice in a drill reaches another cluster", async t => {
     t.equal(await printedBy(line, onHost, name), onHost);
   }
   t.equal(await printedBy("up host", advice("swarmd"), "up"), advice("swarmd"));
+});
+
+t.test("up takes its context from before or after its name", async t => {
+  for (const [line, name] of Object.entries({
+    "--context drill up": "drill",
+    "up --context drill": "drill",
+    up: "swarmd",
+  }))
+    t.same((await parsed(line, "up")).commands.map(contextNameOf), [name], line);
 });
