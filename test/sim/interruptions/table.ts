@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import type { Command } from "../../chaos/project/core/history.ts";
 import type { Cell } from "./cell.ts";
+import { HOLD_HAZARDS } from "./holds.ts";
 import { assertDone, assertRefused, assertStopsAfter, earlier } from "./rules.ts";
 
 /** Each operation that interrupts services, and what can stand in its way. */
@@ -134,4 +135,5 @@ export const HAZARDS: readonly Hazard[] = [
       check: assertDone,
     }),
   ),
+  ...HOLD_HAZARDS,
 ];

@@ -10,6 +10,7 @@ import type { Node } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import type { MoveFields, VolumeMove } from "../../../model/state/volume-rows.ts";
 import { managerWithout } from "../../../model/validation/state-features.ts";
+import { whyHeld } from "../../../model/volumes/holds.ts";
 import { homesOf, isHome, recordOn } from "../../../model/volumes/homes.ts";
 import { isRoutine, lastCopyMs, MOVE_KINDS, moveOf } from "../../../model/volumes/moves.ts";
 import { failParts, isPastReturn, partsOf } from "../../../model/volumes/project-restores.ts";
@@ -107,7 +108,8 @@ async function startMoves(ctx: OperationContext, moving: Moving): Promise<readon
     const moves = groups.flatMap((group, i) => {
       const cannot = `volume ${group.names[0]} cannot leave node ${host}`;
       const obstacle = obstacleAtSource(view, group, source);
-      if (obstacle !== "" && drains) {
+      // The user can end a hold, whereas a drain without the volume would stop its services.
+      if (obstacle !== "" && drains && whyHeld(view, group.names, "move") === "") {
         ctx.warn(`${cannot}: ${obstacle}`);
         return [];
       }
