@@ -11,7 +11,9 @@ const [script = "", nodeId = "", dir = "", pluginSocket = "", socketPath = ""] =
 const log = standardError();
 const logger = newLogger({ level: () => "info" }, log).child({ part: "stand-in" });
 const commands = new HostCommands({ clock: realClock });
-const deps = { commands, clock: realClock, rng: new KernelRng(), logger };
+// A daemon that was killed does not read the line.
+const onReady = (): void => void process.stdout.on("error", () => undefined).write("\n");
+const deps = { commands, clock: realClock, rng: new KernelRng(), logger, onReady };
 const standIn = new StandIn({ script, nodeId, dir, pluginSocket, socketPath }, deps);
 process.on("SIGTERM", () => standIn.stop());
 await standIn.run();

@@ -44,6 +44,7 @@ import { type LocalEndpoint, LocalState } from "./local-state.ts";
 import { Mesh } from "./mesh/mesh.ts";
 import { passFirewall } from "./mesh/mesh-firewall.ts";
 import { MeshKeeper } from "./mesh/mesh-keeper.ts";
+import type { DnsServer } from "./names/dns-server.ts";
 import { Naming } from "./names/naming.ts";
 import type { EngineSide } from "./plugin/engine-side.ts";
 import { ipamMethods, networkDriverMethods } from "./plugin/network-driver.ts";
@@ -149,7 +150,7 @@ export class Overlay implements DataPath {
         deps.logger.warn("an address did not match its lease", { network: networkId, what });
       },
     });
-    this.#naming = new Naming({ ...retrying, nodeId: options.nodeId, table, state });
+    this.#naming = new Naming({ ...deps, nodeId: options.nodeId, table, state });
     this.#mesh = new Mesh(options, {
       ...deps,
       hosts: () => table.hosts,
@@ -184,9 +185,9 @@ export class Overlay implements DataPath {
       host: this.#host,
       guard: this.#guard,
       inUse: networkId => state.usesNetwork(networkId),
-      openDns: async (networkId, gateway) => {
-        await deps.standIn?.takeNames();
-        return this.#naming.open(networkId, gateway);
+      openDns: (networkId, gateway) => {
+        const open = (): Promise<DnsServer> => this.#naming.open(networkId, gateway);
+        return deps.standIn?.takeOver(open) ?? open();
       },
     });
     const parts = {
@@ -387,14 +388,14 @@ export class Overlay implements DataPath {
     this.#stop.abort(new SwarmError("canceled", "shutting down"));
     this.#saveTimer?.cancel();
     this.#meshKeeper.close();
-    this.#programs.close();
     this.#monitors.close();
     await Promise.all([this.#commandPool.close(), this.#prober.stop()]);
     if (this.problem === "") {
       await this.#server.close();
       await this.#saveTables();
     }
-    this.#deps.standIn?.close();
+    await this.#deps.standIn?.handOver();
+    await this.#programs.close();
     await group.close();
   }
 
@@ -481,10 +482,9 @@ export class Overlay implements DataPath {
 
   async programmed(): Promise<void> {
     if (this.problem !== "") return;
-    const isConfirmed = this.#confirmed;
-    await this.#meshSettled();
-    await this.#programs.settled();
-    if (isConfirmed) this.#deps.standIn?.release();
+    const settled = this.#meshSettled().then(() => this.#programs.settled());
+    if (this.#confirmed) this.#deps.standIn?.releaseAfter(settled);
+    await settled;
     await this.#host.tried();
   }
 

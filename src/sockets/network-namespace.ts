@@ -31,6 +31,7 @@ const MSG_DONTWAIT = 0x40;
 const SOCK_CLOEXEC = 0x80000;
 const SOL_SOCKET = 1;
 const SO_REUSEADDR = 2;
+const SO_REUSEPORT = 15;
 
 /** The size of struct sockaddr_in (ip(7)), and the offsets of its port and its address. */
 const SOCKADDR_BYTES = 16;
@@ -224,7 +225,7 @@ function boundSocket(
   try {
     const fd = newSocket(library, namespace, AF_INET, type);
     try {
-      bindSocket(library, fd, endpoint);
+      bindSocket(library, fd, type, endpoint);
     } catch (error) {
       closeSync(fd);
       throw error;
@@ -236,13 +237,18 @@ function boundSocket(
   }
 }
 
-function bindSocket(library: CLibrary, fd: number, { host, port }: Endpoint): void {
+/**
+ * Two processes can have the same port, so that one takes over from the other without a gap. The socket that
+ * was bound last gets all datagrams, and listeners share the connections.
+ */
+function bindSocket(library: CLibrary, fd: number, type: number, { host, port }: Endpoint): void {
   const address = socketAddress(AF_INET);
   address.writeUInt16BE(port, PORT_AT);
   address.set(host.split(".").map(Number), ADDRESS_AT);
   const yes = new Int32Array([1]);
+  const options = type === SOCK_STREAM ? [SO_REUSEADDR, SO_REUSEPORT] : [SO_REUSEADDR];
   const isBound =
-    library.setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, yes, yes.byteLength) >= 0 &&
+    options.every(name => library.setsockopt(fd, SOL_SOCKET, name, yes, yes.byteLength) >= 0) &&
     library.bind(fd, address, address.byteLength) >= 0;
   if (!isBound) throw systemError(library.errno());
 }

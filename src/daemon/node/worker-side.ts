@@ -498,7 +498,7 @@ async function openDataPath(options: WorkerSideOptions, deps: WorkerSideDeps): P
   const socketPath = join(options.runDir, "names.sock");
   const script = join(import.meta.dirname, "stand-in.js");
   const args = [nodeId, dir, pluginSocket, socketPath];
-  const standIn = new StandInLink({ script, args, socketPath }, { logger });
+  const standIn = new StandInLink({ script, args, socketPath }, { clock, logger });
   return Overlay.open(
     { nodeId, dir, memoryDir, pluginSocket, addr, allowedSources: options.dataPathSources },
     { engine: networks, commands, probe, standIn, clock, rng, logger },

@@ -24,6 +24,7 @@ import type { TunnelGuard } from "./tunnel-guard.ts";
 /** The name server of a network. */
 interface DnsServer {
   close(): void;
+  drain(): Promise<void>;
 }
 
 export interface NetworkProgramsDeps extends RetryingWorkerDeps {
@@ -150,9 +151,10 @@ export class NetworkPrograms {
     return new Map(bad.map(([id, worker]) => [id, worker.problem]));
   }
 
-  close(): void {
-    for (const server of this.#dns.values()) server.close();
+  async close(): Promise<void> {
+    const servers = [...this.#dns.values()];
     this.#dns.clear();
+    await Promise.all(servers.map(server => server.drain()));
   }
 
   /**

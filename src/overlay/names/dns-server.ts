@@ -1,6 +1,6 @@
 import type { RemoteInfo, Socket as UdpSocket } from "node:dgram";
 import type { Socket, Server as TcpServer } from "node:net";
-import type { Clock } from "../../base/clock.ts";
+import { type Clock, sleep } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import {
@@ -17,6 +17,8 @@ import type { EngineNames } from "./engine-names.ts";
 
 /** An idle TCP connection is closed after this time. */
 const TCP_IDLE_MS = 10_000;
+/** A server that hands over waits for its open questions in steps, for a second at most. */
+const DRAIN = { stepMs: 20, steps: 50 } as const;
 const MAX_TCP_CLIENTS = 256;
 const LENGTH_BYTES = 2;
 /**
@@ -56,6 +58,7 @@ export class DnsServer {
   readonly #sockets: DnsSockets;
   readonly #deps: DnsServerDeps;
   readonly #clients = new Set<Socket>();
+  #openDatagrams = 0;
 
   constructor(sockets: DnsSockets, deps: DnsServerDeps) {
     this.#sockets = sockets;
@@ -73,11 +76,23 @@ export class DnsServer {
     for (const client of this.#clients) client.destroy();
   }
 
+  /** Closes after the last answer. Another server on the same address gets the new questions. */
+  async drain(): Promise<void> {
+    this.#sockets.tcp.close();
+    for (let step = 0; step < DRAIN.steps; step += 1) {
+      // The kernel may still have questions for this socket, so the pause comes first.
+      await sleep(this.#deps.clock, DRAIN.stepMs);
+      if (this.#openDatagrams + this.#clients.size === 0) break;
+    }
+    this.close();
+  }
+
   #failed(error: unknown): void {
     this.#deps.logger.warn("the name server of a network failed", { error: errorMessage(error) });
   }
 
   async #onDatagram(message: Uint8Array, from: RemoteInfo): Promise<void> {
+    this.#openDatagrams += 1;
     try {
       const query = parseQuery(message);
       if (query === null) return;
@@ -85,6 +100,8 @@ export class DnsServer {
       this.#sockets.udp.send(reply, from.port, from.address);
     } catch (error) {
       this.#failed(error);
+    } finally {
+      this.#openDatagrams -= 1;
     }
   }
 

@@ -19,7 +19,6 @@ export interface NamingDeps {
   readonly table: OverlayTable;
   readonly state: LocalState;
   readonly rng: Rng;
-  readonly signal: AbortSignal;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -37,7 +36,8 @@ export class Naming {
   constructor(deps: NamingDeps) {
     this.#deps = deps;
     this.#upstream = new Upstream({}, { ...deps, host: new HostResolver(deps) });
-    this.#engine = new EngineNames(deps);
+    // Questions are answered while the process stops, too. Each has a time limit.
+    this.#engine = new EngineNames({ ...deps, signal: new AbortController().signal });
   }
 
   changed(networkIds: Iterable<string>): void {

@@ -1,17 +1,23 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { connect, type Socket } from "node:net";
+import type { Clock } from "../../base/clock.ts";
 import { errnoOf, errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { unprotected } from "../../files/oom-score.ts";
 
-/** The shell waits for the end of its input. An ordinary restart of the daemon then needs no stand-in. */
-const WAIT_AND_START = 'read -r _; sleep 2; [ -e "$0" ] && exec "$@"';
-const HANDOVER_LIMIT_MS = 5_000;
+/** The shell waits for the end of its input, which also comes if the daemon is killed. */
+const WAIT_AND_START = 'read -r _; [ -e "$0" ] && exec "$@"';
+const HANDOVER_LIMIT_MS = 10_000;
 
 export interface StandInLinkOptions {
   readonly script: string;
   readonly args: readonly string[];
   readonly socketPath: string;
+}
+
+export interface StandInLinkDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
 }
 
 /** Null if no program listens there. */
@@ -28,61 +34,87 @@ export function connectIfServed(path: string): Promise<Socket | null> {
 /** The daemon's side of the stand-in (docs/design/overlay.md). */
 export class StandInLink {
   readonly #options: StandInLinkOptions;
-  readonly #logger: Logger;
-  /** The stand-in ends with these connections. */
-  readonly #held = new Set<Socket>();
+  readonly #deps: StandInLinkDeps;
+  /** The stand-in of the last daemon stays while this connection is open. */
+  #held: Socket | null = null;
   #isReleased = false;
-  #starter: ChildProcess | null = null;
+  #startNext: (() => Promise<unknown>) | null = null;
+  #connected: Promise<void> | null = null;
 
-  constructor(options: StandInLinkOptions, { logger }: { readonly logger: Logger }) {
+  constructor(options: StandInLinkOptions, deps: StandInLinkDeps) {
     this.#options = options;
-    this.#logger = logger;
+    this.#deps = deps;
   }
 
-  /** Makes a running stand-in close its name servers, and has the next one start after this daemon. */
-  async takeNames(): Promise<void> {
-    this.#starter ??= this.#newStarter();
-    const socket = await connectIfServed(this.#options.socketPath);
-    if (socket === null) return;
-    await new Promise(resolve => {
-      socket
-        .once("data", resolve)
-        .once("close", resolve)
-        .once("timeout", () => resolve(null));
-      socket.setTimeout(HANDOVER_LIMIT_MS).write("\n");
+  /** Opens a name server beside that of a running stand-in, and prepares the next stand-in. */
+  async takeOver<T>(open: () => Promise<T>): Promise<T> {
+    this.#startNext ??= this.#prepareNext();
+    this.#connected ??= this.#hold().catch(this.#warn);
+    await this.#connected;
+    try {
+      return await open();
+    } catch (error) {
+      // COMPAT(0.6): its stand-in shares no port, and closes its name servers on this request. The caller
+      // tries again.
+      if (error instanceof Error && errnoOf(error.cause) === "EADDRINUSE") this.#held?.write("\n");
+      throw error;
+    }
+  }
+
+  async #hold(): Promise<void> {
+    this.#held = await connectIfServed(this.#options.socketPath);
+    if (this.#isReleased) this.#held?.destroy();
+  }
+
+  /**
+   * Lets the stand-in end when the kernel has the leader's present routes. Its tables get outdated, so
+   * a network that cannot be repaired does not keep it.
+   */
+  releaseAfter(programmed: Promise<void>): void {
+    if (this.#isReleased) return;
+    void this.#isInTime(programmed).then(() => {
+      this.#isReleased = true;
+      this.#held?.destroy();
     });
-    if (this.#isReleased) socket.destroy();
-    else this.#held.add(socket);
   }
 
-  /** The kernel has the leader's present routes, so the stand-in can remove its own. */
-  release(): void {
-    this.#isReleased = true;
-    for (const socket of this.#held) socket.destroy();
-    this.#held.clear();
+  /** Resolves when a stand-in answers names, or has found that none is needed. */
+  async handOver(): Promise<void> {
+    this.#held?.destroy();
+    if (this.#startNext === null || (await this.#isInTime(this.#startNext()))) return;
+    this.#warn(new Error(`it has not started within ${HANDOVER_LIMIT_MS} ms`));
   }
 
-  /** The daemon answers no more names. */
-  close(): void {
-    this.release();
-    this.#starter?.stdin?.end();
+  #isInTime(work: Promise<unknown>): Promise<boolean> {
+    return new Promise(resolve => {
+      const timer = this.#deps.clock.setTimer("stand-in", HANDOVER_LIMIT_MS, () => resolve(false));
+      void Promise.allSettled([work]).then(() => {
+        timer.cancel();
+        resolve(true);
+      });
+    });
   }
 
-  #newStarter(): ChildProcess {
+  #prepareNext(): () => Promise<unknown> {
     const { script, args } = this.#options;
     const command = [process.execPath, ...process.execArgv, script, ...args];
-    const starter = unprotected(() =>
+    const shell = unprotected(() =>
       spawn("sh", ["-c", WAIT_AND_START, script, ...command], {
-        stdio: ["pipe", "ignore", "inherit"],
+        stdio: ["pipe", "pipe", "inherit"],
         detached: true,
       }),
     );
-    const warn = (error: unknown): void =>
-      this.#logger.warn("cannot prepare the stand-in for overlay networks", {
-        error: errorMessage(error),
-      });
-    starter.on("error", warn).stdin.on("error", warn);
-    starter.unref();
-    return starter;
+    shell.on("error", this.#warn).stdin.on("error", this.#warn);
+    shell.unref();
+    const ready = new Promise(resolve => shell.stdout.once("data", resolve).once("close", resolve));
+    return () => {
+      shell.stdin.end();
+      return ready.finally(() => shell.stdout.destroy());
+    };
   }
+
+  readonly #warn = (error: unknown): void => {
+    const facts = { error: errorMessage(error) };
+    this.#deps.logger.warn("the stand-in for overlay networks does not work", facts);
+  };
 }

@@ -1,11 +1,8 @@
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { createServer, type Socket } from "node:net";
-import { aborted } from "../../base/async.ts";
-import { sleep } from "../../base/clock.ts";
 import type { Commands } from "../../base/commands.ts";
 import { errorMessage } from "../../base/errors.ts";
-import { firstOf } from "../../base/first-of.ts";
 import type { OverlayNetwork } from "../../model/state/overlay.ts";
 import { familyOf } from "../../model/text/ip.ts";
 import { listenOnUnixSocket } from "../../rpc/unix-socket.ts";
@@ -32,6 +29,8 @@ export interface StandInOptions {
 
 export interface StandInDeps extends Pick<NamingDeps, "clock" | "rng" | "logger"> {
   readonly commands: Commands;
+  /** The name servers are open, so the daemon can close its own. */
+  readonly onReady: () => void;
 }
 
 /** Keeps the overlay networks of a host usable while its daemon is away (docs/design/overlay.md). */
@@ -40,9 +39,10 @@ export class StandIn {
   readonly #deps: StandInDeps;
   readonly #table = new OverlayTable();
   readonly #servers: DnsServer[] = [];
-  readonly #ended = new AbortController();
-  /** A daemon has taken the names, and ends the stand-in when it has the routes too. */
-  #isRelieved = false;
+  #isStopped = false;
+  /** A new daemon keeps a connection open until it has the leader's present routes. */
+  readonly #daemons = new Set<Socket>();
+  #wake: () => void = () => undefined;
 
   constructor(options: StandInOptions, deps: StandInDeps) {
     this.#options = options;
@@ -59,11 +59,12 @@ export class StandIn {
     const joined = state.joined();
     const networks = tables.networks.filter(({ id, ingress }) => !ingress && joined.has(id));
     if (networks.length === 0) return;
-    const opened = this.#openNames(networks, state);
-    const server = createServer(socket => this.#onDaemon(socket, opened));
+    await this.#openNames(networks, state);
+    const server = createServer(socket => this.#onDaemon(socket));
     await rm(socketPath, { force: true });
     await listenOnUnixSocket(server, socketPath);
-    this.#deps.logger.warn("the daemon is away: a stand-in answers names", { pid: process.pid });
+    this.#deps.onReady();
+    this.#deps.logger.info("the daemon is away: a stand-in answers names", { pid: process.pid });
     const peers = tables.hosts.flatMap(({ id, index }) =>
       id === this.#options.nodeId ? [] : index,
     );
@@ -73,48 +74,47 @@ export class StandIn {
     });
     const namespaces = new Namespaces(this.#deps);
     await this.#each(routes, ({ id, add }) => namespaces.apply(id, add));
-    await firstOf([this.#whileNeeded(), aborted(this.#ended.signal)]);
-    this.#closeNames();
+    await this.#whileNeeded();
     server.close();
-    await this.#each(routes, ({ id, remove }) => namespaces.apply(id, remove));
+    await Promise.all([
+      ...this.#servers.map(names => names.drain()),
+      this.#each(routes, ({ id, remove }) => namespaces.apply(id, remove)),
+    ]);
   }
 
   stop(): void {
-    this.#ended.abort();
+    this.#isStopped = true;
+    this.#wake();
   }
 
   #openNames(networks: readonly OverlayNetwork[], state: LocalState): Promise<void> {
     const { nodeId } = this.#options;
-    const naming = new Naming({
-      ...this.#deps,
-      nodeId,
-      state,
-      table: this.#table,
-      signal: this.#ended.signal,
-    });
+    const naming = new Naming({ ...this.#deps, nodeId, state, table: this.#table });
     return this.#each(networks, async ({ id, subnets }) => {
       const subnet = subnets.find(({ gateway }) => familyOf(gateway) === "ipv4");
       if (subnet !== undefined) this.#servers.push(await naming.open(id, subnet.gateway));
     });
   }
 
-  #closeNames(): void {
-    for (const server of this.#servers.splice(0)) server.close();
-  }
-
-  #onDaemon(socket: Socket, opened: Promise<void>): void {
+  #onDaemon(socket: Socket): void {
+    this.#daemons.add(socket);
     socket.on("error", () => socket.destroy());
-    socket.once("data", async () => {
-      this.#isRelieved = true;
-      socket.once("close", () => this.stop());
-      await opened;
-      this.#closeNames();
-      socket.write("\n");
+    // COMPAT(0.6): its daemon shares no port, and asks for them.
+    socket.once("data", () => this.stop());
+    socket.once("close", () => {
+      this.#daemons.delete(socket);
+      this.#wake();
     });
   }
 
+  /** A daemon that ends before it has the routes leaves this stand-in in place. */
   async #whileNeeded(): Promise<void> {
-    while ((await this.#isNeeded()) || this.#isRelieved) await sleep(this.#deps.clock, CHECK_MS);
+    while (!this.#isStopped && ((await this.#isNeeded()) || this.#daemons.size > 0)) {
+      await new Promise<void>(resolve => {
+        this.#wake = resolve;
+        this.#deps.clock.setTimer("stand-in", CHECK_MS, resolve);
+      });
+    }
   }
 
   async #isNeeded(): Promise<boolean> {

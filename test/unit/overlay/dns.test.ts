@@ -1,4 +1,5 @@
 import { createSocket, type Socket } from "node:dgram";
+import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
 import { connect, createServer, type Server } from "node:net";
 import { networkInterfaces } from "node:os";
@@ -24,6 +25,7 @@ import { engineSearchSettings, HostResolver } from "../../../src/overlay/names/h
 import { realClock } from "../../../src/system/real.ts";
 import { eventually } from "../../support/eventually.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
+import { drive, elapse } from "../../support/virtual-run.ts";
 
 /** Tests the name server of a network on real sockets, with another name server behind it. */
 
@@ -192,6 +194,30 @@ t.test("tasks also get the names that only their Engine knows", async t => {
   await clock.advance(1_000);
   await ask("example.com");
   t.equal(asked.length, 4, "after a second, the Engine may know the name");
+});
+
+t.test("a server that hands over answers its open questions first", async t => {
+  const [udp, tcp] = [await bound(), await listening(0)];
+  const clock = new VirtualClock();
+  const known = newDeferred<Uint8Array>();
+  const server = new DnsServer(
+    { udp, tcp },
+    {
+      engine: { ask: () => known.promise, isReturned: () => false },
+      clock,
+      logger: silentLogger,
+      upstream: newUpstream(0),
+      askerOf: () => ({ answer: () => null, sandbox: "/netns/one", nameservers: [] }),
+    },
+  );
+  const answer = askUdp(udp.address().port, query("slow"));
+  await once(udp, "message");
+  const drained = server.drain();
+  await elapse(clock, 500);
+  known.resolve(Uint8Array.of(7));
+  t.strictSame([...(await answer)], [7]);
+  await drive(clock, drained);
+  t.throws(() => udp.address(), "then it closes");
 });
 
 /** A DNS server on an address of this machine. It answers with the code, or never for null. */

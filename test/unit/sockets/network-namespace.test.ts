@@ -52,6 +52,16 @@ t.test("sockets belong to the given namespace, and the process to its own", { sk
   await t.rejects(connectTcp(there, { host: "::1", port: 53 }, signal), { code: "ECONNREFUSED" });
 });
 
+t.test("a second socket takes over a port while the first is open", { skip }, async t => {
+  const there = await newNamespace(t);
+  const endpoint = { host: "127.0.0.1", port: 53 };
+  const [old, next] = [await bindUdp(there, endpoint), await bindUdp(there, endpoint)];
+  const listeners = [await listenTcp(there, endpoint), await listenTcp(there, endpoint)];
+  t.teardown(() => [old, next, ...listeners].map(socket => socket.close()));
+  old.send("question", endpoint.port, endpoint.host);
+  t.equal(String((await once(next, "message"))[0]), "question");
+});
+
 t.test("the host's network stays known while the main thread is in another", { skip }, async t => {
   const there = await newNamespace(t);
   execFileSync("nsenter", [`--net=${there}`, "ip", "route", "add", "192.0.2.0/24", "dev", "lo"]);
