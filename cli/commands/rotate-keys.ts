@@ -1,7 +1,8 @@
+import { rotationWaitText } from "../../src/model/answers/data-path-status.ts";
 import type { CliContext } from "../context.ts";
 import { follow, Pending } from "../follow.ts";
 
-/** A host that does not use the new keys by then is cut off, or its ports are closed. */
+/** A host that does not use the new keys by then is cut off, has no daemon, or has closed ports. */
 const TIMEOUT = "2m";
 
 /** `swarmd network rotate-keys`. */
@@ -21,9 +22,8 @@ export async function rotateKeys(
   await follow(context, { afterwards, timeout: TIMEOUT }, async () => {
     const status = await client.own("GET /swarmd/v1/mesh");
     if (status.generation > generation || status.settled) return;
-    const waits = status.waitingFor.join(", ") || "the leader";
     return new Pending(
-      `generation ${generation} is not in use everywhere yet (waiting for ${waits})`,
+      `generation ${generation} is not in use everywhere yet (${rotationWaitText(status)})`,
     );
   });
   context.out(`every host uses generation ${generation} of the keys\n`);

@@ -1,6 +1,11 @@
+import { existsSync } from "node:fs";
+import { dirname, join } from "node:path";
 import t from "tap";
-import { labUnavailable, until } from "../support/e2e.ts";
+import type { MeshStatus } from "../../src/model/answers/data-path-status.ts";
+import { attemptsDuring, failed, lookUp } from "../support/attempts.ts";
+import { api, labUnavailable, must, until } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
+import { exactly } from "../support/exactly.ts";
 import { overlayRig } from "../support/overlay-rig.ts";
 
 /** Tests that a database stays in use while the daemon of its host is away. */
@@ -12,7 +17,7 @@ t.test("a host without its daemon", { skip }, async t => {
   const rig = await overlayRig(t, "away", { managers: 1, workers: 2 });
   const { m1, create, serving, one } = rig;
   const w1 = rig.lab.host("w1");
-  await m1.swarmDocker(["network", "create", "-d", "overlay", "--ipv6", "shop"]);
+  await m1.swarmDocker(["network", "create", "-d", "overlay", "--ipv6", "-o", "encrypted", "shop"]);
   const start = async (name: string, host: string, ...flags: string[]) => {
     const place = ["--network", "shop", "--constraint", `node.hostname==${host}`];
     await create(name, ...place, ...flags, "swarmd/web:1");
@@ -20,9 +25,27 @@ t.test("a host without its daemon", { skip }, async t => {
     return one(name);
   };
   const db = await start("db", "w1", "--label", "swarmd.data=keep", "--mount", "src=db,dst=/data");
+  // A host without its daemon does not learn the key of a host that begins to encrypt.
+  await start("app", "m1");
+  const mesh = () => api<MeshStatus>(m1, "GET", "/swarmd/v1/mesh");
+  const pid = Number(await w1.docker(["inspect", "-f", "{{.State.Pid}}", db.id]));
+  const [, server = ""] = (await rig.inside(db, "cat", "/etc/resolv.conf")).split(/\s/);
+  const inDb = w1.execCommand(["nsenter", "-t", `${pid}`, "-n", process.execPath]);
   const reaches = async (from: typeof db, host = "db") => / v1 /.test(await rig.page(from, host));
   const inNetworks = async (command: string) =>
     w1.exec(["sh", "-c", `ip -all netns exec ${command}`]);
+
+  await t.test("no look-up fails during a restart", async t => {
+    const attempts = await attemptsDuring(inDb, lookUp(server, "db"), async () => {
+      await w1.stop();
+      await w1.start();
+      await until(
+        "the stand-in has ended",
+        async () => !existsSync(join(dirname(w1.paths.socket), "names.sock")),
+      );
+    });
+    t.strictSame(failed(attempts), []);
+  });
 
   for (const end of ["stop", "kill"] as const) {
     await t.test(`after a ${end}`, async t => {
@@ -31,11 +54,17 @@ t.test("a host without its daemon", { skip }, async t => {
       await until("the node is down", async () =>
         /w1 +Down/.test(await m1.swarmDocker(["node", "ls"])),
       );
+      await must(m1, "network", "rotate-keys", "--detach");
       const later = await start(`after-${end}`, "m1");
       const [v4] = await rig.lookUp(later, "db", "a");
       const [v6] = await rig.lookUp(later, "db", "aaaa");
       t.ok(await reaches(later, v4), "it answers a task that it has never heard of");
       t.ok(await reaches(later, `[${v6}]`), "with IPv6 too");
+      t.match(await mesh(), {
+        settled: false,
+        waitingFor: exactly(["w1"]),
+        withoutDaemon: exactly(["w1"]),
+      });
 
       await w1.start();
       await until("its containers find the new name", () => reaches(db, `after-${end}`));
@@ -43,6 +72,7 @@ t.test("a host without its daemon", { skip }, async t => {
         "the stand-in has left no route",
         async () => !/fwmark/.test(await inNetworks("ip -6 rule")),
       );
+      await until("the rotation ends", async () => (await mesh()).settled);
       t.notMatch(await inNetworks("nft list tables"), /swback/);
       t.ok(await reaches(later));
       t.equal((await one("db")).id, db.id);

@@ -1,6 +1,7 @@
 import {
   hasEncryptedNetwork,
   meshLaggards,
+  namesOf,
   nextMesh,
   nodesOfOneKey,
   untilRotation,
@@ -8,6 +9,9 @@ import {
 import { type MeshState, meshOf } from "../../model/state/mesh.ts";
 import type { Cluster } from "../../model/state/rows.ts";
 import { type Duty, type DutyDeps, onChanges } from "../../state/on-changes.ts";
+
+/** The end of a task can complete a rotation too, but tasks change too often to follow each change. */
+const RECHECK_MS = 5_000;
 
 export interface MeshRotationDeps extends DutyDeps {
   readonly newKey: () => string;
@@ -41,7 +45,7 @@ export class MeshRotation {
     const mesh = meshOf(cluster);
     const { generation } = mesh;
     if (!mesh.settled) {
-      if (meshLaggards(store.view, mesh).length > 0) return null;
+      if (meshLaggards(store.view, mesh).length > 0) return RECHECK_MS;
       await this.#write(cluster, { ...mesh, settled: true }, signal);
       logger.info("every host uses the new keys of the mesh", { generation });
       return 0;
@@ -49,7 +53,7 @@ export class MeshRotation {
     if (!hasEncryptedNetwork(store.view)) return null;
     const dueMs = untilRotation(mesh, clock.nowMs());
     if (dueMs > 0) return dueMs;
-    const old = nodesOfOneKey(store.view);
+    const old = namesOf(nodesOfOneKey(store.view));
     if (old.length > 0) {
       logger.info("the mesh keeps its keys until nodes of an older version are upgraded", { old });
       return null;

@@ -83,6 +83,13 @@ export interface MeshStatus {
   readonly startedAtMs: number;
   /** Names of the hosts that do not use the new keys yet. */
   readonly waitingFor: readonly string[];
+  /** Those of them whose daemon is away while their containers run. Absent if there are none. */
+  readonly withoutDaemon?: readonly string[];
+}
+
+export function rotationWaitText({ waitingFor, withoutDaemon }: MeshStatus): string {
+  const text = `waiting for ${waitingFor.join(", ") || "the leader"}`;
+  return withoutDaemon ? `${text}; start or unlock swarmd on ${withoutDaemon.join(", ")}` : text;
 }
 
 export interface DoctorReport {

@@ -1,5 +1,5 @@
-import type { Node, Task, TaskStatus } from "./rows.ts";
-import { isWanted, UNHEALTHY_TEXT } from "./task-state.ts";
+import type { Network, Node, Task, TaskStatus } from "./rows.ts";
+import { isTerminal, isWanted, UNHEALTHY_TEXT } from "./task-state.ts";
 import type { StateView } from "./view.ts";
 
 /** COMPAT(0.1): nodes of release 0.1 report the health only through the error text. */
@@ -18,6 +18,26 @@ export function isSilent(state: string | undefined): boolean {
 /** Whether the node is down although its host is on, so that its containers probably still run. */
 export function lacksOnlyDaemon(node: Node | null | undefined): boolean {
   return node?.status.state === "down" && node.isHostOn === true;
+}
+
+/** Whether the containers of the node may send and receive packets. Routes and keys both follow this. */
+export function carriesTraffic(node: Node | null | undefined): boolean {
+  return node?.status.state !== "down" || lacksOnlyDaemon(node);
+}
+
+/** Whether the task must end on a node that is down. Other hosts have no route to such a task. */
+export function isGivenUp(view: StateView, { nodeId, desiredState }: Task): boolean {
+  return !isWanted(desiredState) && view.table("nodes").get(nodeId)?.status.state === "down";
+}
+
+/** The networks on which these tasks need to be reached. */
+export function networksInUse(view: StateView, tasks: Iterable<Task>): readonly Network[] {
+  const ids = new Set<string>();
+  for (const task of tasks) {
+    if (task.nodeId === "" || isTerminal(task.status.state) || isGivenUp(view, task)) continue;
+    for (const { networkId } of task.networks) ids.add(networkId);
+  }
+  return [...ids].flatMap(id => view.table("networks").get(id) ?? []);
 }
 
 /** Whether no check of a running task has failed. */

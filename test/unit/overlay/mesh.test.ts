@@ -36,6 +36,13 @@ import { VirtualClock } from "../../support/virtual-clock.ts";
 
 /** Tests the keys of encrypted tunnels, and their change during traffic. */
 
+/** Every node has this network. */
+const SEALED_INGRESS = {
+  op: "create",
+  table: "networks",
+  row: aNetwork({ id: "in", spec: { Name: "ingress", Ingress: true, Options: { encrypted: "" } } }),
+} as const;
+
 const key = (text: string): string => `${text.padEnd(43, "A")}=`;
 
 function hostOf(index: number, generations: readonly number[]): OverlayHost {
@@ -340,7 +347,7 @@ class SimMesh {
   mesh = { ...meshOf({}), psk: "k1" };
 
   constructor(count: number) {
-    this.store.put({ op: "create", table: "cluster", row: aCluster() });
+    this.store.put({ op: "create", table: "cluster", row: aCluster() }, SEALED_INGRESS);
     this.nodes = Array.from({ length: count }, (_, i) => new SimNode(i + 1, this.told()));
     for (const { id } of this.nodes) {
       this.store.put({ op: "create", table: "nodes", row: aNode({ id }) });
@@ -482,8 +489,8 @@ t.test("a full list of late hosts says that there may be more", async t => {
     const node = aNode({ id: "n1" });
     if (node.description === null) throw new Error("a node describes itself");
     const description = { ...node.description, overlay };
-    store.put({ op: "create", table: "nodes", row: { ...node, description } });
-    return meshLaggards(store.view, nextMesh(meshOf({}), "psk", 0));
+    store.put({ op: "create", table: "nodes", row: { ...node, description } }, SEALED_INGRESS);
+    return meshLaggards(store.view, nextMesh(meshOf({}), "psk", 0)).map(({ id }) => id);
   };
   t.same(late(away(MESH_LAGGING_MAX - 1)), [], "a node does not wait for hosts that are down");
   t.same(
@@ -515,9 +522,7 @@ t.test("the leader rotates the keys every 12 h while a network is encrypted", as
   };
   clock.advance(2 * MESH_ROTATION_MS);
   t.equal(clock.pending, 0, "without an encrypted network no rotation is planned");
-  const plain = aNetwork({ id: "net1" });
-  const row = { ...plain, spec: { ...plain.spec, Options: { encrypted: "" } } };
-  store.put({ op: "create", table: "networks", row });
+  store.put(SEALED_INGRESS);
   await eventually(() => now().generation === 2 && now().settled, { what: "the first rotation" });
   t.match(now(), { psk: "k2", previousPsk: "k1" });
   await eventually(() => clock.pending === 1, { what: "the wait for the next one" });
@@ -531,7 +536,7 @@ t.test("the leader rotates the keys every 12 h while a network is encrypted", as
   clock.advance(120_000);
   await eventually(() => now().generation === 3, { what: "the next one" });
   t.equal(now().settled, false, "the rotation waits for the key of n1");
-  await eventually(() => clock.pending === 0, { what: "that only n1 is waited for" });
+  await eventually(() => clock.pending === 1, { what: "the wait for n1" });
   const moved = { ...overlay, meshKeys: [{ ...late, generation: 3 }] };
   const then = { description: description === null ? null : { ...description, overlay: moved } };
   store.put({ op: "patch", table: "nodes", id: "n1", fields: then });

@@ -1,6 +1,8 @@
 import { FIRST_MESH, MESH_LAGGING_MAX, type MeshState } from "../../../model/state/mesh.ts";
-import { isEncrypted, type Node } from "../../../model/state/rows.ts";
+import { hostnameOf, isEncrypted, type Node } from "../../../model/state/rows.ts";
+import { carriesTraffic, networksInUse } from "../../../model/state/serving.ts";
 import type { StateView } from "../../../model/state/view.ts";
+import { isIngress } from "../conflicts/references.ts";
 
 /**
  * Keys of the encrypted mesh have generations. Every node with an encrypted network has a WireGuard
@@ -25,36 +27,48 @@ export function untilRotation({ psk, startedAtMs }: MeshState, nowMs: number): n
 }
 
 /**
- * Host names of nodes that still need the older generation. A node with a single key uses the first
+ * The nodes that still need the older generation. A node with a single key uses the first
  * generation only, even if it joined while the second one began.
  */
-export function meshLaggards(view: StateView, { generation }: MeshState): readonly string[] {
-  const live = new Map<string, Node>();
-  for (const node of view.table("nodes").all()) {
-    // A node that is away does not delay the rotation. It gets everything when it returns.
-    const keys = node.description?.overlay?.meshKeys ?? [];
-    if (node.status.state === "ready" && keys.length > 0) live.set(node.id, node);
-  }
-  const late = [...live.values()].filter(({ description }) => {
-    const { meshKeys = [], lagging = [] } = description?.overlay ?? {};
-    if (!meshKeys.some(key => key.generation === generation)) return true;
-    return lagging.length >= MESH_LAGGING_MAX || lagging.some(id => live.has(id));
+export function meshLaggards(view: StateView, { generation }: MeshState): readonly Node[] {
+  const members = meshMembers(view);
+  const hasNewKey = ({ description }: Node): boolean =>
+    (description?.overlay?.meshKeys ?? []).some(key => key.generation === generation);
+  // No node can reach one that lacks the new key, and only that one is to blame.
+  const prepared = new Set(members.filter(hasNewKey).map(({ id }) => id));
+  const late = members.filter(({ id, description }) => {
+    const { lagging = [] } = description?.overlay ?? {};
+    if (!prepared.has(id) || lagging.length >= MESH_LAGGING_MAX) return true;
+    return lagging.some(other => prepared.has(other));
   });
-  const names = late.map(node => node.description?.hostname || node.id);
-  return generation === FIRST_MESH.generation + 1 ? [...names, ...nodesOfOneKey(view)] : names;
+  return generation === FIRST_MESH.generation + 1 ? [...late, ...nodesOfOneKey(view)] : late;
+}
+
+/** The nodes with encrypted traffic. Any other node gets the present keys when it needs them again. */
+function meshMembers(view: StateView): readonly Node[] {
+  const networks = view.table("networks").unordered();
+  const isEverywhere = networks.some(one => isIngress(one) && isEncrypted(one));
+  return [...view.table("nodes").all()].filter(node => {
+    const { meshKeys = [] } = node.description?.overlay ?? {};
+    if (!carriesTraffic(node) || meshKeys.length === 0) return false;
+    return isEverywhere || networksInUse(view, view.tasksOfNode(node.id)).some(isEncrypted);
+  });
 }
 
 /**
- * Host names of nodes whose release knows only one key. New keys would cut them off, so there is no
+ * The nodes whose release knows only one key. New keys would cut them off, so there is no
  * rotation until they are upgraded.
  */
-export function nodesOfOneKey(view: StateView): readonly string[] {
-  const nodes = [...view.table("nodes").all()].filter(({ status, description }) => {
-    const { publicKey = "", changesKeys, meshKeys } = description?.overlay ?? {};
-    if (status.state !== "ready" || publicKey === "") return false;
+export function nodesOfOneKey(view: StateView): readonly Node[] {
+  return [...view.table("nodes").all()].filter(node => {
+    const { publicKey = "", changesKeys, meshKeys } = node.description?.overlay ?? {};
+    if (!carriesTraffic(node) || publicKey === "") return false;
     return changesKeys !== true && meshKeys === undefined;
   });
-  return nodes.map(node => node.description?.hostname || node.id);
+}
+
+export function namesOf(nodes: readonly Node[]): readonly string[] {
+  return nodes.map(node => hostnameOf(node) || node.id);
 }
 
 export function hasEncryptedNetwork(view: StateView): boolean {

@@ -2,6 +2,7 @@ import type { DoctorFinding } from "../../../model/answers/data-path-status.ts";
 import { clashAdvice, clashesOf, clashText } from "../../../model/state/host-networks.ts";
 import { meshOf } from "../../../model/state/mesh.ts";
 import { hostnameOf } from "../../../model/state/rows.ts";
+import { lacksOnlyDaemon } from "../../../model/state/serving.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { isIngress } from "../conflicts/references.ts";
 import { clusterOf } from "../lookup.ts";
@@ -34,11 +35,18 @@ export function subnetClashes(view: StateView): readonly DoctorFinding[] {
 export function slowRotation(view: StateView, nowMs: number): readonly DoctorFinding[] {
   const mesh = meshOf(clusterOf(view));
   if (mesh.settled || nowMs - mesh.startedAtMs < SLOW_ROTATION_MS) return [];
-  return meshLaggards(view, mesh).map(from => ({
-    what: "wireguard",
-    from,
-    to: "",
+  const blocked = {
     problem: `it cannot reach every host with generation ${mesh.generation} of the mesh keys`,
     advice: "allow UDP ports 51820 and 51821 between all hosts: generations alternate between them",
+  };
+  const away = {
+    problem: "the rotation of keys waits for its daemon, so that its containers stay reachable",
+    advice: "start or unlock swarmd there, or remove the node",
+  };
+  return meshLaggards(view, mesh).map(node => ({
+    what: "wireguard",
+    from: hostnameOf(node) || node.id,
+    to: "",
+    ...(lacksOnlyDaemon(node) ? away : blocked),
   }));
 }

@@ -1,8 +1,9 @@
-import type { MeshStatus } from "../../../model/answers/data-path-status.ts";
+import { type MeshStatus, rotationWaitText } from "../../../model/answers/data-path-status.ts";
 import type { Change } from "../../../model/state/change.ts";
 import { patchOf } from "../../../model/state/change.ts";
 import { type MeshState, meshOf } from "../../../model/state/mesh.ts";
 import { hostnameOf } from "../../../model/state/rows.ts";
+import { lacksOnlyDaemon } from "../../../model/state/serving.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { ADMINS, VIEWERS } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
@@ -12,6 +13,7 @@ import { clusterOf } from "../../core/lookup.ts";
 import {
   hasEncryptedNetwork,
   meshLaggards,
+  namesOf,
   nextMesh,
   nodesOfOneKey,
 } from "../../core/networks/mesh-rotation.ts";
@@ -27,16 +29,18 @@ async function rotateMesh(ctx: OperationContext): Promise<MeshStatus> {
     const cluster = clusterOf(ctx.view);
     const now = meshOf(cluster);
     if (!now.settled) {
-      const waits = meshLaggards(ctx.view, now).join(", ") || "the leader";
       const text = `the keys of generation ${now.generation} are not in use everywhere yet`;
-      throw rpcError("failed_precondition", `${text}: waiting for ${waits}`);
+      throw rpcError(
+        "failed_precondition",
+        `${text}: ${rotationWaitText(statusOf(ctx.view, now))}`,
+      );
     }
     if (!hasEncryptedNetwork(ctx.view)) {
       const text = "no network is encrypted, so there are no keys to rotate";
       const make = "`swarmd network create --opt encrypted NAME` creates one";
       throw rpcError("failed_precondition", `${text}: ${make}`);
     }
-    const old = nodesOfOneKey(ctx.view);
+    const old = namesOf(nodesOfOneKey(ctx.view));
     if (old.length > 0) {
       const text = "nodes of an older version cannot rotate their keys and would be cut off";
       throw rpcError("failed_precondition", `${text}: upgrade swarmd on ${old.join(", ")} first`);
@@ -49,9 +53,17 @@ async function rotateMesh(ctx: OperationContext): Promise<MeshStatus> {
 
 function statusOf(view: StateView, mesh: MeshState): MeshStatus {
   const { generation, settled, startedAtMs } = mesh;
-  const waitingFor = settled ? [] : meshLaggards(view, mesh);
+  const late = settled ? [] : meshLaggards(view, mesh);
+  const withoutDaemon = namesOf(late.filter(lacksOnlyDaemon));
   const { encryptsAll } = clusterOf(view);
-  return { generation, settled, startedAtMs, waitingFor, ...(encryptsAll && { encryptsAll }) };
+  return {
+    generation,
+    settled,
+    startedAtMs,
+    waitingFor: namesOf(late),
+    ...(withoutDaemon.length > 0 && { withoutDaemon }),
+    ...(encryptsAll && { encryptsAll }),
+  };
 }
 
 /** Networks that were created as encrypted stay so. */
