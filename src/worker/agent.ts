@@ -109,6 +109,9 @@ export class Agent implements AgentPort {
       onContainer: event => this.#runnerOf(event)?.onContainer(event),
       onListed: () => this.#startRunners(),
       onLost: lost => this.#setEngineLost(lost),
+      checkProcesses: isEngineAway => {
+        for (const runner of runners.values()) void runner.checkProcess(isEngineAway);
+      },
       onStillLost: mayKeepContainers => {
         for (const runner of runners.values()) void runner.checkWithoutEngine(mayKeepContainers);
       },

@@ -11,6 +11,8 @@ import type { ContainerEvent, Executor, ExecutorEvent } from "./executor.ts";
 export const ENGINE_LOST_REPORT_MS = 10_000;
 /** The first pause also lets the leader learn of the outage before it replaces any task. */
 export const STILL_LOST_EVERY_MS = 5_000;
+/** A working Engine has told by then what has become of a container. */
+const PROCESS_CHECK_MS = 500;
 const RECONNECT: BackoffOptions = { baseMs: 100, maxMs: 2_000 };
 
 export interface EngineWatchDeps {
@@ -30,6 +32,8 @@ export interface EngineWatchDeps {
   readonly onLost: (lost: boolean) => void;
   /** Called again and again until the Engine is back. */
   readonly onStillLost: (mayKeepContainers: boolean) => void;
+  /** Called a moment after events, and again and again while the Engine is away. */
+  readonly checkProcesses: (isEngineAway: boolean) => void;
 }
 
 /** Follows the Engine's events. Waits for an Engine that is away. */
@@ -37,6 +41,7 @@ export class EngineWatch {
   readonly #deps: EngineWatchDeps;
   readonly #outage: EngineOutage;
   #lostTimer: Timer | null = null;
+  #checkTimer: Timer | null = null;
 
   /** `bootedAtMs`: when this host started, epoch ms; 0 = unknown. */
   constructor(options: { readonly bootedAtMs: number }, deps: EngineWatchDeps) {
@@ -69,12 +74,14 @@ export class EngineWatch {
       }
     } finally {
       this.#lostTimer?.cancel();
+      this.#checkTimer?.cancel();
     }
   }
 
   async #onEvent(event: ExecutorEvent, signal: AbortSignal): Promise<void> {
     if (event.kind !== "connected") {
       this.#deps.onContainer(event);
+      this.#checkSoon();
       return;
     }
     this.#outage.answeredBy(event.engine);
@@ -87,9 +94,19 @@ export class EngineWatch {
     const { clock, logger, onLost } = this.#deps;
     if (!this.#outage.lost()) return;
     logger.warn("the Docker Engine does not answer", { error: errorMessage(error) });
+    this.#checkSoon();
     this.#lostTimer = clock.setTimer("engine lost", ENGINE_LOST_REPORT_MS, () => {
       onLost(true);
       this.#remind();
+    });
+  }
+
+  /** An Engine that stops still sends events for a while, but answers no questions. */
+  #checkSoon(): void {
+    this.#checkTimer ??= this.#deps.clock.setTimer("processes", PROCESS_CHECK_MS, () => {
+      this.#checkTimer = null;
+      this.#deps.checkProcesses(this.#outage.ongoing);
+      if (this.#outage.ongoing) this.#checkSoon();
     });
   }
 

@@ -272,6 +272,23 @@ export class TaskRunner implements Partner {
     this.poke();
   }
 
+  /**
+   * Reports that the process has exited, so that the task gets no more connections. Whether the
+   * task has ended too is decided later. This is not a step, because a step may be waiting for the Engine.
+   */
+  async checkProcess(isEngineAway: boolean): Promise<void> {
+    const { assigned, goal, status } = this.#record;
+    const isServing = status.state === "running" && !status.hasExited && !isEndingGoal(goal);
+    if (!isServing || assigned.task.networks.length === 0) return;
+    if (!isEngineAway && this.#container?.phase === "running") return;
+    const hasEnded = await this.#deps.executor.hasEnded(status.pid, status.containerId);
+    if (!hasEnded || status !== this.#record.status) return;
+    // An outdated view of the container would take the report back.
+    this.invalidate();
+    await this.#keep({ ...this.#record, status: { ...status, hasExited: true } });
+    this.report();
+  }
+
   /** Ends the task if it certainly has no process, so that another node can replace it. */
   async checkWithoutEngine(mayKeepContainers: boolean): Promise<void> {
     const { assigned, goal, status } = this.#record;

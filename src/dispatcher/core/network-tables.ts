@@ -34,7 +34,13 @@ import {
   type Service,
   type Task,
 } from "../../model/state/rows.ts";
-import { isFit, isServing, isShuttingDown, lacksOnlyDaemon } from "../../model/state/serving.ts";
+import {
+  carriesTraffic,
+  isFit,
+  isGivenUp,
+  isServing,
+  isShuttingDown,
+} from "../../model/state/serving.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
@@ -166,7 +172,7 @@ export class NetworkTables {
       );
     } else if (event.table === "nodes") {
       const { before, after } = event;
-      if (isDown(before) === isDown(after) && lacksOnlyDaemon(before) === lacksOnlyDaemon(after))
+      if (isDown(before) === isDown(after) && carriesTraffic(before) === carriesTraffic(after))
         return;
       for (const task of view.tasksOfNode(event.id)) {
         yield* this.#replace(placesOf(task, view), endpointsOf(task, view));
@@ -413,9 +419,7 @@ function isHeir(task: Task, view: StateView): boolean {
 
 /** A task that is given up with its node has none, so that other hosts end their connections to it. */
 function endpointsOf(task: Task, view: StateView): OverlayEndpoint[] {
-  const isGivenUp =
-    !isWanted(task.desiredState) && isDown(view.table("nodes").get(task.nodeId) ?? null);
-  return isGivenUp ? [] : placesOf(task, view);
+  return isGivenUp(view, task) ? [] : placesOf(task, view);
 }
 
 function placesOf(task: Task, view: StateView): OverlayEndpoint[] {
@@ -425,6 +429,7 @@ function placesOf(task: Task, view: StateView): OverlayEndpoint[] {
   const node = view.table("nodes").get(task.nodeId);
   const hostname = spec === undefined ? "" : knownHostname(task, spec, node);
   const wait = waitOfEndpoint(task, node);
+  const isAlive = task.status.hasExited !== true;
   return task.networks.flatMap(({ networkId, addresses, mac, aliases }) => {
     const own = byFamily(addresses);
     if (addressesOf(own).length === 0) return [];
@@ -444,9 +449,9 @@ function placesOf(task: Task, view: StateView): OverlayEndpoint[] {
       nodeId: task.nodeId,
       ...own,
       ...(mac !== undefined && { mac }),
-      serving: isServing(view, task) && !isEjected,
+      serving: isAlive && isServing(view, task) && !isEjected,
       ...(isShuttingDown(view, task) && { ending: true }),
-      ...((isEjected || isLastResort(view, task)) && { lastResort: true }),
+      ...(isAlive && (isEjected || isLastResort(view, task)) && { lastResort: true }),
       ...(wait !== null && { wait }),
     };
   });
@@ -462,7 +467,7 @@ function isLastResort(view: StateView, task: Task): boolean {
   if (!hasStarted) return false;
   const node = view.table("nodes").get(nodeId) ?? null;
   // A database needs no daemon to answer, and no other host can replace it.
-  if (isDown(node)) return lacksOnlyDaemon(node) && status.state === "running" && isFit(status);
+  if (isDown(node)) return carriesTraffic(node) && status.state === "running" && isFit(status);
   // A site may call itself to answer its check, and may serve on one port while another is awaited.
   const isHeldBack =
     status.isAwaitingSites === true ||

@@ -64,6 +64,7 @@ export function readTaskStatus(state: TaskState, value: unknown): TaskStatus {
     ...(fields["health"] === "unhealthy" && { health: "unhealthy" }),
     ...(fields["health"] === "notReady" && { health: "notReady" }),
     ...(fields["isAwaitingSites"] === true && { isAwaitingSites: true }),
+    ...(fields["hasExited"] === true && { hasExited: true }),
     ...(typeof fields["isDiskFull"] === "boolean" && { isDiskFull: fields["isDiskFull"] }),
     ...(fields["isInterrupted"] === true && { isInterrupted: true }),
     ...(listening.length > 0 && { listening }),

@@ -389,6 +389,8 @@ export interface TaskStatus {
   readonly listening?: readonly number[];
   /** The task has passed its own checks, and has failed one of its `awaitedAnswers`. */
   readonly isAwaitingSites?: true;
+  /** The process of a running task is gone. Unlike a failed check, this only keeps connections away. */
+  readonly hasExited?: true;
   /** Read it with `wasInterrupted`. */
   readonly isInterrupted?: true;
   /** Of a rejected task: whether the disk of its node was full. Read it with `lackedRoom`. */

@@ -33,6 +33,9 @@ import { NETNS_DIR } from "./host-facts.ts";
 /**
  * Turns on routing and answers to every ARP request, so that containers see one flat network. While
  * swarmd is away, each question for a name is refused at once, not only one in a second.
+ *
+ * An unanswered SYN would tie its client's port to a dead task for two minutes. That setting is missing until
+ * the kernel has loaded its connection tracking.
  */
 const SYSCTLS = `cd /proc/sys/net/ipv4 || exit 1
 echo 1 >ip_forward
@@ -41,6 +44,8 @@ for k in all default; do
   echo 0 >conf/$k/send_redirects; echo 0 >conf/$k/accept_redirects; echo 0 >conf/$k/rp_filter
 done
 echo 1 >conf/default/proxy_arp
+k=../netfilter/nf_conntrack_tcp_timeout_syn_sent
+if [ -w $k ]; then echo 2 >$k; fi
 `;
 /**
  * All routes are given, so router advertisements and the search for duplicate addresses are off.

@@ -158,9 +158,18 @@ const SHUT_DOWN = { state: "shutdown", message: "shutdown", err: "", pid: 0 } as
 const WAIT: Decision = { ...NOTHING, step: { kind: "wait" } };
 
 export function report(input: MachineInput, change: Partial<StatusChange>): Decision {
-  const { timestampMs: _stamped, isAwaitingSites: _awaiting, health, ...now } = input.status;
-  // A health belongs to one state of one process.
-  const kept = change.state === undefined && health !== undefined ? { health } : {};
+  const {
+    timestampMs: _stamped,
+    isAwaitingSites: _awaiting,
+    health,
+    hasExited,
+    ...now
+  } = input.status;
+  // These belong to one state of one process.
+  const kept = change.state === undefined && {
+    ...(health && { health }),
+    ...(hasExited && { hasExited }),
+  };
   const next = { ...now, ...kept, ...change };
   const state = compareTaskStates(next.state, now.state) < 0 ? now.state : next.state;
   return { ...NOTHING, status: { ...next, state }, step: { kind: "again" } };
@@ -338,7 +347,8 @@ function run(input: MachineInput): Decision {
   if (container === null) return step("inspect", input);
   if (container.phase !== "running") return ended(input, container);
   // The process is another one: somebody restarted the container, and the task continues.
-  if (container.pid !== input.status.pid) return reportRunning(input, container);
+  if (container.pid !== input.status.pid || input.status.hasExited)
+    return reportRunning(input, container);
   const isSaid = isUnhealthy(input.status);
   const reason = reasonToStop(input, container);
   if (!isSaid && reason === null) {

@@ -289,6 +289,32 @@ t.test("while the Engine stays away, only tasks without a process end", async t 
   await node.stop();
 });
 
+t.test("a task without a process gets no connections, long before it ends", async t => {
+  const node = await startedNode();
+  const networks = [{ networkId: "in", addresses: ["10.0.0.5/24"], aliases: [] }];
+  const ids = ["alive", "dead", "late"];
+  for (const id of ids) await node.want({ id, task: { networks } });
+  for (const id of ids) await node.reaches(id, "running");
+  const serving = async (afterMs: number): Promise<string> => {
+    await elapse(node.clock, afterMs);
+    return ids.filter(id => node.statuses.get(id)?.hasExited === undefined).join();
+  };
+  node.executor.restartTask("alive", 3_000);
+  t.equal(await serving(1_000), "dead,late", "during docker restart");
+  t.equal(await serving(3_000), "alive,dead,late");
+
+  node.executor.setReachable(false);
+  node.executor.exitTask("dead", 0);
+  t.equal(await serving(1_000), "alive,late", "without the Engine");
+  node.executor.exitTask("late", 0);
+  t.equal(await serving(1_000), "alive");
+  t.equal(await serving(ENGINE_LOST_REPORT_MS), "alive", "the report of the outage keeps that");
+  t.equal(node.statuses.get("dead")?.health, undefined, "a failed check would fail a release");
+  node.executor.setReachable(true);
+  t.match(await node.reaches("dead", "failed"), { isInterrupted: true, hasExited: undefined });
+  await node.stop();
+});
+
 t.test("a job that has ended waits only for an Engine with live-restore", async t => {
   for (const [hasLiveRestore, state] of [
     [true, "complete"],
