@@ -33,6 +33,11 @@ export interface LinkProbe extends Pick<ProbePlan, "managers" | "dataPathPort" |
   readonly targets: readonly number[];
   /** Whether there is a network without encryption. */
   readonly plain: boolean;
+  /**
+   * The largest MTU of the networks in use, without and with encryption; 0 if there is no such network.
+   * Absent if packets can be as large as the host's interface allows.
+   */
+  readonly mtus?: { readonly plain: number; readonly sealed: number };
 }
 
 export interface LinkReport {
@@ -55,6 +60,8 @@ export interface ProbeReport {
   readonly underlayMtu: number;
   /** Size in bytes of the largest packet that was sent on the underlay. */
   readonly triedBytes: number;
+  /** The same through the encrypted mesh. COMPAT(0.6): absent means `triedBytes`. */
+  readonly sealedTriedBytes?: number;
   readonly plain: readonly WayReport[];
   /**
    * The same through the encrypted mesh. Null if that was not requested, or is impossible on this

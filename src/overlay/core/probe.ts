@@ -30,6 +30,14 @@ export interface ProbeChannel {
   readonly outerAddr: (target: ProbeTarget) => string;
 }
 
+/** The size between the hosts of the largest packet of a network with this MTU. */
+export function largestPacket(
+  { mtu, overhead }: Pick<ProbeChannel, "mtu" | "overhead">,
+  usedMtu: number = mtu,
+): number {
+  return Math.min(mtu, Math.max(usedMtu, SMALLEST_BYTES + INNER_HEADERS)) + overhead;
+}
+
 export const plainInnerAddr = hostGateway;
 export const sealedInnerAddr = meshAddr;
 

@@ -25,6 +25,7 @@ import {
   encodeProbe,
   forwardingLines,
   INNER_HEADERS,
+  largestPacket,
   PROBE_PORT,
   PROBE_SPACE,
   type ProbeChannel,
@@ -173,15 +174,19 @@ export class Prober {
 
   async #probe(
     open: Open,
-    round: Pick<LinkProbe, "targets" | "managers" | "plain">,
+    round: Pick<LinkProbe, "targets" | "managers" | "plain" | "mtus">,
     signal: AbortSignal,
   ): Promise<ProbeReport> {
     const { channels } = open;
     const { plain, sealed } = channels;
     const { targets, managers } = round;
+    const triedBytes = largestPacket(plain, round.mtus?.plain);
+    const sealedTriedBytes = sealed === null ? 0 : largestPacket(sealed, round.mtus?.sealed);
     const [plainWays, sealedWays, control] = await Promise.all([
-      round.plain ? this.#search(open, plain, targets, signal) : [],
-      sealed === null ? null : this.#search(open, sealed, targets, signal),
+      round.plain ? this.#search(open, plain, { targets, triedBytes }, signal) : [],
+      sealed === null
+        ? null
+        : this.#search(open, sealed, { targets, triedBytes: sealedTriedBytes }, signal),
       Promise.all(
         managers.map(async ({ nodeId, addr }) => ({
           nodeId,
@@ -192,7 +197,8 @@ export class Prober {
     return {
       problem: "",
       underlayMtu: channels.underlay.mtu,
-      triedBytes: plain.mtu + plain.overhead,
+      triedBytes,
+      sealedTriedBytes,
       plain: plainWays,
       sealed: sealedWays,
       sealedProblem: channels.sealedProblem,
@@ -293,12 +299,12 @@ export class Prober {
   async #search(
     open: Open,
     channel: ProbeChannel,
-    targets: readonly number[],
+    { targets, triedBytes }: Pick<LinkProbe, "targets"> & Pick<ProbeReport, "triedBytes">,
     signal: AbortSignal,
   ): Promise<readonly WayReport[]> {
     const firstTries = channel === open.channels.sealed ? FIRST_SEALED_TRIES : TRIES;
     const searches = targets.slice(0, MAX_PROBE_TARGETS).map(index => {
-      const search = new SizeSearch(channel.mtu - INNER_HEADERS);
+      const search = new SizeSearch(triedBytes - channel.overhead - INNER_HEADERS);
       const addr = channel.innerAddr(index);
       open.searches.set(addr, search);
       return { index, addr, search };

@@ -4,7 +4,9 @@ import { remembered } from "../../../base/lookups.ts";
 import type { LinkProbe } from "../../../model/node/data-path.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { LinkFault } from "../../../model/state/host-faults.ts";
+import { MTU_OPTION, parseMtu } from "../../../model/state/overlay.ts";
 import { isEncrypted, type Node } from "../../../model/state/rows.ts";
+import { networksInUse } from "../../../model/state/serving.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { clusterOf } from "../lookup.ts";
 import type { HostAnswers } from "./doctor.ts";
@@ -37,6 +39,19 @@ function waysInUse(view: StateView): ReadonlySet<LinkFault["way"]> {
   ] as const);
 }
 
+/** A network without tasks sends nothing. That is often the ingress network, which every cluster has. */
+function mtusInUse(view: StateView): Pick<LinkProbe, "mtus"> {
+  const networks = networksInUse(view, view.table("tasks").unordered());
+  const mtus = { plain: 0, sealed: 0 };
+  for (const network of networks) {
+    const mtu = parseMtu(network.spec.Options?.[MTU_OPTION] ?? "");
+    if (mtu === null) return {};
+    const way = isEncrypted(network) ? "sealed" : "plain";
+    mtus[way] = Math.max(mtus[way], mtu);
+  }
+  return networks.length === 0 ? {} : { mtus };
+}
+
 /** The recorded faults. A host that is down has a problem of its own. */
 export function brokenLinks(view: StateView): readonly Link[] {
   const nodes = view.table("nodes");
@@ -63,6 +78,7 @@ export function planRound(
   const ring = [...view.table("nodes").all()].filter(takesPart);
   if (ring.length < 2) return new Map();
   const ways = waysInUse(view);
+  const tunnels = { plain: ways.has("plain"), encrypted: ways.has("sealed"), ...mtusInUse(view) };
   const { dataPathPort } = clusterOf(view);
   const members = [...view.table("members").all()].map(({ nodeId, addr }) => ({ nodeId, addr }));
   const steps = Array.from({ length: DISTANCES }, (_, i) => {
@@ -82,7 +98,6 @@ export function planRound(
         ({ nodeId }) =>
           nodeId !== id && ((round + at) % CONTROL_EVERY === 0 || again.includes(nodeId)),
       );
-      const tunnels = { plain: ways.has("plain"), encrypted: ways.has("sealed") };
       return [id, { targets, managers, dataPathPort, ...tunnels }];
     }),
   );
@@ -99,13 +114,14 @@ export function probedLinks(
   for (const [fromId, { probe }] of answers) {
     if (typeof probe === "string") continue;
     const ownIndex = nodes.get(fromId)?.overlayIndex ?? 0;
+    const tried = { plain: probe.triedBytes, sealed: probe.sealedTriedBytes ?? probe.triedBytes };
     for (const way of ["plain", "sealed"] as const) {
       for (const { index, reachedBytes } of probe[way] ?? []) {
         const toId = idByIndex.get(index) ?? "";
         const { probe: theirs, heard } = answers.get(toId) ?? {};
         if (typeof theirs !== "object" || theirs[way] === null || !heard) continue;
         const works =
-          reachedBytes === 0 ? heard[way].includes(ownIndex) : reachedBytes >= probe.triedBytes;
+          reachedBytes === 0 ? heard[way].includes(ownIndex) : reachedBytes >= tried[way];
         links.push({ fromId, toId, way, passingBytes: reachedBytes, works });
       }
     }
