@@ -1,4 +1,5 @@
 import { spawn } from "node:child_process";
+import { basename } from "node:path";
 import type { Clock } from "../base/clock.ts";
 import type { Commands, LineListener, LineProgram, LinePrograms } from "../base/commands.ts";
 import { programEnv } from "../base/commands.ts";
@@ -33,7 +34,7 @@ export class HostCommands implements Commands, LinePrograms {
   }
 
   run(command: readonly string[], input = ""): Promise<string> {
-    if (STAYING.has(command[0] ?? "")) return this.#spawn(command, input);
+    if (STAYING.has(basename(command[0] ?? ""))) return this.#spawn(command, input);
     const running = this.#shells.run(command, input);
     return running === null
       ? unprotected(() => this.#spawn(command, input))

@@ -80,6 +80,8 @@ t.test("two servers with a stock kernel", async t => {
   await write("first");
   await untilServed("first", "after compose up");
   t.match(await swarmd("exec", "shop_store.1", "cat", "/proc/1/attr/current"), "docker-default");
+  const scores = "for pid in $(pidof haproxy); do cat /proc/$pid/oom_score_adj || :; done";
+  t.match(await second.sh(scores), /^(-500\n)+$/, "the OOM killer spares the proxy");
 
   await swarmd("network", "rotate-keys");
   t.match(await second.sh("wg show swg1 transfer"), /\t[1-9]\d*\t[1-9]/, "the new keys are in use");

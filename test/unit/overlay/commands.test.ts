@@ -31,6 +31,12 @@ t.test("each program has its own arguments, input, output and error", async t =>
   await t.rejects(missing, { code: "failed_precondition", message: /no-such-program/ });
 });
 
+t.test("HAProxy inherits the OOM score from the daemon, and not from a shell", async t => {
+  const program = `${t.testdir({ haproxy: "#!/bin/sh\necho $PPID\n" })}/haproxy`;
+  chmodSync(program, 0o755);
+  t.equal(await new HostCommands({ clock: realClock }).run([program]), `${process.pid}\n`);
+});
+
 t.test("nft can open its input by name", async t => {
   const dir = t.testdir({ nft: "#!/bin/sh\nexec cat /dev/stdin\n" });
   chmodSync(`${dir}/nft`, 0o755);
