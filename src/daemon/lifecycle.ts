@@ -236,6 +236,11 @@ export class Lifecycle implements NodeLifecycle {
     return this.#running?.node ?? null;
   }
 
+  /** Whether the keys on disk need the unlock key. */
+  get locksAtRestart(): boolean {
+    return this.#identity.locked || this.#identity.unlockKey !== null;
+  }
+
   get clusterId(): string {
     return this.#running === null ? "" : this.#identity.current().clusterId;
   }

@@ -216,7 +216,7 @@ async function serve(
     );
     const metrics = newMetricsServer(config, lifecycle, loop, logger);
     const trimmer = new MemoryTrimmer(shared);
-    const watchdog = new Watchdog(shared);
+    const watchdog = new Watchdog({ ...shared, locksAtRestart: () => lifecycle.locksAtRestart });
     try {
       loop.start();
       await lifecycle.resumed();

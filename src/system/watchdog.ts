@@ -16,11 +16,16 @@ const MSG_DONTWAIT = 0x40;
 export interface WatchdogDeps {
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Whether the next daemon would wait for the unlock key. */
+  readonly locksAtRestart: () => boolean;
 }
 
 /**
  * Has systemd restart the daemon if its event loop hangs (sd_notify(3)). The daemon turns this on itself,
  * because with `WatchdogSec` in the unit, systemd would also end an earlier release again and again.
+ *
+ * systemd cannot tell a daemon that hangs from a machine that was paused, and a pause can have any length. So
+ * the watchdog is off while a restart would lock the daemon, unless the user has set `WatchdogSec`.
  */
 export class Watchdog {
   readonly #deps: WatchdogDeps;
@@ -34,12 +39,14 @@ export class Watchdog {
     const { NOTIFY_SOCKET, SYSTEMD_EXEC_PID, WATCHDOG_USEC } = env;
     // A daemon that `swarmd init` has started may inherit the variables of another unit.
     if (NOTIFY_SOCKET === undefined || SYSTEMD_EXEC_PID !== String(pid)) return;
-    const { clock, logger } = this.#deps;
-    const patienceUs = Number(WATCHDOG_USEC) || PATIENCE_US;
+    const { clock, logger, locksAtRestart } = this.#deps;
+    const askedUs = Number(WATCHDOG_USEC) || 0;
+    const patienceUs = askedUs || PATIENCE_US;
     try {
       const notify = await notifier(NOTIFY_SOCKET);
       const beat = (): void => {
-        const errno = notify(`WATCHDOG_USEC=${patienceUs}\nWATCHDOG=1`);
+        const limitUs = locksAtRestart() ? askedUs : patienceUs;
+        const errno = notify(`WATCHDOG_USEC=${limitUs}\nWATCHDOG=1`);
         if (errno !== 0) logger.warn("cannot notify systemd's watchdog", { errno });
         this.#timer = clock.setTimer("watchdog", patienceUs / US_PER_MS / SIGNS_PER_PATIENCE, beat);
       };
