@@ -11,6 +11,12 @@ import { startLine } from "./node-flags.ts";
 const DOCS = ["LICENSE", "copyright", "CHANGELOG.md", "README.md", "docs"];
 /** Templates of units and of Debian's control files, in the built program. */
 const TEMPLATES = "dist/packaging";
+/** The place of each template in the folder of systemd's units. */
+const UNIT_FILES = {
+  "swarmd.service": "swarmd.service",
+  "swarmd.socket": "swarmd.socket",
+  "wg-quick.conf": "wg-quick@.service.d/swarmd.conf",
+};
 
 /** The places of an installation's files on a host. */
 export interface Layout {
@@ -39,9 +45,9 @@ export async function placeFiles(
   await placeProgram(home, join(prefix, "lib/swarmd"), architecture);
   await mkdir(join(prefix, "bin"), { recursive: true });
   await symlink("../lib/swarmd/bin/swarmd", join(prefix, "bin/swarmd"));
-  for (const name of ["swarmd.service", "swarmd.socket"]) {
+  for (const [name, path] of Object.entries(UNIT_FILES)) {
     const unit = await readFile(template(name), "utf8");
-    await write(join(root, layout.units, name), unit.replaceAll("/usr/local", layout.prefix));
+    await write(join(root, layout.units, path), unit.replaceAll("/usr/local", layout.prefix));
   }
   const documents = existsSync(join(home, "docs")) ? home : join(home, "../../share/doc/swarmd");
   for (const doc of DOCS.filter(name => existsSync(join(documents, name)))) {
