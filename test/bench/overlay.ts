@@ -1,3 +1,4 @@
+import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -11,6 +12,7 @@ import { measureChanges } from "./overlay/changes.ts";
 import { measureFollowing } from "./overlay/follow.ts";
 import { measureNames } from "./overlay/names.ts";
 import { placeOf } from "./overlay/places.ts";
+import { measureRestarts } from "./overlay/restarts.ts";
 import {
   answers,
   connections,
@@ -20,12 +22,13 @@ import {
   throughputOutside,
 } from "./overlay/traffic.ts";
 
-const PARTS = ["traffic", "names", "follow", "changes"] as const;
+const PARTS = ["traffic", "names", "follow", "changes", "restarts"] as const;
 const HELP = `usage: npm run bench -- overlay [--peer] [--only PARTS] [--rounds N] [--lab DIR]
 
 Two hosts on this machine, as root: throughput and connections from container to container, by its
 address, by its service's and through the mesh; look-ups of names; the cost of one change; how soon
-every host's tables follow a container that becomes healthy or dies (middle / worst).
+every host's tables follow a container that becomes healthy or dies (middle / worst); look-ups while a
+daemon restarts, and connections after an Engine stops.
 
   --peer      Docker's own swarm mode in the same run
   --only P    some of ${PARTS.join(", ")}, with commas between them (all)
@@ -77,6 +80,7 @@ export async function benchOverlay(argv: readonly string[]): Promise<number> {
     const options = { rounds, peer: values.peer };
     print([["look-ups of a name", await withNames(values.lab, options)]]);
   }
+  if (parts.has("restarts")) print([["", await withRestarts(values.lab, rounds)]]);
   for (const size of parts.has("changes") ? SIZES : []) {
     const { loadMs, changesMs } = await measureChanges(size);
     const change = `${quantile(changesMs, 0.5).toFixed(1)} / ${quantile(changesMs, 0.99).toFixed(1)}`;
@@ -99,6 +103,18 @@ async function withNames(
     return await measureNames(lab.host("m1"), options);
   } finally {
     await lab.down();
+  }
+}
+
+async function withRestarts(dir: string, rounds: number): Promise<Figures> {
+  const lab = Lab.open(dir);
+  await lab.down();
+  const builds = await mkdtemp(`${dir}-builds-`);
+  try {
+    return await measureRestarts(lab, builds, rounds);
+  } finally {
+    await lab.down();
+    await rm(builds, { recursive: true });
   }
 }
 
