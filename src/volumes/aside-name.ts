@@ -11,6 +11,10 @@ export function asideName(name: string, atMs: number): string {
   return `${name.slice(0, NAME_CHARS)}.before-${stamp}`;
 }
 
+export function isAsideName(name: string): boolean {
+  return /\.before-\d{8}-\d{6}$/.test(name);
+}
+
 /** Data may be replaced twice within a second. */
 export function freeAsideName(view: StateView, nodeId: string, name: string, atMs: number): string {
   const aside = asideName(name, atMs);

@@ -33,6 +33,11 @@ export function shadowCopyName(name: string): string {
   return `swarmd-still-${createHash("sha256").update(name).digest("hex").slice(0, HASH_CHARS)}`;
 }
 
+/** Users choose the labels of their volumes, but not such a name. */
+export function isShadowCopy({ Name, Labels }: EngineVolume): boolean {
+  return Name === shadowCopyName(Labels?.[SHADOW_COPY_LABEL] ?? "");
+}
+
 interface ShadowCopy {
   readonly from: string;
   readonly to: string;
@@ -223,10 +228,8 @@ export async function keepShadowCopies(
   const docker = engine.docker(signal, REMOVAL_TIMEOUT_MS);
   const { Volumes }: { readonly Volumes: readonly EngineVolume[] | null } =
     await docker.listVolumes({ filters: { label: [SHADOW_COPY_LABEL] } });
-  for (const { Name, Labels } of Volumes ?? []) {
-    const name = Labels?.[SHADOW_COPY_LABEL] ?? "";
-    // Users choose the labels of their volumes, but not such a name.
-    if (Name === shadowCopyName(name) && !names.includes(name))
+  for (const { Name, Labels } of (Volumes ?? []).filter(isShadowCopy)) {
+    if (!names.includes(Labels?.[SHADOW_COPY_LABEL] ?? ""))
       await orNull(docker.getVolume(Name).remove());
   }
 }

@@ -11,6 +11,7 @@ import {
   timeOf,
 } from "../api/untrusted.ts";
 import { abilitiesWith } from "../state/abilities.ts";
+import { decodeDiskHolders } from "../state/disk-holders.ts";
 import { PROBED } from "../state/host-faults.ts";
 import { MAX_HOST_NETWORKS } from "../state/host-networks.ts";
 import { MESH_LAGGING_MAX } from "../state/mesh.ts";
@@ -131,6 +132,8 @@ export function readNodeDescription(value: unknown): NodeDescription {
     ...siteFaultsOf(fields["siteFaults"]),
     ...overlayOf(fields["overlay"]),
     ...diskOf(fields["disk"]),
+    ...decodeDiskHolders(fields["diskHolders"]),
+    ...(countOf(fields["roomRequest"]) > 0 && { roomRequest: countOf(fields["roomRequest"]) }),
     ...decodePoolUse(fields["pool"]),
   };
 }

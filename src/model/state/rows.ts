@@ -17,6 +17,7 @@ import type { Abilities } from "./abilities.ts";
 import type { Backup, Bucket } from "./bucket-rows.ts";
 import type { ClientWait } from "./client-wait.ts";
 import type { Disk } from "./disk.ts";
+import type { DiskHolder } from "./disk-holders.ts";
 import type { Clone, FailedProbes, LinkFault } from "./host-faults.ts";
 import type { PoolUse } from "./pool-use.ts";
 import type { Receiver } from "./receiver-rows.ts";
@@ -102,6 +103,10 @@ export interface NodeDescription extends Abilities {
   readonly standbyLack?: string;
   /** It is reported again when its use has changed by one percent. Absent: unknown. */
   readonly disk?: Disk;
+  /** Only while the Engine's disk is under pressure. */
+  readonly diskHolders?: readonly DiskHolder[];
+  /** Set while an image waits for others to be removed. It changes with each such image. */
+  readonly roomRequest?: number;
   /** Absent if the node has no pool of standbys. */
   readonly pool?: PoolUse;
   /** Absent if the node has no overlay networks. */

@@ -6,18 +6,16 @@ import {
   conditionsOf,
   isUnder,
 } from "../../../model/state/conditions.ts";
-import { inodePercent, spacePercent, usedPercent } from "../../../model/state/disk.ts";
 import { CLONE_NOTED_EVERY_MS, type ProbedCondition } from "../../../model/state/host-faults.ts";
 import type { Node } from "../../../model/state/rows.ts";
 import { isTerminal } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { waitReason } from "../../../model/state/wait-reasons.ts";
-import { bytes } from "../../../model/text/amounts.ts";
 import { nodeHostname } from "../lookup.ts";
+import { spaceProblem } from "./disk-space.ts";
 
 /** What `swarmd status` says about the conditions of a host. */
 
-const URGENT_DISK_PERCENT = 95;
 const ENGINE_LOST = waitReason("engineLost", {});
 const CLONE_SHOWN_MS = 2.5 * CLONE_NOTED_EVERY_MS;
 
@@ -113,31 +111,6 @@ function engineProblem(view: StateView, { id }: Node): Problem {
     link: `#/hosts/${id}`,
     owner: "",
   };
-}
-
-function spaceProblem(view: StateView, { id, description }: Node): readonly Problem[] {
-  const { disk, pool } = description ?? {};
-  if (disk === undefined) return [];
-  const name = nodeHostname(view, id);
-  // `docker system df` sees neither the pool nor inodes.
-  const ofPool = pool ? `; the pool of standbys has ${bytes(pool.sizeBytes)}` : "";
-  const [space, inodes] = [spacePercent(disk), inodePercent(disk)];
-  const [detail, command] =
-    inodes > space
-      ? [`${Math.ceil(inodes)}% of its inodes are used`, "du --inodes --threshold=20000 /var"]
-      : [`${Math.ceil(space)}% used, ${bytes(disk.freeBytes)} free${ofPool}`, "docker system df"];
-  return [
-    {
-      key: `disk/${id}`,
-      kind: "disk",
-      level: usedPercent(disk) < URGENT_DISK_PERCENT ? "warning" : "urgent",
-      text: `The disk of ${name} is almost full`,
-      detail,
-      command: `swarmd host ssh ${name} ${command}`,
-      link: `#/hosts/${id}`,
-      owner: "",
-    },
-  ];
 }
 
 export function cloneProblems(view: StateView, nowMs: number): readonly Problem[] {

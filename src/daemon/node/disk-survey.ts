@@ -1,0 +1,118 @@
+import type { Clock } from "../../base/clock.ts";
+import { errorMessage } from "../../base/errors.ts";
+import type { Logger } from "../../base/logger.ts";
+import { MS_PER_HOUR, MS_PER_MINUTE } from "../../base/units.ts";
+import { isShadowCopy } from "../../bucket/host/shadow-copies.ts";
+import type { DockerEngine } from "../../engine/docker-engine.ts";
+import type { EngineVolume } from "../../engine/volumes.ts";
+import { type Disk, isUnderPressure } from "../../model/state/disk.ts";
+import { type DiskHolder, VOLUMES_NAMED_MAX } from "../../model/state/disk-holders.ts";
+import { replacedVolumeOf } from "../../model/volumes/fill-plan.ts";
+import { isAsideName } from "../../volumes/aside-name.ts";
+
+/** The Engine visits each file of each volume. */
+const SURVEY_TIMEOUT_MS = 10 * MS_PER_MINUTE;
+/** After a survey, the disk rests this many times as long. */
+const REST_FACTOR = 20;
+
+/** The fields of `GET /system/df` that are read. A size that is not known is -1. */
+interface EngineUsage {
+  readonly LayersSize?: number;
+  readonly Images?:
+    | readonly Readonly<Record<"Size" | "SharedSize" | "Containers", number>>[]
+    | null;
+  readonly Containers?: readonly { readonly SizeRw?: number }[] | null;
+  readonly Volumes?:
+    | readonly (EngineVolume & { readonly UsageData?: { readonly Size: number } })[]
+    | null;
+  readonly BuildCache?: readonly { readonly Size: number; readonly Shared: boolean }[] | null;
+}
+
+export interface DiskSurveyDeps {
+  readonly engine: Pick<DockerEngine, "docker">;
+  readonly onChange: () => void;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** Finds out in the background what holds the space of a disk under pressure. */
+export class DiskSurvey {
+  readonly #deps: DiskSurveyDeps;
+  #holders: readonly DiskHolder[] = [];
+  #surveyed: Disk | null = null;
+  #restsUntilMs = 0;
+
+  constructor(deps: DiskSurveyDeps) {
+    this.#deps = deps;
+  }
+
+  /** The last result. Starts a survey if the disk has changed since, or after an hour. */
+  holdersOf(disk: Disk | null): readonly DiskHolder[] {
+    if (disk === null || !isUnderPressure(disk)) {
+      [this.#holders, this.#surveyed] = [[], null];
+      return [];
+    }
+    const dueMs = this.#restsUntilMs + (disk === this.#surveyed ? MS_PER_HOUR : 0);
+    if (this.#deps.clock.monoMs() >= dueMs) void this.#survey(disk);
+    return this.#holders;
+  }
+
+  async #survey(disk: Disk): Promise<void> {
+    const { engine, onChange, clock, logger } = this.#deps;
+    const startMs = clock.monoMs();
+    this.#restsUntilMs = Number.POSITIVE_INFINITY;
+    try {
+      this.#holders = holdersIn(
+        await engine.docker(new AbortController().signal, SURVEY_TIMEOUT_MS).df(),
+      );
+      this.#surveyed = disk;
+      onChange();
+    } catch (error) {
+      logger.info("cannot tell what uses the disk", { error: errorMessage(error) });
+    }
+    this.#restsUntilMs = clock.monoMs() + REST_FACTOR * (clock.monoMs() - startMs);
+  }
+}
+
+function holdersIn({
+  LayersSize = 0,
+  Images,
+  Containers,
+  Volumes,
+  BuildCache,
+}: EngineUsage): readonly DiskHolder[] {
+  const sum = (kind: DiskHolder["kind"], sizes: readonly number[] = []): DiskHolder => {
+    return { kind, name: "", bytes: sizes.reduce((all, size) => all + Math.max(0, size), 0) };
+  };
+  const idle = Images?.filter(image => image.Containers === 0);
+  const unused = sum(
+    "unused-images",
+    idle?.map(one => one.Size - Math.max(0, one.SharedSize)),
+  );
+  const volumes = (Volumes ?? [])
+    .map(one => ({ kind: kindOf(one), name: one.Name, bytes: one.UsageData?.Size ?? 0 }))
+    .sort((a, b) => b.bytes - a.bytes);
+  return [
+    unused,
+    sum("images", [LayersSize - unused.bytes]),
+    sum(
+      "build-cache",
+      BuildCache?.map(({ Size, Shared }) => (Shared ? 0 : Size)),
+    ),
+    sum(
+      "containers",
+      Containers?.map(({ SizeRw = 0 }) => SizeRw),
+    ),
+    ...volumes.slice(0, VOLUMES_NAMED_MAX),
+    sum(
+      "smaller-volumes",
+      volumes.slice(VOLUMES_NAMED_MAX).map(({ bytes }) => bytes),
+    ),
+  ].filter(({ bytes }) => bytes > 0);
+}
+
+function kindOf(volume: EngineVolume): DiskHolder["kind"] {
+  if (isShadowCopy(volume)) return "backup-copy";
+  if (volume.Name.endsWith(replacedVolumeOf(""))) return "replaced-files";
+  return isAsideName(volume.Name) ? "set-aside" : "volume";
+}

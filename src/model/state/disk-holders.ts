@@ -1,0 +1,38 @@
+import { boundedText, countOf, fieldsOf, itemsOf } from "../api/untrusted.ts";
+
+const KINDS = [
+  "images",
+  "unused-images",
+  "build-cache",
+  "containers",
+  "volume",
+  "replaced-files",
+  "set-aside",
+  "backup-copy",
+  "smaller-volumes",
+] as const;
+
+/** A node names this many of its volumes, the largest. */
+export const VOLUMES_NAMED_MAX = 6;
+
+/** Something of Docker or swarmd that takes space on a node's disk. */
+export interface DiskHolder {
+  readonly kind: (typeof KINDS)[number];
+  /** Of a volume. Empty for sums. */
+  readonly name: string;
+  readonly bytes: number;
+}
+
+export function decodeDiskHolders(value: unknown): {
+  readonly diskHolders?: readonly DiskHolder[];
+} {
+  const diskHolders = itemsOf(value, KINDS.length + VOLUMES_NAMED_MAX, (one): DiskHolder | null => {
+    const fields = fieldsOf(one);
+    const kind = KINDS.find(known => known === fields["kind"]);
+    const name = boundedText(fields["name"]);
+    // The name becomes a part of a command that users paste.
+    if (kind === undefined || !/^(\w[\w.-]*)?$/.test(name)) return null;
+    return { kind, name, bytes: countOf(fields["bytes"]) };
+  });
+  return diskHolders.length === 0 ? {} : { diskHolders };
+}

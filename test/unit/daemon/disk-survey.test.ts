@@ -1,0 +1,68 @@
+import t from "tap";
+import { newDeferred } from "../../../src/base/async.ts";
+import { silentLogger } from "../../../src/base/logger.ts";
+import { GIB } from "../../../src/base/units.ts";
+import { shadowCopyName } from "../../../src/bucket/host/shadow-copies.ts";
+import { spaceProblem } from "../../../src/control/core/problems/disk-space.ts";
+import { DiskSurvey } from "../../../src/daemon/node/disk-survey.ts";
+import { DockerEngine } from "../../../src/engine/docker-engine.ts";
+import { readNodeDescription } from "../../../src/model/node/node-report.ts";
+import { asideName } from "../../../src/volumes/aside-name.ts";
+import { exactly } from "../../support/exactly.ts";
+import { FakeEngine } from "../../support/fake-engine.ts";
+import { MemoryStore } from "../../support/memory-store.ts";
+import { aNode } from "../../support/rows.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
+
+t.test("the problem of a full disk names what holds the space, and how to free it", async t => {
+  const fake = new FakeEngine();
+  await fake.start();
+  t.teardown(() => fake.close());
+  const volume = (Name: string, size: number, Labels = {}) => ({
+    Name,
+    Labels,
+    UsageData: { Size: size * GIB },
+  });
+  fake.json("GET /system/df", {
+    LayersSize: 7 * GIB,
+    Images: [{ Size: 5 * GIB, SharedSize: GIB, Containers: 0 }],
+    BuildCache: [{ Size: 5 * GIB, Shared: false }],
+    Volumes: [
+      volume("db", 21),
+      volume(shadowCopyName("db"), 20, { "swarmd.still": "db" }),
+      volume(asideName("db", 0), 19),
+      volume("dist.replaced", 10),
+      volume("small", 0.5),
+    ],
+  });
+  const [clock, done, store] = [new VirtualClock(), newDeferred<void>(), new MemoryStore()];
+  const engine = new DockerEngine({ socketPath: fake.socketPath }, { clock });
+  const survey = new DiskSurvey({ engine, clock, logger: silentLogger, onChange: done.resolve });
+  const disk = { totalBytes: 100 * GIB, freeBytes: 10 * GIB, totalInodes: 0, freeInodes: 0 };
+  survey.holdersOf(disk);
+  await done.promise;
+  const description = readNodeDescription({
+    hostname: "w1",
+    disk,
+    diskHolders: survey.holdersOf(disk),
+  });
+  store.put({ op: "create", table: "nodes", row: aNode({ id: "w1", description }) });
+  const [problem] = [...store.view.table("nodes").all()].flatMap(node =>
+    spaceProblem(store.view, node),
+  );
+  t.match(
+    problem?.detail.split("; "),
+    exactly([
+      /^90% used/,
+      /^21 GiB in volume db$/,
+      /^20 GiB in a local copy for backups .* ssh w1 docker volume rm swarmd-still-/,
+      /^19 GiB in data that was set aside .* swarmd volume rm w1\/db.before-19700101-000000/,
+      /^10 GiB .* ssh w1 docker volume rm dist.replaced/,
+      /^7.5 GiB in logs and other files/,
+      /^5.* docker builder prune/,
+      /^4.* docker image prune/,
+      /^3.* images in use/,
+    ]),
+  );
+  t.strictSame(survey.holdersOf({ ...disk, freeBytes: 20 * GIB }), []);
+});
