@@ -4,9 +4,10 @@ import { finished } from "node:stream/promises";
 import type { Clock } from "../base/clock.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
+import { essentialImages, keyOf } from "../images/core/ranks.ts";
 import { neededImages } from "../images/core/rights.ts";
+import type { NodeImages } from "../images/node-images.ts";
 import type { ImageStore } from "../images/store.ts";
-import type { NodeImages } from "../images/taker.ts";
 import type { RestoredCluster } from "../model/answers/bucket-views.ts";
 import { loadFailure } from "../model/answers/load-messages.ts";
 import type { Snapshot } from "../model/node/backup-work.ts";
@@ -63,18 +64,23 @@ export class ClusterBackup {
     const faults: string[] = [];
     const stored = neededImages(view).size === 0 ? [] : await restic.snapshots();
     const known = new Set(stored.flatMap(one => tagValues(one, "image")));
+    const [seen, givenUp] = [new Set<string>(), new Set<string>()];
     // A deployment during an upload may need further images.
-    const lacking = (): string | undefined =>
-      [...neededImages(view)].find(image => !known.has(nameOnNode(image)));
-    for (let image = lacking(); image !== undefined; image = lacking()) {
-      const name = givenName(image);
-      known.add(nameOnNode(image));
-      await this.#upload(restic, image, signal).catch((error: unknown) => {
+    const next = (): string | undefined => [...neededImages(view)].find(image => !seen.has(image));
+    for (let image = next(); image !== undefined; image = next()) {
+      seen.add(image);
+      try {
+        if (await this.#isGivenUp(image, signal)) givenUp.add(image);
+        else if (!known.has(nameOnNode(image))) await this.#upload(restic, image, signal);
+      } catch (error) {
         signal.throwIfAborted();
-        faults.push(`image ${name} is not in the bucket: ${errorMessage(error)}`);
-      });
+        if (known.has(nameOnNode(image))) continue;
+        faults.push(`image ${givenName(image)} is not in the bucket: ${errorMessage(error)}`);
+      }
     }
-    const needs = [...neededImages(view)].map(image => `needs=${nameOnNode(image)}`);
+    const needs = [...neededImages(view)]
+      .filter(image => !givenUp.has(image))
+      .map(image => `needs=${nameOnNode(image)}`);
     const atMs = clock.nowMs();
     let bytes = 0;
     const write = async (input: Writable): Promise<void> => {
@@ -88,6 +94,12 @@ export class ClusterBackup {
     const tags = [...own, `cluster=${this.#options.clusterId}`, ...needs];
     await restic.backUp({ file: STATE_FILE, write }, atMs, tags);
     return { atMs, bytes, fault: faults[0] ?? "" };
+  }
+
+  /** A restore loads all images of a state, so a state names no more of them than this disk has room for. */
+  async #isGivenUp(image: string, signal: AbortSignal): Promise<boolean> {
+    const { view, images } = this.#deps;
+    return !essentialImages(view).has(keyOf(image)) && !(await images.store.has(image, signal));
   }
 
   async #upload(restic: Restic, image: string, signal: AbortSignal): Promise<void> {

@@ -4,6 +4,7 @@ import { withoutPins } from "../model/service/options/cluster-image.ts";
 import type { StateView } from "../model/state/view.ts";
 import { hostOf } from "../model/volumes/standbys.ts";
 import { type ImageNeed, nodesToAsk } from "./core/needs.ts";
+import { imageQuestion } from "./core/orders.ts";
 
 export type AskForImage = (nodeId: string, question: Question<"get-image">) => Promise<ImageLack>;
 
@@ -24,7 +25,12 @@ async function fetchImage(view: StateView, need: ImageNeed, ask: AskForImage): P
   const { service, image, registryAuth } = need;
   let failure: ImageLack | undefined;
   for (const nodeId of nodesToAsk(view, need)) {
-    const answer = await ask(nodeId, { kind: "get-image", image, registryAuth });
+    // A manager that only holds a copy must not fill its disk with it.
+    const isSpare = !need.nodeIds.includes(nodeId);
+    const answer = await ask(nodeId, {
+      ...imageQuestion(view, image, registryAuth),
+      ...(isSpare && { isSpare }),
+    });
     if (answer.lack === "") return NO_LACK;
     const what = `the image ${withoutPins(image)} of ${service}`;
     const lack = `node ${hostOf(view, nodeId)} lacks ${what}: ${answer.lack}`;

@@ -1,12 +1,15 @@
 import type { Clock } from "../base/clock.ts";
 import { deepEqual } from "../base/deep-equal.ts";
-import { errorMessage, isSwarmError } from "../base/errors.ts";
+import { errorMessage, isDiskFull, isSwarmError, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
+import { MS_PER_HOUR } from "../base/units.ts";
 import { readService } from "../model/service/read-service.ts";
 import { type Duty, onChanges } from "../state/on-changes.ts";
 import type { StateStore } from "../state/ports.ts";
+import { essentialImages, keyOf, MANAGER_COPIES_MIN } from "./core/ranks.ts";
 import { neededImages } from "./core/rights.ts";
 import { type ImageHolds, imageKey } from "./holds.ts";
+import type { ImageReservations } from "./reservations.ts";
 import type { ImageStore } from "./store.ts";
 import type { ImageTaker } from "./taker.ts";
 
@@ -18,15 +21,16 @@ export interface ManagerCopiesDeps {
   readonly images: {
     readonly store: Pick<ImageStore, "find" | "markUsed" | "last">;
     readonly holds: Pick<ImageHolds, "keepOnly" | "hold">;
-    readonly taker: Pick<ImageTaker, "take">;
+    readonly taker: Pick<ImageTaker, "take" | "holders">;
+    readonly reservations: Pick<ImageReservations, "settle">;
   };
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 /**
- * Gives this manager a copy of each image that services need, and keeps it from being pruned. So the
- * host that has built an image may fail. Rejects when the signal aborts.
+ * Gives this manager a copy of each image that services need, if it has room, and keeps it from being
+ * pruned. So the host that has built an image may fail. Rejects when the signal aborts.
  */
 export async function keepCopies(deps: ManagerCopiesDeps, signal: AbortSignal): Promise<void> {
   const { store, clock } = deps;
@@ -43,7 +47,10 @@ export async function keepCopies(deps: ManagerCopiesDeps, signal: AbortSignal): 
           return isCompose && oneOff === null ? { service, image } : [];
         }),
     );
-    const needed = [...neededImages(store.view)].sort();
+    const essential = essentialImages(store.view);
+    await copies.follow(essential);
+    const isOld = (image: string): number => Number(!essential.has(keyOf(image)));
+    const needed = [...neededImages(store.view)].sort().sort((a, b) => isOld(a) - isOld(b));
     if (!deepEqual(needed, checked) || copies.lacksAny || clock.monoMs() >= dueMs) {
       const isDone = await copies.complete(needed, signal);
       checked = needed;
@@ -65,6 +72,9 @@ class Copies {
   readonly #deps: ManagerCopiesDeps;
   /** Why images are missing here, so that each reason is logged once. */
   #failures = new Map<string, unknown>();
+  #essential: ReadonlyMap<string, string> = new Map();
+  /** Images of older releases that this manager could not get, and when it asks again. */
+  readonly #restingUntilMs = new Map<string, number>();
 
   constructor(deps: ManagerCopiesDeps) {
     this.#deps = deps;
@@ -72,6 +82,26 @@ class Copies {
 
   get lacksAny(): boolean {
     return this.#failures.size > 0;
+  }
+
+  /** Ends the reservations of the images that have been deployed or replaced since the last call. */
+  async follow(essential: ReadonlyMap<string, string>): Promise<void> {
+    const before = this.#essential;
+    this.#essential = essential;
+    for (const [key, image] of [...before, ...essential])
+      if (before.has(key) !== essential.has(key))
+        await this.#deps.images.reservations.settle(image);
+  }
+
+  async #takeEssential(image: string, signal: AbortSignal): Promise<void> {
+    const { taker } = this.#deps.images;
+    try {
+      await taker.take(image, signal, "spare");
+    } catch (error) {
+      if (!isDiskFull(error) || (await taker.holders(image, signal)).length >= MANAGER_COPIES_MIN)
+        throw error;
+      await taker.take(image, signal, "need");
+    }
   }
 
   /** Returns false if the Engine cannot be asked. */
@@ -89,11 +119,14 @@ class Copies {
     const held = new Set<string>();
     for (const image of needed) {
       const before = this.#failures.get(image);
+      const isEssential = this.#essential.has(keyOf(image));
       try {
         // The same archive would have the same wrong content.
-        if (!isSwarmError(before, "data_loss")) await images.taker.take(image, signal);
+        if (isEssential && !isSwarmError(before, "data_loss"))
+          await this.#takeEssential(image, signal);
         const found = await images.store.find(image, signal);
-        if (found === null) throw before ?? new Error("it was removed at once");
+        if (found === null && isEssential) throw before ?? new Error("it was removed at once");
+        if (found === null) continue;
         await images.store.markUsed(image, found);
         const isHeld = held.has(imageKey(image)) || heldIds.get(image) === found.Id;
         if (!isHeld) await images.holds.hold(image, found, signal);
@@ -106,6 +139,28 @@ class Copies {
       }
     }
     this.#failures = failures;
+    await this.#takeOld(
+      needed.filter(image => !held.has(imageKey(image)) && !failures.has(image)),
+      signal,
+    );
     return true;
+  }
+
+  /** Ends with the first failure, which may be slow: the image of the next release must not wait. */
+  async #takeOld(missing: readonly string[], signal: AbortSignal): Promise<void> {
+    const { images, clock, logger } = this.#deps;
+    for (const [image, untilMs] of this.#restingUntilMs)
+      if (untilMs <= clock.monoMs()) this.#restingUntilMs.delete(image);
+    for (const image of missing.filter(one => !this.#restingUntilMs.has(one))) {
+      try {
+        if ((await images.taker.holders(image, signal)).length === 0)
+          throw new SwarmError("not_found", "no other manager has it");
+        await images.taker.take(image, signal, "history");
+      } catch (error) {
+        signal.throwIfAborted();
+        this.#restingUntilMs.set(image, clock.monoMs() + MS_PER_HOUR);
+        return logger.debug("no copy of an older image", { image, error: errorMessage(error) });
+      }
+    }
   }
 }

@@ -1,11 +1,18 @@
 import { errorMessage } from "../base/errors.ts";
-import { askNode, type QuestionCarrier } from "../model/node/ask.ts";
-import { isUnderPressure } from "../model/state/disk.ts";
-import { type DutyDeps, onChanges } from "../state/on-changes.ts";
-import { namedImages } from "./core/rights.ts";
+import { Turns } from "../base/turns.ts";
+import { askAll, askNode, type QuestionCarrier } from "../model/node/ask.ts";
+import { imagesOf } from "../model/service/images.ts";
+import { isClusterImage } from "../model/service/options/cluster-image.ts";
+import { readService } from "../model/service/read-service.ts";
+import { lacksRoom } from "../model/state/disk.ts";
+import { type StateView, specOfTask } from "../model/state/view.ts";
+import { type Duty, type DutyDeps, onChanges } from "../state/on-changes.ts";
+import { essentialImages, keyOf, MANAGER_COPIES_MIN, surplusOf } from "./core/ranks.ts";
 
-/** Images become unneeded as tasks end, so a node under pressure is asked again also without a new report. */
+/** Images become unneeded as tasks end, so a node without room is asked again also without a new report. */
 export const RELIEF_EVERY_MS = 10_000;
+/** The Engine inspects each image, and is slow while it unpacks one. */
+const LIST_TIMEOUT_MS = 60_000;
 
 export interface ReliefDeps extends DutyDeps {
   readonly carrier: QuestionCarrier;
@@ -14,42 +21,107 @@ export interface ReliefDeps extends DutyDeps {
 }
 
 /**
- * Runs on the leader, and tells nodes under disk pressure which of their pulled images nothing needs. So
- * a node without a leader removes none.
+ * Runs on the leader, and tells nodes that lack room which of their images they may give up. So a node
+ * without a leader removes none.
  */
 export async function relieveDisks(deps: ReliefDeps, signal: AbortSignal): Promise<void> {
-  const { store, carrier, clock, logger } = deps;
+  const { store, clock, logger } = deps;
   const busy = new Set<string>();
-  const asked = new Map<string, { readonly freeBytes: number; readonly atMs: number }>();
+  const asked = new Map<string, { readonly report: string; readonly atMs: number }>();
+  const turns = new Turns();
+  let wake = (): void => undefined;
 
-  const relieve = async (nodeId: string, needed: ReadonlySet<string>): Promise<void> => {
+  const start = async (nodeId: string): Promise<void> => {
     busy.add(nodeId);
-    try {
-      const { images } = await askNode(carrier, nodeId, { kind: "pulled-images" }, signal);
-      const unneeded = images.filter(image => !needed.has(image));
-      await askNode(carrier, nodeId, { kind: "remove-images", unneeded }, signal);
-    } catch (error) {
+    await relieve(deps, nodeId, turns, signal).catch((error: unknown) => {
       if (signal.aborted) return;
       logger.info("cannot free disk space", { node: nodeId, error: errorMessage(error) });
-    } finally {
-      busy.delete(nodeId);
-    }
+    });
+    busy.delete(nodeId);
+    wake();
   };
 
   const step = async (): Promise<number | null> => {
-    let needed: ReadonlySet<string> | null = null;
     for (const [id, { atMs }] of asked)
       if (clock.monoMs() - atMs >= RELIEF_EVERY_MS) asked.delete(id);
     for (const { id, status, description } of store.view.table("nodes").unordered()) {
-      const disk = description?.disk;
-      const isDue = id === deps.fullNodeId || (isUnderPressure(disk) && status.state === "ready");
-      if (disk === undefined || !isDue) continue;
-      if (asked.get(id)?.freeBytes === disk.freeBytes) continue;
-      asked.set(id, { freeBytes: disk.freeBytes, atMs: clock.monoMs() });
-      needed ??= namedImages(store.view);
-      if (!busy.has(id)) void relieve(id, needed);
+      const { disk, roomRequest } = description ?? {};
+      const isShort = lacksRoom(disk) || roomRequest !== undefined;
+      if (id !== deps.fullNodeId && !(isShort && status.state === "ready")) continue;
+      const report = `${disk?.freeBytes} ${roomRequest}`;
+      if (busy.has(id) || asked.get(id)?.report === report) continue;
+      asked.set(id, { report, atMs: clock.monoMs() });
+      void start(id);
     }
     return asked.size > 0 ? RELIEF_EVERY_MS : null;
   };
-  await onChanges({ tables: ["nodes"], failure: "cannot free disk space", step }, deps, signal);
+  const duty: Duty = {
+    tables: ["nodes"],
+    failure: "cannot free disk space",
+    step,
+    onWake: again => {
+      wake = again;
+    },
+  };
+  await onChanges(duty, deps, signal);
+}
+
+async function relieve(
+  deps: ReliefDeps,
+  nodeId: string,
+  turns: Turns,
+  signal: AbortSignal,
+): Promise<void> {
+  const { store, carrier } = deps;
+  const lists = await Promise.all([
+    askNode(carrier, nodeId, { kind: "pulled-images" }, signal),
+    askNode(carrier, nodeId, { kind: "images" }, signal, LIST_TIMEOUT_MS),
+  ]);
+  const names = lists.flatMap(({ images }) => images);
+  const kind = "remove-images";
+  const { unneeded, old, spare } = surplusOf(store.view, nodeId, names);
+  if (!(await askNode(carrier, nodeId, { kind, unneeded, old }, signal)).needsMore) return;
+  // Otherwise two nodes could each rely on the other's copy.
+  await turns.take("spares", async () => {
+    const proven = await keptElsewhere(deps, nodeId, spare, signal);
+    const now = surplusOf(store.view, nodeId, names);
+    const order = { ...now, spare: now.spare.filter(name => proven.has(keyOf(name))) };
+    await askNode(carrier, nodeId, { kind, ...order }, signal);
+  });
+}
+
+/** By `keyOf`: those of the node's essential images of which other nodes confirm enough copies. */
+async function keptElsewhere(
+  { store: { view }, carrier }: ReliefDeps,
+  nodeId: string,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<ReadonlySet<string>> {
+  const essential = essentialImages(view);
+  const images = [...new Set(names.flatMap(name => essential.get(keyOf(name)) ?? []))];
+  if (images.length === 0) return new Set();
+  const managers = [...view.table("members").all()].map(member => member.nodeId);
+  const others = new Set([...managers, ...oneUserEach(view, images, nodeId)]);
+  others.delete(nodeId);
+  const { answers } = await askAll(carrier, [...others], { kind: "find-images", images }, signal);
+  const isKept = (image: string): boolean => {
+    const holders = [...answers].filter(([, answer]) => answer.images.includes(image));
+    if (!isClusterImage(image)) return holders.length > 0;
+    // Only managers give images to other nodes.
+    const givers = holders.filter(([id]) => managers.includes(id));
+    return givers.length >= (managers.includes(nodeId) ? MANAGER_COPIES_MIN : 1);
+  };
+  return new Set(images.filter(isKept).map(keyOf));
+}
+
+/** For each image, another node that has run it. */
+function oneUserEach(view: StateView, images: readonly string[], exceptId: string): string[] {
+  const users = new Map<string, string>();
+  for (const task of view.table("tasks").unordered()) {
+    const isReady = view.table("nodes").get(task.nodeId)?.status.state === "ready";
+    if (task.nodeId === exceptId || task.runningSinceMs === 0 || !isReady) continue;
+    for (const image of imagesOf(readService(specOfTask(view, task)?.spec)))
+      users.set(image, task.nodeId);
+  }
+  return images.flatMap(image => users.get(image) ?? []);
 }

@@ -80,6 +80,17 @@ export class EngineImages {
     await this.#image(name, signal).remove();
   }
 
+  /**
+   * containerd's store keeps the layers of a canceled pull for hours, until the next prune. This prune
+   * matches no image.
+   */
+  async discardPartial(signal: AbortSignal): Promise<void> {
+    if (!usesContainerd(await this.#info(signal))) return;
+    await this.#engine
+      .docker(signal)
+      .pruneImages({ filters: { label: ["swarmd.no-image-has-this"] } });
+  }
+
   /** Where images are stored. containerd has a folder of its own, which may be on another disk. */
   async folder(signal: AbortSignal): Promise<string> {
     return this.#folderOf(await this.#info(signal));
@@ -95,7 +106,7 @@ export class EngineImages {
   }
 
   async #folderOf(info: EngineInfo): Promise<string> {
-    if (!info.DriverStatus?.some(([, value]) => value === SNAPSHOTTER)) return info.DockerRootDir;
+    if (!usesContainerd(info)) return info.DockerRootDir;
     try {
       // The folder of blobs does not exist before the first image. With containerd 2, nor does its parent.
       const content = dirname(await this.#containerd(info).folder());
@@ -181,4 +192,8 @@ export class EngineImages {
 /** containerd's store gives each image with a name a digest as in a registry, which is also its id. */
 export function hasContainerdStore({ Id, RepoDigests }: ImageAnswer): boolean {
   return (RepoDigests ?? []).some(digest => digest.endsWith(`@${Id}`));
+}
+
+function usesContainerd({ DriverStatus }: EngineInfo): boolean {
+  return (DriverStatus ?? []).some(([, value]) => value === SNAPSHOTTER);
 }

@@ -1,4 +1,5 @@
 import { type Clock, sleep } from "../base/clock.ts";
+import type { EngineBody } from "../engine/docker-engine.ts";
 import type { Person } from "../model/access/person.ts";
 import type { LoadMessage } from "../model/answers/load-messages.ts";
 import { givenName } from "../model/service/options/cluster-image.ts";
@@ -8,6 +9,9 @@ import type { KnownLayers } from "./checked-archive.ts";
 import { contentDigest, type ImageAnswer, literalDigest } from "./content.ts";
 import { pushRefusal } from "./core/push-rights.ts";
 import { canAllTake, chooseDigest, imageInUse, neededImages } from "./core/rights.ts";
+import type { ImagePuller } from "./puller.ts";
+import type { ImageReservations } from "./reservations.ts";
+import type { ImageRoom, Transfer } from "./room.ts";
 import type { ImageStore, OfferedImage } from "./store.ts";
 import type { ImageTaker } from "./taker.ts";
 
@@ -17,6 +21,9 @@ const COPY_WAIT_MS = 30_000;
 
 /** Only the change of a single service asks about copies, so the images of plans and stacks add up. */
 const FRESH_MAX = 100;
+
+/** An archive tells its name and size only at its end. */
+const SENT: Transfer = { image: "", purpose: "need" };
 
 export const IN_REGISTRY = "a registry has an image with this name: choose another name";
 
@@ -30,7 +37,6 @@ export interface ImageOffersDeps {
     | "offerCopy"
     | "offerContent"
     | "offerLast"
-    | "volumesOf"
     | "find"
     | "hasNamed"
     | "firstLayers"
@@ -39,6 +45,9 @@ export interface ImageOffersDeps {
     | "loadPushed"
   >;
   readonly taker: Pick<ImageTaker, "holders">;
+  readonly puller: Pick<ImagePuller, "volumesOf">;
+  readonly room: Pick<ImageRoom, "transfer">;
+  readonly reservations: Pick<ImageReservations, "reserve">;
   readonly clock: Clock;
 }
 
@@ -74,7 +83,10 @@ export class ImageOffers {
       chooseDigest(view, name, contentDigest(found), literalDigest(found));
     if (!canAllTake(view)) return null;
     const offered = await store.offer(name, digestOf, signal);
-    if (offered !== null) this.#noteFresh(offered.image);
+    if (offered !== null) {
+      await this.#deps.reservations.reserve(offered.image);
+      this.#noteFresh(offered.image);
+    }
     const inUse = imageInUse(view, name);
     return offered ?? (inUse === null ? null : store.offerCopy(inUse, signal));
   }
@@ -82,6 +94,7 @@ export class ImageOffers {
   /** Null if this manager has no image with that name and digest. */
   async offerContent(image: string, signal: AbortSignal): Promise<OfferedImage | null> {
     const { store, view } = this.#deps;
+    await this.#deps.reservations.reserve(image);
     const offered = await store.offerContent(image, signal);
     if (offered !== null && !neededImages(view).has(image)) this.#noteFresh(image);
     return offered;
@@ -120,9 +133,9 @@ export class ImageOffers {
     return this.#deps.store.firstLayers(image, count, signal);
   }
 
-  /** See `ImageStore.volumesOf`. The registry must have confirmed that the caller may have the image. */
-  volumesOf(...args: Parameters<ImageStore["volumesOf"]>): Promise<readonly string[]> {
-    return this.#deps.store.volumesOf(...args);
+  /** See `ImagePuller.volumesOf`. The registry must have confirmed that the caller may have the image. */
+  volumesOf(...args: Parameters<ImagePuller["volumesOf"]>): Promise<readonly string[]> {
+    return this.#deps.puller.volumesOf(...args);
   }
 
   /** Why a person who is not an admin may not load an image with this name; null if they may. */
@@ -134,13 +147,15 @@ export class ImageOffers {
   }
 
   /** Loads the images of an archive into this manager's Engine. */
-  load(...args: Parameters<ImageStore["loadAny"]>): Promise<readonly LoadMessage[]> {
-    return this.#deps.store.loadAny(...args);
+  load(archive: EngineBody, signal: AbortSignal): Promise<readonly LoadMessage[]> {
+    const { store, room } = this.#deps;
+    return room.transfer(SENT, own => store.loadAny(archive, own), signal);
   }
 
   /** See `ImageStore.loadPushed`. */
-  loadPushed(...args: Parameters<ImageStore["loadPushed"]>): Promise<readonly LoadMessage[]> {
-    return this.#deps.store.loadPushed(...args);
+  loadPushed(archive: EngineBody, signal: AbortSignal, skip = 0): Promise<readonly LoadMessage[]> {
+    const { store, room } = this.#deps;
+    return room.transfer(SENT, own => store.loadPushed(archive, own, skip), signal);
   }
 
   /**

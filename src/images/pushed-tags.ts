@@ -49,6 +49,13 @@ export class PushedTags {
     });
   }
 
+  /** The ids of the images that earlier pushes have brought under these tags. */
+  async replacedBy(loaded: readonly Tag[]): Promise<readonly string[]> {
+    const isReplaced = (one: Tag): boolean =>
+      loaded.some(({ name, id }) => name === one.name && id !== one.id);
+    return (await this.#file.read()).filter(isReplaced).map(({ id }) => id);
+  }
+
   /** A service needs this image of the cluster, which has this id here. */
   async markUsed(image: string, id: string): Promise<void> {
     const isNew = (one: Pushed): boolean =>

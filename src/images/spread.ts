@@ -16,13 +16,13 @@ const RECHECK_MS = 5 * MS_PER_MINUTE;
 /** Registries limit their requests. */
 const RETRY: BackoffOptions = { baseMs: 10_000, maxMs: MS_PER_HOUR };
 
-/** Has a node get an image. Returns why the node still lacks it, or nothing. */
+/** Has a node get a spare image. Returns why the node still lacks it, or nothing. */
 export function orderImage(
   carrier: QuestionCarrier,
   { nodeId, ...wanted }: ImageOrder,
   signal: AbortSignal,
 ): Promise<ImageLack> {
-  return askNode(carrier, nodeId, { kind: "get-image", ...wanted }, signal).catch(
+  return askNode(carrier, nodeId, { kind: "get-image", ...wanted, isSpare: true }, signal).catch(
     (error: unknown) => ({ lack: errorMessage(error) }),
   );
 }
@@ -68,7 +68,11 @@ export async function spreadImages(
 
   const step = async (): Promise<number | null> => {
     const orders = wantedOrders(store.view);
-    for (const key of asked.keys()) if (!orders.has(key)) asked.delete(key);
+    // A pull that fills the disk ends the order for a moment. That must not reset the pause.
+    for (const [key, { dueMs, failures }] of asked) {
+      const isRemembered = failures > 0 && clock.monoMs() < dueMs + MS_PER_HOUR;
+      if (!orders.has(key) && !isRemembered) asked.delete(key);
+    }
     const waitOf = (key: string): number =>
       Math.max(0, (asked.get(key)?.dueMs ?? 0) - clock.monoMs());
     const due = groupBy(

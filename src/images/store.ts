@@ -1,28 +1,25 @@
-import { statfs } from "node:fs/promises";
 import { connect } from "node:net";
 import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import { groupBy } from "../base/group-by.ts";
-import { MB } from "../base/units.ts";
 import type { ContainerdContent } from "../engine/containerd.ts";
 import type { DockerEngine, EngineBody } from "../engine/docker-engine.ts";
-import { pullImage } from "../engine/pull-image.ts";
 import { type LoadMessage, loadedImage, loadFailure } from "../model/answers/load-messages.ts";
 import { type AnswerTo, IMAGES_PAGE, type Question } from "../model/node/questions.ts";
 import {
   contentHexOf,
   givenName,
+  isClusterImage,
   nameOnNode,
   shortDigestOf,
 } from "../model/service/options/cluster-image.ts";
-import { NO_IMAGE_ROOM_TEXT } from "../model/state/task-state.ts";
 import { ArchiveFlow } from "./archive-flow.ts";
 import { knownLayers } from "./archive-index.ts";
 import { ArchiveWriter } from "./archive-writer.ts";
 import { filesOfBlobs, layerBlobs } from "./blob-files.ts";
 import type { KnownLayers } from "./checked-archive.ts";
-import { contentDigest, type ImageAnswer, type ImagePlatform, volumesOf } from "./content.ts";
+import { contentDigest, type ImageAnswer, volumesOf } from "./content.ts";
 import { areLayers } from "./core/archive-filter.ts";
-import { copyNameOf, neededAs } from "./core/registry-copies.ts";
+import { copyNameOf, mayHaveCopy, neededAs } from "./core/registry-copies.ts";
 import { DamagedCopies, damagedImage } from "./damaged-copies.ts";
 import { EngineImages, type EngineImagesDeps, hasContainerdStore } from "./engine-images.ts";
 import { ImageHolds } from "./holds.ts";
@@ -32,10 +29,7 @@ import type { PushedTags, Tag } from "./pushed-tags.ts";
 
 /** An Engine with a slow disk may need this long to begin with a large image. */
 const ARCHIVE_TIMEOUT_MS = 10 * 60_000;
-/** The Engine has the archive and the unpacked layers on its disk for a moment. */
-const SPACE_FACTOR = 2;
-/** Left for containers and everything else on the disk. */
-const SPACE_RESERVE_BYTES = 256 * 1024 * 1024;
+
 /** An image of this node for the whole cluster. */
 export interface OfferedImage {
   /** `app:2@sha384:…` */
@@ -147,23 +141,11 @@ export class ImageStore {
     return offers;
   }
 
-  /** The VOLUME paths of a registry's image with a digest. It is pulled if this node lacks it. */
-  async volumesOf(
-    image: string,
-    platforms: readonly ImagePlatform[],
-    auth: string,
-    signal: AbortSignal,
-  ): Promise<readonly string[]> {
-    const known = await this.#images.inspect(image, signal);
-    if (known !== null) return volumesOf(known);
-    const own = await this.#engine.architecture(signal);
-    const linux = platforms.filter(({ os }) => os === "linux").map(one => one.architecture);
-    const other = linux.some(architecture => architecture === own) ? undefined : linux[0];
-    const query = { fromImage: image, ...(other && { platform: `linux/${other}` }) };
-    await pullImage(this.#engine, query, auth, signal);
-    const pulled = await this.#images.inspect(image, signal);
-    if (pulled === null) throw new SwarmError("unavailable", `${image} was removed after its pull`);
-    return volumesOf(pulled);
+  /** Whether this node can run a service's image, or a copy of it. */
+  async has(image: string, signal: AbortSignal): Promise<boolean> {
+    if (isClusterImage(image)) return (await this.find(image, signal)) !== null;
+    if ((await this.#images.inspect(image, signal)) !== null) return true;
+    return mayHaveCopy(image) && (await this.copyOf(image, signal)) !== null;
   }
 
   /** This node's copy of a registry's image, as an image of the cluster. Null if it has none. */
@@ -233,21 +215,9 @@ export class ImageStore {
     return false;
   }
 
-  /** The size for `checkSpace` on other nodes. */
+  /** The size for which other nodes need room. */
   sizeOf(found: ImageAnswer, signal: AbortSignal): Promise<number> {
     return this.#images.sizeOf(found, signal);
-  }
-
-  /** Throws `resource_exhausted` if the disk with the images has no room for one of this size. */
-  async checkSpace(image: string, sizeBytes: number, signal: AbortSignal): Promise<void> {
-    const folder = await this.#images.folder(signal);
-    const { bavail, bsize } = await statfs(folder);
-    const needed = sizeBytes * SPACE_FACTOR + SPACE_RESERVE_BYTES;
-    if (bavail * bsize >= needed) return;
-    const [needs, has] = [needed, bavail * bsize].map(bytes => `${Math.round(bytes / MB)} MB`);
-    const room = `it needs ${needs} in ${folder}, ${has} are free`;
-    const text = `${NO_IMAGE_ROOM_TEXT} ${givenName(image)}: ${room}`;
-    throw new SwarmError("resource_exhausted", text, { isDiskFull: true });
   }
 
   /**
@@ -332,6 +302,14 @@ export class ImageStore {
     return { images: removed, ...more };
   }
 
+  /** The tags that the push of a name of `held` has brought, and that its image still has. */
+  async tagsGoingWith(name: string, signal: AbortSignal): Promise<readonly string[]> {
+    const tags: string[] = [];
+    for (const tag of (await this.#pushed?.goingWith(name)) ?? [])
+      if ((await this.#images.inspect(tag.name, signal))?.Id === tag.id) tags.push(tag.name);
+    return tags;
+  }
+
   /**
    * Removes a name of `held` with the tag that its push has brought, and the image if it has no other
    * name. Returns false if it stays, because containers use it.
@@ -339,10 +317,8 @@ export class ImageStore {
   async release(name: string, signal: AbortSignal): Promise<boolean> {
     try {
       // The own name goes last: if the Engine refuses to remove the image, the next sweep finds it.
-      for (const tag of (await this.#pushed?.goingWith(name)) ?? []) {
-        const found = await this.#images.inspect(tag.name, signal);
-        if (found?.Id === tag.id) await this.#images.remove(tag.name, signal);
-      }
+      for (const tag of await this.tagsGoingWith(name, signal))
+        await this.#images.remove(tag, signal);
       await this.#pushed?.forgetGone(() => this.#images.list(signal));
       await this.#images.remove(name, signal);
       return true;
@@ -434,8 +410,21 @@ export class ImageStore {
       const found = await this.#images.inspect(name, signal);
       if (found?.RepoTags?.includes(name)) loaded.push({ name, id: found.Id });
     }
+    const replaced = (await this.#pushed?.replacedBy(loaded)) ?? [];
     await this.#pushed?.record(loaded, before);
+    // An image that was sent and never deployed has lost its only name, so nothing would find it again.
+    for (const id of replaced) await this.#removeIfNameless(id, signal);
     return messages;
+  }
+
+  async #removeIfNameless(id: string, signal: AbortSignal): Promise<void> {
+    try {
+      const found = await this.#images.inspect(id, signal);
+      if (found && !found.RepoTags?.length && !found.RepoDigests?.length)
+        await this.#images.remove(id, signal);
+    } catch (error) {
+      this.#deps.logger.info("a replaced image stays", { image: id, error: errorMessage(error) });
+    }
   }
 
   /** A service needs this image of the cluster. `found` is this node's copy. */

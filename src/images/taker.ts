@@ -1,7 +1,11 @@
-import { type IncomingMessage, type RequestOptions, request } from "node:http";
+import {
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+  type RequestOptions,
+  request,
+} from "node:http";
 import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
-import { withSignal } from "../base/async.ts";
 import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { withDeadline } from "../base/deadline.ts";
@@ -10,6 +14,7 @@ import type { Logger } from "../base/logger.ts";
 import type { OnRead } from "../base/on-read.ts";
 import { givenName } from "../model/service/options/cluster-image.ts";
 import { ArchiveFlow } from "./archive-flow.ts";
+import type { Purpose } from "./core/limits.ts";
 import { copyNameOf } from "./core/registry-copies.ts";
 import { damagedImage } from "./damaged-copies.ts";
 import {
@@ -20,7 +25,8 @@ import {
   NEEDED_PATH,
   SIZE_HEADER,
 } from "./giver.ts";
-import type { ImageHolds } from "./holds.ts";
+import type { ImageRoom } from "./room.ts";
+import { SharedTransfers } from "./shared-transfers.ts";
 import type { ImageStore } from "./store.ts";
 
 /** The first pause before the managers are asked again. Each further one is twice as long. */
@@ -30,6 +36,7 @@ const SILENCE_MAX_MS = 30_000;
 
 export interface ImageTakerDeps {
   readonly store: ImageStore;
+  readonly room: Pick<ImageRoom, "transfer">;
   /** The other managers, the best first. */
   readonly managers: () => readonly string[];
   /** Opens an encrypted connection to a manager. `onread`: as for net.Socket. */
@@ -41,13 +48,6 @@ export interface ImageTakerDeps {
 /** An image has up to 127 layers, and two digests for each. */
 const HEADERS_MAX_BYTES = 64 * 1024;
 
-/** The images of a node, and its way to get others. */
-export interface NodeImages {
-  readonly store: ImageStore;
-  readonly holds: ImageHolds;
-  readonly taker: ImageTaker;
-}
-
 /**
  * - `absent`: the manager does not have the image.
  * - `later`: it may give it later.
@@ -57,22 +57,15 @@ type Outcome = "taken" | "absent" | "later";
 /** Gets images of the cluster from managers. */
 export class ImageTaker {
   readonly #deps: ImageTakerDeps;
-  /** Running transfers. Tasks of a node share them, and so does its manager. */
-  readonly #running = new Map<string, Promise<void>>();
+  readonly #transfers = new SharedTransfers();
 
   constructor(deps: ImageTakerDeps) {
     this.#deps = deps;
   }
 
   /** Resolves when this node has the image. Rejects if no manager has it, or if the disk is full. */
-  async take(image: string, signal: AbortSignal): Promise<void> {
-    let running = this.#running.get(image);
-    if (running === undefined) {
-      const own = new AbortController().signal;
-      running = this.#take(image, own).finally(() => this.#running.delete(image));
-      this.#running.set(image, running);
-    }
-    await withSignal(running, signal);
+  take(image: string, signal: AbortSignal, purpose: Purpose = "need"): Promise<void> {
+    return this.#transfers.join(image, purpose, own => this.#take(image, purpose, own), signal);
   }
 
   copyOf(image: string, signal: AbortSignal): Promise<string | null> {
@@ -80,7 +73,7 @@ export class ImageTaker {
   }
 
   /** Gets a manager's copy of a registry's image. Returns false if no manager offers one. */
-  async takeCopy(image: string, signal: AbortSignal): Promise<boolean> {
+  async takeCopy(image: string, signal: AbortSignal, purpose: Purpose): Promise<boolean> {
     const { store, managers, clock } = this.#deps;
     const path = `${pathOf(COPY_PATH, [image])}&architecture=${await store.architecture(signal)}`;
     const offerOf = (addr: string): Promise<string> =>
@@ -92,7 +85,7 @@ export class ImageTaker {
       });
     // The caller reports the registry's refusal, which is the cause.
     const [offer] = await Promise.allSettled([Promise.any(managers().map(offerOf))]);
-    if (offer.status === "fulfilled") await this.take(offer.value, signal);
+    if (offer.status === "fulfilled") await this.take(offer.value, signal, purpose);
     return offer.status === "fulfilled";
   }
 
@@ -127,11 +120,11 @@ export class ImageTaker {
   }
 
   /** A new copy can be damaged too: the Engine uses layers that a power cut has left behind. */
-  async #take(image: string, signal: AbortSignal): Promise<void> {
+  async #take(image: string, purpose: Purpose, signal: AbortSignal): Promise<void> {
     const { store } = this.#deps;
     for (const isLastTry of [false, true]) {
       let found = await store.findAny(image, signal);
-      if (found === null) await this.#fetch(image, signal);
+      if (found === null) await this.#fetch(image, purpose, signal);
       found ??= await store.findAny(image, signal);
       const damage = found && (await store.damaged.damageOf(found));
       if (found === null || damage === null) return;
@@ -141,7 +134,7 @@ export class ImageTaker {
     }
   }
 
-  async #fetch(image: string, signal: AbortSignal): Promise<void> {
+  async #fetch(image: string, purpose: Purpose, signal: AbortSignal): Promise<void> {
     const { managers, clock } = this.#deps;
     let silentSinceMs = clock.monoMs();
     for (let tries = 0; ; tries += 1) {
@@ -149,7 +142,7 @@ export class ImageTaker {
       let isComing = false;
       for (const addr of managers()) {
         try {
-          const outcome = await this.#takeFrom(addr, image, signal);
+          const outcome = await this.#takeFrom(addr, image, purpose, signal);
           if (outcome === "taken") return;
           if (outcome === "later") isComing = true;
         } catch (error) {
@@ -171,14 +164,29 @@ export class ImageTaker {
     }
   }
 
-  async #takeFrom(addr: string, image: string, signal: AbortSignal): Promise<Outcome> {
-    const { store, logger, dial } = this.#deps;
+  async #takeFrom(
+    addr: string,
+    image: string,
+    purpose: Purpose,
+    signal: AbortSignal,
+  ): Promise<Outcome> {
     const path = pathOf(IMAGE_PATH, [image]);
     const { statusCode, headers } = await this.#ask(addr, { method: "HEAD", path, signal });
     if (statusCode === 404) return "absent";
     // This manager may not know the newest tasks yet.
     if (statusCode !== 200) throw new SwarmError("unavailable", `it refuses (${statusCode})`);
-    await store.checkSpace(image, Number(headers[SIZE_HEADER]), signal);
+    const transfer = { image, purpose, sizeBytes: Number(headers[SIZE_HEADER]) };
+    return this.#deps.room.transfer(transfer, own => this.#load(addr, image, headers, own), signal);
+  }
+
+  async #load(
+    addr: string,
+    image: string,
+    headers: IncomingHttpHeaders,
+    signal: AbortSignal,
+  ): Promise<Outcome> {
+    const { store, logger, dial } = this.#deps;
+    const path = pathOf(IMAGE_PATH, [image]);
     const listOf = (name: string): string[] =>
       String(headers[name] ?? "")
         .split(" ")

@@ -2,6 +2,7 @@ import { withSignal } from "../base/async.ts";
 import { waitAtMost } from "../base/deadline.ts";
 import { errorMessage } from "../base/errors.ts";
 import { remembered } from "../base/lookups.ts";
+import { imageQuestion } from "../images/core/orders.ts";
 import { askNode } from "../model/node/ask.ts";
 import { withoutPins } from "../model/service/options/cluster-image.ts";
 import { hostOf, imagesToTakeOver } from "../model/volumes/standbys.ts";
@@ -57,7 +58,7 @@ export class StandbyImages {
     if (known.lack !== null && clock.monoMs() < known.restUntilMs) return known.lack;
     const ask = async (): Promise<void> => {
       try {
-        const question = { kind: "get-image", image, registryAuth } as const;
+        const question = imageQuestion(this.#deps.store.view, image, registryAuth);
         known.lack = (await askNode(carrier, nodeId, question, signal)).lack;
         if (known.lack !== "") known.restUntilMs = clock.monoMs() + REST_MS;
       } catch (error) {

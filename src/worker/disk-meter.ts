@@ -4,6 +4,7 @@ import {
   type Disk,
   inodePercent,
   isUnderPressure,
+  lacksRoom,
   spacePercent,
   usedPercent,
 } from "../model/state/disk.ts";
@@ -19,7 +20,7 @@ export async function fullestDisk(paths: readonly string[]): Promise<Disk | null
   return disks.sort((a, b) => usedPercent(b) - usedPercent(a))[0] ?? null;
 }
 
-async function readDisk(path: string): Promise<Disk | null> {
+export async function readDisk(path: string): Promise<Disk | null> {
   try {
     const { bsize, blocks, bfree, bavail, files, ffree } = await statfs(path);
     const totalBytes = (blocks - bfree + bavail) * bsize;
@@ -37,5 +38,6 @@ export function steadied(reported: Disk | null, now: Disk | null): Disk | null {
     percent => Math.abs(percent(now) - percent(reported)) < STEP_PERCENT,
   );
   // Pressure begins at once, and ends a step later, so a disk at the limit causes no stream of reports.
-  return isNear && (isUnderPressure(reported) || !isUnderPressure(now)) ? reported : now;
+  const isWorse = [lacksRoom, isUnderPressure].some(isSo => isSo(now) && !isSo(reported));
+  return isNear && !isWorse ? reported : now;
 }

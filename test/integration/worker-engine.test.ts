@@ -22,6 +22,7 @@ import {
   executorConformance,
   type WorkKind,
 } from "../support/executor-conformance.ts";
+import { lonePuller } from "../support/lone-puller.ts";
 import { assign, aTask, unassign } from "../support/tasks.ts";
 
 const NS_PER_MS = 1_000_000;
@@ -44,7 +45,7 @@ function newExecutor(engine: PrivateEngine): DockerExecutor {
       networks: new NoNetworks("this test has none"),
       clock: realClock,
       logger: silentLogger,
-      takeImage: () => Promise.reject(new Error("there are no managers")),
+      images: lonePuller(new DockerEngine({ socketPath }, { clock: realClock })),
     },
   );
 }

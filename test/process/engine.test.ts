@@ -11,6 +11,7 @@ import { TaskFileStore } from "../../src/worker/docker/task-files.ts";
 import { NoNetworks } from "../../src/worker/networks.ts";
 import { eventually } from "../support/eventually.ts";
 import { executorConformance, type WorkKind } from "../support/executor-conformance.ts";
+import { lonePuller } from "../support/lone-puller.ts";
 import { aTask } from "../support/tasks.ts";
 import { ProcessEngine } from "./engine/engine.ts";
 import { EngineServer } from "./engine/server.ts";
@@ -56,7 +57,7 @@ t.test("executor conformance", async t => {
       networks: new NoNetworks("this test has none"),
       clock: realClock,
       logger: silentLogger,
-      takeImage: () => Promise.reject(new Error("there are no managers")),
+      images: lonePuller(new DockerEngine({ socketPath }, { clock: realClock })),
     },
   );
   await executorConformance(t, {

@@ -1,7 +1,5 @@
 import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
-import { join } from "node:path";
-import type { Duplex } from "node:stream";
 import type { OwnApiCredentials } from "../../api/access/credentials.ts";
 import type { AuditLog } from "../../api/audit/audit-log.ts";
 import { newDeferred, TaskGroup, withSignal } from "../../base/async.ts";
@@ -10,16 +8,11 @@ import { timeoutSignal, withDeadline } from "../../base/deadline.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { IdSource } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
-import type { OnRead } from "../../base/on-read.ts";
 import type { Rng } from "../../base/rng.ts";
 import type { SwarmEventRelay } from "../../control/event-relay.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
-import { ImageHolds } from "../../images/holds.ts";
-import { LastImages } from "../../images/last-images.ts";
-import { PushedTags } from "../../images/pushed-tags.ts";
-import { ImageStore } from "../../images/store.ts";
+import { type NodeImages, nodeImages } from "../../images/node-images.ts";
 import { type ImageSweepDeps, sweepImages } from "../../images/sweep.ts";
-import { ImageTaker, type NodeImages } from "../../images/taker.ts";
 import type { GenericResourceSpec } from "../../model/api/service-spec.ts";
 import { REBOOT_REQUIRED_FILE } from "../../model/state/reboot.ts";
 import type { NodeRole } from "../../model/state/rows.ts";
@@ -32,6 +25,7 @@ import type { IdentityStore } from "../../tls/identity-store.ts";
 import { renewThroughManagers } from "../../tls/join.ts";
 import { Renewer } from "../../tls/renewer.ts";
 import { machineDigest } from "../../worker/conditions/machine.ts";
+import { readDisk } from "../../worker/disk-meter.ts";
 import type { EngineInfo } from "../../worker/docker/engine-info.ts";
 import type { DaemonConfig } from "../config.ts";
 import { workerDirOf } from "../disk/folders.ts";
@@ -110,20 +104,13 @@ export class ClusterNode {
       { limits: RAFT_CLIENT_LIMITS },
       { identity, clock, logger, isLast },
     );
-    const pushed = new PushedTags(
-      join(workerDirOf(options.config.dataDir), "pushed-images.json"),
-      logger,
-    );
-    const last = new LastImages(
-      join(workerDirOf(options.config.dataDir), "last-images.json"),
-      logger,
-    );
-    const store = new ImageStore(deps.engine, deps, pushed, last);
-    const managers = (): readonly string[] => this.#managersForImages();
-    const dial = (addr: string, onread?: OnRead): Promise<Duplex> =>
-      this.#clients.http(addr, onread);
-    const taker = new ImageTaker({ store, managers, dial, clock, logger });
-    this.#images = { store, holds: new ImageHolds(deps.engine), taker };
+    this.#images = nodeImages(workerDirOf(options.config.dataDir), {
+      ...deps,
+      managers: () => this.#managersForImages(),
+      dial: (addr, onread) => this.#clients.http(addr, onread),
+      report: () => void this.#worker?.describeNow(),
+      readDisk,
+    });
     const managerAddrs = (): readonly string[] => this.state.managers;
     const renew = renewThroughManagers({
       clients: this.#clients,

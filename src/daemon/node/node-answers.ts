@@ -5,7 +5,8 @@ import type { BucketWork } from "../../bucket/host/bucket-work.ts";
 import type { EdgeProxy } from "../../edge/proxy.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import type { NodeHistory } from "../../history/node-history.ts";
-import type { ImageStore } from "../../images/store.ts";
+import type { NodeImages } from "../../images/node-images.ts";
+import type { ImageRemover } from "../../images/remover.ts";
 import type { Answerers, Question, ReachReport } from "../../model/node/questions.ts";
 import type { DataPath } from "../../overlay/data-path.ts";
 import type { NodeStandbys } from "../../standby/host/node-standbys.ts";
@@ -16,7 +17,6 @@ import type { HostVolumes } from "../../volumes/host/host-volumes.ts";
 import type { Agent } from "../../worker/agent.ts";
 import { containerNames } from "../../worker/docker/container-names.ts";
 import type { DockerExecutor } from "../../worker/docker/executor.ts";
-import type { PulledImages } from "../../worker/docker/pulled-images.ts";
 import type { KeptLogs } from "../../worker/logs/kept-logs.ts";
 import type { ProjectFiles } from "../../worker/project-files/project-files.ts";
 import { type AnswerSource, answerBy } from "../../worker/session/answers.ts";
@@ -28,18 +28,18 @@ import type { UsageMeter } from "../../worker/usage-meter.ts";
 export interface NodeAnswersDeps {
   readonly clock: Clock;
   readonly engine: DockerEngine;
-  readonly executor: Pick<DockerExecutor, "findMissing" | "getImage">;
+  readonly executor: Pick<DockerExecutor, "findMissing">;
   readonly dataPath: Pick<DataPath, "answers">;
   readonly volumes: Pick<HostVolumes, "answers">;
   readonly standbys: Pick<NodeStandbys, "answers">;
   readonly bucket: Pick<BucketWork, "answers">;
-  readonly pulled: Pick<PulledImages, "answers">;
+  readonly remover: Pick<ImageRemover, "answers">;
   readonly keptLogs: Pick<KeptLogs, "answers">;
   readonly projectFiles: Pick<ProjectFiles, "answers">;
   readonly composeMounts: Pick<ComposeMounts, "answer" | "ofImage">;
   readonly history: Pick<NodeHistory, "answers">;
   readonly tunnels: Pick<TunnelDialer, "connect">;
-  readonly images: Pick<ImageStore, "answer">;
+  readonly images: Pick<NodeImages, "store" | "puller">;
   readonly edge: Pick<EdgeProxy, "requests" | "recentTraffic">;
   readonly agent: Pick<Agent, "siteAnswers">;
   readonly usage: Pick<UsageMeter, "read">;
@@ -54,7 +54,7 @@ export function nodeAnswers(deps: NodeAnswersDeps): AnswerSource {
     ...deps.dataPath.answers,
     ...deps.volumes.answers,
     ...deps.standbys.answers,
-    ...deps.pulled.answers,
+    ...deps.remover.answers,
     ...deps.keptLogs.answers,
     ...deps.bucket.answers,
     ...deps.projectFiles.answers,
@@ -65,8 +65,8 @@ export function nodeAnswers(deps: NodeAnswersDeps): AnswerSource {
     "host-paths": inspectHostPaths,
     requirements: question => deps.executor.findMissing(question),
     "image-volumes": (question, signal) => deps.composeMounts.ofImage(question, signal),
-    "get-image": (question, signal) => deps.executor.getImage(question, signal),
-    images: (question, signal) => deps.images.answer(question, signal),
+    "get-image": (question, signal) => deps.images.puller.lackOf(question, signal),
+    images: (question, signal) => deps.images.store.answer(question, signal),
     "edge-requests": question => deps.edge.requests(question),
     "edge-traffic": () => deps.edge.recentTraffic(),
     "site-answers": (question, signal) => deps.agent.siteAnswers(question, signal),

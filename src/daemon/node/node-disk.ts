@@ -1,21 +1,32 @@
 import { join } from "node:path";
 import { errorMessage } from "../../base/errors.ts";
+import type { NodeImages } from "../../images/node-images.ts";
+import { ImageRemover, type ImageRemoverDeps } from "../../images/remover.ts";
 import type { AgentPort } from "../../model/node/assignment.ts";
-import type { Disk } from "../../model/state/disk.ts";
+import { FILES_TAG } from "../../model/service/options/project-files.ts";
+import { type Disk, lacksRoom } from "../../model/state/disk.ts";
+import type { DiskHolder } from "../../model/state/disk-holders.ts";
 import type { NodeStandbys } from "../../standby/host/node-standbys.ts";
 import { fullestDisk, steadied } from "../../worker/disk-meter.ts";
-import { PulledImages, type PulledImagesDeps } from "../../worker/docker/pulled-images.ts";
 import { KeptLogs } from "../../worker/logs/kept-logs.ts";
+import type { ProjectFiles } from "../../worker/project-files/project-files.ts";
 import { workerDirOf } from "../disk/folders.ts";
+import { DiskSurvey } from "./disk-survey.ts";
 
-export interface NodeDiskDeps extends Omit<PulledImagesDeps, "disk"> {
+export interface NodeDiskDeps
+  extends Pick<ImageRemoverDeps, "engine" | "removalOf" | "clock" | "logger"> {
+  readonly images: NodeImages;
+  readonly projectFiles: Pick<ProjectFiles, "sweep">;
+  /** Sends the node's description to the leader. */
+  readonly onChange: () => void;
   readonly enginePaths: () => readonly string[];
 }
 
 /** Connects the parts that keep a node's disk from filling (docs/disks.md). */
 export class NodeDisk {
-  readonly pulled: PulledImages;
+  readonly remover: ImageRemover;
   readonly keptLogs: KeptLogs;
+  readonly #survey: DiskSurvey;
   readonly #dataDir: string;
   readonly #deps: NodeDiskDeps;
   #reported: Disk | null = null;
@@ -23,9 +34,15 @@ export class NodeDisk {
   constructor(dataDir: string, deps: NodeDiskDeps) {
     this.#dataDir = dataDir;
     this.#deps = deps;
+    this.#survey = new DiskSurvey(deps);
     const dir = workerDirOf(dataDir);
-    const disk = (): Promise<Disk | null> => fullestDisk(deps.enginePaths());
-    this.pulled = new PulledImages(join(dir, "pulled-images.json"), { ...deps, disk });
+    const onRemoved = async (name: string, signal: AbortSignal): Promise<void> => {
+      if (name.includes(`:${FILES_TAG}`)) await deps.projectFiles.sweep(signal);
+      // The leader orders no spares while the last report is above the limit, however slightly.
+      this.#reported = (await this.measure()) ?? this.#reported;
+      deps.onChange();
+    };
+    this.remover = new ImageRemover({ ...deps, ...deps.images, onRemoved });
     const diskBytes = (): number | undefined => this.#reported?.totalBytes;
     this.keptLogs = new KeptLogs(join(dir, "logs"), { ...deps, diskBytes });
   }
@@ -36,7 +53,14 @@ export class NodeDisk {
       describe: async () => {
         const description = { ...(await agent.describe()), ...(await standbys.describe()) };
         this.#reported = steadied(this.#reported, await this.measure());
-        return { ...description, ...(this.#reported && { disk: this.#reported }) };
+        const diskHolders = await this.#holders();
+        const { request: roomRequest } = this.#deps.images.room;
+        return {
+          ...description,
+          ...(this.#reported && { disk: this.#reported }),
+          ...(diskHolders.length > 0 && { diskHolders }),
+          ...(roomRequest > 0 && { roomRequest }),
+        };
       },
       applyAssignments: (changes, complete) => agent.applyAssignments(changes, complete),
       programmed: () => agent.programmed(),
@@ -44,10 +68,18 @@ export class NodeDisk {
     };
   }
 
+  /** The Engine knows nothing of a disk that has only swarmd's data directory. */
+  async #holders(): Promise<readonly DiskHolder[]> {
+    const isOfEngine = lacksRoom((await this.measure(this.#deps.enginePaths())) ?? undefined);
+    return this.#survey.holdersOf(isOfEngine ? this.#reported : null);
+  }
+
   /** A node without a description gets no session, so a failure only leaves the last figures. */
-  measure(): Promise<Disk | null> {
-    const { enginePaths, logger } = this.#deps;
-    return fullestDisk([this.#dataDir, ...enginePaths()]).catch((error: unknown) => {
+  measure(
+    paths: readonly string[] = [this.#dataDir, ...this.#deps.enginePaths()],
+  ): Promise<Disk | null> {
+    const { logger } = this.#deps;
+    return fullestDisk(paths).catch((error: unknown) => {
       logger.warn("cannot measure the disk", { error: errorMessage(error) });
       return null;
     });

@@ -16,7 +16,7 @@ import { EdgeProxy } from "../../edge/proxy.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import { hostSource, serviceFigures } from "../../history/load-sources.ts";
 import { NodeHistory } from "../../history/node-history.ts";
-import type { NodeImages } from "../../images/taker.ts";
+import type { NodeImages } from "../../images/node-images.ts";
 import type { OverlayFacts } from "../../metrics/core/node-families.ts";
 import type { SiteTraffic } from "../../model/node/edge-traffic.ts";
 import type { Measured } from "../../model/node/figures.ts";
@@ -24,6 +24,7 @@ import type { AttachedNetwork } from "../../model/node/name-resolution.ts";
 import type { FailedProbes } from "../../model/state/host-faults.ts";
 import { clashAdvice, clashesOf, clashText } from "../../model/state/host-networks.ts";
 import type { NodeRole } from "../../model/state/rows.ts";
+import { isTerminal } from "../../model/state/task-state.ts";
 import { type DataPath, NoDataPath } from "../../overlay/data-path.ts";
 import type { HostProbe } from "../../overlay/host-probe.ts";
 import { Overlay } from "../../overlay/overlay.ts";
@@ -139,9 +140,12 @@ export class WorkerSide {
     this.#disk = new NodeDisk(options.dataDir, {
       ...deps,
       enginePaths: () => executor.dataPaths,
+      removalOf: container =>
+        isOfLiveTask(this.#agent, container.Id) ? null : executor.earlyRemovalOf(container),
+      projectFiles: this.#projectFiles,
       onChange,
     });
-    const { pulled, keptLogs } = this.#disk;
+    const { remover, keptLogs } = this.#disk;
     const runDir = join(options.runDir, "volumes");
     const standbys = new NodeStandbys(
       {
@@ -158,15 +162,13 @@ export class WorkerSide {
         engine,
         info: deps.engineInfo,
         files,
-        pulled,
         keptLogs,
         projectFiles: this.#projectFiles,
         standbys,
         networks: dataPath,
         clock,
         logger,
-        copies: deps.images.taker,
-        takeImage: (image, signal) => deps.images.taker.take(image, signal),
+        images: deps.images.puller,
         describeNow: () => this.#session.describeNow(),
         onOomKill: service => this.#history.noteOomKill(service),
       },
@@ -249,7 +251,7 @@ export class WorkerSide {
           standbys,
           bucket,
           executor,
-          pulled,
+          remover,
           keptLogs,
           projectFiles: this.#projectFiles,
           dataPath,
@@ -257,7 +259,7 @@ export class WorkerSide {
           usage: new UsageMeter(readings),
           history: this.#history,
           taskMetrics: (question, signal) => readTaskMetrics(question, running, signal),
-          images: deps.images.store,
+          images: deps.images,
           requests: deps.requests,
           edge: this.#edge,
           tunnels: this.#tunnels,
@@ -511,6 +513,13 @@ function toSessionError(error: unknown): SwarmError {
 
 function isServiceError(error: unknown): error is ServiceError {
   return error instanceof Error && "code" in error && "metadata" in error;
+}
+
+/** The agent may not have read the exit code yet. */
+function isOfLiveTask(agent: Agent, containerId: string): boolean {
+  return agent
+    .tasks()
+    .some(({ status }) => status.containerId === containerId && !isTerminal(status.state));
 }
 
 /** The containers of running tasks, by task. */

@@ -1,7 +1,9 @@
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import type { Question } from "../../model/node/questions.ts";
 import { imagesOf } from "../../model/service/images.ts";
+import { isNeverPulled } from "../../model/service/never-pulled.ts";
 import { readService } from "../../model/service/read-service.ts";
-import { RELIEF_PERCENT, usedPercent } from "../../model/state/disk.ts";
+import { lacksRoom } from "../../model/state/disk.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { platformKey } from "../../scheduler/core/demand.ts";
 import { fitsAny } from "../../scheduler/core/filters.ts";
@@ -27,9 +29,20 @@ export function ordersFor(
     .unordered()
     .flatMap(({ nodeId }) => {
       const { status, description = null } = view.table("nodes").get(nodeId) ?? {};
-      const isFull =
-        description?.disk !== undefined && usedPercent(description.disk) > RELIEF_PERCENT;
+      const isFull = lacksRoom(description?.disk);
       if (status?.state !== "ready" || isFull || !fitsAny(description, platforms)) return [];
       return images.map(image => ({ nodeId, image, registryAuth }));
     });
+}
+
+/** Has a node get an image for a task that is to come. */
+export function imageQuestion(
+  view: StateView,
+  image: string,
+  registryAuth: string,
+): Question<"get-image"> {
+  const services = view.table("services").unordered();
+  const users = services.filter(({ spec }) => readService(spec).image === image);
+  const skipsRegistry = users.length > 0 && users.every(({ spec }) => isNeverPulled(spec, image));
+  return { kind: "get-image", image, registryAuth, ...(skipsRegistry && { skipsRegistry }) };
 }

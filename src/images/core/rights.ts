@@ -31,6 +31,11 @@ export function mayTake(view: StateView, image: string, nodeId: string): boolean
   const tasks = view.tasksOfNode(nodeId);
   if (tasks.some(task => imagesOf(readService(specOfTask(view, task)?.spec)).some(isIt)))
     return true;
+  return arrivingImages(view, nodeId).some(isIt);
+}
+
+/** The images of the services whose data is moving to the node, or has its standby there. */
+export function arrivingImages(view: StateView, nodeId: string): readonly string[] {
   const arriving = [
     ...view
       .table("standbys")
@@ -41,7 +46,7 @@ export function mayTake(view: StateView, image: string, nodeId: string): boolean
       .unordered()
       .filter(move => move.toId === nodeId && isUnderWay(move)),
   ];
-  return arriving.some(({ names }) => [...imagesToTakeOver(view, names).keys()].some(isIt));
+  return arriving.flatMap(({ names }) => [...imagesToTakeOver(view, names).keys()]);
 }
 
 /**

@@ -291,7 +291,17 @@ const KINDS = {
     decode: value => ({ images: names(fieldsOf(value)["images"], IMAGES_PAGE) }),
   }),
   /** The node pulls the image unless it has it. `lack` says why it still has not. */
-  "get-image": kind<{ readonly image: string; readonly registryAuth: string }, ImageLack>({
+  "get-image": kind<
+    {
+      readonly image: string;
+      readonly registryAuth: string;
+      /** The image is only a precaution. COMPAT(0.6): its nodes pull without a limit. */
+      readonly isSpare?: true;
+      /** For `pull_policy: never`: the node only looks. */
+      readonly skipsRegistry?: true;
+    },
+    ImageLack
+  >({
     timeoutMs: 11_000,
     decode: readImageLack,
   }),
@@ -308,10 +318,31 @@ const KINDS = {
       },
     },
   ),
-  /** The node removes as many of these as its disk needs, the longest unused first. */
-  "remove-images": kind<{ readonly unneeded: readonly string[] }, Nothing>({
+  /** Which of these images of services the node has. With `reserves`, it keeps them for some minutes. */
+  "find-images": kind<
+    { readonly images: readonly string[]; readonly reserves?: boolean },
+    { readonly images: readonly string[] }
+  >({
+    timeoutMs: 5_000,
+    decode: (value, question) => {
+      const { images } = fieldsOf(value);
+      return images === undefined ? null : { images: names(images, question.images.length) };
+    },
+  }),
+  /**
+   * The node removes as many of these as its disk needs, in their order. If it needs more, a second
+   * question has `spare`. COMPAT(0.6): it knows only `unneeded`, and only pulled images.
+   */
+  "remove-images": kind<
+    {
+      readonly unneeded: readonly string[];
+      readonly old?: readonly string[];
+      readonly spare?: readonly string[];
+    },
+    { readonly needsMore: boolean }
+  >({
     timeoutMs: 120_000,
-    decode: nothing,
+    decode: value => ({ needsMore: fieldsOf(value)["needsMore"] === true }),
   }),
   /** The names of the standalone containers with these addresses. */
   "container-names": kind<

@@ -12,7 +12,7 @@ export interface Disk {
 
 /** From this share on, a disk is under pressure. */
 export const PRESSURE_PERCENT = 85;
-/** A node under pressure removes images until this share is used. */
+/** Above this share, a node gives up the images that it keeps as a precaution. */
 export const RELIEF_PERCENT = 80;
 
 /** For the `json-file` log of a container that has no other limit. */
@@ -37,4 +37,8 @@ export function usedPercent(disk: Disk): number {
 
 export function isUnderPressure(disk: Disk | undefined): boolean {
   return disk !== undefined && usedPercent(disk) > PRESSURE_PERCENT;
+}
+
+export function lacksRoom(disk: Disk | undefined): boolean {
+  return disk !== undefined && usedPercent(disk) > RELIEF_PERCENT;
 }

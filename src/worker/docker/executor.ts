@@ -5,9 +5,12 @@ import type { Logger } from "../../base/logger.ts";
 import { MS_PER_S } from "../../base/units.ts";
 import { createContainer } from "../../engine/create-container.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
+import type { ImagePuller } from "../../images/puller.ts";
 import type { Question } from "../../model/node/questions.ts";
 import { engineFeatures, hasFeature, lackOfFeature } from "../../model/service/engine-features.ts";
+import { isEngineVolumeName } from "../../model/service/image-volumes.ts";
 import { imagesOf } from "../../model/service/images.ts";
+import { isNeverPulled } from "../../model/service/never-pulled.ts";
 import type { CheckTarget } from "../../model/service/options/checks.ts";
 import { withoutPins } from "../../model/service/options/cluster-image.ts";
 import { hostRequirements } from "../../model/service/options/container-options.ts";
@@ -66,7 +69,6 @@ import { askContainer } from "./container-question.ts";
 import { EngineInfo } from "./engine-info.ts";
 import { networksInUse } from "./host-networks.ts";
 import { HostRequirements } from "./host-requirements.ts";
-import { ImagePuller, type ImagePullerDeps } from "./image-puller.ts";
 import { LogLimits } from "./log-limits.ts";
 import { hasEnded, listeningPorts, sharesNetwork } from "./processes.ts";
 import { requestSite } from "./site-request.ts";
@@ -127,9 +129,7 @@ export interface DockerExecutorDeps {
   readonly networks: TaskNetworks;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly takeImage: ImagePullerDeps["takeImage"];
-  readonly copies?: ImagePullerDeps["copies"];
-  readonly pulled?: ImagePullerDeps["pulled"];
+  readonly images: Pick<ImagePuller, "pull" | "onlyCopyOf">;
   /** Absent: logs end with their containers. */
   readonly keptLogs?: Pick<KeptLogs, "keep">;
   /** Sends the node's description to the managers. Absent: there are none. */
@@ -155,7 +155,7 @@ export class DockerExecutor implements Executor {
   readonly #networks: TaskNetworks;
   readonly #requirements: HostRequirements;
   readonly #clock: Clock;
-  readonly #images: ImagePuller;
+  readonly #images: DockerExecutorDeps["images"];
   readonly #logLimits: LogLimits;
   readonly #keptLogs: DockerExecutorDeps["keptLogs"];
   readonly #onOomKill: DockerExecutorDeps["onOomKill"];
@@ -178,7 +178,7 @@ export class DockerExecutor implements Executor {
     this.#networks = deps.networks;
     this.#requirements = new HostRequirements(deps.describeNow ?? (() => Promise.resolve()));
     this.#clock = deps.clock;
-    this.#images = new ImagePuller(deps);
+    this.#images = deps.images;
     this.#logLimits = new LogLimits(deps.engine);
     this.#keptLogs = deps.keptLogs;
     this.#onOomKill = deps.onOomKill;
@@ -214,10 +214,6 @@ export class DockerExecutor implements Executor {
     return { missing: await this.#requirements.findMissing(names) };
   }
 
-  async getImage({ image, registryAuth }: Question<"get-image">, signal: AbortSignal) {
-    return this.#images.lackOf(image, registryAuth, signal);
-  }
-
   async list(signal: AbortSignal): Promise<readonly FoundContainer[]> {
     const filters = { label: [`${CLUSTER_LABEL}=${this.#clusterId}`] };
     const items = await this.#engine.docker(signal).listContainers({ all: true, filters });
@@ -251,11 +247,19 @@ export class DockerExecutor implements Executor {
         `the credentials for ${withoutPins(service.image)} have not arrived yet`,
       );
     }
-    const images = new Set(imagesOf(service));
+    const images = new Set(
+      imagesOf(service).filter(one => !isNeverPulled(work.assigned.spec, one)),
+    );
     const pulls = [...images].map(one => this.#images.pull(one, registryAuth, signal));
     // The task goes on after a failed pull, with the image that is here. It needs its files by then.
     await Promise.allSettled(pulls);
     await Promise.all(pulls.reverse());
+  }
+
+  /** The task with a manager's copy in place of its image, if this node has only that. */
+  async #withCopy(work: TaskWork, signal: AbortSignal): Promise<TaskWork> {
+    const imageCopy = await this.#images.onlyCopyOf(readService(work.assigned.spec).image, signal);
+    return imageCopy === null ? work : { ...work, imageCopy };
   }
 
   /** Refuses options that this Engine does not know. An old Engine would ignore them. */
@@ -313,7 +317,7 @@ export class DockerExecutor implements Executor {
     const prepared = await this.#prepare(work, signal);
     const mounts = await this.#writeFiles(work, prepared, signal);
     const asked = await this.#logLimits.apply(
-      containerConfig(await this.#images.withCopy(work, signal), mounts, prepared),
+      containerConfig(await this.#withCopy(work, signal), mounts, prepared),
       logLimitBytes,
     );
     const name = taskName(work.assigned.task);
@@ -425,7 +429,7 @@ export class DockerExecutor implements Executor {
       await this.#writeFiles(work, prepared, signal);
       await this.#connect(containerId, prepared, signal);
     }
-    await this.#projectFiles?.fill(await this.#images.withCopy(work, signal), signal);
+    await this.#projectFiles?.fill(await this.#withCopy(work, signal), signal);
     try {
       await this.#container(containerId, signal, START_TIMEOUT_MS).start();
     } catch (error) {
@@ -482,6 +486,14 @@ export class DockerExecutor implements Executor {
     );
     // A damaged container goes before its time, so somebody may still want its data.
     await this.#remove(containerId, signal, isSound && !keepsVolumes);
+  }
+
+  /** Null unless the container is that of an ended task, and no anonymous volume would go with it. */
+  earlyRemovalOf(item: Docker.ContainerInfo): ((signal: AbortSignal) => Promise<void>) | null {
+    const found = item.Labels[CLUSTER_LABEL] === this.#clusterId ? foundContainer(item) : null;
+    const hasData = item.Mounts.some(({ Name = "" }) => isEngineVolumeName(Name));
+    if (found === null || item.State !== "exited" || hasData) return null;
+    return signal => this.remove(found.id, found.taskId, signal);
   }
 
   async #keepLog(containerId: string, taskId: string, signal: AbortSignal): Promise<void> {

@@ -1,3 +1,4 @@
+import { dirname } from "node:path";
 /**
  * A manager of `npm run bench -- control-plane` in a separate process. It runs the manager part of
  * the daemon (Raft on disk, state, planners, dispatcher, cluster port with TLS) with the daemon's
@@ -14,9 +15,7 @@ import { foundingRows } from "../../../src/daemon/membership/founding.ts";
 import { Manager } from "../../../src/daemon/node/manager.ts";
 import { nodeRow } from "../../../src/daemon/node/member-rows.ts";
 import { DockerEngine } from "../../../src/engine/docker-engine.ts";
-import { ImageHolds } from "../../../src/images/holds.ts";
-import { ImageStore } from "../../../src/images/store.ts";
-import { ImageTaker, type NodeImages } from "../../../src/images/taker.ts";
+import { type NodeImages, nodeImages } from "../../../src/images/node-images.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import type { Change, Commit } from "../../../src/model/state/change.ts";
 import { MAX_CHANGES_PER_TRANSACTION } from "../../../src/model/state/change.ts";
@@ -60,9 +59,15 @@ const probe = new Probe();
 function noImages(socketPath: string): NodeImages {
   const deps = { clock: realClock, logger: silentLogger };
   const engine = new DockerEngine({ socketPath }, deps);
-  const [store, holds] = [new ImageStore(engine, deps), new ImageHolds(engine)];
   const dial = (): Promise<never> => Promise.reject(new Error("there are no other managers"));
-  return { store, holds, taker: new ImageTaker({ ...deps, store, managers: () => [], dial }) };
+  return nodeImages(dirname(socketPath), {
+    ...deps,
+    engine,
+    managers: () => [],
+    dial,
+    report: () => undefined,
+    readDisk: async () => null,
+  });
 }
 
 async function start(order: Extract<ManagerOrder, { do: "start" }>): Promise<void> {

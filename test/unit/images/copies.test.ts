@@ -4,6 +4,7 @@ import { SwarmError } from "../../../src/base/errors.ts";
 import { type Logger, silentLogger } from "../../../src/base/logger.ts";
 import type { ImageAnswer } from "../../../src/images/content.ts";
 import { keepCopies, type ManagerCopiesDeps, RECHECK_MS } from "../../../src/images/copies.ts";
+import { ImageReservations } from "../../../src/images/reservations.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aService, createService } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -30,7 +31,9 @@ t.test(
         find: async image => (present.has(image) ? FOUND : null),
         markUsed: async image => void used.add(image),
       },
+      reservations: new ImageReservations(clock),
       taker: {
+        holders: async () => [],
         take: async image => {
           if (!present.has(image)) loads.push(image);
           if (image === WRONG) throw new SwarmError("data_loss", "another image");
@@ -71,3 +74,32 @@ t.test(
     await t.rejects(running);
   },
 );
+
+t.test("a manager without room for spares takes only the second copy of an image", async t => {
+  const purposesWith = async (holders: readonly string[]): Promise<readonly unknown[]> => {
+    const [store, clock, stop] = [new MemoryStore(), new VirtualClock(), new AbortController()];
+    const purposes: unknown[] = [];
+    const images: ManagerCopiesDeps["images"] = {
+      store: { find: async () => FOUND, markUsed: async () => undefined },
+      reservations: new ImageReservations(clock),
+      holds: { hold: async () => undefined, keepOnly: async () => new Map() },
+      taker: {
+        holders: async () => holders,
+        take: async (_image, _signal, purpose) => {
+          purposes.push(purpose);
+          if (purpose === "spare")
+            throw new SwarmError("resource_exhausted", "no room", { isDiskFull: true });
+        },
+      },
+    };
+    const spec = { Name: "web", TaskTemplate: { ContainerSpec: { Image: GOOD } } };
+    store.put(...createService(aService({ id: "web", spec })));
+    const running = keepCopies({ store, images, clock, logger: silentLogger }, stop.signal);
+    await nextTurn();
+    stop.abort();
+    await t.rejects(running);
+    return purposes;
+  };
+  t.strictSame(await purposesWith(["m2"]), ["spare", "need"]);
+  t.strictSame(await purposesWith(["m2", "m3"]), ["spare"]);
+});

@@ -2,6 +2,7 @@ import t from "tap";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { RELIEF_EVERY_MS, relieveDisks } from "../../../src/images/disk-relief.ts";
 import type { QuestionCarrier } from "../../../src/model/node/ask.ts";
+import { nameOnNode } from "../../../src/model/service/options/cluster-image.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import { aSpec } from "../../support/control-calls.ts";
 import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
@@ -24,7 +25,7 @@ t.test("a node under pressure may remove what no service or rollback needs", asy
   const carrier: QuestionCarrier = {
     ask: async (nodeId, question) => {
       if (question.kind === "remove-images") orders.push([nodeId, question.unneeded]);
-      return { images: ["app:1", "app:2", "app:3"] };
+      return { images: question.kind === "images" ? [] : ["app:1", "app:2", "app:3"] };
     },
   };
   const stop = new AbortController();
@@ -47,6 +48,41 @@ t.test("a node under pressure may remove what no service or rollback needs", asy
     ],
     "so is a leader that cannot record its disk",
   );
+});
+
+t.test("managers that all lack room keep the last copies of a current image", async t => {
+  const keepers = async (Image: string, silentId = ""): Promise<number> => {
+    const { store, clock } = aWorld();
+    const holders = new Set(["m1", "m2", "m3"]);
+    for (const [raftId, id] of [...holders].entries())
+      store.put(nodeWith(id, 10), {
+        op: "create",
+        table: "members",
+        row: { id, nodeId: id, raftId, addr: id },
+      });
+    store.put(
+      ...createService(
+        aService({ id: "s", spec: aSpec("web", { TaskTemplate: { ContainerSpec: { Image } } }) }),
+      ),
+    );
+    const carrier: QuestionCarrier = {
+      ask: async (nodeId, question) => {
+        if (nodeId === silentId) throw new Error("no answer");
+        if (question.kind === "remove-images" && question.spare?.length) holders.delete(nodeId);
+        const name = question.kind === "find-images" ? Image : nameOnNode(Image);
+        return { images: holders.has(nodeId) ? [name] : [], needsMore: true };
+      },
+    };
+    const stop = new AbortController();
+    void relieveDisks({ store, clock, carrier, logger: silentLogger }, stop.signal);
+    await elapse(clock, 3 * RELIEF_EVERY_MS);
+    stop.abort();
+    return holders.size;
+  };
+  const built = `app:1@sha384:${"a".repeat(96)}`;
+  t.equal(await keepers(`app:1@sha256:${"a".repeat(64)}`), 1);
+  t.equal(await keepers(built), 2);
+  t.equal(await keepers(built, "m3"), 3, "the copy of a silent manager does not count");
 });
 
 t.test("a node under pressure is the scheduler's last choice", async t => {

@@ -43,6 +43,7 @@ async function manager(t: Test) {
   const client = new DockerEngine({ socketPath: engine.socketPath }, deps);
   const store = (): ImageStore => new ImageStore(client, deps, new PushedTags(file, silentLogger));
   return {
+    engine,
     tags,
     inUse,
     push: () => store().loadPushed(Readable.from([]), signal),
@@ -86,4 +87,16 @@ t.test("a tag that has moved to another image stays", async t => {
   t.same(await sweep(), [TAG]);
   tags.set(TAG, ID);
   t.same(await sweep(), [TAG], "also if a build brings the same image again");
+});
+
+t.test("a pushed image goes when the next push takes its only name", async t => {
+  const { push, engine, tags } = await manager(t);
+  await push();
+  engine.on("POST /images/load", (_request, response) => {
+    tags.set(TAG, "sha256:2");
+    engine.json(`GET /images/${ID}/json`, FOUND);
+    response.end(JSON.stringify({ stream: `Loaded image: ${TAG}\n` }));
+  });
+  await push();
+  t.equal(engine.requests.at(-1), `DELETE /images/${ID}`);
 });

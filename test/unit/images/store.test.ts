@@ -6,6 +6,7 @@ import { Server, ServerCredentials } from "@grpc/grpc-js";
 import t, { type Test } from "tap";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { DockerEngine } from "../../../src/engine/docker-engine.ts";
+import { EngineImages } from "../../../src/images/engine-images.ts";
 import { ImageStore } from "../../../src/images/store.ts";
 import {
   type IntrospectionServer,
@@ -17,13 +18,17 @@ import { FakeEngine } from "../../support/fake-engine.ts";
 const IMAGE = `app:2@sha384:${"a".repeat(96)}`;
 const signal = new AbortController().signal;
 
-async function rig(t: Test): Promise<{ readonly engine: FakeEngine; readonly store: ImageStore }> {
+async function rig(t: Test): Promise<{
+  readonly engine: FakeEngine;
+  readonly store: ImageStore;
+  readonly images: EngineImages;
+}> {
   const engine = new FakeEngine();
   await engine.start();
   t.teardown(() => engine.close());
   const deps = { clock: realClock, logger: silentLogger };
   const client = new DockerEngine({ socketPath: engine.socketPath }, deps);
-  return { engine, store: new ImageStore(client, deps) };
+  return { engine, store: new ImageStore(client, deps), images: new EngineImages(client, deps) };
 }
 
 t.test("an image that lacks a layer after loading does not stay", async t => {
@@ -53,7 +58,7 @@ t.test("a node whose containerd does not answer loads all layers", async t => {
 });
 
 t.test("a node measures its disk before containerd has made the folder for images", async t => {
-  const { engine, store } = await rig(t);
+  const { engine, images } = await rig(t);
   const dir = mkdtempSync(join(tmpdir(), "containerd-"));
   const [address, root] = [join(dir, "containerd.sock"), join(dir, "content")];
   const server = new Server();
@@ -71,8 +76,7 @@ t.test("a node measures its disk before containerd has made the folder for image
     DriverStatus: [["driver-type", "io.containerd.snapshotter.v1"]],
     Containerd: { Address: address },
   });
-  const checkHuge = (): Promise<void> => store.checkSpace(IMAGE, 2 ** 50, signal);
-  await t.rejects(checkHuge(), { code: "resource_exhausted", message: ` in ${dir}, ` });
+  t.equal(await images.folder(signal), dir);
   mkdirSync(root);
-  await t.rejects(checkHuge(), { code: "resource_exhausted", message: ` in ${root}, ` });
+  t.equal(await images.folder(signal), root);
 });

@@ -108,9 +108,6 @@ class FakeStore {
   async countKnownLayers(): Promise<number> {
     return this.knownLayers;
   }
-  async checkSpace(_image: string, sizeBytes: number): Promise<void> {
-    if (sizeBytes > this.freeBytes) throw new SwarmError("resource_exhausted", "no room");
-  }
   async load(image: string, archive: EngineBody): Promise<void> {
     this.loads += 1;
     this.onLoad();
@@ -140,6 +137,12 @@ async function manager(test: Test, store: FakeStore, mayTake = true): Promise<st
 function takerOf(store: FakeStore, ...managers: string[]): ImageTaker {
   return new ImageTaker({
     store: store.asStore,
+    room: {
+      transfer: async ({ sizeBytes = 0 }, work, own) => {
+        if (sizeBytes > store.freeBytes) throw new SwarmError("resource_exhausted", "no room");
+        return work(own);
+      },
+    },
     managers: () => managers,
     clock: realClock,
     logger: silentLogger,

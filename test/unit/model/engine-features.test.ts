@@ -86,7 +86,7 @@ async function anExecutor(
       networks,
       clock,
       logger: silentLogger,
-      takeImage: () => Promise.reject(new Error("there are no managers")),
+      images: { pull: async () => undefined, onlyCopyOf: async () => null },
     },
   );
   return { engine, executor, clock };

@@ -10,6 +10,7 @@ import { Semaphore } from "../../../src/base/semaphore.ts";
 import { DockerEngine } from "../../../src/engine/docker-engine.ts";
 import { engineError, refusalError } from "../../../src/engine/engine-error.ts";
 import { readJsonLines } from "../../../src/engine/json-lines.ts";
+import { pullQuery } from "../../../src/images/core/pull-query.ts";
 import { registryAuthOf } from "../../../src/worker/core/credentials.ts";
 import {
   LogDecoder,
@@ -18,7 +19,6 @@ import {
 } from "../../../src/worker/core/log-frames.ts";
 import { planAssignments, planOwnership } from "../../../src/worker/core/reconcile.ts";
 import { containerView, nodeDescription } from "../../../src/worker/docker/answers.ts";
-import { pullQuery } from "../../../src/worker/docker/image-ref.ts";
 import { MemoryFolder } from "../../../src/worker/docker/memory-folder.ts";
 import { TaskFileStore } from "../../../src/worker/docker/task-files.ts";
 import { LevelLocalStore, type TaskRecord } from "../../../src/worker/local-store.ts";

@@ -118,7 +118,7 @@ async function aNode(t: Test) {
       projectFiles,
       files: new TaskFileStore({ dir }),
       networks: new NoNetworks(""),
-      takeImage: async () => undefined,
+      images: { pull: async () => undefined, onlyCopyOf: async () => null },
     },
   );
   const traits = new Map<string, Readonly<Record<string, string>>>();

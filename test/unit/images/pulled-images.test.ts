@@ -2,9 +2,9 @@ import { join } from "node:path";
 import t from "tap";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { DockerEngine } from "../../../src/engine/docker-engine.ts";
+import { PulledImages } from "../../../src/images/pulled-images.ts";
 import { IMAGES_PAGE } from "../../../src/model/node/questions.ts";
 import { realClock } from "../../../src/system/real.ts";
-import { PulledImages } from "../../../src/worker/docker/pulled-images.ts";
 import { FakeEngine } from "../../support/fake-engine.ts";
 
 t.test("a long list of pulled images forgets only those that the Engine has lost", async t => {
@@ -18,11 +18,11 @@ t.test("a long list of pulled images forgets only those that the Engine has lost
   const file = join(t.testdir({ "pulled.json": JSON.stringify(pulled) }), "pulled.json");
   const basics = { clock: realClock, logger: silentLogger };
   const engine = new DockerEngine({ socketPath: fake.socketPath }, basics);
-  const deps = { ...basics, engine, disk: async () => null, onChange: () => undefined };
+  const deps = { ...basics, engine };
   await new PulledImages(file, deps).record("app:new", "new", true);
-  const { answers } = new PulledImages(file, deps);
-  const question = { kind: "pulled-images" } as const;
-  t.same(await answers["pulled-images"](question, new AbortController().signal), {
-    images: ["app:0", `app:${IMAGES_PAGE + 1}`, "app:new"],
-  });
+  t.strictSame(await new PulledImages(file, deps).names(), [
+    "app:0",
+    `app:${IMAGES_PAGE + 1}`,
+    "app:new",
+  ]);
 });

@@ -3,13 +3,14 @@ import { errorMessage, SwarmError } from "../../../src/base/errors.ts";
 import { type Logger, silentLogger } from "../../../src/base/logger.ts";
 import { DockerEngine } from "../../../src/engine/docker-engine.ts";
 import {
-  ImagePuller,
+  type ImagePuller,
   REGISTRY_PATIENCE_MS,
   REGISTRY_REST_MS,
   WARNING_REST_MS,
-} from "../../../src/worker/docker/image-puller.ts";
+} from "../../../src/images/puller.ts";
 import { eventually } from "../../support/eventually.ts";
 import { FakeEngine } from "../../support/fake-engine.ts";
+import { lonePuller, NO_MANAGERS } from "../../support/lone-puller.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const DIGEST = `sha256:${"a".repeat(64)}`;
@@ -23,7 +24,7 @@ interface Rig {
   readonly warnings: readonly unknown[];
   /** Returns the result of a pull: "done" or the error. */
   pull(image: string): Promise<string>;
-  /** Returns the new requests, without the one for the Engine's version. */
+  /** Returns the new requests, without the one for the Engine's version. Each inspection counts once. */
   asked(): string[];
 }
 
@@ -33,7 +34,7 @@ async function rig(test: { teardown(done: () => Promise<void>): void }): Promise
   test.teardown(() => engine.close());
   const clock = new VirtualClock();
   const docker = new DockerEngine({ socketPath: engine.socketPath }, { clock });
-  const takeImage = async (image: string): Promise<void> => {
+  const take = async (image: string): Promise<void> => {
     engine.requests.push(`take ${image}`);
     if (image.startsWith("full:")) throw new SwarmError("resource_exhausted", "no room");
   };
@@ -42,7 +43,7 @@ async function rig(test: { teardown(done: () => Promise<void>): void }): Promise
     ...silentLogger,
     warn: (_message, fields) => void warnings.push(fields),
   };
-  const puller = new ImagePuller({ engine: docker, clock, logger, takeImage });
+  const puller = lonePuller(docker, { clock, logger, taker: { ...NO_MANAGERS, take } });
   const { signal } = new AbortController();
   return {
     engine,
@@ -50,7 +51,13 @@ async function rig(test: { teardown(done: () => Promise<void>): void }): Promise
     puller,
     warnings,
     pull: image => puller.pull(image, "", signal).then(() => "done", errorMessage),
-    asked: () => engine.requests.splice(0).filter(request => request !== "GET /version"),
+    asked: () =>
+      engine.requests
+        .splice(0)
+        .filter(
+          (request, i, all) =>
+            request === PULL || (request !== "GET /version" && all.indexOf(request) === i),
+        ),
   };
 }
 
@@ -167,7 +174,8 @@ t.test("a failed pull is logged once for all tasks", async t => {
 
 t.test("a node says why it lacks an image", async t => {
   const { engine, clock, puller, asked } = await rig(t);
-  const lackOf = (image: string) => puller.lackOf(image, "", new AbortController().signal);
+  const lackOf = (image: string) =>
+    puller.lackOf({ image, registryAuth: "" }, new AbortController().signal);
   answerPull(engine, { status: "done" });
   t.strictSame(await lackOf("web:1"), { lack: "" });
   engine.json(PULL, { message: "manifest unknown" }, 404);
@@ -175,6 +183,9 @@ t.test("a node says why it lacks an image", async t => {
   engine.json(INSPECT("web:1"), {});
   t.strictSame(await lackOf("web:1"), { lack: "" }, "its own image needs no registry");
   asked();
+  const local = { image: "web:2", registryAuth: "", skipsRegistry: true } as const;
+  t.match(await puller.lackOf(local, new AbortController().signal), { lack: /policy is never/ });
+  t.strictSame(asked(), [INSPECT("web:2")]);
   engine.on(PULL, () => undefined);
   const slow = lackOf("web:2");
   await eventually(() => engine.requests.includes(PULL), { what: "the pull" });

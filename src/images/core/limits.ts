@@ -1,0 +1,42 @@
+import { MB, MIB } from "../../base/units.ts";
+import { type Disk, inodePercent, RELIEF_PERCENT } from "../../model/state/disk.ts";
+
+/**
+ * Why a host gets an image. That decides how much of the disk the transfer may take.
+ * - `need`: for a task, or as a copy that the cluster cannot do without.
+ * - `inspection`: a manager reads its configuration for a deployment, and may never run it.
+ * - `spare`: for a failover.
+ * - `history`: for a rollback to an older release.
+ */
+export type Purpose = "need" | "inspection" | "spare" | "history";
+
+/** Left for containers and everything else on the disk. */
+export const RESERVE_BYTES = 256 * MIB;
+/** An Engine goes on writing for a moment after a pull is canceled. */
+const BRAKING = { share: 0.05, minBytes: 100 * MB, maxBytes: 1_000 * MB };
+/** Older releases make way for a spare until it has this share of the disk. */
+export const SPARE_SHARE = 0.1;
+/** More than `SPARE_SHARE`, so that a manager does not fetch again what it has just given up. */
+const HISTORY_GAP_SHARE = 0.15;
+/** On a disk that is almost full, a small image must still be deployable. */
+const INSPECTION_LEAVES_SHARE = 0.25;
+
+export function isPrecaution(purpose: Purpose): boolean {
+  return purpose === "spare" || purpose === "history";
+}
+
+/** The free bytes that a transfer must leave, on a disk that is like this when it begins. */
+export function floorOf(purpose: Purpose, { totalBytes, freeBytes }: Disk): number {
+  if (purpose === "need") return 0;
+  if (purpose === "inspection") return Math.min(RESERVE_BYTES, freeBytes * INSPECTION_LEAVES_SHARE);
+  const { share, minBytes, maxBytes } = BRAKING;
+  const braking = Math.min(maxBytes, Math.max(minBytes, totalBytes * share));
+  const gap = purpose === "history" ? HISTORY_GAP_SHARE : 0;
+  return totalBytes * (1 - RELIEF_PERCENT / 100 + gap) + braking;
+}
+
+/** The bytes that a transfer may still write. Negative if it must stop. */
+export function roomFor(purpose: Purpose, now: Disk, atStart: Disk = now): number {
+  if (isPrecaution(purpose) && inodePercent(now) > RELIEF_PERCENT) return -1;
+  return now.freeBytes - floorOf(purpose, atStart);
+}

@@ -1,0 +1,126 @@
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { imagesOf } from "../../model/service/images.ts";
+import { nameOnNode, shortDigestOf } from "../../model/service/options/cluster-image.ts";
+import { readService } from "../../model/service/read-service.ts";
+import type { Release } from "../../model/state/release-rows.ts";
+import { currentOf, fallbackOf, isRollbackTarget, releasesOf } from "../../model/state/releases.ts";
+import type { Task } from "../../model/state/rows.ts";
+import { isTerminal } from "../../model/state/task-state.ts";
+import { type StateView, specOfTask } from "../../model/state/view.ts";
+import { homesOf } from "../../model/volumes/homes.ts";
+import { isUnderWay } from "../../model/volumes/moves.ts";
+import { mountedNames } from "../../model/volumes/users.ts";
+import { copyNameOf, isCopy, mayHaveCopy, neededAs } from "./registry-copies.ts";
+import { arrivingImages, namedImages } from "./rights.ts";
+
+/** The rule for which images a host keeps when it lacks room (docs/design/disks.md). */
+
+/** No registry can replace a built image, so it must survive the loss of a manager. */
+export const MANAGER_COPIES_MIN = 2;
+
+/** The same for an image in a spec, and for the names that it has on nodes. */
+export function keyOf(image: string): string {
+  const name = nameOnNode(image);
+  if (isCopy(name)) return neededAs(name);
+  return mayHaveCopy(name) ? copyNameOf(name) : shortDigestOf(name) || name;
+}
+
+function imagesIn(specs: readonly (ServiceSpec | undefined)[]): readonly string[] {
+  return specs.flatMap(spec => imagesOf(readService(spec)));
+}
+
+function liveImages(view: StateView, tasks: readonly Task[]): readonly string[] {
+  // In a paused update, the successor of a task that has just failed gets the same version.
+  const live = tasks.filter(one => one.desiredState === "running" || !isTerminal(one.status.state));
+  return imagesIn([...new Set(live.map(task => specOfTask(view, task)?.spec))]);
+}
+
+/** A restore may take hours, and its data takes room, before the services get these images. */
+function restoredImages(view: StateView): readonly string[] {
+  const moves = view.table("moves").unordered().filter(isUnderWay);
+  const targets = moves.flatMap(({ project }) =>
+    project ? releasesOf(view, project.stack).filter(one => one.number === project.returnsTo) : [],
+  );
+  return imagesIn(targets.flatMap(({ services }) => services));
+}
+
+function currentImages(view: StateView): readonly string[] {
+  const ofServices = view
+    .table("services")
+    .unordered()
+    .flatMap(({ id, spec }) => [...imagesIn([spec]), ...liveImages(view, view.tasksOfService(id))]);
+  return [...ofServices, ...restoredImages(view)];
+}
+
+/** Where a failed release, or a rollback without a number, can take the stack. */
+function wayBack(releases: readonly Release[]): readonly (Release | undefined)[] {
+  const current = currentOf(releases);
+  const before = releases.filter(({ number }) => number < (current?.number ?? 0));
+  return [current, fallbackOf(releases), before.findLast(isRollbackTarget)];
+}
+
+function previousImages(view: StateView): readonly string[] {
+  const [services, releases] = [view.table("services"), view.table("releases")];
+  const stacks = new Set(releases.unordered().map(({ stack }) => stack));
+  const targets = [...stacks].flatMap(stack => wayBack(releasesOf(view, stack)));
+  return imagesIn([
+    ...services.unordered().flatMap(({ previousSpec }) => previousSpec ?? []),
+    ...targets.flatMap(release => release?.services ?? []),
+  ]);
+}
+
+/** By `keyOf`: the images of services and of the release before. The cluster keeps their last copies. */
+export function essentialImages(view: StateView): ReadonlyMap<string, string> {
+  const images = new Set([...currentImages(view), ...previousImages(view)]);
+  return new Map([...images].map(image => [keyOf(image), image]));
+}
+
+/** The images of the node's tasks, and of services that have their data there or will have. */
+function ownImages(view: StateView, nodeId: string): readonly string[] {
+  const isHere = (name: string): boolean => homesOf(view, name).some(one => one.nodeId === nodeId);
+  const tied = view
+    .table("services")
+    .unordered()
+    .filter(service => [...mountedNames(service).keys()].some(isHere));
+  return [
+    ...liveImages(view, view.tasksOfNode(nodeId)),
+    ...imagesIn(tied.map(({ spec }) => spec)),
+    ...arrivingImages(view, nodeId),
+    ...restoredImages(view),
+  ];
+}
+
+/** What a node may give up, in this order. */
+export interface Surplus {
+  readonly unneeded: readonly string[];
+  /** Of older releases, the oldest first. */
+  readonly old: readonly string[];
+  /** Essential images, which go only if other hosts have them. Those of the release before come last. */
+  readonly spare: readonly string[];
+}
+
+/** @param names - of the images that swarmd has brought to the node. */
+export function surplusOf(view: StateView, nodeId: string, names: readonly string[]): Surplus {
+  const keysOf = (images: Iterable<string>): ReadonlySet<string> => new Set([...images].map(keyOf));
+  const own = keysOf(ownImages(view, nodeId));
+  const current = keysOf(currentImages(view));
+  const named = keysOf(namedImages(view));
+  const essential = essentialImages(view);
+  const releases = view.table("releases").unordered();
+  const releasedAtMs = new Map(
+    releases
+      .toSorted((a, b) => a.createdAtMs - b.createdAtMs)
+      .flatMap(one => imagesIn(one.services).map(image => [keyOf(image), one.createdAtMs])),
+  );
+  const timeOf = (name: string): number => releasedAtMs.get(keyOf(name)) ?? 0;
+  const where = (test: (key: string) => boolean): string[] =>
+    names.filter(name => !own.has(keyOf(name)) && test(keyOf(name)));
+  return {
+    unneeded: where(key => !named.has(key)),
+    old: where(key => named.has(key) && !essential.has(key)).sort((a, b) => timeOf(a) - timeOf(b)),
+    spare: [
+      ...where(key => current.has(key)),
+      ...where(key => essential.has(key) && !current.has(key)),
+    ],
+  };
+}

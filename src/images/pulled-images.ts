@@ -1,0 +1,131 @@
+import type { Clock } from "../base/clock.ts";
+import { errorMessage, orNull } from "../base/errors.ts";
+import type { Logger } from "../base/logger.ts";
+import { MS_PER_HOUR } from "../base/units.ts";
+import type { DockerEngine } from "../engine/docker-engine.ts";
+import { ListFile } from "../files/list-file.ts";
+import { boundedText, fieldsOf, itemsOf, timeOf } from "../model/api/untrusted.ts";
+import { IMAGES_PAGE } from "../model/node/questions.ts";
+import { repositoryOf, taggedNameOf } from "../model/text/reference.ts";
+import type { ImageAnswer } from "./content.ts";
+import { isPinned } from "./core/pull-query.ts";
+
+/** The times of use only give an order, so they are saved rarely. */
+const SAVE_USE_MS = MS_PER_HOUR;
+const REMOVE_TIMEOUT_MS = 60_000;
+
+interface Pulled {
+  readonly id: string;
+  /** As services have named it. Empty if its tag has moved to another image. */
+  readonly names: readonly string[];
+  readonly usedAtMs: number;
+}
+
+export interface PulledImagesDeps {
+  readonly engine: DockerEngine;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** Remembers the images that swarmd has brought from registries, because it removes no others. */
+export class PulledImages {
+  /** The longest unused first. Without the file, fewer images are removed. */
+  readonly #file: ListFile<Pulled>;
+  readonly #deps: PulledImagesDeps;
+  #savedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(file: string, deps: PulledImagesDeps) {
+    this.#file = new ListFile(file, readPulled, error => this.#warn(error));
+    this.#deps = deps;
+  }
+
+  /** The longest unused first. */
+  async names(): Promise<readonly string[]> {
+    return (await this.#file.read()).flatMap(({ names }) => names).slice(0, IMAGES_PAGE);
+  }
+
+  /** The ids of the images whose tags have moved on. */
+  async nameless(): Promise<readonly string[]> {
+    return (await this.#file.read()).filter(({ names }) => names.length === 0).map(({ id }) => id);
+  }
+
+  async find(nameOrId: string): Promise<Pulled | undefined> {
+    return (await this.#file.read()).find(
+      one => one.id === nameOrId || one.names.includes(nameOrId),
+    );
+  }
+
+  /** A task uses this image. `isNew`: its pull has brought it. */
+  async record(name: string, id: string, isNew: boolean): Promise<void> {
+    const usedAtMs = this.#deps.clock.nowMs();
+    const before = await this.#file.read();
+    const known = before.find(image => image.id === id);
+    if (known === undefined && !isNew) return;
+    const without = (names: readonly string[]): string[] => names.filter(one => one !== name);
+    const isSaved = !known?.names.includes(name) || usedAtMs - this.#savedAtMs > SAVE_USE_MS;
+    if (isSaved) this.#savedAtMs = usedAtMs;
+    void this.#file.change(images => {
+      const others = images
+        .filter(image => image.id !== id)
+        .map(image => ({ ...image, names: without(image.names) }));
+      const names = images.find(image => image.id === id)?.names ?? [];
+      return [...others, { id, names: [...without(names), name], usedAtMs }];
+    }, isSaved);
+    if (isNew && before.length >= IMAGES_PAGE)
+      await this.#forgetGone(usedAtMs).catch(error => this.#warn(error));
+  }
+
+  /** Somebody else may remove the images, for example with `docker image prune -a`. */
+  async #forgetGone(nowMs: number): Promise<void> {
+    const listed = await this.#deps.engine
+      .docker(new AbortController().signal)
+      .listImages({ all: true });
+    const ids = new Set(listed.map(({ Id }) => Id));
+    await this.#file.change(images =>
+      images.filter(({ id, usedAtMs }) => ids.has(id) || usedAtMs >= nowMs),
+    );
+  }
+
+  /** Removes an image with all its names. The Engine refuses if a container or another image needs it. */
+  async remove({ Id, RepoTags, RepoDigests }: ImageAnswer, signal: AbortSignal): Promise<void> {
+    const docker = this.#deps.engine.docker(signal, REMOVE_TIMEOUT_MS);
+    const tags = (RepoTags ?? []).filter(tag => !isPinned(tag));
+    // Without force, the Engine refuses an id that has several names.
+    for (const name of [...tags, ...(RepoDigests ?? []), Id])
+      await orNull(docker.getImage(encodeURI(name)).remove());
+    await this.forget(Id);
+  }
+
+  async forget(id: string): Promise<void> {
+    if (await this.find(id)) await this.#file.change(images => images.filter(one => one.id !== id));
+  }
+
+  #warn(error: unknown): void {
+    this.#deps.logger.warn("cannot keep the list of pulled images", { error: errorMessage(error) });
+  }
+}
+
+/**
+ * Whether these names explain all that the image has. Any other tag or repository is a user's. A pull by
+ * digest brings no tag, and an image whose tag has moved on keeps its digest.
+ */
+export function isBroughtBy(
+  names: readonly string[],
+  { RepoTags, RepoDigests }: ImageAnswer,
+): boolean {
+  const tagsIn = (all: readonly string[]): string[] =>
+    all.filter(one => !isPinned(one)).map(taggedNameOf);
+  const [tags, repositories] = [tagsIn(names), names.map(repositoryOf)];
+  if (!tagsIn(RepoTags ?? []).every(tag => tags.includes(tag))) return false;
+  return (
+    names.length === 0 || (RepoDigests ?? []).every(one => repositories.includes(repositoryOf(one)))
+  );
+}
+
+function readPulled(value: unknown): Pulled | null {
+  const { id, names, usedAtMs } = fieldsOf(value);
+  const texts = itemsOf(names, IMAGES_PAGE, name => boundedText(name) || null);
+  return boundedText(id) === ""
+    ? null
+    : { id: boundedText(id), names: texts, usedAtMs: timeOf(usedAtMs) };
+}

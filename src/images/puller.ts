@@ -1,0 +1,218 @@
+import type { Clock } from "../base/clock.ts";
+import { withDeadline } from "../base/deadline.ts";
+import { errorMessage, isDiskFull, isSwarmError, orNull, SwarmError } from "../base/errors.ts";
+import type { Logger } from "../base/logger.ts";
+import type { DockerEngine } from "../engine/docker-engine.ts";
+import { pullImage } from "../engine/pull-image.ts";
+import { type ImageLack, STILL_PULLING } from "../model/node/image-lack.ts";
+import type { QuestionFields } from "../model/node/questions.ts";
+import { isClusterImage, nameOnNode } from "../model/service/options/cluster-image.ts";
+import { registryOf } from "../model/text/reference.ts";
+import { type ImageAnswer, type ImagePlatform, volumesOf } from "./content.ts";
+import type { Purpose } from "./core/limits.ts";
+import { isPinned, pullQuery } from "./core/pull-query.ts";
+import { mayHaveCopy } from "./core/registry-copies.ts";
+import type { PulledImages } from "./pulled-images.ts";
+import type { ImageReservations } from "./reservations.ts";
+import type { ImageRoom } from "./room.ts";
+import { SharedTransfers } from "./shared-transfers.ts";
+import type { ImageTaker } from "./taker.ts";
+
+/** If the image is on this node, wait this long for the registry. */
+export const REGISTRY_PATIENCE_MS = 10_000;
+/** After a time-out, use local images for this long without asking the registry. */
+export const REGISTRY_REST_MS = 60_000;
+/** Each task pulls. The failures for one image are logged once in this time. */
+export const WARNING_REST_MS = 60_000;
+
+export interface ImagePullerDeps {
+  readonly engine: DockerEngine;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly taker: Pick<ImageTaker, "take" | "copyOf" | "takeCopy">;
+  readonly pulled: Pick<PulledImages, "record">;
+  readonly room: Pick<ImageRoom, "transfer">;
+  readonly reservations: Pick<ImageReservations, "reserve" | "settle">;
+}
+
+interface Wanted {
+  readonly image: string;
+  readonly registryAuth: string;
+  readonly purpose: Purpose;
+  /** Absent: that of this node. */
+  readonly platform?: string;
+}
+
+/**
+ * The only way by which swarmd pulls, so that each image is within its limit and can be given back.
+ *
+ * It updates this node's image to the registry's, as swarm mode does before each task, because a tag
+ * may have moved. An image with a digest cannot change, so the registry is asked only if the image
+ * for this node's processor is missing. containerd's store can have an image for other processors
+ * only.
+ *
+ * A pull has no time-out. The Engine loads few layers at a time, and says nothing while an image
+ * waits for its turn. It reports registries that do not answer itself.
+ */
+export class ImagePuller {
+  readonly #deps: ImagePullerDeps;
+  readonly #transfers = new SharedTransfers();
+  /** Registries that did not answer, and the time until which they are not asked. */
+  readonly #silent = new Map<string, number>();
+
+  /** Images whose failed pull was logged, and the time until which no other one is. */
+  readonly #warned = new Map<string, number>();
+
+  constructor(deps: ImagePullerDeps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Throws if the registry's image cannot be fetched, even if an older one is on this node. Throws
+   * `unavailable` if the Engine does not answer.
+   */
+  async pull(image: string, registryAuth: string, signal: AbortSignal): Promise<void> {
+    await this.#deps.reservations.settle(image);
+    await this.#join({ image, registryAuth, purpose: "need" }, signal);
+  }
+
+  /** The VOLUME paths of a registry's image with a digest. It is pulled if this node lacks it. */
+  async volumesOf(
+    image: string,
+    platforms: readonly ImagePlatform[],
+    registryAuth: string,
+    signal: AbortSignal,
+  ): Promise<readonly string[]> {
+    await this.#deps.reservations.reserve(image);
+    const known = await this.#find(image, signal);
+    if (known !== null) return volumesOf(known);
+    const own = await this.#deps.engine.architecture(signal);
+    const linux = platforms.filter(({ os }) => os === "linux").map(one => one.architecture);
+    const other = linux.some(architecture => architecture === own) ? undefined : linux[0];
+    const platform = other && { platform: `linux/${other}` };
+    await this.#join({ image, registryAuth, purpose: "inspection", ...platform }, signal);
+    const pulled = await this.#find(
+      nameOnNode((await this.onlyCopyOf(image, signal)) ?? image),
+      signal,
+    );
+    if (pulled === null) throw new SwarmError("unavailable", `${image} was removed after its pull`);
+    return volumesOf(pulled);
+  }
+
+  /** Pulls an image that is missing. Returns why it still is, or nothing. A slow pull continues. */
+  async lackOf(
+    { image, registryAuth, isSpare, skipsRegistry }: QuestionFields<"get-image">,
+    signal: AbortSignal,
+  ): Promise<ImageLack> {
+    if (!isSpare) await this.#deps.reservations.reserve(image);
+    // The Engine does not know the names of the cluster's images.
+    if (!isClusterImage(image) && (await this.#find(image, signal)) !== null) return { lack: "" };
+    if (skipsRegistry) return { lack: "its pull policy is never, so load it on that node" };
+    return withDeadline(this.#deps.clock, "the pull", REGISTRY_PATIENCE_MS, signal, inner =>
+      this.#join({ image, registryAuth, purpose: isSpare ? "spare" : "need" }, inner),
+    ).then(
+      () => ({ lack: "" }),
+      (error: unknown) =>
+        isSwarmError(error, "deadline_exceeded") ? STILL_PULLING : { lack: errorMessage(error) },
+    );
+  }
+
+  #join(wanted: Wanted, signal: AbortSignal): Promise<void> {
+    const key = [wanted.image, wanted.registryAuth, wanted.platform].join(" ");
+    return this.#transfers.join(key, wanted.purpose, own => this.#get(wanted, own), signal);
+  }
+
+  async #get(wanted: Wanted, own: AbortSignal): Promise<void> {
+    const { image, purpose } = wanted;
+    if (isClusterImage(image)) return this.#take(image, purpose, own);
+    try {
+      const known = await this.#find(image, own);
+      await (known === null ? this.#fetch(wanted, own) : this.#refresh(wanted, known, own));
+      const now = await this.#find(image, own);
+      if (now) await this.#deps.pulled.record(image, now.Id, now.Id !== known?.Id);
+    } catch (error) {
+      // An Engine that is down is reported elsewhere.
+      if (!isSwarmError(error, "unavailable")) this.#warn(image, errorMessage(error));
+      throw error;
+    }
+  }
+
+  #warn(image: string, error: string): void {
+    const { clock, logger } = this.#deps;
+    const nowMs = clock.monoMs();
+    for (const [known, untilMs] of this.#warned) if (untilMs <= nowMs) this.#warned.delete(known);
+    if (this.#warned.has(image)) return;
+    this.#warned.set(image, nowMs + WARNING_REST_MS);
+    logger.warn("no image from the registry", { image, error });
+  }
+
+  async #refresh(wanted: Wanted, known: ImageAnswer, own: AbortSignal): Promise<void> {
+    const { clock, engine } = this.#deps;
+    const { image } = wanted;
+    if (isPinned(image) && known.Architecture === (await engine.architecture(own))) return;
+    const registry = registryOf(image);
+    if (clock.monoMs() < (this.#silent.get(registry) ?? 0)) throw silence(registry);
+    this.#silent.delete(registry);
+    try {
+      await this.#fromRegistry(wanted, own, REGISTRY_PATIENCE_MS);
+    } catch (error) {
+      if (!isSwarmError(error, "deadline_exceeded")) throw error;
+      this.#silent.set(registry, clock.monoMs() + REGISTRY_REST_MS);
+      throw silence(registry, error);
+    }
+  }
+
+  /** A missing image comes from its registry, or else from a manager. */
+  async #fetch(wanted: Wanted, signal: AbortSignal): Promise<void> {
+    const { taker, logger } = this.#deps;
+    const { image, purpose } = wanted;
+    const copies = mayHaveCopy(image) ? taker : undefined;
+    const copy = await copies?.copyOf(image, signal);
+    if (copy) return this.#take(copy, purpose, signal);
+    try {
+      await this.#fromRegistry(wanted, signal);
+    } catch (error) {
+      if (isDiskFull(error) || !(await copies?.takeCopy(image, signal, purpose))) throw error;
+      logger.warn("an image has come from a manager instead of its registry", {
+        image,
+        error: errorMessage(error),
+      });
+    }
+  }
+
+  #fromRegistry(wanted: Wanted, signal: AbortSignal, patienceMs?: number): Promise<void> {
+    const { engine, room } = this.#deps;
+    const { image, registryAuth, platform } = wanted;
+    const query = { ...pullQuery(image), ...(platform && { platform }) };
+    return room.transfer(
+      wanted,
+      own => pullImage(engine, query, registryAuth, own, patienceMs),
+      signal,
+    );
+  }
+
+  /** A manager's copy of a registry's image, if this node has only that. */
+  async onlyCopyOf(image: string, signal: AbortSignal): Promise<string | null> {
+    if (!mayHaveCopy(image) || (await this.#find(image, signal)) !== null) return null;
+    return this.#deps.taker.copyOf(image, signal);
+  }
+
+  async #take(image: string, purpose: Purpose, signal: AbortSignal): Promise<void> {
+    try {
+      await this.#deps.taker.take(image, signal, purpose);
+    } catch (error) {
+      if (!isSwarmError(error)) throw error;
+      throw new SwarmError(error.code, error.message, { isRequired: true }, error);
+    }
+  }
+
+  /** Null if this node does not have the image. */
+  async #find(image: string, signal: AbortSignal): Promise<ImageAnswer | null> {
+    return orNull(this.#deps.engine.docker(signal).getImage(encodeURI(image)).inspect());
+  }
+}
+
+function silence(registry: string, cause?: unknown): SwarmError {
+  const text = `the registry ${registry} does not answer`;
+  return new SwarmError("failed_precondition", text, {}, cause);
+}

@@ -1,0 +1,127 @@
+import type { ContainerInfo } from "dockerode";
+import type { Clock } from "../base/clock.ts";
+import { errorMessage, orNull } from "../base/errors.ts";
+import type { Logger } from "../base/logger.ts";
+import type { DockerEngine } from "../engine/docker-engine.ts";
+import type { Answerers, AnswerTo, Question } from "../model/node/questions.ts";
+import { shortDigestOf } from "../model/service/options/cluster-image.ts";
+import type { Disk } from "../model/state/disk.ts";
+import type { ImageAnswer } from "./content.ts";
+import type { Surplus } from "./core/ranks.ts";
+import { isHold } from "./holds.ts";
+import { isBroughtBy, type PulledImages } from "./pulled-images.ts";
+import type { ImageReservations } from "./reservations.ts";
+import type { ImageRoom } from "./room.ts";
+import type { ImageStore } from "./store.ts";
+
+/** No release is given up for less than this share of the disk, such as for a configuration file. */
+const NEGLIGIBLE_SHARE = 1 / 5_000;
+
+export interface ImageRemoverDeps {
+  readonly engine: DockerEngine;
+  readonly store: Pick<ImageStore, "has" | "release" | "tagsGoingWith">;
+  readonly pulled: PulledImages;
+  readonly room: Pick<ImageRoom, "isShort" | "waiting">;
+  readonly reservations: ImageReservations;
+  readonly measure: () => Promise<Disk | null>;
+  /** For the container of an ended task that may go early: a function that removes it. */
+  readonly removalOf: (container: ContainerInfo) => ((signal: AbortSignal) => Promise<void>) | null;
+  readonly onRemoved: (name: string, signal: AbortSignal) => Promise<void>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+interface Candidate {
+  /** The name of an image, or the id of a pulled one that has lost its name. */
+  readonly name: string;
+  readonly rank: keyof Surplus;
+  /** The names of this rank and of the lower ones. An image with any other name stays. */
+  readonly allowed: ReadonlySet<string>;
+}
+
+/** Gives up the images that the leader names, for as long as this node lacks room. */
+export class ImageRemover {
+  readonly #deps: ImageRemoverDeps;
+
+  constructor(deps: ImageRemoverDeps) {
+    this.#deps = deps;
+  }
+
+  readonly answers: Answerers<"pulled-images" | "find-images" | "remove-images"> = {
+    "pulled-images": async () => ({ images: await this.#deps.pulled.names() }),
+    "find-images": async ({ images, reserves }, signal) => {
+      const found: string[] = [];
+      for (const image of images) {
+        await this.#deps.reservations.reserve(image, reserves ? undefined : 0);
+        if (await this.#deps.store.has(image, signal)) found.push(image);
+      }
+      return { images: found };
+    },
+    "remove-images": (order, signal) => this.#makeRoom(order, signal),
+  };
+
+  async #makeRoom(
+    { unneeded, old = [], spare }: Question<"remove-images">,
+    signal: AbortSignal,
+  ): Promise<AnswerTo<"remove-images">> {
+    const { room, pulled, reservations, measure, clock, logger } = this.#deps;
+    const [orderedAtMs, wake] = [clock.monoMs(), room.waiting()];
+    const surplus = { unneeded: [...(await pulled.nameless()), ...unneeded], old, spare };
+    const allowed = new Set<string>();
+    for (const rank of ["unneeded", "old", "spare"] as const) {
+      const names = surplus[rank] ?? [];
+      for (const name of names) allowed.add(name);
+      for (const name of names) {
+        const disk = await measure();
+        if (disk === null || !room.isShort(rank, disk)) break;
+        const remove = (): Promise<void> => this.#remove({ name, rank, allowed }, disk, signal);
+        await reservations.unlessReserved(name, orderedAtMs, remove).catch((error: unknown) => {
+          signal.throwIfAborted();
+          logger.info("cannot remove an image", { image: name, error: errorMessage(error) });
+        });
+      }
+    }
+    const disk = await measure();
+    const needsMore = disk !== null && room.isShort("spare", disk);
+    if (!needsMore || spare !== undefined) wake();
+    return { needsMore };
+  }
+
+  async #remove(
+    { name, rank, allowed }: Candidate,
+    disk: Disk,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { engine, store, pulled, onRemoved, logger } = this.#deps;
+    const ref = (await pulled.find(name))?.id ?? name;
+    const found: ImageAnswer | null = await orNull(
+      engine.docker(signal).getImage(encodeURI(ref)).inspect(),
+    );
+    if (found === null) return pulled.forget(ref);
+    if (rank !== "unneeded" && found.Size < disk.totalBytes * NEGLIGIBLE_SHARE) return;
+    const record = await pulled.find(found.Id);
+    const received = (found.RepoTags ?? []).filter(tag => shortDigestOf(tag) !== "");
+    const names = [...received, ...(record?.names ?? [])];
+    if (!names.every(one => allowed.has(one)) || (!record && received.length === 0)) return;
+    const pushed = await Promise.all(received.map(one => store.tagsGoingWith(one, signal)));
+    if (!isBroughtBy([...names, ...pushed.flat()], found)) return;
+    if (!(await this.#freeOfContainers(found.Id, rank, signal))) return;
+    for (const tag of received) if (!(await store.release(tag, signal))) return;
+    if (record !== undefined) await pulled.remove(found, signal);
+    logger.info("removed an image to free disk space", { image: name, rank });
+    await onRemoved(name, signal);
+  }
+
+  /** The task history would keep four more images of each service. Returns false if the image is in use. */
+  async #freeOfContainers(id: string, rank: keyof Surplus, signal: AbortSignal): Promise<boolean> {
+    const docker = this.#deps.engine.docker(signal);
+    const users = (await docker.listContainers({ all: true })).filter(one => one.ImageID === id);
+    const removals = users.map(user => {
+      if (isHold(user)) return () => orNull(docker.getContainer(user.Id).remove({ v: true }));
+      return rank === "spare" ? null : this.#deps.removalOf(user);
+    });
+    if (removals.includes(null)) return false;
+    for (const remove of removals) await remove?.(signal);
+    return true;
+  }
+}

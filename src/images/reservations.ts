@@ -1,0 +1,47 @@
+import type { Clock } from "../base/clock.ts";
+import { Turns } from "../base/turns.ts";
+import { MS_PER_MINUTE } from "../base/units.ts";
+import { keyOf } from "./core/ranks.ts";
+
+/** Time for a deployment or a move to begin, after it has made sure of its image. */
+export const RESERVED_MS = 10 * MS_PER_MINUTE;
+/** An order to remove images may have been under way for this long. */
+const ORDER_DELAY_MS = 5_000;
+
+/** Protects images whose use the leader did not know of when it ordered their removal. */
+export class ImageReservations {
+  readonly #clock: Clock;
+  readonly #untilMs = new Map<string, number>();
+  readonly #turns = new Turns();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** An image that is here after this call stays for that long. With 0, until a new order comes. */
+  reserve(image: string, forMs = RESERVED_MS): Promise<void> {
+    const key = keyOf(image);
+    return this.#set(key, Math.max(this.#untilMs.get(key) ?? 0, this.#clock.monoMs() + forMs));
+  }
+
+  /** The state names the image now, so the leader's next orders decide about it. */
+  settle(image: string): Promise<void> {
+    return this.#set(keyOf(image), this.#clock.monoMs() + ORDER_DELAY_MS);
+  }
+
+  /** Calls `remove`, unless the image was reserved when the order came, or since. */
+  unlessReserved(name: string, orderedAtMs: number, remove: () => Promise<void>): Promise<void> {
+    const key = keyOf(name);
+    return this.#turns.take(key, async () => {
+      if ((this.#untilMs.get(key) ?? Number.NEGATIVE_INFINITY) < orderedAtMs) await remove();
+    });
+  }
+
+  /** Waits for a removal that has begun. */
+  #set(key: string, untilMs: number): Promise<void> {
+    const forgottenMs = this.#clock.monoMs() - RESERVED_MS;
+    for (const [one, endMs] of this.#untilMs) if (endMs < forgottenMs) this.#untilMs.delete(one);
+    this.#untilMs.set(key, untilMs);
+    return this.#turns.take(key, async () => undefined);
+  }
+}

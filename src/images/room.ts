@@ -1,0 +1,216 @@
+import { newDeferred } from "../base/async.ts";
+import { type Clock, sleep } from "../base/clock.ts";
+import { waitAtMost } from "../base/deadline.ts";
+import { isDiskFull, SwarmError } from "../base/errors.ts";
+import { LinkedController } from "../base/linked-controller.ts";
+import { MB, MS_PER_DAY } from "../base/units.ts";
+import { givenName } from "../model/service/options/cluster-image.ts";
+import { type Disk, lacksRoom, RELIEF_PERCENT, usedPercent } from "../model/state/disk.ts";
+import { NO_IMAGE_ROOM_TEXT } from "../model/state/task-state.ts";
+import {
+  floorOf,
+  isPrecaution,
+  type Purpose,
+  RESERVE_BYTES,
+  roomFor,
+  SPARE_SHARE,
+} from "./core/limits.ts";
+import type { Surplus } from "./core/ranks.ts";
+
+/** A registry does not say how large an image is when unpacked, so the disk is watched. */
+export const WATCH_MS = 25;
+/** There may be no leader to say which images can go. */
+export const RELIEF_WAIT_MS = 20_000;
+/** The Engine has the archive and the unpacked layers on its disk for a moment. */
+const SPACE_FACTOR = 2;
+/** An image that did not fit is tried again with this much more room, or on the next day. */
+const RETRY_FACTOR = 1.5;
+
+export interface ImageDisk extends Disk {
+  readonly folder: string;
+}
+
+export interface ImageRoomDeps {
+  /** The disk with the Engine's images. Null if it cannot be measured. */
+  readonly measure: () => Promise<ImageDisk | null>;
+  /** Sends the node's description to the leader. */
+  readonly report: () => void;
+  /** Has the Engine drop what canceled pulls have left. It harms pulls that still run. */
+  readonly discardPartial: () => Promise<void>;
+  readonly clock: Clock;
+}
+
+export interface Transfer {
+  readonly image: string;
+  readonly purpose: Purpose;
+  /** Unpacked. Absent: unknown. */
+  readonly sizeBytes?: number;
+}
+
+type Work<T> = (signal: AbortSignal) => Promise<T>;
+
+/** A transfer that waits until other images have gone. */
+interface Want {
+  readonly purpose: Purpose;
+  readonly freeBytes: number;
+  readonly wake: () => void;
+}
+
+/** Each image comes to this node through `transfer`, which keeps it within the limit of its purpose. */
+export class ImageRoom {
+  readonly #deps: ImageRoomDeps;
+  readonly #wants = new Set<Want>();
+  /** By purpose and image: the room that was not enough. */
+  readonly #declined = new Map<string, { readonly bytes: number; readonly untilMs: number }>();
+  #requests = 0;
+  #running = 0;
+  #hasPartial = false;
+  #discarding: Promise<void> = Promise.resolve();
+
+  constructor(deps: ImageRoomDeps) {
+    this.#deps = deps;
+  }
+
+  /** See `NodeDescription.roomRequest`. 0: none. */
+  get request(): number {
+    return this.#wants.size > 0 ? this.#requests : 0;
+  }
+
+  /** Throws `resource_exhausted` if the image does not fit. */
+  async transfer<T>(transfer: Transfer, work: Work<T>, signal: AbortSignal): Promise<T> {
+    const { purpose, sizeBytes } = transfer;
+    const disk = await this.#deps.measure();
+    if (disk === null) return work(signal);
+    if (isPrecaution(purpose)) return this.#ifItFits(transfer, disk, work, signal);
+    const needed = sizeBytes === undefined ? 0 : sizeBytes * SPACE_FACTOR + RESERVE_BYTES;
+    const mayFit = disk.freeBytes < needed && needed < disk.totalBytes;
+    const now = (mayFit && (await this.#askFor(purpose, needed, signal))) || disk;
+    if (now.freeBytes >= needed) return this.#watched(transfer, now, work, signal);
+    const [needs, has] = [needed, now.freeBytes].map(megabytes);
+    throw noRoom(transfer, `it needs ${needs} in ${now.folder}, ${has} are free`);
+  }
+
+  /** Whether images of this rank must go. No spare makes way for another one. */
+  isShort(rank: keyof Surplus, disk: Disk): boolean {
+    const isUnmet = ({ purpose, freeBytes }: Want): boolean =>
+      purpose === "spare" && rank !== "old" ? rank === "unneeded" : disk.freeBytes < freeBytes;
+    return lacksRoom(disk) || [...this.#wants].some(isUnmet);
+  }
+
+  /** Returns a function that wakes the transfers which wait now. */
+  waiting(): () => void {
+    const wants = [...this.#wants];
+    return () => {
+      for (const { wake } of wants) wake();
+    };
+  }
+
+  async #ifItFits<T>(
+    transfer: Transfer,
+    first: ImageDisk,
+    work: Work<T>,
+    signal: AbortSignal,
+  ): Promise<T> {
+    const { image, purpose, sizeBytes = 0 } = transfer;
+    const [key, nowMs] = [`${purpose} ${image}`, this.#deps.clock.monoMs()];
+    for (const [one, { untilMs }] of this.#declined)
+      if (untilMs <= nowMs) this.#declined.delete(one);
+    for (let disk = first; ; ) {
+      const known = this.#declined.get(key);
+      const bytes = Math.max(0, roomFor(purpose, disk));
+      const isWorthTrying =
+        bytes > (sizeBytes * SPACE_FACTOR || (known?.bytes ?? 0) * RETRY_FACTOR);
+      try {
+        if (isWorthTrying) return await this.#watched(transfer, disk, work, signal);
+      } catch (error) {
+        if (!isDiskFull(error)) throw error;
+      }
+      if (isWorthTrying || !known) this.#declined.set(key, { bytes, untilMs: nowMs + MS_PER_DAY });
+      if (known || purpose === "history") throw overLimit(transfer, disk);
+      const wanted = floorOf(purpose, disk) + disk.totalBytes * SPARE_SHARE;
+      disk = (await this.#askFor(purpose, wanted, signal)) ?? disk;
+    }
+  }
+
+  /** Returns the disk after the leader has had other images removed. */
+  async #askFor(
+    purpose: Purpose,
+    freeBytes: number,
+    signal: AbortSignal,
+  ): Promise<ImageDisk | null> {
+    const { clock, report, measure } = this.#deps;
+    const { promise, resolve: wake } = newDeferred<void>();
+    const want = { purpose, freeBytes, wake };
+    this.#wants.add(want);
+    this.#requests += 1;
+    report();
+    await waitAtMost(clock, RELIEF_WAIT_MS, promise, signal).finally(() =>
+      this.#wants.delete(want),
+    );
+    report();
+    return measure();
+  }
+
+  async #watched<T>(
+    transfer: Transfer,
+    atStart: ImageDisk,
+    work: Work<T>,
+    signal: AbortSignal,
+  ): Promise<T> {
+    const [brake, ended] = [new LinkedController(signal), new AbortController()];
+    this.#running += 1;
+    await this.#discarding;
+    const stop = (): void => {
+      this.#hasPartial = true;
+      brake.abort(overLimit(transfer, atStart));
+    };
+    const watching = this.#watch(ended.signal, disk => {
+      if (!ended.signal.aborted && roomFor(transfer.purpose, disk, atStart) < 0) stop();
+    });
+    try {
+      return await work(brake.signal);
+    } finally {
+      brake.unlink();
+      ended.abort();
+      await watching;
+      this.#running -= 1;
+      if (this.#hasPartial && this.#running === 0) {
+        this.#hasPartial = false;
+        this.#discarding = this.#deps.discardPartial();
+        await this.#discarding;
+      }
+    }
+  }
+
+  /** The leader hears of each percent above the limit, so that old images go while the new one comes. */
+  async #watch(ended: AbortSignal, check: (disk: Disk) => void): Promise<void> {
+    const { clock, measure, report } = this.#deps;
+    let reportedPercent = 0;
+    while (!ended.aborted) {
+      // The end of the transfer cuts the pause short, for a last measurement.
+      await Promise.allSettled([sleep(clock, WATCH_MS, ended)]);
+      const disk = await measure();
+      if (disk === null) continue;
+      check(disk);
+      const percent = lacksRoom(disk) ? Math.ceil(usedPercent(disk)) : 0;
+      if (percent > reportedPercent) report();
+      reportedPercent = percent;
+    }
+  }
+}
+
+function megabytes(bytes: number): string {
+  return `${Math.round(bytes / MB)} MB`;
+}
+
+function overLimit(transfer: Transfer, { folder, freeBytes }: ImageDisk): SwarmError {
+  const reason = isPrecaution(transfer.purpose)
+    ? `a spare copy must keep the disk of ${folder} below ${RELIEF_PERCENT}%`
+    : `it would fill the disk of ${folder}, where ${megabytes(freeBytes)} are free`;
+  return noRoom(transfer, reason);
+}
+
+function noRoom({ image }: Transfer, reason: string): SwarmError {
+  const text = `${NO_IMAGE_ROOM_TEXT} ${givenName(image)}: ${reason}`;
+  return new SwarmError("resource_exhausted", text, { isDiskFull: true });
+}
