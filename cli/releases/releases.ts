@@ -1,10 +1,12 @@
 import {
   keptImageNotes,
+  lostImagesText,
   originText,
   type ReleaseView,
   type RollbackOutcome,
 } from "../../src/model/answers/stack-views.ts";
 import { errorShare } from "../../src/model/node/edge-traffic.ts";
+import { orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { ago } from "../format/human.ts";
@@ -16,7 +18,10 @@ import { localUser } from "./provenance.ts";
 import { waitForRelease } from "./release-wait.ts";
 
 /** Changes of other clients have no number until the next release records them. */
-type Row = ReleaseView & { readonly isCurrent: boolean };
+type Row = ReleaseView & {
+  readonly isCurrent: boolean;
+  readonly lostImages?: readonly string[] | undefined;
+};
 
 function stateText({ state, isCurrent, returnsTo, overdue }: Row): string {
   if (overdue) return "overdue";
@@ -46,7 +51,14 @@ function columns(nowMs: number, hasTraffic: boolean): readonly Column<Row>[] {
     {
       name: "Error",
       title: "ERROR",
-      of: row => [row.failure?.reason ?? "", ...keptImageNotes(row)].join("; "),
+      of: row =>
+        [
+          row.failure?.reason ?? "",
+          ...keptImageNotes(row),
+          row.lostImages && lostImagesText(row.lostImages),
+        ]
+          .filter(Boolean)
+          .join("; "),
     },
   ];
 }
@@ -65,8 +77,14 @@ export async function printHistory(
       `stack ${name} has no releases: swarmd compose up and swarmd stack deploy record them`,
     );
   }
+  // COMPAT(0.6): its managers have no such route, and give up no images of releases.
+  const lost = await orNull(
+    context.client().own("GET /swarmd/v1/stacks/{name}/lost-images", { params: { name } }),
+    [404, 501],
+  );
   const rows: Row[] = releases.map(one => ({
     ...one,
+    lostImages: lost?.[one.number],
     isCurrent: one.number === current && !outside,
   }));
   if (outside)

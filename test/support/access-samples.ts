@@ -196,6 +196,7 @@ const SAMPLES: { readonly [K in RequestName]?: (p: string, view: Rows) => Sample
   "POST /swarmd/v1/stacks/{name}/restore": stack,
   "POST /swarmd/v1/stacks/{name}/consent": stack,
   "GET /swarmd/v1/stacks/{name}/releases": stack,
+  "GET /swarmd/v1/stacks/{name}/lost-images": stack,
   "POST /swarmd/v1/stacks/{name}/releases": stack,
   "POST /swarmd/v1/stacks/{name}/rollback": stack,
   "DELETE /configs/{ref}": p => ({ params: [`${p}_conf`] }),

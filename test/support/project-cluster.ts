@@ -147,6 +147,8 @@ export class ProjectCluster extends SimCluster {
   #answer(nodeId: string, question: NodeQuestion): unknown {
     if (question.kind === "get-image")
       return { lack: this.missing.has(question.image) ? "not found" : "" };
+    if (question.kind === "find-images")
+      return { images: question.images.filter(image => !this.missing.has(image)) };
     if (question.kind === "compose-mounts") {
       const found = this.composeMounts.get(nodeId);
       if (found instanceof Error) throw found;

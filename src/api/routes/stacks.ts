@@ -84,6 +84,12 @@ export const STACK_ROUTES = [
     help: "Returns the last releases of the stack, and what other clients have changed since.",
   }),
   operationRoute({
+    method: "GET",
+    pattern: "/swarmd/v1/stacks/{name}/lost-images",
+    operation: "stack.lostImages",
+    help: "Returns, by the number of a release, the services whose image or files no running manager has.",
+  }),
+  operationRoute({
     method: "POST",
     pattern: "/swarmd/v1/stacks/{name}/releases",
     operation: "stack.record",

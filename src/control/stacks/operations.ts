@@ -33,6 +33,7 @@ import { runningJobs } from "../core/releases/running-jobs.ts";
 import { operation } from "../operation.ts";
 import { listProjectBackups, projectVolumes, requestProjectBackup } from "./backups.ts";
 import { deployProject } from "./deploy.ts";
+import { lostImages } from "./lost-images.ts";
 import { pathVolumesOf } from "./path-volumes.ts";
 import { provenanceFields } from "./provenance.ts";
 import { recordConsent, restoreProject } from "./restore.ts";
@@ -177,6 +178,12 @@ export const STACK_OPERATIONS = {
       }),
     },
     run: historyOf,
+  }),
+  "stack.lostImages": operation({
+    kind: "leader",
+    access: { role: "view", on: ofStack },
+    timeoutMs: DEPLOY_TIMEOUT_MS,
+    run: (ctx: OperationContext, { name }: Named) => lostImages(ctx, releasesOf(ctx.view, name)),
   }),
   "stack.status": operation({
     kind: "read",

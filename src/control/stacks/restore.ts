@@ -34,6 +34,7 @@ import { checkHostsAreOff } from "../ops/volumes/silent-hosts.ts";
 import { switchChanges } from "../ops/volumes/volume-data.ts";
 import type { None } from "../views.ts";
 import { checkedChanges, checkNotRestoring } from "./apply-steps.ts";
+import { reserveImages } from "./lost-images.ts";
 import { provenanceFields } from "./provenance.ts";
 import type { Source } from "./restore-choice.ts";
 import { type Choice, chooseByRelease, chooseByTime, stillUploading } from "./restore-choice.ts";
@@ -83,6 +84,7 @@ export async function restoreProject(
   if (to !== null && standing?.restored?.atMs === choice.atMs)
     return repeatedUndo(standing, lastRelease);
   if (choice.question !== undefined && !isPlan) refusePlainly(choice.question);
+  if (choice.target) await reserveImages(ctx, choice.target);
   const steps = await checkedSteps(ctx, args, choice);
   const present = servicesOfStack(view, stack).map(({ spec }) => spec);
   const specs = choice.target ? specsToRestore(view, choice.target) : present;

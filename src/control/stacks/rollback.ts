@@ -16,6 +16,7 @@ import { unseenText } from "../core/releases/undo-steps.ts";
 import { idsFrom } from "../derived-ids.ts";
 import { requireImages } from "../needed-images.ts";
 import { checkDataIsWhole, checkedChanges, withLocks } from "./apply-steps.ts";
+import { reserveImages } from "./lost-images.ts";
 import { provenanceFields } from "./provenance.ts";
 import { earlierSecretNotes, jobsLacking } from "./restore-notes.ts";
 
@@ -98,6 +99,7 @@ export async function rollBackStack(
   const { view, nowMs, person } = ctx;
   const { name: stack, isPlan } = args;
   const target = targetOf(ctx, args);
+  await reserveImages(ctx, target);
   const returnsTo = target.number;
   const specs = specsToRestore(view, target);
   const warnings = [

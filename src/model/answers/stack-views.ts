@@ -142,3 +142,7 @@ export function keptImageNotes({ failure }: Pick<ReleaseView, "failure">): reado
     name => `${name} keeps its new image, because the old one may not read its data any more`,
   );
 }
+
+export function lostImagesText(services: readonly string[]): string {
+  return `no running manager has its image or files for ${services.join(", ")}`;
+}
