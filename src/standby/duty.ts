@@ -6,7 +6,8 @@ import { LinkedController } from "../base/linked-controller.ts";
 import { remembered } from "../base/lookups.ts";
 import { shortened } from "../base/text.ts";
 import { isStale, patchOf } from "../model/state/change.ts";
-import { ROUND_MS } from "../model/volumes/standbys.ts";
+import { stopsTasks } from "../model/volumes/moves.ts";
+import { ROUND_MS, standbysOf } from "../model/volumes/standbys.ts";
 import { onChanges } from "../state/on-changes.ts";
 import type { MoverDeps } from "../volumes/open-move.ts";
 import { Comparisons } from "./comparisons.ts";
@@ -86,8 +87,31 @@ export class Standbys {
     const tables = ["standbys", "services", "volumes"] as const;
     const duty = { tables, failure: "cannot create a standby", step };
     group.start("standbys", inner => onChanges(duty, this.#deps, inner));
+    group.start("moves", inner => this.#checkAfterMoves(inner));
     group.start("leftovers", inner => new Leftovers(this.#deps).run(inner));
     await group.ended().finally(() => group.close());
+  }
+
+  /** The end of a move disarms its standby. Its tasks are down, and must not wait for the next check. */
+  #checkAfterMoves(signal: AbortSignal): Promise<void> {
+    const { view } = this.#deps.store;
+    let stopped: readonly string[] = [];
+    const step = async (inner: AbortSignal): Promise<null> => {
+      const before = stopped;
+      stopped = view
+        .table("moves")
+        .unordered()
+        .filter(stopsTasks)
+        .flatMap(({ names }) => names);
+      const released = before.filter(name => !stopped.includes(name));
+      for (const { id } of standbysOf(view, released)) await this.#runOf(id).lease.check(inner);
+      return null;
+    };
+    return onChanges(
+      { tables: ["moves"], failure: "cannot open a gate after a move", step },
+      this.#deps,
+      signal,
+    );
   }
 
   #runOf(id: string): Run {
