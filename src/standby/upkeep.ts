@@ -4,9 +4,10 @@ import { askAll } from "../model/node/ask.ts";
 import type { PoolReport } from "../model/node/standby-work.ts";
 import { patchOf } from "../model/state/change.ts";
 import type { Standby } from "../model/state/standby-rows.ts";
-import { MOVED_AT_ONCE_MAX, moveOf, stopsTasks } from "../model/volumes/moves.ts";
+import { MOVED_AT_ONCE_MAX, moveOf, servicesToResume, stopsTasks } from "../model/volumes/moves.ts";
 import { detached, hasAllWrites, hostOf } from "../model/volumes/standbys.ts";
 import { usersOf } from "../model/volumes/users.ts";
+import { elapsedMs } from "../orchestrator/core/elapsed.ts";
 import { isGone, nodeOf } from "../orchestrator/core/nodes.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
 import { isInQuestion } from "./core/arming.ts";
@@ -27,6 +28,8 @@ interface UpkeepDeps extends StandbyDeps {
   readonly lease: Lease;
   readonly rounds: Rounds;
 }
+/** The longest time for which the start of restored services delays a round. */
+const START_WAIT_MS = 20_000;
 
 /** Takes one standby through its life: into the pool, from round to round, and to its removal. */
 export class Upkeep {
@@ -82,7 +85,26 @@ export class Upkeep {
       refuse(`at most ${MOVED_AT_ONCE_MAX} volumes fail over together`);
     if (pooled !== "all")
       return lackOf(home) ? refuse(lackOf(home)) : this.#startMove("pool", names, signal);
-    await rounds.next(names, signal);
+    if (!this.#isResuming(names)) await rounds.next(names, signal);
+  }
+
+  /** The first round after a restore is a whole copy, which would slow down the start of the services. */
+  #isResuming(names: readonly string[]): boolean {
+    const { store, clock } = this.#deps;
+    return store.view
+      .table("moves")
+      .unordered()
+      .filter(
+        move =>
+          move.kind === "restore" &&
+          move.phase === "done" &&
+          move.names.some(name => names.includes(name)),
+      )
+      .some(
+        move =>
+          elapsedMs(clock.nowMs(), move.updatedAtMs) < START_WAIT_MS &&
+          servicesToResume(store.view, move).length > 0,
+      );
   }
 
   /** What can wait, so it must not delay a round. */

@@ -1,5 +1,7 @@
+import { readService } from "../../model/service/read-service.ts";
 import { MESH_ID, type OverlayChange } from "../../model/state/overlay.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { servicesToResume } from "../../model/volumes/moves.ts";
 import { liveNetworksOf, type NetworkNews, type NetworkTables } from "./network-tables.ts";
 
 /** Remembers which overlay networks one node knows, and computes the next changes. */
@@ -8,6 +10,8 @@ export class NodeNetworks {
   #known = new Set<string>();
   /** The keys of the mesh that were sent last, as JSON; empty if none were. */
   #mesh = "";
+  /** Whether the node has a network only because interrupted services may return to it. */
+  #keepsUnused = false;
 
   constructor(nodeId: string) {
     this.#nodeId = nodeId;
@@ -33,7 +37,7 @@ export class NodeNetworks {
   ): OverlayChange[] {
     const before = this.#known;
     const networksChanged = [...news.changes.keys()].some(id => before.has(id) !== tables.has(id));
-    if (tasksTouched || networksChanged || !this.#isSettled(tables)) {
+    if (tasksTouched || networksChanged || this.#keepsUnused || !this.#isSettled(tables)) {
       this.#known = this.#wanted(view, tables);
     }
     const changes = [...news.hosts, ...this.#meshNews(view, tables)];
@@ -69,6 +73,19 @@ export class NodeNetworks {
     for (const task of view.tasksOfNode(this.#nodeId)) {
       for (const id of liveNetworksOf(task)) if (tables.has(id)) wanted.add(id);
     }
-    return wanted;
+    const kept = [...this.#known].filter(
+      id => !wanted.has(id) && tables.has(id) && isNeededSoon(view, id),
+    );
+    this.#keepsUnused = kept.length > 0;
+    return new Set([...wanted, ...kept]);
   }
+}
+
+/** After a move or a restore, the services would be down while their nodes build the network again. */
+function isNeededSoon(view: StateView, networkId: string): boolean {
+  return view
+    .table("moves")
+    .unordered()
+    .flatMap(move => servicesToResume(view, move))
+    .some(({ spec }) => readService(spec).networks.some(({ Target }) => Target === networkId));
 }

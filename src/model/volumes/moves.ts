@@ -2,9 +2,11 @@ import { isIn } from "../../base/lookups.ts";
 import type { NamedSpec } from "../api/service-spec.ts";
 import type { DiskAmount } from "../node/volume-work.ts";
 import { readService } from "../service/read-service.ts";
-import { declaredRole } from "../service/role.ts";
+import { declaredRole, roleOf, runsContinuously } from "../service/role.ts";
+import { isStopped } from "../service/stopping.ts";
 import { mayHaveStarted } from "../state/job-start.ts";
 import type { Service, Task } from "../state/rows.ts";
+import { isServing } from "../state/serving.ts";
 import { stackOf } from "../state/stack-names.ts";
 import { compareTaskStates } from "../state/task-state.ts";
 import { type StateView, specOfTask } from "../state/view.ts";
@@ -102,6 +104,17 @@ export function interruptedServices(
     ? services.unordered().filter(({ spec }) => stackOf(spec.Labels) === project.stack)
     : [];
   return [...new Set([...users, ...others])];
+}
+
+/** The services that the move has interrupted, and that are going to run again, but do not yet. */
+export function servicesToResume(view: StateView, move: VolumeMove): readonly Service[] {
+  if (move.phase === "copying") return [];
+  return interruptedServices(view, move).filter(({ id, spec, pendingDelete }) => {
+    if (pendingDelete || !runsContinuously(spec)) return false;
+    if (isStopped(spec)) return move.stopped?.includes(spec.Name);
+    const isBack = view.tasksOfService(id).some(task => isServing(view, task));
+    return readService(spec).replicas !== 0 && !isBack && roleOf(view, { id, spec }) !== "step";
+  });
 }
 
 /** As after the failure of any host, a failover stops and starts all tasks at once. */
