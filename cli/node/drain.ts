@@ -25,7 +25,8 @@ export async function fetchImagesForDrain(
   { timeout }: WaitFlags,
 ): Promise<void> {
   const name = node.Description?.Hostname ?? node.ID;
-  const afterwards = `Nothing was changed. To drain the node anyway: swarmd node update --availability drain ${name}`;
+  const unchecked = `swarmd node update --availability drain ${name}`;
+  const afterwards = `Nothing was changed. To drain the node anyway: ${unchecked}`;
   const params = { ref: node.ID };
   await follow(context, { afterwards, timeout }, async () => {
     const request = context.client().own("POST /swarmd/v1/nodes/{ref}/prepare-drain", { params });

@@ -82,7 +82,7 @@ async function awaitImages(move: OpenMove): Promise<void> {
   }
 }
 
-/** A job may start just before the workers are told to stop. They then start again, because it may need them. */
+/** A job may start just before the workers stop. They then start again, because it may need them. */
 async function finishWork(move: OpenMove): Promise<void> {
   do {
     await awaitJobs(move);

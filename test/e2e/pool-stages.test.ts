@@ -51,7 +51,7 @@ t.test("stages in the pool", { skip: labUnavailable() ?? false }, async t => {
   ): Promise<string> => {
     const linksOf = (names: string) => inVolumes(target, `readlink ${names}/_data | sort`);
     const stagesAtStop = async (): Promise<string> => {
-      await eventually(async () => /stopping/.test(await run("volume moves")), {
+      await eventually(async () => /Stopping/.test(await run("volume moves")), {
         what: "the stop",
         everyMs: 500,
         ...PATIENT,

@@ -70,7 +70,7 @@ export function needsOfRestore(view: StateView, specs: readonly NamedSpec[]): re
   });
 }
 
-/** A rollback prepares each task beside the old one, unless it needs that one's address, host port or room. */
+/** A rollback prepares each task beside the old one, unless it needs that one's address, port or room. */
 export function needsOfRollback(
   view: StateView,
   spec: NamedSpec,
