@@ -51,7 +51,7 @@ export class StandIn {
 
   async run(): Promise<void> {
     const { dir, socketPath } = this.#options;
-    if (!(await this.#isNeeded()) || (await isServed(socketPath))) return;
+    if (!(await this.#isNeeded())) return;
     const state = await LocalState.open({ dir, memoryDir: null });
     const tables = await state.loadTables();
     if (tables === null) return;
@@ -60,6 +60,7 @@ export class StandIn {
     const networks = tables.networks.filter(({ id, ingress }) => !ingress && joined.has(id));
     if (networks.length === 0) return;
     await this.#openNames(networks, state);
+    await endPredecessor(socketPath);
     const server = createServer(socket => this.#onDaemon(socket));
     await rm(socketPath, { force: true });
     await listenOnUnixSocket(server, socketPath);
@@ -80,6 +81,7 @@ export class StandIn {
       ...this.#servers.map(names => names.drain()),
       this.#each(routes, ({ id, remove }) => namespaces.apply(id, remove)),
     ]);
+    for (const socket of this.#daemons) socket.destroy();
   }
 
   stop(): void {
@@ -99,7 +101,7 @@ export class StandIn {
   #onDaemon(socket: Socket): void {
     this.#daemons.add(socket);
     socket.on("error", () => socket.destroy());
-    // COMPAT(0.6): its daemon shares no port, and asks for them.
+    // The next stand-in asks this one to end. COMPAT(0.6): so does its daemon.
     socket.once("data", () => this.stop());
     socket.once("close", () => {
       this.#daemons.delete(socket);
@@ -107,9 +109,8 @@ export class StandIn {
     });
   }
 
-  /** A daemon that ends before it has the routes leaves this stand-in in place. */
   async #whileNeeded(): Promise<void> {
-    while (!this.#isStopped && ((await this.#isNeeded()) || this.#daemons.size > 0)) {
+    while (((await this.#isNeeded()) || this.#daemons.size > 0) && !this.#isStopped) {
       await new Promise<void>(resolve => {
         this.#wake = resolve;
         this.#deps.clock.setTimer("stand-in", CHECK_MS, resolve);
@@ -134,6 +135,16 @@ export class StandIn {
       });
     }
   }
+}
+
+/**
+ * After restarts in a row, the last stand-in may still run. It cannot take over again: its sockets are older
+ * than the daemon's, which would get questions until they close, and lose the last ones.
+ */
+async function endPredecessor(path: string): Promise<void> {
+  const socket = await connectIfServed(path);
+  if (socket !== null)
+    await new Promise(resolve => socket.resume().once("close", resolve).write("\n"));
 }
 
 async function isServed(path: string): Promise<boolean> {
