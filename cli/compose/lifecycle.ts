@@ -171,7 +171,7 @@ export async function start(
   flags: WaitFlags,
 ): Promise<void> {
   const opened = await openDeployed(context, project, names);
-  await settleRestore(context, opened.stack, startsAll(opened));
+  await settleRestore(context, opened, opened.chosen);
   // The end of a restore changes the services.
   const deployed = await select(context, opened, names);
   const { stack, all, chosen } = deployed;
@@ -189,10 +189,6 @@ export async function start(
     { stack, specs: specs.filter(runsContinuously), before },
     { ...flags, afterwards },
   );
-}
-
-function startsAll({ all, chosen }: Deployed): boolean {
-  return all.filter(isStopped).every(spec => chosen.includes(spec));
 }
 
 function refuseEmpty(stack: string, specs: readonly NamedSpec[]): void {
@@ -258,7 +254,7 @@ export async function restart(
     refuseEmpty(stack, chosen);
     refuseDisabledJobs(stack, chosen);
   }
-  if (chosen.some(isStopped)) await settleRestore(context, stack, startsAll(deployed));
+  if (chosen.some(isStopped)) await settleRestore(context, deployed, chosen);
   const reached = flags.deps === false ? chosen : withDependents(deployed);
   // A restart of the whole project repeats no migration.
   const specs = [...new Set([...restartable(reached, isNamed), ...chosen.filter(isStopped)])];
@@ -319,7 +315,7 @@ export async function scale(
   // A refusal comes before the first change.
   chosen.forEach(edit);
   if (chosen.some(spec => isStopped(spec) && readService(edit(spec)).replicas > 0))
-    await settleRestore(context, stack, false);
+    await settleRestore(context, deployed, []);
   const before = await reportsBefore(context, { stack });
   await changeInOrder(context, stack, chosen, { verb: "Scaling", edit });
   await warnOfUnsentFiles(context, project, deployed, "files and variables");

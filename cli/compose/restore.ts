@@ -1,6 +1,7 @@
 import { MS_PER_MINUTE } from "../../src/base/units.ts";
 import type { ProjectRestoreView, RestoreProgress } from "../../src/model/answers/project-data.ts";
 import { isRefusal } from "../../src/model/api/answer-notes.ts";
+import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import { isStopped } from "../../src/model/service/stopping.ts";
 import { runsOlder } from "../../src/model/state/abilities.ts";
@@ -19,6 +20,7 @@ import { localUser } from "../releases/provenance.ts";
 import { SupersededError, waitForRelease } from "../releases/release-wait.ts";
 import { type RollbackFlags, releaseNumber } from "../releases/releases.ts";
 import { statusOf } from "./open.ts";
+import { type Deployed, shortNames } from "./selection.ts";
 
 export interface UndoFlags extends RollbackFlags {
   readonly yes?: boolean;
@@ -147,8 +149,8 @@ function consent(
 /** Before services start. To start the whole project accepts what a failed restore has left. */
 export async function settleRestore(
   context: CliContext,
-  name: string,
-  isWhole: boolean,
+  { stack: name, all }: Deployed,
+  starting: readonly NamedSpec[],
 ): Promise<void> {
   const restores = await restoresOf(context, name).catch((error: unknown) => {
     // COMPAT(0.4): it has no such route. A user may also lack the right to see a volume.
@@ -162,10 +164,12 @@ export async function settleRestore(
     );
   if (!restores.some(({ phase }) => phase === "torn")) return;
   const doubt = `a restore of ${name} has failed half-way, so its volumes may not fit each other`;
-  if (!isWhole) {
+  const stopped = all.filter(isStopped);
+  if (!stopped.every(spec => starting.includes(spec))) {
+    // Names also reach the services of other files and profiles.
+    const command = composeCommand(name, `start ${shortNames(name, stopped).join(" ")}`);
     throw new CliError(
-      `${doubt}. To finish it, see swarmd status. To accept the data as it is, start the services of all ` +
-        `files and profiles: ${composeCommand(name, "start")}`,
+      `${doubt}. To finish it, see swarmd status. To accept the data as it is, start all services: ${command}`,
     );
   }
   context.warn(`warning: ${doubt}`);
