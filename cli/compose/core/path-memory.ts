@@ -88,6 +88,17 @@ export function pathMemory(
   return { volumes, sent };
 }
 
+/** The volume without files of the project to which a deployed service writes at `target`. */
+export function dataVolumeAt(
+  { volumes }: PathMemory,
+  service: string,
+  target: string,
+): string | undefined {
+  const isThere = (one: DeployedMount): boolean =>
+    one.writer?.service === service && one.target === target && !one.subpath && one.image === null;
+  return [...volumes].find(([, { mounts }]) => mounts.some(isThere))?.[0];
+}
+
 /** Null if the host has not told them. */
 export function factsOf(volume: KnownVolume | undefined): PathVolumeFacts | null {
   const facts = volume?.view?.facts;

@@ -210,10 +210,9 @@ function tieLines({ data, tied, paths }: Notes, { host }: DeployOutcome): readon
         ({ is, volume }) => is === "filled" && volumes.includes(volume ?? ""),
       );
       const shown = filled.map(one => one.shown).join(", ");
-      const why =
-        filled.length === volumes.length
-          ? `${shown} can be written to. If no service writes there, add :ro to each mount`
-          : `data in ${volumes.join(", ")}${volumes.every(isAnonymousVolume) ? FOR_CACHES : ""}`;
+      const why = volumes.every(name => filled.some(one => one.volume === name))
+        ? `${shown} can be written to. If no service writes there, add :ro to each mount`
+        : `data in ${volumes.join(", ")}${volumes.every(isAnonymousVolume) ? FOR_CACHES : ""}`;
       return { service, why };
     });
   const byHost = tied.map(({ service, why }) => ({

@@ -17,7 +17,7 @@ import {
   volumeOf,
 } from "../../compose-file/core/model.ts";
 import { cleanPath, isWithin, relativePath } from "../../compose-file/core/paths.ts";
-import { anonymousVolume } from "./names.ts";
+import { anonymousVolume, isAnonymousVolume } from "./names.ts";
 import type { Differ } from "./notes.ts";
 import { withObjectsOf } from "./objects.ts";
 import { pathLabels } from "./path-labels.ts";
@@ -35,6 +35,8 @@ export interface StorageDeps {
   filesOf(source: string): Pick<ReadyImage, "image" | "labels">;
   /** The paths that the image of a service declares as volumes. */
   volumesOf(service: string): readonly string[];
+  /** The volume with data to which the deployed service writes at a path. */
+  deployedVolume(service: string, target: string): string | undefined;
 }
 
 /** Begins the keys of generated volumes. Those of a file cannot have it. */
@@ -75,6 +77,29 @@ function nestedMounts(service: ComposeService, { paths }: ProjectPaths): readonl
       }))
       .filter(nested => !deeper.some(one => isWithin(one, nested.target)));
   });
+}
+
+/**
+ * As with docker compose, an anonymous mount keeps the volume that the service has there. Otherwise a
+ * database would start empty when its line under `volumes` is lost.
+ */
+function inherited(
+  mount: ServiceVolume,
+  name: string,
+  file: ComposeFile,
+  deps: StorageDeps,
+): ServiceVolume {
+  const { type, source = "", target = "" } = mount;
+  const volume = type === "volume" && source === "" ? deps.deployedVolume(name, target) : undefined;
+  const project = deps.project.name;
+  if (volume === undefined || isAnonymousVolume(volume) || volume.includes("{{")) return mount;
+  const key = Object.keys(file.volumes).find(one => volumeName(project, file, one) === volume);
+  // An external volume must not become one that `down -v` removes.
+  if (key === undefined && !volume.startsWith(scoped(project, ""))) return mount;
+  deps.differ(
+    `${name} keeps volume ${volume} at ${target} until down, although the file names none`,
+  );
+  return { ...mount, source: key ?? GENERATED + volume };
 }
 
 /** Each replica has its own. The first one keeps its volume when the service gets more. */
@@ -165,7 +190,9 @@ export function withStorage(planned: ProjectPaths, deps: StorageDeps): ComposeFi
       if (!taken.has(mount.target ?? "")) all.push(mount);
       taken.add(mount.target ?? "");
     }
-    const mounts = all.map(mount => named(mount, name, service, project.name));
+    const sourced = all.map(mount => inherited(mount, name, file, deps));
+    for (const { source, target } of sourced) if (source) ofImages.delete(`${name} ${target}`);
+    const mounts = sourced.map(mount => named(mount, name, service, project.name));
     done.set(name, mounts);
     return mounts;
   };

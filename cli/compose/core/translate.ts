@@ -25,7 +25,7 @@ import { innerName } from "./names.ts";
 import { withNetworks } from "./networks.ts";
 import type { Differ, Notes, ServiceNote } from "./notes.ts";
 import { type ContentReader, objectSpecs, withProgramModes } from "./objects.ts";
-import { filesName, NO_MEMORY, type PathMemory } from "./path-memory.ts";
+import { dataVolumeAt, filesName, NO_MEMORY, type PathMemory } from "./path-memory.ts";
 import { withOwners } from "./path-owners.ts";
 import type { Project } from "./project.ts";
 import {
@@ -220,6 +220,7 @@ export function translate(
     differ,
     filesOf: readyOf,
     volumesOf: service => readyOf(sourceOf(service)).volumes,
+    deployedVolume: (service, target) => dataVolumeAt(memory, fullName(project, service), target),
   });
   const owned = withOwners(stored, {
     project,

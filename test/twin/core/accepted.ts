@@ -9,7 +9,7 @@ import {
   isRefusal,
   keepsEverything,
   lastDeployed,
-  sharesPath,
+  sharedPaths,
   sourcesOf,
   startsFewer,
   startsMore,
@@ -162,7 +162,7 @@ const FILES: readonly Accepted[] = [
     reason: "They see the same directory, as on one machine.",
     covers: e =>
       startsMore(e) &&
-      sourcesOf(e).some(
+      [...sourcesOf(e), ...sharedPaths(e)].some(
         path =>
           stepsSinceEdit(e.steps, path).find(one => isListed(one, e.service, "files")) === e.step,
       ),
@@ -171,7 +171,8 @@ const FILES: readonly Accepted[] = [
     difference:
       "A service restarts once if another service begins to write to its read-only path, or to mount a part of its directory. The plan lists it.",
     reason: "The path becomes a volume that both mount, so that they see the same files.",
-    covers: e => startsMore(e) && isListed(e.step, e.service, "volumes") && sharesPath(e),
+    covers: e =>
+      startsMore(e) && isListed(e.step, e.service, "volumes") && sharedPaths(e).length > 0,
   },
   {
     difference:

@@ -133,15 +133,16 @@ export function lastDeployed(evidence: Evidence): Service {
   return definitionOf(steps.slice(0, last + 1), service);
 }
 
-/** Whether another service mounts one of this service's paths, or a path above or below it. */
-export function sharesPath(evidence: Evidence): boolean {
+/** The paths that other services mount at, above or below one of this service's paths. */
+export function sharedPaths(evidence: Evidence): string[] {
   const { step, service } = evidence;
-  const others = Object.entries(step.compose).flatMap(([key, source]) =>
-    key.includes(" source ") && !key.startsWith(`${service}.`) ? `${source}/` : [],
-  );
-  return sourcesOf(evidence)
-    .flatMap(source => (source.startsWith(".") ? `${source}/` : []))
-    .some(own => others.some(other => own.startsWith(other) || other.startsWith(own)));
+  const isWithin = (outer: string, inner: string): boolean => `${inner}/`.startsWith(`${outer}/`);
+  const own = sourcesOf(evidence).filter(source => source.startsWith("."));
+  return Object.entries(step.compose)
+    .flatMap(([key, path]) =>
+      key.includes(" source ") && !key.startsWith(`${service}.`) ? path : [],
+    )
+    .filter(path => own.some(one => isWithin(one, path) || isWithin(path, one)));
 }
 
 /** What the service mounts, as in `sourceOf`. */

@@ -81,6 +81,17 @@ export const DATA = [
     UP,
   ),
   history(
+    "mount-removed-from-image-volume",
+    project(
+      { db: { image: DB, volumes: ["one:/m/db"] }, web: { image: DB, volumes: ["./data:/m/db"] } },
+      { volumes: { one: null } },
+    ),
+    UP,
+    project({ db: { image: DB, ...VERSIONED }, web: { image: DB, ...VERSIONED } }),
+    `VERSION=2 ${UP}`,
+    `VERSION=3 ${UP}`,
+  ),
+  history(
     "image-volume-never-pulled",
     project({ db: { image: DB } }),
     "compose pull",
