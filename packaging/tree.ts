@@ -15,6 +15,7 @@ const TEMPLATES = "dist/packaging";
 const UNIT_FILES = {
   "swarmd.service": "swarmd.service",
   "swarmd.socket": "swarmd.socket",
+  "swarmd-vpn.service": "swarmd-vpn.service",
   "wg-quick.conf": "wg-quick@.service.d/swarmd.conf",
 };
 

@@ -36,7 +36,13 @@ await writeFile(join(building, "LICENSES.txt"), licencesOf(packages));
 for (const file of ["index.html", "icon.svg"])
   await copyFile(`ui/${file}`, join(building, "ui", file));
 /** `swarmd up` makes packages of itself. */
-for (const name of ["debian", "swarmd.service", "swarmd.socket", "wg-quick.conf"])
+for (const name of [
+  "debian",
+  "swarmd.service",
+  "swarmd.socket",
+  "swarmd-vpn.service",
+  "wg-quick.conf",
+])
   await cp(join("packaging", name), join(building, "packaging", name), { recursive: true });
 await putInPlace();
 
