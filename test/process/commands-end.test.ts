@@ -36,6 +36,7 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
   "GET /nodes/away": node("away", "worker"),
   "GET /swarmd/v1/volumes": [],
   "GET /swarmd/v1/bucket": { address: "/mnt", isPaused: false, backups: [] },
+  "POST /swarmd/v1/nodes/w1/prepare-drain": { lack: "" },
   "HEAD /containers/web.1/archive": "",
   "POST /containers/web.1/exec": { Id: "e" },
 };
