@@ -258,7 +258,8 @@ function followsData(draft: ServiceDraft, task: Task): boolean {
     if (holdOnTask(draft.view, task, isWaitingJob ? "start" : "run", task.nodeId)) return true;
   }
   // A desired state never goes back, so only a new task of the job can wait for its database.
-  if (task.desiredState === "complete" && isUnplaced(task) && resumeWait(draft) !== "") return true;
+  const awaitsStart = task.desiredState === "complete" && !mayHaveStarted(task);
+  if (awaitsStart && resumeWait(draft) !== "") return true;
   if (!draft.isStateful) return false;
   const home = homeOf(draft, task.slot);
   if (isUnplaced(task)) return task.nodeId !== home;
