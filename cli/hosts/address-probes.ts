@@ -10,7 +10,7 @@ import { CLUSTER_PORT } from "./membership.ts";
 /** A firewall that drops packets gives no answer at all. */
 const ANSWER_S = 10;
 const TARGET = /^[\d.]+:\d+$/;
-const OPEN_PORTS = "Open the ports between the hosts (docs/installing.md)";
+const OPEN_PORTS = "Open the ports between the hosts (docs/start/installing.md)";
 
 /**
  * Returns the address that each new host advertises; empty: its daemon chooses it. A host that does not

@@ -1,6 +1,6 @@
-# Deploys the project of docs/getting-started.md on each push. Copy it to .github/workflows/.
+# Deploys the project of docs/start/getting-started.md on each push. Copy it to .github/workflows/.
 #
-# Once, open port 2376 of the managers, and create a key. It expires after 90 days (docs/users.md):
+# Once, open port 2376 of the managers, and create a key. It expires after 90 days (docs/operate/users.md):
 #
 #   swarmd up --api-addr 0.0.0.0:2376 root@203.0.113.7
 #   swarmd access add ci --role deploy --project shop --address 203.0.113.7 > ~/ci.tar

@@ -83,7 +83,7 @@ function labels(): string {
     text(effect),
   ]);
   const intro =
-    "[services.md](../services.md) explains them. NETWORK is the full name of a network, " +
+    "[services.md](../cluster/services.md) explains them. NETWORK is the full name of a network, " +
     "CHECK one of startup, ready and live.\n\n";
   return intro + table(["label", "value", "effect"], rows);
 }
@@ -95,7 +95,7 @@ function metrics(families: readonly Family[]): string {
     return [code(name), type, [...names].map(code).join(", "), text(help)];
   });
   const intro =
-    "[monitoring.md](../monitoring.md) says how to collect them. Workers have those of the node and the process only.\n\n";
+    "[monitoring.md](../operate/monitoring.md) says how to collect them. Workers have those of the node and the process only.\n\n";
   return intro + table(["metric", "type", "labels", "meaning"], rows);
 }
 

@@ -37,7 +37,7 @@ import { Lifecycle } from "./lifecycle.ts";
 import { DaemonMetrics } from "./metrics.ts";
 import { RunningSettings } from "./running-settings.ts";
 
-/** Exit codes of the daemon (docs/operations.md). */
+/** Exit codes of the daemon (docs/operate/operations.md). */
 const EXIT = {
   /** Stopped by SIGTERM or SIGINT. */
   ok: 0,

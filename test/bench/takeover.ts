@@ -15,7 +15,7 @@ const HELP = `usage: npm run bench -- takeover [--rounds N] [--lab DIR]
 
 One server on this machine, as root. docker compose runs examples/shop on it. Measures how long the site
 is down for docker compose down and up, for the move to swarmd, and for the move back, all as in
-docs/compose.md. $DOCKER_COMPOSE names the program of docker compose (docker-compose).
+docs/deploy/compose.md. $DOCKER_COMPOSE names the program of docker compose (docker-compose).
 
   --rounds N  each with a new project (3)
   --lab DIR   directory of the lab it makes and removes (${LAB_DIR})

@@ -52,7 +52,7 @@ class EtcdStory {
   async #deploy(): Promise<void> {
     const { lab, board, watcher } = this.#stage;
     board.begin("deploy", "Three members of etcd, each with a name and a volume of its own.");
-    const files = { etcd: exampleIn("stateful.md", "## Example: etcd"), ports: PORTS };
+    const files = { etcd: exampleIn("cluster/stateful.md", "## Example: etcd"), ports: PORTS };
     const paths = Object.entries(files).map(([name, text]) => {
       const path = join(lab.dir, `${name}.yml`);
       writeFileSync(path, text.replace(/\$\{IMAGE\}/, "etcd:1"));

@@ -6,7 +6,7 @@ import type { RunResult } from "../lab/run.ts";
 import { census, labUnavailable, must, startLab, until } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
 
-/** Tests the daily commands of docs/compose.md, with a registry that fails and a host that dies. */
+/** Tests the daily commands of docs/deploy/compose.md, with a registry that fails and a host that dies. */
 
 const IMAGE = "127.0.0.1:5000/cache:stable";
 const TIMEOUT_MS = 180_000;

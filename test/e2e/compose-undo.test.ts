@@ -11,7 +11,7 @@ import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
 import { NumberedWriter, PATIENCE_MS, untilStandby } from "../support/standbys.ts";
 import { CREATE_ORDERS, type UndoShop, writeUndoShop } from "../support/undo-shop.ts";
 
-/** Tests docs/undo.md: PostgreSQL has a standby, and the uploads are kept on another host. */
+/** Tests docs/deploy/undo.md: PostgreSQL has a standby, and the uploads are kept on another host. */
 
 const PATIENT = { timeoutMs: PATIENCE_MS };
 const DROP = "DROP TABLE orders";

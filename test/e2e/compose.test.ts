@@ -17,7 +17,7 @@ import { NO_TIMEOUT } from "../support/eventually.ts";
 import { arrive, PEOPLE_PORT } from "../support/laptop.ts";
 import { requestsDuring } from "../support/load.ts";
 
-/** Tests docs/compose.md with `examples/shop`, from a machine that has its own Docker and a deploy key. */
+/** Tests docs/deploy/compose.md with `examples/shop`, from a machine that has its own Docker and a deploy key. */
 
 const SHOP = join(import.meta.dirname, "../../examples/shop");
 const TIMEOUT_MS = 300_000;

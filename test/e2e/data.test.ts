@@ -6,7 +6,7 @@ import { census, labUnavailable, must, startLab, swarmd, tasksOf, until } from "
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
 import { DESCRIBE_FILES, MAKE_ODD_FILES } from "../support/odd-files.ts";
 
-/** Tests docs/data.md on real Engines: tasks go to their data, and the data can move. */
+/** Tests docs/data/volumes.md on real Engines: tasks go to their data, and the data can move. */
 
 const STACK = `services:
   backup:

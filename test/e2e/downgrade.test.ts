@@ -7,7 +7,7 @@ import { labUnavailable, must, nodeOf, startLab, swarmd, until } from "../suppor
 import { NO_TIMEOUT } from "../support/eventually.ts";
 import { buildRelease, RELEASES, releaseUnavailable } from "../support/releases.ts";
 
-/** A cluster is upgraded and restores a project. Then it takes the way back of docs/upgrading.md. */
+/** A cluster is upgraded and restores a project. Then it takes the way back of docs/operate/upgrading.md. */
 
 const PRESENT = resolve(import.meta.dirname, "../../dist/swarmd.js");
 const COMPOSE_FILE = `name: shop

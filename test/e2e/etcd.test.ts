@@ -19,7 +19,7 @@ import {
 import { NO_TIMEOUT } from "../support/eventually.ts";
 import { exampleIn } from "../support/examples.ts";
 
-/** Tests that the etcd cluster of docs/stateful.md keeps all acknowledged writes. */
+/** Tests that the etcd cluster of docs/cluster/stateful.md keeps all acknowledged writes. */
 
 const SERVICE = "kv_etcd";
 /** Writes without a pause. A file contains the number of the last acknowledged write. */
@@ -43,7 +43,7 @@ t.test("an etcd cluster", { skip }, async t => {
   if (desk === undefined || victim === undefined) throw new Error("three managers");
 
   const file = join(lab.dir, "etcd.yml");
-  await writeFile(file, exampleIn("stateful.md", "## Example: etcd"));
+  await writeFile(file, exampleIn("cluster/stateful.md", "## Example: etcd"));
   const deploy = (image: string, state = "new"): Promise<string> => {
     const settings = [`IMAGE=${image}`, `STATE=${state}`];
     return desk.exec(["env", ...settings, "swarmd", "stack", "deploy", "-c", file, "kv"]);

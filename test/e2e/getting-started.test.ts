@@ -20,7 +20,7 @@ import { makeRelease, serversUnavailable } from "../support/servers.ts";
 import { testFolder } from "../support/test-labs.ts";
 import { shellSteps } from "../support/workflows.ts";
 
-/** Follows docs/getting-started.md, on a laptop that has nothing of swarmd but the npm package. */
+/** Follows docs/start/getting-started.md, on a laptop that has nothing of swarmd but the npm package. */
 
 const WAIT = { timeoutMs: 600_000, everyMs: 1_000 };
 const SITE = "shop.example.com";
@@ -136,7 +136,7 @@ t.test("getting started", { skip }, async t => {
   await cp(join(release, NPM_FILE_NAME), join(lab.home, "shop", NPM_FILE_NAME));
   await sh(dockerSetup(desktop.dockerSocketPath));
 
-  const page = (await readFile("docs/getting-started.md", "utf8"))
+  const page = (await readFile("docs/start/getting-started.md", "utf8"))
     .replaceAll("swarmd edge on", `swarmd edge on ${authority.flags.join(" ")}`)
     .replaceAll("s3:https://HOST/BUCKET", s3.address)
     .replaceAll("YOUR_KEY", S3_KEYS.id)

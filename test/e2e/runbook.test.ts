@@ -19,7 +19,7 @@ import { untilStandby } from "../support/standbys.ts";
 import { testFolder } from "../support/test-labs.ts";
 
 /**
- * Causes each event of docs/recovery.md, and runs its procedure as written. The first cluster also runs the
+ * Causes each event of docs/operate/recovery.md, and runs its procedure as written. The first cluster also runs the
  * examples of the other pages about data, and leaves the bucket from which the later ones are restored.
  */
 
@@ -156,8 +156,8 @@ async function threeManagers(t: Test): Promise<void> {
 
   values.set("s3:https://s3.example.com/shop", s3.address);
   await follow("backups.md: Turn on backups");
-  await follow("data.md: Move a volume");
-  await follow("data.md: Where the data is");
+  await follow("volumes.md: Move a volume");
+  await follow("volumes.md: Where the data is");
   await removeLeftVolumes(m1);
   await follow("backups.md: Back up now, and list the backups");
   await rm(SAVED, { recursive: true, force: true });
@@ -171,7 +171,7 @@ async function threeManagers(t: Test): Promise<void> {
   t.equal(await ordersOf(m1), "first", "the damage is undone");
   await follow("recovery.md: Get single files");
   t.equal((await readFile(join(cwd, "2026/logo.png"))).length, 3_000_000);
-  await follow("data.md: Export and import");
+  await follow("volumes.md: Export and import");
   t.equal(await ordersOf(m1), "first", "the import has the data of the export");
   await removeLeftVolumes(m1);
 
@@ -285,7 +285,7 @@ async function dumps(t: Test): Promise<void> {
   const { cwd, values } = scene;
   await importProgram("postgres", [m1, w1], ["postgres:17"]);
   const [, recipe = ""] =
-    /```yaml\n(.*?)```/s.exec(await readFile("docs/backups.md", "utf8")) ?? [];
+    /```yaml\n(.*?)```/s.exec(await readFile("docs/data/backups.md", "utf8")) ?? [];
   // The lab's image has only the default user and database.
   await writeFile(join(cwd, "compose.yaml"), recipe.replace(/POSTGRES_(USER|DB): shop, /g, ""));
   await setAvailability(m1, "pause", "m1");

@@ -12,7 +12,7 @@ import { WORDPRESS_PROJECT } from "../support/wordpress-project.ts";
 
 /**
  * A team's WordPress and MariaDB move in from the real docker compose on m1, are deployed from two
- * checkouts and from CI, get the staging copy of docs/compose.md, and lose their host. The team's
+ * checkouts and from CI, get the staging copy of docs/deploy/compose.md, and lose their host. The team's
  * machines use the Engine of m2.
  */
 
@@ -169,7 +169,7 @@ ${dockerCompose.path} up -d --no-build`,
   await checkSite("after a deployment from CI", "v4");
 
   const [, recipe = ""] =
-    /### A staging copy(.*?)\n### /s.exec(await readFile("docs/compose.md", "utf8")) ?? [];
+    /### A staging copy(.*?)\n### /s.exec(await readFile("docs/deploy/compose.md", "utf8")) ?? [];
   const [variables = "", addKey = "", refresh = ""] =
     recipe.match(/(?<=```\w+\n).*?(?=```)/gs) ?? [];
   await write("first", { "staging.env": `${variables}PORT=${STAGING}\nDB_PASSWORD=secret\n` });

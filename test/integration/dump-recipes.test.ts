@@ -7,7 +7,7 @@ import { must } from "../lab/run.ts";
 import { labUnavailable } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
 
-/** Runs the recipes of docs/backups.md with real servers, each in a root and a network of its own. */
+/** Runs the recipes of docs/data/backups.md with real servers, each in a root and a network of its own. */
 
 const skip = labUnavailable() ?? programsUnavailable() ?? false;
 t.setTimeout(NO_TIMEOUT);
@@ -22,7 +22,7 @@ interface Service {
 
 function recipeOf(image: string): Service | undefined {
   const [, section = ""] = /^## Large databases$(.*?)^## /ms.exec(
-    readFileSync("docs/backups.md", "utf8"),
+    readFileSync("docs/data/backups.md", "utf8"),
   ) ?? [""];
   return [...section.matchAll(/^```yaml$(.*?)^```$/gms)]
     .map(([, text = ""]) => text.replace(/\$\$|\$\{\w+\}/g, one => (one === "$$" ? "$" : "secret")))

@@ -39,7 +39,10 @@ const placeOf = ({ page, line, command }: Step): string => `${page}:${line}: ${c
 
 /** Follows sections of the manual as an operator would, and compares the output. */
 export class ManualReader {
-  #steps: readonly Step[] = ["README.md", ...readdirSync("docs").map(name => `docs/${name}`)]
+  #steps: readonly Step[] = [
+    "README.md",
+    ...readdirSync("docs", { recursive: true }).map(name => `docs/${name}`),
+  ]
     .filter(page => page.endsWith(".md"))
     .flatMap(page => {
       const commands = consoleCommands(readFileSync(page, "utf8"), KIND);
@@ -51,7 +54,7 @@ export class ManualReader {
     return this.#steps.map(placeOf);
   }
 
-  /** Runs what is left of a section, such as `data.md: Move a volume`, up to the command with `last`. */
+  /** Runs what is left of a section, such as `volumes.md: Move a volume`, up to the command with `last`. */
   async follow(t: Test, scene: Scene, section: string, last?: string): Promise<void> {
     const left = this.#steps.filter(one => `${basename(one.page)}: ${one.heading}` === section);
     const count =

@@ -19,7 +19,7 @@ export function hostWarnings(seen: readonly SeenHost[]): string[] {
   return [...systemWarnings(seen), ...snapWarnings(seen), ...nftablesWarnings(seen)];
 }
 
-/** As in "Tested systems" of docs/compat.md. */
+/** As in "Tested systems" of docs/reference/compat.md. */
 const TESTED = { system: /^Debian GNU\/Linux (?:12|13) /, machine: "x86_64" };
 
 /** Members were named when they joined. */
@@ -30,7 +30,7 @@ function systemWarnings(seen: readonly SeenHost[]): string[] {
   return [...groupBy(untested, ({ facts }) => `${facts.system} on ${facts.machine}`)].map(
     ([system, hosts]) =>
       `Warning: swarmd was not tested with ${system} (${hosts.map(({ host }) => host).join(", ")}).\n` +
-      "  docs/compat.md says what was tested, and what is known of other systems.\n",
+      "  docs/reference/compat.md says what was tested, and what is known of other systems.\n",
   );
 }
 

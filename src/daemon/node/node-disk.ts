@@ -22,7 +22,7 @@ export interface NodeDiskDeps
   readonly enginePaths: () => readonly string[];
 }
 
-/** Connects the parts that keep a node's disk from filling (docs/disks.md). */
+/** Connects the parts that keep a node's disk from filling (docs/operate/disks.md). */
 export class NodeDisk {
   readonly remover: ImageRemover;
   readonly keptLogs: KeptLogs;

@@ -1,4 +1,4 @@
-/** The roles of people. Each may do more than the one before. docs/users.md describes them. */
+/** The roles of people. Each may do more than the one before. docs/operate/users.md describes them. */
 export const ROLES = ["view", "operate", "deploy", "admin"] as const;
 
 export type Role = (typeof ROLES)[number];

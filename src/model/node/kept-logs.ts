@@ -1,6 +1,6 @@
 import { boundedText, countOf, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
 
-/** Logs that nodes keep after their tasks were removed (docs/disks.md). */
+/** Logs that nodes keep after their tasks were removed (docs/operate/disks.md). */
 
 /** Limit of logs on one node. */
 export const KEPT_LOGS_MAX = 2_000;

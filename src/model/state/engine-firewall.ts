@@ -1,4 +1,4 @@
-/** Engine 29 can write its firewall rules with nftables in place of iptables (docs/compat.md). */
+/** Engine 29 can write its firewall rules with nftables in place of iptables (docs/reference/compat.md). */
 
 /** `driver` is `FirewallBackend.Driver` of the Engine's information, such as `nftables+firewalld`. */
 export function isNftables(driver = ""): boolean {

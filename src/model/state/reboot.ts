@@ -2,7 +2,7 @@ import type { Node } from "./rows.ts";
 
 /**
  * `swarmd host reboot` keeps its progress in labels of the nodes, so that it can be run again
- * (docs/hosts.md). This one marks the node whose turn it is.
+ * (docs/operate/hosts.md). This one marks the node whose turn it is.
  */
 export const REBOOT_LABEL = "swarmd.reboot";
 /** Marks the nodes that still wait for their turn, and names the commands that have asked for it. */

@@ -2,7 +2,7 @@ import type { Machine } from "../cluster/machine.ts";
 import type { FiguresBySide } from "./sides.ts";
 import { TABLES, tableText } from "./table.ts";
 
-export const PAGES = ["README.md", "docs/benchmarks.md"];
+export const PAGES = ["README.md", "docs/reference/benchmarks.md"];
 
 const BLOCK = /(?<=<!--bench:(\S+)-->\n).*?(?=<!--\/bench-->)/gs;
 

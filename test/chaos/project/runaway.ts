@@ -11,7 +11,7 @@ import type { World } from "./world.ts";
 const NAME = "runaway";
 const PATIENT = { timeoutMs: PATIENCE_MS, everyMs: 1_000 };
 const STATUS_MS = 120_000;
-/** As docs/standby.md promises. */
+/** As docs/data/standby.md promises. */
 const GIVEN_BACK_MS = 600_000;
 const FREE = `echo $(($(stat -f -c '%a * %S' "$1") / 1048576))`;
 /** Prints its error, and the disk's free space at that moment. */

@@ -197,14 +197,14 @@ const FILES: readonly Accepted[] = [
   },
   {
     difference:
-      "`up` refuses changes in a writable directory that git ignores, until you [list it as code or data](../compose-files.md#directories-that-git-ignores). Usual build output such as `dist` counts as code without that. Another directory counts as data once a container has written to it.",
+      "`up` refuses changes in a writable directory that git ignores, until you [list it as code or data](../deploy/compose-files.md#directories-that-git-ignores). Usual build output such as `dist` counts as code without that. Another directory counts as data once a container has written to it.",
     reason: "Either guess could be harmful: old code would stay, or data would be overwritten.",
     endsHistory: true,
     covers: e => isRefusal(e, /x-swarmd: \{code: \["\.\/src\/core"/),
   },
   {
     difference:
-      "The files of a mounted path have [one owner](../compose-files.md#owners-and-modes), which swarmd chooses from the users of the services that write to it. If their users differ, the plan says how to let all of them write.",
+      "The files of a mounted path have [one owner](../deploy/compose-files.md#owners-and-modes), which swarmd chooses from the users of the services that write to it. If their users differ, the plan says how to let all of them write.",
     reason: "The users of your machine do not exist on the hosts.",
     // Lost access shows in the facts "file" and "writable". Root lacks it only on a read-only mount.
     covers: ({ source, kind, swarmd, step, subject }) =>
@@ -370,7 +370,7 @@ const COMMANDS: readonly Accepted[] = [
   },
   {
     difference:
-      "`post_start`, `pre_stop` and [a few other keys](../compose-files.md#ignored-keys) have no effect. Each `up` that starts a service with such a hook warns.",
+      "`post_start`, `pre_stop` and [a few other keys](../deploy/compose-files.md#ignored-keys) have no effect. Each `up` that starts a service with such a hook warns.",
     reason: "Docker's services have no such options. An entrypoint can do the work of both hooks.",
     covers: ({ name, swarmd, step }) =>
       name === "/m/hook" && swarmd === undefined && /warning: .*post_start/.test(step.output),

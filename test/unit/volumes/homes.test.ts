@@ -8,7 +8,7 @@ import { DataCluster, type DataForm, dataSpec } from "../../support/data-cluster
 import { exactly } from "../../support/exactly.ts";
 import { aStatus } from "../../support/rows.ts";
 
-/** The table of docs/data.md, with the real planners. */
+/** The table of docs/data/volumes.md, with the real planners. */
 
 /** A cluster in which db has written on n2, and the scheduler would choose any other node. */
 function withDb(form: DataForm = {}, nodes = 3): DataCluster {

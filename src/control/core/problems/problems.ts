@@ -39,7 +39,7 @@ export interface ProblemFacts {
 
 const LEVELS: readonly Problem["level"][] = ["urgent", "warning", "note"];
 
-/** All that needs attention in the cluster, the most urgent first (docs/notifications.md). */
+/** All that needs attention in the cluster, the most urgent first (docs/operate/notifications.md). */
 export function problemsOf(view: StateView, facts: ProblemFacts): readonly Problem[] {
   const { nowMs, backups, certificates } = facts;
   const spared = withLiveStandby(view);
