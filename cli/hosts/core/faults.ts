@@ -81,7 +81,7 @@ function systemFault({
   const missing = hasApt ? "without systemd" : `with ${system}, not Debian or Ubuntu`;
   return {
     cause: `swarmd cannot be installed on a host ${missing}`,
-    cure: "install Docker Engine and swarmd there by hand (docs/start/installing.md), and run this command again",
+    cure: "install Docker Engine and swarmd there by hand (docs/start/installing.md), and try again",
   };
 }
 
