@@ -106,6 +106,22 @@ export function placeObjects(
   return place(place({ file, paths: [] }, "secrets", name, inspect), "configs", name, inspect);
 }
 
+/** A secret that becomes a mount lacks the protection that users expect, so the plan names it. */
+export function secretsOnDisk(
+  file: ComposeFile,
+  inspect: (path: string) => PathFacts,
+): readonly string[] {
+  return Object.entries(usedObjects(file, "secrets")).flatMap(([key, object]) => {
+    const { file: path } = fileObjectOf(object);
+    if (path === undefined) return [];
+    const facts = inspect(path);
+    const isTooLarge = facts.is === "file" && facts.bytes >= SECRET_BYTES_END;
+    if (!isTooLarge && facts.is !== "directory") return [];
+    const why = isTooLarge ? "too large for a secret" : "a directory";
+    return `secret ${key}: it is ${why}, so it is sent like a mounted path, and lies unencrypted on the hosts' disks`;
+  });
+}
+
 export interface ContentReader {
   /** Throws if the file cannot be read. */
   bytes(path: string): Uint8Array;

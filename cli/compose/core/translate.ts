@@ -24,7 +24,7 @@ import { withLifecycles } from "./lifecycle.ts";
 import { innerName } from "./names.ts";
 import { withNetworks } from "./networks.ts";
 import type { Differ, Notes, ServiceNote } from "./notes.ts";
-import { type ContentReader, objectSpecs, withProgramModes } from "./objects.ts";
+import { type ContentReader, objectSpecs, secretsOnDisk, withProgramModes } from "./objects.ts";
 import { dataVolumeAt, filesName, NO_MEMORY, type PathMemory } from "./path-memory.ts";
 import { withOwners } from "./path-owners.ts";
 import type { Project } from "./project.ts";
@@ -271,6 +271,7 @@ export function translate(
     ExternalVolumes: volumes.external,
   };
   const paths = selectedPaths(project, planned);
+  secretsOnDisk(project.file, inspect).forEach(differ);
   unsharedPaths(paths, memory, stack).forEach(differ);
   return {
     request: decodeJson(STACK_REQUEST_SHAPE, request) ?? {},

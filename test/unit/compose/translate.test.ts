@@ -3,6 +3,7 @@ import type { ReadyImage, Sources } from "../../../cli/compose/core/sources.ts";
 import { sourcesOf, type Translation, translate } from "../../../cli/compose/core/translate.ts";
 import type { ContainerSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { filesOf } from "../../../src/model/service/options/project-files.ts";
+import { SECRET_BYTES_END } from "../../../src/model/validation/objects.ts";
 import {
   normalizeServiceSpec,
   validateServiceSpec,
@@ -247,6 +248,31 @@ configs: {all: {file: ./all}}`,
     "image shop_files/empty /run/secrets/empty ro",
     "image shop_files/all /etc/all ro",
   ]);
+});
+
+t.test("the plan names the secrets that lie on the hosts' disks", async t => {
+  const { notes, request } = await translated(
+    t,
+    `services: {app: {image: a, restart: always, secrets: [fits, large, keys, empty], configs: [all]}}
+secrets: {fits: {file: fits}, large: {file: large}, keys: {file: keys}, empty: {file: empty}, unused: {file: all}}
+configs: {all: {file: all}}`,
+    {
+      fits: "k".repeat(SECRET_BYTES_END - 1),
+      large: "k".repeat(SECRET_BYTES_END),
+      "keys/a": "k",
+      empty: "",
+      "all/a": "a",
+    },
+  );
+  const result = "so it is sent like a mounted path, and lies unencrypted on the hosts' disks";
+  t.strictSame(notes.differences.toSorted(), [
+    `secret keys: it is a directory, ${result}`,
+    `secret large: it is too large for a secret, ${result}`,
+  ]);
+  t.strictSame(
+    request.Secrets?.map(({ Name }) => Name),
+    ["shop_fits"],
+  );
 });
 
 t.test("services that mean this host stay on one", async t => {
