@@ -172,7 +172,7 @@ export function changesInterruption(before: VolumeMove | null, after: VolumeMove
   return before?.phase !== after?.phase || stopsWorkers(before) !== stopsWorkers(after);
 }
 
-/** What rsync needs to compare changed files (docs/design/volumes.md has a measured pause). */
+/** What rsync needs to compare changed files (docs/data/backups.md). */
 const COMPARED_BYTES_PER_MS = 400_000;
 const FILES_PER_MS = 22;
 
