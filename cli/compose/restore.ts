@@ -169,7 +169,7 @@ export async function settleRestore(
     // Names also reach the services of other files and profiles.
     const command = composeCommand(name, `start ${shortNames(name, stopped).join(" ")}`);
     throw new CliError(
-      `${doubt}. To finish it, see swarmd status. To accept the data as it is, start all services: ${command}`,
+      `${doubt}. To finish it, see swarmd status. To accept the data as it is: ${command}`,
     );
   }
   context.warn(`warning: ${doubt}`);
