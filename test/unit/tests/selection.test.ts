@@ -38,7 +38,7 @@ t.test("--all runs everything but the virtual machines, and --only whole levels"
   t.same(stepsOf(select(STAGES, ["--only", "e2e,sim"], false)?.stages), levels("sim", "e2e"));
   t.same(
     levels("sim"),
-    ["leak-mutant", "more-seeds", "mutants", "undo-months", "volume-pairs"].map(
+    ["interruptions", "leak-mutant", "more-seeds", "mutants", "undo-months", "volume-pairs"].map(
       name => `test/sim/${name}.test.ts`,
     ),
   );
