@@ -174,6 +174,9 @@ t.test("small disks", { skip }, async t => {
     t.comment((await swarmd(m1, ["status"])).stdout);
     await m1.docker(command.split(" "));
     t.notMatch(await m1.docker(["volume", "ls", "-q"]), "replaced");
+    await until("the other Engine's images are named", async () =>
+      /disk of m2 .*\n.* in images in use/.test((await swarmd(m1, ["status"])).stdout),
+    );
   });
 
   await t.test("the release before, the user's images and all writes have survived", async t => {
