@@ -104,9 +104,13 @@ async function keptElsewhere(
   const others = new Set([...managers, ...oneUserEach(view, images, nodeId)]);
   others.delete(nodeId);
   const { answers } = await askAll(carrier, [...others], { kind: "find-images", images }, signal);
+  const architectureOf = (id: string): string | undefined =>
+    view.table("nodes").get(id)?.description?.architecture;
   const isKept = (image: string): boolean => {
     const holders = [...answers].filter(([, answer]) => answer.images.includes(image));
-    if (!isClusterImage(image)) return holders.length > 0;
+    // A registry has the images of all architectures under one name.
+    if (!isClusterImage(image))
+      return holders.some(([id]) => architectureOf(id) === architectureOf(nodeId));
     // Only managers give images to other nodes.
     const givers = holders.filter(([id]) => managers.includes(id));
     return givers.length >= (managers.includes(nodeId) ? MANAGER_COPIES_MIN : 1);

@@ -127,9 +127,16 @@ export class ImagePuller {
     if (isClusterImage(image)) return this.#take(image, purpose, own);
     try {
       const known = await this.#find(image, own);
-      await (known === null ? this.#fetch(wanted, own) : this.#refresh(wanted, known, own));
-      const now = await this.#find(image, own);
-      if (now) await this.#deps.pulled.record(image, now.Id, now.Id !== known?.Id);
+      const record = async (): Promise<void> => {
+        const now = await this.#find(image, own);
+        if (now) await this.#deps.pulled.record(image, now.Id, now.Id !== known?.Id);
+      };
+      const pull = known === null ? this.#fetch(wanted, own) : this.#refresh(wanted, known, own);
+      await pull.then(record, async (error: unknown) => {
+        // A pull that is stopped at its very end has stored the image.
+        if (isDiskFull(error)) await record();
+        throw error;
+      });
     } catch (error) {
       // An Engine that is down is reported elsewhere.
       if (!isSwarmError(error, "unavailable")) this.#warn(image, errorMessage(error));

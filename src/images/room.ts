@@ -60,7 +60,7 @@ interface Want {
 export class ImageRoom {
   readonly #deps: ImageRoomDeps;
   readonly #wants = new Set<Want>();
-  /** By purpose and image: the room that was not enough. */
+  /** By purpose and image: the room with which a transfer was stopped, or 0 if none has begun. */
   readonly #declined = new Map<string, { readonly bytes: number; readonly untilMs: number }>();
   #requests = 0;
   #running = 0;
@@ -118,14 +118,15 @@ export class ImageRoom {
     for (let disk = first; ; ) {
       const known = this.#declined.get(key);
       const bytes = Math.max(0, roomFor(purpose, disk));
-      const isWorthTrying =
-        bytes > (sizeBytes * SPACE_FACTOR || (known?.bytes ?? 0) * RETRY_FACTOR);
+      const neededBytes = Math.max(sizeBytes * SPACE_FACTOR, (known?.bytes ?? 0) * RETRY_FACTOR);
+      const isWorthTrying = bytes > neededBytes;
       try {
         if (isWorthTrying) return await this.#watched(transfer, disk, work, signal);
       } catch (error) {
         if (!isDiskFull(error)) throw error;
       }
-      if (isWorthTrying || !known) this.#declined.set(key, { bytes, untilMs: nowMs + MS_PER_DAY });
+      if (isWorthTrying || !known)
+        this.#declined.set(key, { bytes: isWorthTrying ? bytes : 0, untilMs: nowMs + MS_PER_DAY });
       if (known || purpose === "history") throw overLimit(transfer, disk);
       const wanted = floorOf(purpose, disk) + disk.totalBytes * SPARE_SHARE;
       disk = (await this.#askFor(purpose, wanted, signal)) ?? disk;

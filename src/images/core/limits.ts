@@ -19,7 +19,7 @@ export const SPARE_SHARE = 0.1;
 /** More than `SPARE_SHARE`, so that a manager does not fetch again what it has just given up. */
 const HISTORY_GAP_SHARE = 0.15;
 /** On a disk that is almost full, a small image must still be deployable. */
-const INSPECTION_LEAVES_SHARE = 0.25;
+const INSPECTION_LEAVES_SHARE = 0.5;
 
 export function isPrecaution(purpose: Purpose): boolean {
   return purpose === "spare" || purpose === "history";
@@ -28,9 +28,10 @@ export function isPrecaution(purpose: Purpose): boolean {
 /** The free bytes that a transfer must leave, on a disk that is like this when it begins. */
 export function floorOf(purpose: Purpose, { totalBytes, freeBytes }: Disk): number {
   if (purpose === "need") return 0;
-  if (purpose === "inspection") return Math.min(RESERVE_BYTES, freeBytes * INSPECTION_LEAVES_SHARE);
   const { share, minBytes, maxBytes } = BRAKING;
   const braking = Math.min(maxBytes, Math.max(minBytes, totalBytes * share));
+  if (purpose === "inspection")
+    return Math.min(RESERVE_BYTES + braking, freeBytes * INSPECTION_LEAVES_SHARE);
   const gap = purpose === "history" ? HISTORY_GAP_SHARE : 0;
   return totalBytes * (1 - RELIEF_PERCENT / 100 + gap) + braking;
 }

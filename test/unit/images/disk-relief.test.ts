@@ -9,10 +9,10 @@ import { aNode, aService, aStatus, aTask, createService } from "../../support/ro
 import { aWorld, settle } from "../../support/scheduler-world.ts";
 import { elapse } from "../../support/virtual-run.ts";
 
-function nodeWith(id: string, freeBytes: number): Change {
+function nodeWith(id: string, freeBytes: number, architecture = "x86_64"): Change {
   const node = aNode({ id });
   const disk = { totalBytes: 100, freeBytes, totalInodes: 0, freeInodes: 0 };
-  const description = node.description && { ...node.description, disk };
+  const description = node.description && { ...node.description, disk, architecture };
   return { op: "create", table: "nodes", row: { ...node, description } };
 }
 
@@ -51,11 +51,11 @@ t.test("a node under pressure may remove what no service or rollback needs", asy
 });
 
 t.test("managers that all lack room keep the last copies of a current image", async t => {
-  const keepers = async (Image: string, silentId = ""): Promise<number> => {
+  const keepers = async (Image: string, silentId = "", armId = ""): Promise<number> => {
     const { store, clock } = aWorld();
     const holders = new Set(["m1", "m2", "m3"]);
     for (const [raftId, id] of [...holders].entries())
-      store.put(nodeWith(id, 10), {
+      store.put(nodeWith(id, 10, id === armId ? "aarch64" : undefined), {
         op: "create",
         table: "members",
         row: { id, nodeId: id, raftId, addr: id },
@@ -81,6 +81,7 @@ t.test("managers that all lack room keep the last copies of a current image", as
   };
   const built = `app:1@sha384:${"a".repeat(96)}`;
   t.equal(await keepers(`app:1@sha256:${"a".repeat(64)}`), 1);
+  t.equal(await keepers("app:1", "", "m3"), 2, "one for each architecture");
   t.equal(await keepers(built), 2);
   t.equal(await keepers(built, "m3"), 3, "the copy of a silent manager does not count");
 });

@@ -45,7 +45,7 @@ class Host {
     return { folder: "/d", totalBytes: 100 * PERCENT, freeBytes, totalInodes: 0, freeInodes: 0 };
   }
 
-  start(purpose: Purpose, size: number, isKnown = false): Promise<string> {
+  start(purpose: Purpose, size: number, announced = 0): Promise<string> {
     const pull = async (own: AbortSignal): Promise<void> => {
       this.pulls += 1;
       while (this.#partial < size) {
@@ -55,7 +55,11 @@ class Host {
       }
       [this.data, this.#partial] = [this.data + size, 0];
     };
-    const transfer = { image: "app:1", purpose, ...(isKnown && { sizeBytes: size * PERCENT }) };
+    const transfer = {
+      image: "app:1",
+      purpose,
+      ...(announced > 0 && { sizeBytes: announced * PERCENT }),
+    };
     return this.#shared
       .join("app:1", purpose, own => this.#room.transfer(transfer, pull, own), signal)
       .then(() => "done", errorMessage);
@@ -78,8 +82,14 @@ t.test("a spare stops below the limit, and is tried again only with more room", 
 
 t.test("a spare of known size does not begin unless it fits", async t => {
   const host = new Host(60);
-  t.match(await host.get("spare", 10, true), /below 80%/);
+  t.match(await host.get("spare", 10, 10), /below 80%/);
   t.equal(host.pulls, 0);
+});
+
+t.test("a spare that takes more room than it has announced is not repeated", async t => {
+  const host = new Host(40);
+  for (let i = 0; i < 3; i += 1) t.match(await host.get("spare", 50, 5), /below 80%/);
+  t.equal(host.pulls, 1);
 });
 
 t.test("older releases make way for a spare, but not for each other", async t => {
@@ -98,9 +108,9 @@ t.test("old images go while that of a task comes", async t => {
 
 t.test("an image of known size gets its room first, or is refused", async t => {
   const host = new Host(30, 49);
-  t.match(await host.get("need", 60, true), /it needs 12268 MB in \/d, 2100 MB are free/);
+  t.match(await host.get("need", 60, 60), /it needs 12268 MB in \/d, 2100 MB are free/);
   t.equal(host.old, 49, "nothing goes for an image that is larger than the disk");
-  t.equal(await host.get("need", 20, true), "done");
+  t.equal(await host.get("need", 20, 20), "done");
 });
 
 t.test("a task that shares the pull of a spare does not have its limit", async t => {
@@ -113,6 +123,6 @@ t.test("a task that shares the pull of a spare does not have its limit", async t
 t.test("a manager reads an image above the limit, but does not fill its disk for that", async t => {
   const host = new Host(85);
   t.match(await host.get("inspection", 20), /it would fill the disk of \/d/);
-  t.ok(host.peak < 100);
+  t.equal(host.peak, 93);
   t.equal(await host.get("inspection", 5), "done");
 });
