@@ -118,7 +118,10 @@ export function secretsOnDisk(
     const isTooLarge = facts.is === "file" && facts.bytes >= SECRET_BYTES_END;
     if (!isTooLarge && facts.is !== "directory") return [];
     const why = isTooLarge ? "too large for a secret" : "a directory";
-    return `secret ${key}: it is ${why}, so it is sent like a mounted path, and lies unencrypted on the hosts' disks`;
+    return (
+      `secret ${key}: it is ${why}, so it is sent like a mounted path, ` +
+      "and lies unencrypted on the hosts' disks"
+    );
   });
 }
 
