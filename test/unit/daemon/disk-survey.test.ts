@@ -2,6 +2,7 @@ import t from "tap";
 import { newDeferred } from "../../../src/base/async.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { GIB } from "../../../src/base/units.ts";
+import { newBackup } from "../../../src/bucket/core/bucket-view.ts";
 import { shadowCopyName } from "../../../src/bucket/host/shadow-copies.ts";
 import { spaceProblem } from "../../../src/control/core/problems/disk-space.ts";
 import { DiskSurvey } from "../../../src/daemon/node/disk-survey.ts";
@@ -47,11 +48,13 @@ t.test("the problem of a full disk names what holds the space, and how to free i
     diskHolders: survey.holdersOf(disk),
   });
   store.put({ op: "create", table: "nodes", row: aNode({ id: "w1", description }) });
-  const [problem] = [...store.view.table("nodes").all()].flatMap(node =>
-    spaceProblem(store.view, node),
-  );
+  const detail = () =>
+    store.view
+      .table("nodes")
+      .unordered()
+      .flatMap(node => spaceProblem(store.view, node))[0]?.detail;
   t.match(
-    problem?.detail.split("; "),
+    detail()?.split("; "),
     exactly([
       /^90% used/,
       /^21 GiB in volume db$/,
@@ -64,5 +67,9 @@ t.test("the problem of a full disk names what holds the space, and how to free i
       /^3.* images in use/,
     ]),
   );
+  const row = { ...newBackup("db", 0), unsent: { nodeId: "w1", atMs: 1 } };
+  store.put({ op: "create", table: "backups", row });
+  t.match(detail(), /20 GiB in a local copy for backups \(keep it/);
+  t.notMatch(detail(), /volume rm swarmd-still-/);
   t.strictSame(survey.holdersOf({ ...disk, freeBytes: 20 * GIB }), []);
 });

@@ -14,7 +14,10 @@ const SHOWN_SHARE = 0.01;
 
 type Advice = Pick<Problem, "detail" | "command">;
 
-function holderText(host: string, { kind, name }: DiskHolder): string {
+function holderText(host: string, { kind, name }: DiskHolder, hasUnsentCopy: boolean): string {
+  // Such a copy may be the only one of the data before a release.
+  if (kind === "backup-copy" && hasUnsentCopy)
+    return "a local copy for backups (keep it, because the bucket may not have it yet)";
   const docker = `swarmd host ssh ${host} docker`;
   const texts: Readonly<Record<DiskHolder["kind"], string>> = {
     images: "images in use",
@@ -30,7 +33,12 @@ function holderText(host: string, { kind, name }: DiskHolder): string {
   return texts[kind];
 }
 
-function spaceAdvice(host: string, disk: Disk, { pool, diskHolders }: NodeDescription): Advice {
+function spaceAdvice(
+  host: string,
+  disk: Disk,
+  { pool, diskHolders }: NodeDescription,
+  hasUnsentCopy: boolean,
+): Advice {
   const ofPool = pool ? `; the pool of standbys has ${bytes(pool.sizeBytes)}` : "";
   const use = `${Math.ceil(spacePercent(disk))}% used, ${bytes(disk.freeBytes)} free${ofPool}`;
   // Each remedy deletes something, so the user chooses one.
@@ -42,7 +50,7 @@ function spaceAdvice(host: string, disk: Disk, { pool, diskHolders }: NodeDescri
     text: `logs and other files (see swarmd host ssh ${host} du -xh --threshold=500M /)`,
   };
   const lines = [
-    ...diskHolders.map(one => ({ size: one.bytes, text: holderText(host, one) })),
+    ...diskHolders.map(one => ({ size: one.bytes, text: holderText(host, one, hasUnsentCopy) })),
     other,
   ]
     .filter(({ size }) => size >= disk.totalBytes * SHOWN_SHARE)
@@ -62,6 +70,10 @@ export function spaceProblem(view: StateView, { id, description }: Node): readon
   if (description?.disk === undefined) return [];
   const { disk } = description;
   const host = nodeHostname(view, id);
+  const hasUnsentCopy = view
+    .table("backups")
+    .unordered()
+    .some(({ unsent }) => unsent?.nodeId === id);
   const lacksInodes = inodePercent(disk) > spacePercent(disk);
   return [
     {
@@ -69,7 +81,9 @@ export function spaceProblem(view: StateView, { id, description }: Node): readon
       kind: "disk",
       level: usedPercent(disk) < URGENT_DISK_PERCENT ? "warning" : "urgent",
       text: `The disk of ${host} is almost full`,
-      ...(lacksInodes ? inodeAdvice(host, disk) : spaceAdvice(host, disk, description)),
+      ...(lacksInodes
+        ? inodeAdvice(host, disk)
+        : spaceAdvice(host, disk, description, hasUnsentCopy)),
       link: `#/hosts/${id}`,
       owner: "",
     },
