@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
 import type { Command } from "commander";
 import { exampleOf } from "../../cli/help/help.ts";
 import { addCommands, newContext, newProgram } from "../../cli/program.ts";
@@ -30,15 +31,34 @@ export async function referencePages(): Promise<Readonly<Record<string, string>>
   );
 }
 
+/** Commands that share most flags with another one. Their sections list only the differences. */
+const FLAGS_LIKE: Readonly<Record<string, string>> = {
+  "swarmd run": "swarmd service create",
+  "swarmd plan create": "swarmd service create",
+  "swarmd plan update": "swarmd service update",
+  "swarmd service update": "swarmd service create",
+  "swarmd service logs": "swarmd logs",
+  "swarmd service ps": "swarmd ps",
+  "swarmd stack ps": "swarmd ps",
+  "swarmd node ps": "swarmd ps",
+};
+
+interface Flag {
+  readonly name: string;
+  readonly term: string;
+  readonly meaning: string;
+}
+
 async function commands(): Promise<string> {
   const program = newProgram();
   await addCommands(program, newContext(program, new AbortController().signal));
   const intro =
-    "`swarmd COMMAND --help` prints the same. `swarmd swarm init` is `swarmd init`, and so on. Flags before the command apply to all commands:\n\n";
+    "`swarmd COMMAND --help` prints all flags of one command. `swarmd swarm init` is `swarmd init`, and so on. Flags before the command apply to all commands:\n\n";
   const all = program.commands
     .filter(group => !["swarm", "help"].includes(group.name()))
     .flatMap(leavesOf);
-  return `${intro}${flagsOf(program)}\n${all.map(commandSection).join("\n")}`;
+  const sections = all.map(command => commandSection(command, all));
+  return `${intro}${flagTable(flagsOf(program))}\n${sections.join("\n")}`;
 }
 
 /** Returns the commands that do something. The others only group them. */
@@ -46,23 +66,48 @@ function leavesOf(command: Command): readonly Command[] {
   return command.commands.length === 0 ? [command] : command.commands.flatMap(leavesOf);
 }
 
-function commandSection(command: Command): string {
+function nameOf(command: Command): string {
   const usage = command.createHelp().commandUsage(command);
-  const name = usage.split(/ [[<]/)[0] ?? usage;
-  const flags = flagsOf(command);
+  return usage.split(/ [[<]/)[0] ?? usage;
+}
+
+function commandSection(command: Command, all: readonly Command[]): string {
+  const usage = command.createHelp().commandUsage(command);
+  const name = nameOf(command);
+  const model = all.find(other => nameOf(other) === FLAGS_LIKE[name]);
+  const flags = model === undefined ? flagTable(flagsOf(command)) : flagDifferences(command, model);
   const example = exampleOf(command);
   const usages = example === undefined ? usage : `${usage}\n\n${example}`;
   const lines = [`## ${name}`, `${text(command.description())}.`, `\`\`\`\n${usages}\n\`\`\``];
   return `${lines.join("\n\n")}\n${flags === "" ? "" : `\n${flags}`}`;
 }
 
-function flagsOf(command: Command): string {
+function flagsOf(command: Command): readonly Flag[] {
   const help = command.createHelp();
-  const rows = help
+  return help
     .visibleOptions(command)
     .filter(option => option.long !== "--help")
-    .map(option => [code(help.optionTerm(option)), text(help.optionDescription(option))]);
+    .map(option => ({
+      name: option.long ?? option.flags,
+      term: help.optionTerm(option),
+      meaning: help.optionDescription(option),
+    }));
+}
+
+function flagTable(flags: readonly Flag[]): string {
+  const rows = flags.map(({ term, meaning }) => [code(term), text(meaning)]);
   return rows.length === 0 ? "" : table(["flag", "meaning"], rows);
+}
+
+function flagDifferences(command: Command, model: Command): string {
+  const flags = flagsOf(command);
+  const modelFlags = flagsOf(model);
+  const missing = modelFlags.filter(({ name }) => !flags.some(flag => flag.name === name));
+  const own = flags.filter(flag => !modelFlags.some(other => isDeepStrictEqual(flag, other)));
+  const link = `[${code(nameOf(model))}](#${nameOf(model).replaceAll(" ", "-")})`;
+  const names = missing.map(({ name }) => code(name)).join(", ");
+  const shared = `It takes the flags of ${link}${names === "" ? "" : `, except ${names}`}.\n`;
+  return own.length === 0 ? shared : `${shared}\nIts own flags are:\n\n${flagTable(own)}`;
 }
 
 function settings(): string {
@@ -131,7 +176,8 @@ function roles(): string {
     "belongs to the user, and objects of others are reported as not found (–: allowed for all " +
     "users). Requests that are not listed need `admin`. Some changes need a higher role, such as " +
     "adding a mount.\n\n";
-  return intro + table(["request", "role"], rows);
+  const listed = rows.filter(([, role]) => role !== code("admin"));
+  return intro + table(["request", "role"], listed);
 }
 
 function composeDifferences(): string {
