@@ -1,7 +1,5 @@
-import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import type { ApiTask } from "../../cli/types.ts";
 import { MS_PER_S } from "../../src/base/units.ts";
@@ -13,13 +11,11 @@ import { buildSwarmd } from "../support/build.ts";
 import { eventually } from "../support/eventually.ts";
 import { S3Server } from "../support/s3-server.ts";
 import { call } from "./cluster/api.ts";
-import { healthOf, METRICS_ARGS } from "./cluster/health.ts";
 import { loadNow, readMachine } from "./cluster/machine.ts";
-import { MemoryWatch } from "./cluster/memory.ts";
 import { quantile } from "./cluster/samples.ts";
 
 const LAB_DIR = join(tmpdir(), "swarmd-backup-bench");
-const HELP = `usage: npm run bench -- backup [--mb N] [--rounds N] [--rest SECONDS] [--lab DIR]
+const HELP = `usage: npm run bench -- backup [--mb N] [--rounds N] [--lab DIR]
 
 Three managers and an S3 server on this machine, as root. A volume whose files have all changed is backed
 up and restored, in turn with swarmd and with the same commands by hand: sync, rsync, docker pause, rsync,
@@ -27,15 +23,12 @@ docker unpause, restic backup; and restic restore, sync, docker stop, docker sta
 
   --mb N          size of the volume (100)
   --rounds N      backups and restores each way (3)
-  --rest SECONDS  how long the CPU at rest is measured, without and with a bucket (60)
   --lab DIR       directory of the lab it makes and removes (${LAB_DIR})
 `;
 const FILE_MB = 20;
 const WAIT = { timeoutMs: 900_000, everyMs: 100 };
 const IDLE = ["swarmd/app:1", "sh", "-c", "trap exit TERM; sleep 86400 & wait"];
 const RSYNC = "rsync -aHAX --numeric-ids --delete --inplace --no-whole-file --modify-window=-1";
-/** Ticks of proc(5). */
-const MS_PER_TICK = 10;
 
 interface Trial {
   readonly backupMs: number;
@@ -50,7 +43,6 @@ export async function benchBackup(argv: readonly string[]): Promise<number> {
     options: {
       mb: { type: "string", default: "100" },
       rounds: { type: "string", default: "3" },
-      rest: { type: "string", default: "60" },
       lab: { type: "string", default: LAB_DIR },
       help: { type: "boolean", short: "h", default: false },
     },
@@ -67,7 +59,6 @@ export async function benchBackup(argv: readonly string[]): Promise<number> {
       managers: 3,
       workers: 0,
       swarmdBin: await buildSwarmd(),
-      daemonArgs: METRICS_ARGS,
     });
     console.log(`${Object.values(await readMachine("of the lab")).join("; ")}; ${loadNow()}`);
     const place = { addr: clientAddr(DEFAULT_NETWORK), dir: join(lab.dir, "s3") };
@@ -75,7 +66,6 @@ export async function benchBackup(argv: readonly string[]): Promise<number> {
     await compare(lab, s3, {
       mb: Number(values.mb),
       rounds: Number(values.rounds),
-      restS: Number(values.rest),
     });
   } finally {
     s3?.stop();
@@ -87,7 +77,7 @@ export async function benchBackup(argv: readonly string[]): Promise<number> {
 async function compare(
   lab: Lab,
   s3: S3Server,
-  { mb, rounds, restS }: { readonly mb: number; readonly rounds: number; readonly restS: number },
+  { mb, rounds }: { readonly mb: number; readonly rounds: number },
 ): Promise<void> {
   const [manager, host] = [lab.host("m1"), lab.host("m2")];
   await manager.swarmd([
@@ -114,7 +104,6 @@ async function compare(
     "",
     ...IDLE,
   ]);
-  const without = await cpuAtRest(lab, restS);
   const files = [
     "--credentials-file",
     s3.credentialsFile,
@@ -123,7 +112,6 @@ async function compare(
   ];
   await manager.swarmd(["bucket", "set", s3.address, ...files]);
   await untilIdle(manager);
-  const withBucket = await cpuAtRest(lab, restS);
   const shell = (script: string): Promise<string> =>
     host.exec(
       [
@@ -140,44 +128,18 @@ async function compare(
     shell(`for i in $(seq ${Math.ceil(mb / FILE_MB)}); do head -c ${FILE_MB}000000 /dev/urandom >${volume}/_data/$i; done
       sync -f .; touch ${volume}/_data/*`);
   await shell("restic -q init");
-  const before = await healthOf(lab);
-  const watches = await Promise.all(lab.hosts().map(one => MemoryWatch.of(one)));
   const [own, byHand]: [Trial[], Trial[]] = [[], []];
-  try {
-    for (let round = 0; round < rounds; round += 1) {
-      // Otherwise the backup that follows a restore would run during the next trial.
-      if (round > 0) await manager.swarmd(["volume", "backup", "data"], WAIT);
-      await fill("hand");
-      byHand.push(await trialByHand(shell));
-      await fill("data");
-      own.push(await trial(manager));
-    }
-  } finally {
-    for (const watch of watches) watch.stop();
+  for (let round = 0; round < rounds; round += 1) {
+    // Otherwise the backup that follows a restore would run during the next trial.
+    if (round > 0) await manager.swarmd(["volume", "backup", "data"], WAIT);
+    await fill("hand");
+    byHand.push(await trialByHand(shell));
+    await fill("data");
+    own.push(await trial(manager));
   }
   report("swarmd", own);
   report("by hand", byHand);
-  const growth = Math.max(...watches.map(watch => watch.peak - watch.before));
-  const elections = (await healthOf(lab)).term - before.term;
-  console.log(`elections: ${elections}; largest growth of a daemon: ${growth} MB; ${loadNow()}`);
-  if (restS > 0)
-    console.log(
-      `CPU of all daemons at rest: ${without} ms/s without a bucket, ${withBucket} with one`,
-    );
-}
-
-async function cpuAtRest(lab: Lab, seconds: number): Promise<string> {
-  const pids = await Promise.all(lab.hosts().map(host => host.pid()));
-  const ticksOf = (pid: number | null): number => {
-    const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ") ?? [];
-    return Number(fields[11]) + Number(fields[12]);
-  };
-  const total = (): number => pids.reduce<number>((sum, pid) => sum + ticksOf(pid), 0);
-  // The work of the last step ends first.
-  await sleep((seconds * MS_PER_S) / 4);
-  const start = total();
-  await sleep(seconds * MS_PER_S);
-  return (((total() - start) * MS_PER_TICK) / seconds).toFixed(1);
+  console.log(loadNow());
 }
 
 function report(way: string, trials: readonly Trial[]): void {

@@ -23,7 +23,7 @@ half and its flags) and simulated workers (the real agent and session over a TLS
 Engine of which every step takes 1 ms). Services are created through the control interface; a task counts as
 running when the leader's state says so, that is when a quorum has it on disk.
 
-  --only LIST     1k,10k,100k (all): 1k tasks on 100 nodes, 10k and 100k tasks on 1k nodes
+  --only LIST     1k,10k (all): 1k tasks on 100 nodes, 10k tasks on 1k nodes
   --shape NxSxR   instead of them S services of R tasks each on N nodes
   --trials N      how often the 1k tasks are deployed (5)
   --idle N        seconds of rest over which CPU is taken afterwards (20)
@@ -55,7 +55,6 @@ const SCENARIOS: readonly Scenario[] = [
     replicas: K,
     aimRssMib: 250,
   },
-  { id: "100k", name: "100k tasks, 1k nodes", nodes: K, services: 100, replicas: K },
 ];
 
 interface Options {

@@ -7,7 +7,7 @@ import { Lab, type LabHost } from "../lab/lab.ts";
 import { importProgram, publishProgram } from "../lab/programs.ts";
 import { buildSwarmd } from "../support/build.ts";
 import { loadNow, readMachine } from "./cluster/machine.ts";
-import { summary } from "./compose.ts";
+import { summary } from "./cluster/report.ts";
 import { COMMAND_LIMIT_MS, compose, type Release, release, type Side } from "./django/release.ts";
 
 const LAB_DIR = join(tmpdir(), "swarmd-django-bench");

@@ -4,36 +4,30 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { groupBy } from "../../src/base/group-by.ts";
 import { MS_PER_S } from "../../src/base/units.ts";
-import { Lab, type LabHost, type UpOptions } from "../lab/lab.ts";
+import { Lab, type LabHost } from "../lab/lab.ts";
 import { publishProgram } from "../lab/programs.ts";
 import { buildSwarmd } from "../support/build.ts";
-import { followersOf, leaderOf, nodesOf } from "../support/e2e.ts";
+import { followersOf, leaderOf } from "../support/e2e.ts";
 import { deployDns, Outside, startResolvers } from "../support/edge/name-servers.ts";
 import { eventually } from "../support/eventually.ts";
 import { loadNow, readMachine } from "./cluster/machine.ts";
 import { attachDesk, startVisitors } from "./visitor/desk.ts";
-import { BALANCER_DOORS, DOORS, recordsOfDoors, startBalancers } from "./visitor/doors.ts";
+import { DOORS, recordsOfDoors, startBalancers } from "./visitor/doors.ts";
 import { pictureOf } from "./visitor/picture.ts";
-import { deployOnSwarmMode, deployShop, importCertificates } from "./visitor/shop.ts";
+import { deployShop, importCertificates } from "./visitor/shop.ts";
 import { outageOf, PATIENCE_MS, type Visit } from "./visitor/visitors.ts";
 
 const LAB_DIR = join(tmpdir(), "swarmd-visitor-bench");
 const WATCH_S = 180;
-const HELP = `usage: npm run bench -- visitor [--only web,database,leader,peer] [--busy N] [--picture FILE] [--lab DIR]
+const HELP = `usage: npm run bench -- visitor [--picture FILE] [--lab DIR]
 
 Three managers on this machine, as root, run a shop whose PostgreSQL has a standby. Chromium, Firefox and
-curl write to it through each front door, and give up after ${PATIENCE_MS / MS_PER_S} s. A host loses power for ${WATCH_S} s.
+curl write to it through each front door, and give up after ${PATIENCE_MS / MS_PER_S} s.
+The host with the leader and the database loses power for ${WATCH_S} s.
 
-  web           a host with web replicas only
-  database      the host of the database
-  leader        the leader, which also has the database
-  peer          as web, with Docker's swarm mode behind the load balancers
-
-  --busy N        from the cut on, N endless loops run on each remaining host of swarmd
-  --picture FILE  draws the part leader as SVG
+  --picture FILE  draws the visits as SVG
   --lab DIR       directory of the lab it makes and removes (${LAB_DIR})
 `;
-const CUTS = ["web", "database", "leader"];
 const CURL_TIMEOUT = 28;
 const LONG = { timeoutMs: 600_000, everyMs: 1_000 };
 /** Before a cut, every visit has succeeded for this long. */
@@ -50,42 +44,25 @@ export async function benchVisitor(argv: readonly string[]): Promise<number> {
   const { values } = parseArgs({
     args: [...argv],
     options: {
-      only: { type: "string", default: [...CUTS, "peer"].join() },
-      busy: { type: "string", default: "0" },
       picture: { type: "string" },
       lab: { type: "string", default: LAB_DIR },
       help: { type: "boolean", short: "h", default: false },
     },
   });
-  const parts = values.only.split(",");
-  if (
-    values.help ||
-    !/^\d+$/.test(values.busy) ||
-    parts.some(part => part !== "peer" && !CUTS.includes(part))
-  ) {
+  if (values.help) {
     console.log(HELP);
-    return values.help ? 0 : 2;
+    return 0;
   }
   console.log(Object.values(await readMachine("of the lab")).join("; "));
   const lab = Lab.open(values.lab);
-  const cuts = parts.filter(part => part !== "peer");
-  if (cuts.length > 0) {
-    const options = { swarmdBin: await buildSwarmd() };
-    await inLab(lab, options, outside => onSwarmd(lab, outside, cuts, values));
-  }
-  if (parts.includes("peer"))
-    await inLab(lab, { mode: "engines-only" }, outside => onSwarmMode(lab, outside));
+  await inLab(lab, outside => measure(lab, outside, values.picture));
   return 0;
 }
 
-async function inLab(
-  lab: Lab,
-  options: UpOptions,
-  use: (outside: Outside) => Promise<void>,
-): Promise<void> {
+async function inLab(lab: Lab, use: (outside: Outside) => Promise<void>): Promise<void> {
   await lab.down();
   try {
-    await lab.up({ managers: 3, workers: 0, ...options });
+    await lab.up({ managers: 3, workers: 0, swarmdBin: await buildSwarmd() });
     const outside = await Outside.open(lab);
     try {
       for (const name of ["postgres", "nodejs-pg"] as const)
@@ -101,61 +78,26 @@ async function inLab(
   }
 }
 
-/** Each cut has a new database, because one fails over by itself only once in an hour. */
-async function onSwarmd(
-  lab: Lab,
-  outside: Outside,
-  cuts: readonly string[],
-  { busy, picture }: { readonly busy: string; readonly picture?: string },
-): Promise<void> {
+async function measure(lab: Lab, outside: Outside, picture: string | undefined): Promise<void> {
   const hosts = lab.hosts();
   await lab.host("m1").swarmd(["edge", "on", "--no-certificates"], LONG);
   const root = await importCertificates(lab.host("m1"), outside);
   const records = await deployDns(lab, hosts.map(({ addr }) => addr).join(" "));
   await startResolvers(outside, `${records}\n${recordsOfDoors(hosts)}`);
-  for (const kind of cuts) {
-    const leader = await leaderOf(lab);
-    const [first = leader, second = leader] = await followersOf(lab);
-    const home = kind === "database" ? first : leader;
-    const remove = await deployShop(lab, kind, { home, standby: second });
-    const victim = kind === "leader" ? leader : first;
-    // Pages that were open before would avoid the host of the last cut.
-    const { visits, stop } = await startVisitors(lab, outside, Object.keys(DOORS), root);
-    await untilHealthy(visits, Object.keys(DOORS).length * COLUMNS.length);
-    if ((await leaderOf(lab)).name !== leader.name)
-      throw new Error("the leader has changed: run it again");
-    const [cutMs] = await Promise.all([
-      measureCut(lab, `swarmd, ${kind}`, victim, visits),
-      ...hosts.filter(({ name }) => name !== victim.name).map(host => keepBusy(host, busy)),
-    ]);
-    if (kind === "leader" && picture !== undefined) {
-      const rowOf = (door: string) => visits.filter(one => keyOf(one) === `${door} chromium new`);
-      const rows = Object.entries(PICTURED).map(([door, title]) => [title, rowOf(door)] as const);
-      await writeFile(picture, pictureOf(new Map(rows), cutMs));
-    }
-    stop();
-    await victim.poweron();
-    const isWhole = async () =>
-      (await nodesOf(victim)).every(({ Status }) => Status.State === "ready");
-    await eventually(isWhole, { what: `${victim.name} is back`, ...LONG });
-    await remove();
+  const leader = await leaderOf(lab);
+  const [, standby = leader] = await followersOf(lab);
+  await deployShop(lab, "shop", { home: leader, standby });
+  const { visits, stop } = await startVisitors(lab, outside, Object.keys(DOORS), root);
+  await untilHealthy(visits, Object.keys(DOORS).length * COLUMNS.length);
+  if ((await leaderOf(lab)).name !== leader.name)
+    throw new Error("the leader has changed: run it again");
+  const cutMs = await measureCut(lab, leader, visits);
+  if (picture !== undefined) {
+    const rowOf = (door: string) => visits.filter(one => keyOf(one) === `${door} chromium new`);
+    const rows = Object.entries(PICTURED).map(([door, title]) => [title, rowOf(door)] as const);
+    await writeFile(picture, pictureOf(new Map(rows), cutMs));
   }
-}
-
-function keepBusy(host: LabHost, loops: string): Promise<unknown> {
-  const script = `for i in $(seq ${loops}); do while :; do :; done & done; wait`;
-  return host.tryExec(["timeout", `${WATCH_S}`, "sh", "-c", script], LONG);
-}
-
-async function onSwarmMode(lab: Lab, outside: Outside): Promise<void> {
-  await deployOnSwarmMode(lab);
-  await startResolvers(outside, recordsOfDoors(lab.hosts()));
-  const { visits } = await startVisitors(lab, outside, BALANCER_DOORS, null);
-  await untilHealthy(
-    visits,
-    BALANCER_DOORS.length * COLUMNS.filter(one => one.endsWith("new")).length,
-  );
-  await measureCut(lab, "swarm mode, web", lab.host("m3"), visits);
+  stop();
 }
 
 function keyOf({ door, client, kind }: Visit): string {
@@ -177,12 +119,7 @@ async function untilHealthy(visits: readonly Visit[], kinds: number): Promise<vo
 }
 
 /** Prints a table, and returns the time of the cut. */
-async function measureCut(
-  lab: Lab,
-  title: string,
-  victim: LabHost,
-  visits: readonly Visit[],
-): Promise<number> {
+async function measureCut(lab: Lab, victim: LabHost, visits: readonly Visit[]): Promise<number> {
   const cutMs = Date.now();
   const untilMs = cutMs + WATCH_S * MS_PER_S;
   await victim.poweroff();
@@ -207,7 +144,7 @@ async function measureCut(
     const late = own.filter(({ startMs }) => startMs > (cutMs + untilMs) / 2);
     return `${((100 * late.filter(({ isGood }) => !isGood).length) / late.length).toFixed(0)}% still fail`;
   };
-  console.log(`\n${title}: time until all writes succeed; ${loadNow()}\n`);
+  console.log(`\nTime until all writes succeed; ${loadNow()}\n`);
   console.log(`| front door | ${COLUMNS.join(" | ")} |\n|${"---|".repeat(COLUMNS.length + 1)}`);
   for (const [door, name] of Object.entries(DOORS)) {
     const cells = COLUMNS.map(column => cellOf(watched.get(`${door} ${column}`)));

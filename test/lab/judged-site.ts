@@ -1,7 +1,7 @@
 import type { Lab } from "./lab.ts";
 import type { RunResult } from "./run.ts";
 
-export const SITE_NAME = "shop.test";
+const SITE_NAME = "shop.test";
 
 /**
  * `/` answers with STATUS, and `/cgi-bin/search` with SEARCH. Both hang if the file /tmp/hangs exists, and

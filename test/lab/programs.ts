@@ -146,17 +146,6 @@ END`,
     changes: [`ENTRYPOINT ["prometheus-redis-exporter"]`],
   },
   sqlite: { packages: ["sqlite3"], changes: [] },
-  sshd: {
-    packages: ["openssh-server", "rsync"],
-    setup: `mkdir -p run/sshd etc/ssh root/.ssh
-echo sshd:x:100:65534::/run/sshd:/bin/false >>etc/passwd
-cat >start <<'END'
-echo "$KEY" >/root/.ssh/authorized_keys
-ssh-keygen -A
-exec /usr/sbin/sshd -D -e -f /dev/null -p "$PORT"
-END`,
-    changes: [`CMD ["sh", "/start"]`],
-  },
   wordpress: {
     // Without a small web server in the list, apt would choose Apache.
     packages: ["wordpress", "php-cli", "micro-httpd"],

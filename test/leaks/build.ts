@@ -13,7 +13,7 @@ const SHORT_LISTS: readonly Edit[] = [
 ];
 
 /** V8 must not add or drop code while the memory is measured. */
-export const STEADY_CODE = [
+const STEADY_CODE = [
   "--always-sparkplug",
   "--no-opt",
   "--no-maglev",
@@ -21,7 +21,7 @@ export const STEADY_CODE = [
   "--no-lazy-feedback-allocation",
 ];
 
-export async function withShortLists(edits: readonly Edit[] = []): Promise<Plugin> {
+async function withShortLists(edits: readonly Edit[] = []): Promise<Plugin> {
   const texts = new Map<string, string>();
   for (const [file, find, replacement] of [...SHORT_LISTS, ...edits]) {
     const text = await readFile(join(ROOT, file), "utf8");

@@ -21,8 +21,6 @@ interface Fault {
   /** Resolves with the time from which the leader is useless, in ms of `performance.now()`. */
   strike(cluster: Cluster, leader: LabHost): Promise<number>;
   repair(cluster: Cluster, leader: LabHost): Promise<void>;
-  /** Returns the time from the fault to the end of the interruption. */
-  measure(faultMs: number, writer: SteadyWriter): number;
 }
 
 async function daemonPid(cluster: Cluster, host: LabHost): Promise<number> {
@@ -39,10 +37,6 @@ async function untilGone(pid: number): Promise<void> {
   });
 }
 
-function nextWrite(faultMs: number, writer: SteadyWriter): number {
-  return writer.nextAfter(faultMs) ?? Number.NaN;
-}
-
 export const KILL: Fault = {
   row: "leader SIGKILL to next write",
   strike: async (cluster, leader) => {
@@ -52,7 +46,6 @@ export const KILL: Fault = {
     return atMs;
   },
   repair: async (cluster, leader) => cluster.system.start(leader),
-  measure: nextWrite,
 };
 
 export const CUT: Fault = {
@@ -62,33 +55,16 @@ export const CUT: Fault = {
     return performance.now();
   },
   repair: async (_cluster, leader) => leader.heal(),
-  measure: nextWrite,
-};
-
-/** The leader still answers for a while, so the measured time is the interruption for a client. */
-export const TERM: Fault = {
-  row: "leader SIGTERM, longest gap",
-  strike: async (cluster, leader) => {
-    const pid = await daemonPid(cluster, leader);
-    const atMs = performance.now();
-    signal(pid, "SIGTERM");
-    return atMs;
-  },
-  repair: async (cluster, leader) => cluster.system.start(leader),
-  measure: (faultMs, writer) => writer.longestGapAfter(faultMs),
 };
 
 export async function measureFailover(
   cluster: Cluster,
   recorder: Recorder,
   fault: Fault,
-  trials: number,
 ): Promise<void> {
-  for (let trial = 1; trial <= trials; trial++) {
-    await cluster.untilWhole();
-    await failOnce(cluster, recorder, fault);
-    await removeWritten(cluster.system.socket(cluster.first));
-  }
+  await cluster.untilWhole();
+  await failOnce(cluster, recorder, fault);
+  await removeWritten(cluster.system.socket(cluster.first));
 }
 
 async function failOnce(cluster: Cluster, recorder: Recorder, fault: Fault): Promise<void> {
@@ -117,7 +93,7 @@ async function failOnce(cluster: Cluster, recorder: Recorder, fault: Fault): Pro
       everyMs: 100,
     });
     await untilWritten(writer, performance.now(), WRITES_AFTER);
-    recorder.add(fault.row, "ms", fault.measure(faultMs, writer));
+    recorder.add(fault.row, "ms", writer.nextAfter(faultMs) ?? Number.NaN);
   } finally {
     await writer.stop();
     if (fault !== CUT) await untilGone(pid);
@@ -133,21 +109,15 @@ async function untilWritten(writer: SteadyWriter, sinceMs: number, count: number
 }
 
 /** Measures the time until the replicas of a host without power run elsewhere. */
-export async function measurePowerOff(
-  cluster: Cluster,
-  recorder: Recorder,
-  trials: number,
-): Promise<void> {
-  for (let trial = 1; trial <= trials; trial++) {
-    await cluster.untilWhole();
-    const host = cluster.workers[trial % cluster.workers.length];
-    if (host === undefined) throw new Error("the lab has no worker");
-    await powerOffOnce(cluster, recorder, host, `spread-${trial}`);
-    await cluster.untilWhole();
-    const leader = await cluster.leader();
-    if (leader === null) throw new Error("the cluster has no leader");
-    await powerOffOnce(cluster, recorder, leader, `spread-leader-${trial}`);
-  }
+export async function measurePowerOff(cluster: Cluster, recorder: Recorder): Promise<void> {
+  await cluster.untilWhole();
+  const host = cluster.workers.at(-1);
+  if (host === undefined) throw new Error("the lab has no worker");
+  await powerOffOnce(cluster, recorder, host, "spread");
+  await cluster.untilWhole();
+  const leader = await cluster.leader();
+  if (leader === null) throw new Error("the cluster has no leader");
+  await powerOffOnce(cluster, recorder, leader, "spread-leader");
 }
 
 async function powerOffOnce(

@@ -2,17 +2,6 @@ import type { Cluster } from "./cluster.ts";
 import type { Recorder } from "./samples.ts";
 
 /** Measures `init` and the joins, each until its answer and until the node is ready. */
-export async function measureForming(
-  cluster: Cluster,
-  recorder: Recorder,
-  rounds: number,
-): Promise<void> {
-  for (let round = 1; round <= rounds; round++) {
-    if (round > 1) await disband(cluster);
-    await formOnce(cluster, recorder);
-  }
-}
-
 export async function formOnce(cluster: Cluster, recorder: Recorder): Promise<void> {
   const [first, ...others] = cluster.hosts;
   if (first === undefined) throw new Error("a cluster needs a host");

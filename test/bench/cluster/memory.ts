@@ -1,12 +1,10 @@
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { errnoOf } from "../../../src/base/errors.ts";
-import type { LabHost } from "../../lab/lab.ts";
 import type { Cluster } from "./cluster.ts";
 import { familyOf } from "./rest.ts";
 import type { Recorder } from "./samples.ts";
 
-const MEMORY_POLL_MS = 100;
 const QUIET_MS = 10_000;
 const KB_PER_MB = 1_000_000 / 1_024;
 
@@ -56,29 +54,4 @@ export function kilobytes(pid: number, file: string, field: string): number {
   const match = new RegExp(`^${field}:\\s+(\\d+) kB$`, "m").exec(text);
   if (match === null) throw new Error(`/proc/${pid}/${file} says no ${field}`);
   return Number(match[1]) / KB_PER_MB;
-}
-
-/** Samples the memory of a host's daemon. */
-export class MemoryWatch {
-  readonly before: number;
-  peak: number;
-  readonly #timer: NodeJS.Timeout;
-
-  private constructor(pid: number) {
-    this.before = Math.round(kilobytes(pid, "status", "VmRSS"));
-    this.peak = this.before;
-    this.#timer = setInterval(() => {
-      this.peak = Math.max(this.peak, Math.round(kilobytes(pid, "status", "VmRSS")));
-    }, MEMORY_POLL_MS);
-  }
-
-  static async of(host: LabHost): Promise<MemoryWatch> {
-    const pid = await host.pid();
-    if (pid === null) throw new Error(`${host.name}: the daemon does not run`);
-    return new MemoryWatch(pid);
-  }
-
-  stop(): void {
-    clearInterval(this.#timer);
-  }
 }

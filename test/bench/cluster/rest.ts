@@ -115,12 +115,6 @@ function ticksOf(pid: number): number {
   return sum(fields.slice(FIRST_TIME_FIELD, FIRST_TIME_FIELD + TIME_FIELDS).map(Number));
 }
 
-/** The time of the process's own threads. It is finer than ticks. */
-export function cpuNs(pid: number | null): number {
-  const read = (thread: string) => readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8");
-  return sum(readdirSync(`/proc/${pid}/task`).map(thread => Number.parseInt(read(thread), 10)));
-}
-
 /** How often a thread of the process waited and went on. */
 export function wakeUpsOf(pid: number): number {
   const threads = readdirSync(`/proc/${pid}/task`);

@@ -18,18 +18,6 @@ export function appService(name: string, replicas: number): ServiceSpec {
   };
 }
 
-/** Measures the creation, scaling and removal of many replicas, and an update of some. */
-export async function measureServices(
-  cluster: Cluster,
-  recorder: Recorder,
-  rounds: number,
-): Promise<void> {
-  for (let round = 1; round <= rounds; round++) {
-    await scaleOnce(cluster, recorder, `scale-${round}`);
-    await updateOnce(cluster, recorder, `update-${round}`);
-  }
-}
-
 export async function scaleOnce(cluster: Cluster, recorder: Recorder, name: string): Promise<void> {
   const id = await recorder.timed(`${FEW} replicas running`, async () => {
     const created = await cluster.createService(appService(name, FEW));

@@ -4,7 +4,6 @@ import type { LabHost } from "../../lab/lab.ts";
 /** A measured system: the daemon on each host, its socket, and how it starts and ends. */
 export interface System {
   readonly id: "swarmd" | "docker";
-  readonly title: string;
   /** The lab's start for the system: its daemons run, without a cluster. */
   readonly mode: LabMode;
   socket(host: LabHost): string;
@@ -15,7 +14,6 @@ export interface System {
 
 export const SWARMD: System = {
   id: "swarmd",
-  title: "swarmd",
   mode: "bare",
   socket: host => host.socketPath,
   pid: host => host.pid(),
@@ -25,7 +23,6 @@ export const SWARMD: System = {
 /** The swarm mode of the Engine, which is the manager itself. */
 export const DOCKER: System = {
   id: "docker",
-  title: "Docker swarm mode",
   mode: "engines-only",
   socket: host => host.dockerSocketPath,
   pid: host => host.enginePid(),

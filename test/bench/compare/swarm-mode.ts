@@ -1,4 +1,5 @@
-import { rm } from "node:fs/promises";
+import { cp, mkdir, rm, symlink } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
 import { startLine } from "../../../packaging/node-flags.ts";
 import { Lab } from "../../lab/lab.ts";
 import { must } from "../../lab/run.ts";
@@ -12,13 +13,13 @@ import { measureRest } from "../cluster/rest.ts";
 import { Recorder } from "../cluster/samples.ts";
 import { scaleOnce, updateOnce } from "../cluster/services.ts";
 import { DOCKER, SWARMD } from "../cluster/system.ts";
-import { frozenBuild } from "../cluster.ts";
 import type { Results } from "./results.ts";
 import { inTurn, type PartOptions } from "./sides.ts";
 import { endPair, measureTraffic, type Pair, startPair } from "./traffic.ts";
 
 /** Measures a cluster of swarmd and one of Docker's swarm mode, which run at the same time. */
 
+const CHECKOUT = resolve(import.meta.dirname, "../../..");
 /** These figures take a second or less, and differ much. */
 const SHORT_TURNS_PER_ROUND = 2;
 
@@ -74,6 +75,17 @@ export async function besideSwarmMode(
   }
 }
 
+/** Copies the build, because a later build would change the program of the running daemons. */
+async function frozenBuild(labDir: string, bin: string): Promise<string> {
+  const dir = `${labDir}.build`;
+  await rm(dir, { recursive: true, force: true });
+  await mkdir(dir, { recursive: true });
+  await cp(dirname(bin), join(dir, "dist"), { recursive: true });
+  await cp(join(CHECKOUT, "package.json"), join(dir, "package.json"));
+  await symlink(join(CHECKOUT, "node_modules"), join(dir, "node_modules"));
+  return join(dir, "dist/swarmd.js");
+}
+
 async function start(cluster: Cluster, swarmdBin: string): Promise<void> {
   await cluster.lab.down();
   await cluster.lab.up({ mode: cluster.system.mode, swarmdBin });
@@ -124,14 +136,12 @@ async function rest(both: Both): Promise<void> {
 
 async function failover(both: Both, rounds: number): Promise<void> {
   for (const fault of [KILL, CUT]) {
-    await inTurn(fewer(rounds), both, ({ cluster, side }) =>
-      measureFailover(cluster, side, fault, 1),
-    );
+    await inTurn(fewer(rounds), both, ({ cluster, side }) => measureFailover(cluster, side, fault));
   }
 }
 
 async function power([{ cluster, side }]: Both): Promise<void> {
-  await measurePowerOff(cluster, side, 1);
+  await measurePowerOff(cluster, side);
 }
 
 /** Compares the command with what it cannot avoid: the start of Node.js, and the Engine's answer. */

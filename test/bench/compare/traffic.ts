@@ -61,6 +61,6 @@ export async function measureTraffic(
 ): Promise<void> {
   recorder.add("throughput", "Gbit/s", await throughput(client, address, STREAM_SECONDS));
   recorder.add("new connections", "/s", await connections(client, address));
-  const { perS } = await ask({ what: "", from: client, server: resolver, name: "server" });
+  const { perS } = await ask({ from: client, server: resolver, name: "server" });
   recorder.add("look-ups of a name", "/s", perS);
 }

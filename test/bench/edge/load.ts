@@ -11,7 +11,6 @@ interface Request {
   readonly host: string;
   /** For wrk. */
   readonly flags: readonly string[];
-  readonly isRefused?: boolean;
 }
 
 function login(password: string): Request {
@@ -24,8 +23,6 @@ export const REQUESTS = {
   "POST of 1 kB": { host: NAME, flags: ["-s", join(import.meta.dirname, "post.lua")] },
   "new TLS connections": { host: NAME, flags: ["-H", "Connection: close"] },
 } satisfies Record<string, Request>;
-
-export const WRONG_PASSWORD: Request = { ...login("wrong"), isRefused: true };
 
 /** Unlike a rate, this hardly depends on what else the machine does. */
 async function proxyCpuUs(): Promise<number> {
@@ -63,11 +60,7 @@ export async function wrk(
   );
   const count = Number(/(\d+) requests in/.exec(text)?.[1] ?? 0);
   const refused = Number(/Non-2xx or 3xx responses: (\d+)/.exec(text)?.[1] ?? 0);
-  if (
-    count === 0 ||
-    text.includes("Socket errors") ||
-    refused !== (request.isRefused ? count : 0)
-  ) {
+  if (count === 0 || text.includes("Socket errors") || refused > 0) {
     throw new Error(`requests failed:\n${text}`);
   }
   const [, p99 = "", unit = ""] = /99%\s+([\d.]+)(us|ms|s)/.exec(text) ?? [];

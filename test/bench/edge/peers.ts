@@ -9,7 +9,7 @@ import { LOCKED, NAME, PASSWORD, REPLICAS, type SiteHosts, USER, untilServed } f
  */
 
 /** Debian has no Traefik. This program needs the dynamic loader, which HAProxy's image has. */
-export const TRAEFIK = `${CACHE}/traefik/bin/traefik`;
+const TRAEFIK = `${CACHE}/traefik/bin/traefik`;
 /** Traefik takes the format from the name. */
 const CONFIG = "/config.yaml";
 /** Of `PASSWORD`. Caddy caches the result of the comparison. */

@@ -10,11 +10,11 @@ import { eventually } from "../../support/eventually.ts";
 export const NAME = "shop.example.com";
 /** The site with a password. */
 export const LOCKED = "locked.example.com";
-export const OTHERS = "*.example.com";
+const OTHERS = "*.example.com";
 export const [USER, PASSWORD] = ["ann", "secret"];
 export const EDGE_PORT = 443;
 export const REPLICAS = 2;
-export const START_TIMEOUT_MS = 120_000;
+const START_TIMEOUT_MS = 120_000;
 const USERS = 1_000;
 
 /** The containers answer from memory, so that the proxies decide the figures. */

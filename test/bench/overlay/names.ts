@@ -1,13 +1,9 @@
-import type { LabHost } from "../../lab/host.ts";
 import { must } from "../../lab/run.ts";
-import { quantile } from "../cluster/samples.ts";
-import { enter, type Place, placeOf } from "./places.ts";
+import { enter, type Place } from "./places.ts";
 
 /** Measures look-ups of a service's name in a container. */
 
 const LOOKUPS = 3_000;
-/** Docker's swarm on a host that also runs swarmd needs ports of its own. */
-const PEER_PORTS = { cluster: 2_378, dataPath: 14_789 };
 
 /** Asks one question after the other. */
 const CLIENT = `
@@ -35,53 +31,10 @@ export interface Speed {
 }
 
 interface Question {
-  readonly what: string;
   readonly from: Place;
   readonly server: string;
   readonly name: string;
 }
-
-/**
- * Asks in turn, so that all have the same share of a busy machine. The peer is Docker's own overlay
- * on the same Engine.
- */
-export async function measureNames(
-  host: LabHost,
-  { peer, rounds }: { readonly peer: boolean; readonly rounds: number },
-): Promise<ReadonlyMap<string, string>> {
-  const create = async (docker: LabHost["docker"], network: string): Promise<void> => {
-    await docker(["network", "create", "-d", "overlay", network]);
-    for (const role of ["server", "client"]) {
-      const name = `${network}-${role}`;
-      await docker(["service", "create", "-d", "--name", name, "--network", network, IMAGE]);
-    }
-  };
-  await create(args => host.swarmDocker(args), "ours");
-  const from = await placeOf(host, "ours-client");
-  const name = "ours-server";
-  const questions: Question[] = [
-    { what: "as programs ask", from, server: await resolverOf(from), name },
-    { what: "through the Engine", from, server: ENGINE_RESOLVER, name },
-  ];
-  if (peer) {
-    const { cluster, dataPath } = PEER_PORTS;
-    const at = `${host.addr}:${cluster}`;
-    const ports = ["--listen-addr", at, "--advertise-addr", at, "--data-path-port", `${dataPath}`];
-    await host.docker(["swarm", "init", ...ports]);
-    await create(args => host.docker(args), "docker");
-    const other = await placeOf(host, "docker-client");
-    const server = await resolverOf(other);
-    questions.push({ what: "Docker's overlay", from: other, server, name: "docker-server" });
-  }
-  const speeds = new Map<string, Speed[]>(questions.map(({ what }) => [what, []]));
-  for (let i = 0; i < rounds; i += 1) {
-    for (const question of questions) speeds.get(question.what)?.push(await ask(question));
-  }
-  return new Map([...speeds].map(([what, taken]) => [what, describe(taken)]));
-}
-
-const IMAGE = "swarmd/web:1";
-const ENGINE_RESOLVER = "127.0.0.11";
 
 /** The name server that programs in the container ask first. */
 export async function resolverOf({ host, pid }: Place): Promise<string> {
@@ -95,14 +48,4 @@ export async function ask({ from, server, name }: Question): Promise<Speed> {
   const what = JSON.stringify([server, name, LOOKUPS]);
   const command = enter(from, [process.execPath, "-e", CLIENT, what]);
   return JSON.parse(await must(from.host.name, command)) as Speed;
-}
-
-function describe(speeds: readonly Speed[]): string {
-  const middle = (field: keyof Speed): number =>
-    quantile(
-      speeds.map(one => one[field]),
-      0.5,
-    );
-  const times = `p50 ${middle("p50Ms").toFixed(2)} ms, p99 ${middle("p99Ms").toFixed(2)} ms`;
-  return `${middle("perS").toFixed(0)} /s, ${times}`;
 }

@@ -1,15 +1,13 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import type { Lab } from "../../lab/lab.ts";
 import { must, run } from "../../lab/run.ts";
 import { enter, type Place } from "./places.ts";
 
 /** Measures traffic between two containers on two hosts, for networks of any system. */
 
-const SECONDS = 4;
 const BITS_PER_GBIT = 1e9;
 const CONNECTIONS = 3_000;
 const CONCURRENCY = 8;
-export const IPERF_PORT = 5_201;
+const IPERF_PORT = 5_201;
 const CONNECT_PORT = 5_202;
 
 const CONNECT_SERVER = `require("node:net").createServer(s => { s.on("error", () => {}); s.end("x"); })
@@ -53,18 +51,13 @@ async function iperf(where: string, command: readonly string[]): Promise<number>
   return (JSON.parse(text) as IperfResult).end.sum_received.bits_per_second / BITS_PER_GBIT;
 }
 
-const client = (address: string, seconds = SECONDS): string[] => [
+const client = (address: string, seconds: number): string[] => [
   ...["iperf3", "-J", "-c", address, "-p", `${IPERF_PORT}`, "-t", `${seconds}`],
 ];
 
 /** Returns the throughput of a TCP stream in Gbit/s. */
-export function throughput(from: Place, address: string, seconds = SECONDS): Promise<number> {
+export function throughput(from: Place, address: string, seconds: number): Promise<number> {
   return iperf(from.host.name, enter(from, client(address, seconds)));
-}
-
-/** Measures the same from outside the cluster. */
-export function throughputOutside(lab: Lab, address: string): Promise<number> {
-  return iperf("client", lab.clientCommand(client(address)));
 }
 
 const ANSWERS_CLIENT = `

@@ -6,7 +6,7 @@ import { NEW_EVERY_MS, PATIENCE_MS, pageOf, type Visit } from "./visitors.ts";
 
 /**
  * The visitors' machine. It serves the browsers' page, visits with curl, and
- * prints each visit as a line of JSON. Arguments: the resolver of each door as JSON, and `open` for open pages.
+ * prints each visit as a line of JSON. Its argument is the resolver of each door as JSON.
  */
 
 const resolvers: Readonly<Record<string, string>> = JSON.parse(process.argv[2] ?? "");
@@ -32,7 +32,7 @@ router.on("message", (query, from) => {
 
 createServer(async (request, response) => {
   if (request.method === "POST") JSON.parse(await text(request)).forEach(report);
-  const page = pageOf(request.url?.slice(1) ?? "", doors, process.argv[3] === "open");
+  const page = pageOf(request.url?.slice(1) ?? "", doors);
   response.writeHead(200, { "Content-Type": "text/html" }).end(page);
 }).listen(80, "127.0.0.1");
 

@@ -25,21 +25,21 @@ export async function attachDesk(lab: Lab): Promise<void> {
 }
 
 /**
- * Starts visitors with Chromium, Firefox and curl. The list grows with their visits. With the `root` of the
- * sites' certificates, they also keep pages open.
+ * Starts visitors with Chromium, Firefox and curl. The list grows with their visits. `root` has signed
+ * the sites' certificates.
  */
 export async function startVisitors(
   lab: Lab,
   outside: Outside,
   doors: readonly string[],
-  root: string | null,
+  root: string,
 ): Promise<{ readonly visits: readonly Visit[]; stop(): void }> {
   const policies = {
     DisableTelemetry: true,
     DisableAppUpdate: true,
     CaptivePortal: false,
     DNSOverHTTPS: { Enabled: false },
-    Certificates: { Install: root === null ? [] : [root] },
+    Certificates: { Install: [root] },
   };
   const settings = await outside.write("policies.json", JSON.stringify({ policies }));
   const atDesk = ["nsenter", `--net=/run/netns/${hostScope(lab.dir, DESK.name)}`];
@@ -48,7 +48,7 @@ export async function startVisitors(
   const resolvers = doors.map(door => [door, door === "bind" ? RESOLVERS.bind : RESOLVERS.unbound]);
   const desk = start(
     ...(await programCommand("test/bench/visitor/desk-main.ts")),
-    ...[JSON.stringify(Object.fromEntries(resolvers)), root === null ? "" : "open"],
+    JSON.stringify(Object.fromEntries(resolvers)),
   );
   const visits: Visit[] = [];
   if (desk.stdout !== null)

@@ -11,7 +11,6 @@ const BALANCERS = {
   quick: { addr: "10.77.0.243", interval: 3, timeout: 3, failures: 2 },
 } as const;
 
-export const BALANCER_DOORS = Object.keys(BALANCERS);
 export const DOORS: Readonly<Record<string, string>> = {
   records: "an A record for each host",
   unbound: "examples/dns, through Unbound",

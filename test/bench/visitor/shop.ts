@@ -8,7 +8,7 @@ import { untilStandby } from "../../support/standbys.ts";
 import { DOORS } from "./doors.ts";
 import { openNames } from "./visitors.ts";
 
-/** A shop with a replica on each host and PostgreSQL, on swarmd and on swarm mode. */
+/** A shop with a replica on each host and PostgreSQL. */
 
 const LONG = { timeoutMs: 600_000 };
 const OPEN_NAMES = Object.keys(DOORS).flatMap(openNames);
@@ -53,12 +53,12 @@ export async function importCertificates(m1: LabHost, { dir }: Outside): Promise
   return root.cert;
 }
 
-/** Resolves when the standby is armed, with the function that removes the shop. */
+/** Resolves when the standby is armed. */
 export async function deployShop(
   lab: Lab,
   project: string,
   { home, standby }: { readonly home: LabHost; readonly standby: LabHost },
-): Promise<() => Promise<unknown>> {
+): Promise<void> {
   const swarmd = (...words: readonly string[]) => home.swarmd(words, LONG);
   const file = join(await writeFiles(lab), "../compose.yaml");
   const common = { volumes: ["./files:/shop:ro"], restart: "always" };
@@ -89,29 +89,4 @@ export async function deployShop(
   await swarmd("compose", "-f", file, "up");
   await swarmd("node", "update", "--label-add", `${project}=db`, standby.name);
   await untilStandby(lab, home, `${project}_db`);
-  return () => swarmd("compose", "-f", file, "down");
-}
-
-/** With ports in host mode, so that the kernel needs no IPVS. The database is on m1. */
-export async function deployOnSwarmMode(lab: Lab): Promise<void> {
-  const [m1, ...others] = [lab.host("m1"), lab.host("m2"), lab.host("m3")] as const;
-  await m1.docker(["swarm", "init", "--advertise-addr", m1.addr], LONG);
-  const token = (await m1.docker(["swarm", "join-token", "-q", "manager"])).trim();
-  for (const host of others) await host.docker(["swarm", "join", "--token", token, m1.addr], LONG);
-  const mount = `type=bind,source=${await writeFiles(lab)},target=/shop`;
-  const create = (port: number, ...words: readonly string[]) => {
-    const publish = `mode=host,published=${port},target=${port}`;
-    const flags = ["-q", "--no-resolve-image", "--mount", mount, "-p", publish];
-    return m1.docker(["service", "create", ...flags, ...words], LONG);
-  };
-  await create(
-    5432,
-    "--constraint=node.hostname==m1",
-    "--user=postgres",
-    "-e",
-    "POSTGRES_PASSWORD=x",
-    "postgres",
-    ...DATABASE,
-  );
-  await create(80, "--mode=global", "-e", `DATABASE=${m1.addr}`, "nodejs-pg", ...WEB);
 }

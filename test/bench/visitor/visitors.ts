@@ -26,8 +26,8 @@ export function openNames(door: string): readonly string[] {
  * A new visitor is a new host name, for which the browser has neither an address nor a connection. All these
  * names are aliases of one, so they share the resolver's cache. An open page keeps its name, with HTTP/2.
  */
-export function pageOf(client: string, doors: readonly string[], hasOpenPages: boolean): string {
-  const open = hasOpenPages ? doors.flatMap(door => openNames(door).map(name => [door, name])) : [];
+export function pageOf(client: string, doors: readonly string[]): string {
+  const open = doors.flatMap(door => openNames(door).map(name => [door, name]));
   return `<!doctype html><script>
     const visits = [];
     async function visit(door, kind, url) {

@@ -20,7 +20,6 @@ import { countSteps, stepsSoFar } from "../../support/work-counter.ts";
 /**
  * No request may stop the managers (docs/design/planning.md). Each part of the leader does at most ten
  * times the work for ten times the request, while tasks are pending and when they are placed.
- * `npm run bench -- scheduler` times the same requests, all of them at their limits.
  */
 
 t.setTimeout(NO_TIMEOUT);

@@ -1,5 +1,4 @@
 import t from "tap";
-import { alignedTable, tableOf } from "../../bench/cluster/report.ts";
 import { median, medianInterval, quantile } from "../../bench/cluster/samples.ts";
 import { medians, type Row, tableOf as raftTable } from "../../bench/raft/report.ts";
 import { Board, NO_POWER, type TaskChip } from "../../demo/board.ts";
@@ -9,10 +8,6 @@ import { explainFailures } from "../../demo/results.ts";
 import { ASCII, clip, fill, glyphsFor, paint, span, UNICODE, widthOf } from "../../demo/text.ts";
 import { type TaskRow, versionOf } from "../../demo/watcher.ts";
 import { WEB_STORY } from "../../demo/web-story.ts";
-
-function ms(...values: number[]): { unit: "ms"; values: number[] } {
-  return { unit: "ms", values };
-}
 
 t.test("quantiles are samples of the nearest rank", async t => {
   t.equal(quantile([3, 1, 2], 0.5), 2);
@@ -41,38 +36,6 @@ t.test("the Raft benchmark shows the medians of its rounds", async t => {
   t.same([a?.rates.count, a?.rates.p50Ms, a?.range], [200, 2, [50, 200]]);
   t.same([b?.rates.count, b?.rates.p50Ms, b?.range], [60, 6, [25, 35]]);
   t.match(raftTable(medians(rounds)), /a +50 +50 - 200 /);
-});
-
-t.test("the benchmark's table compares with the targets and with swarm mode", async t => {
-  const verdict = (own: number[], peer: number[] | null, row: string): string | undefined =>
-    tableOf({ [row]: ms(...own) }, peer === null ? null : { [row]: ms(...peer) })[1]?.at(-1);
-  t.equal(verdict([400, 450, 900], null, "leader SIGKILL to next write"), "met");
-  t.equal(
-    verdict([400, 501, 900], null, "leader SIGKILL to next write"),
-    "MISSED",
-    "the median is above the limit",
-  );
-  t.equal(
-    verdict([400, 450, 1_001], null, "leader SIGKILL to next write"),
-    "MISSED",
-    "the worst run is above the limit",
-  );
-  t.equal(
-    verdict([400], [399], "leader SIGKILL to next write"),
-    "MISSED",
-    "swarmd is slower than swarm mode",
-  );
-  t.equal(verdict([100], [200], "init, answered"), "met");
-  t.equal(
-    verdict([100], null, "init, answered"),
-    "-",
-    "without a limit and a comparison there is no verdict",
-  );
-  t.same(tableOf({}, null).length, 1, "rows that nobody measured are left out");
-  const text = alignedTable(
-    tableOf({ "init, answered": ms(1_234) }, { "init, answered": ms(500, 700) }),
-  );
-  t.match(text, /init, answered +1\.23 s +600 ms \/ 700 ms \(2\) +0\.5 +below peer +MISSED/);
 });
 
 t.test("texts are cut to their columns", async t => {

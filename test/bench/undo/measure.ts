@@ -1,16 +1,16 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import { MS_PER_S } from "../../src/base/units.ts";
-import type { ProjectData } from "../../src/model/answers/project-data.ts";
-import type { MoveView } from "../../src/model/answers/slot-views.ts";
-import type { Lab, LabHost } from "../lab/lab.ts";
-import { publishProgram } from "../lab/programs.ts";
-import { eventually } from "../support/eventually.ts";
-import { untilStandby } from "../support/standbys.ts";
-import { CREATE_ORDERS, writeUndoShop } from "../support/undo-shop.ts";
-import { call } from "./cluster/api.ts";
+import { MS_PER_S } from "../../../src/base/units.ts";
+import type { ProjectData } from "../../../src/model/answers/project-data.ts";
+import type { MoveView } from "../../../src/model/answers/slot-views.ts";
+import type { Lab, LabHost } from "../../lab/lab.ts";
+import { publishProgram } from "../../lab/programs.ts";
+import { eventually } from "../../support/eventually.ts";
+import { untilStandby } from "../../support/standbys.ts";
+import { CREATE_ORDERS, writeUndoShop } from "../../support/undo-shop.ts";
+import { call } from "../cluster/api.ts";
 
-/** The part `undo` of `npm run bench -- compose`. All times are in seconds. */
+/** Measures the undo of a release with its data. All times are in seconds. */
 
 const WAIT = { timeoutMs: 1_800_000, everyMs: 50 };
 const DROP = "DROP TABLE orders";

@@ -1,10 +1,10 @@
 import { randomInt } from "node:crypto";
-import { MS_PER_S } from "../../src/base/units.ts";
-import { ROUND_MS } from "../../src/model/volumes/standbys.ts";
-import type { Lab } from "../lab/lab.ts";
-import { missingIn, untilStandby } from "../support/standbys.ts";
-import { loadNow } from "./cluster/machine.ts";
-import { createDatabase, inDatabase, LONG, summary, writerOn } from "./standby-databases.ts";
+import { MS_PER_S } from "../../../src/base/units.ts";
+import { ROUND_MS } from "../../../src/model/volumes/standbys.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { missingIn, untilStandby } from "../../support/standbys.ts";
+import { loadNow } from "../cluster/machine.ts";
+import { createDatabase, inDatabase, LONG, summary, writerOn } from "./databases.ts";
 
 /** Measures what a power cut costs a database with a standby, as a client on another host sees it. */
 

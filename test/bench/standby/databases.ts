@@ -1,8 +1,8 @@
-import type { Lab, LabHost } from "../lab/lab.ts";
-import { untilRunning } from "../support/e2e.ts";
-import { eventually } from "../support/eventually.ts";
-import { NumberedWriter } from "../support/standbys.ts";
-import { quantile } from "./cluster/samples.ts";
+import type { Lab, LabHost } from "../../lab/lab.ts";
+import { untilRunning } from "../../support/e2e.ts";
+import { eventually } from "../../support/eventually.ts";
+import { NumberedWriter } from "../../support/standbys.ts";
+import { quantile } from "../cluster/samples.ts";
 
 export const LONG = { timeoutMs: 7_200_000 };
 const CLIENT = "env PGPASSWORD=x PGCONNECT_TIMEOUT=2 psql -U postgres -At";
@@ -34,11 +34,11 @@ export async function inDatabase(lab: Lab, name: string, ...command: string[]): 
   return lab.host("m1").swarmd(["exec", `${name}.1`, ...command], LONG);
 }
 
-export function writerOn(host: LabHost, port = 5432): Promise<NumberedWriter> {
+export function writerOn(host: LabHost): Promise<NumberedWriter> {
   const sql = "CREATE TABLE IF NOT EXISTS r (n int); INSERT INTO r VALUES ($n)";
   return NumberedWriter.start(host, {
     image: "postgres",
-    write: `timeout 3 ${CLIENT} -h ${host.addr} -p ${port} -c "${sql}"`,
+    write: `timeout 3 ${CLIENT} -h ${host.addr} -c "${sql}"`,
   });
 }
 
