@@ -59,11 +59,16 @@ const DIRECTORIES = "bin dev etc proc root run sys tmp usr usr/bin var var/tmp w
 const GO_ARCHITECTURES: Readonly<Record<string, string>> = { x64: "amd64", arm64: "arm64" };
 const PT_INTERP = 3;
 
-/** Writes the archive that `docker load` takes. */
-export async function writeImages(file: string): Promise<void> {
-  const layer = tar(await rootFiles());
+/** Writes the archive that `docker load` takes. `files` are added to the layer, or replace its files. */
+export async function writeImages(
+  file: string,
+  images = IMAGES,
+  files: readonly TarEntry[] = [],
+): Promise<void> {
+  const entries = new Map([...(await rootFiles()), ...files].map(entry => [entry.path, entry]));
+  const layer = tar([...entries.values()]);
   const layerDigest = sha256(layer);
-  const configs = IMAGES.map(image => {
+  const configs = images.map(image => {
     const content = Buffer.from(JSON.stringify(imageConfig(image, layerDigest)));
     return { tag: image.tag, path: `${sha256(content)}.json`, content };
   });
@@ -145,11 +150,11 @@ function needsInterpreter(elf: Buffer): boolean {
   return types.includes(PT_INTERP);
 }
 
-function script(path: string, text: string): TarEntry {
+export function script(path: string, text: string): TarEntry {
   return { path, kind: "file", mode: 0o755, content: Buffer.from(text) };
 }
 
-function plainFile(path: string, content: Buffer): TarEntry {
+export function plainFile(path: string, content: Buffer): TarEntry {
   return { path, kind: "file", mode: 0o644, content };
 }
 
