@@ -1,14 +1,23 @@
-import { cp, mkdir, writeFile } from "node:fs/promises";
+import { cp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { MB, MS_PER_S, NS_PER_MS } from "../../src/base/units.ts";
 import { Lab, type LabHost } from "../lab/lab.ts";
-import { importProgram, publishProgram } from "../lab/programs.ts";
 import { buildSwarmd } from "../support/build.ts";
+import {
+  BASE,
+  COMMAND_LIMIT_MS,
+  compose,
+  EXAMPLE,
+  prepareGuestbook,
+  type Release,
+  release,
+  type Side,
+  swarmdSide,
+} from "../support/django.ts";
 import { loadNow, readMachine } from "./cluster/machine.ts";
 import { summary } from "./cluster/report.ts";
-import { COMMAND_LIMIT_MS, compose, type Release, release, type Side } from "./django/release.ts";
 
 const LAB_DIR = join(tmpdir(), "swarmd-django-bench");
 const HELP = `usage: npm run bench -- django [--hosts N] [--peer] [--large] [--rounds N] [--lab DIR] [--keep]
@@ -23,8 +32,6 @@ A visitor asks for the page four times a second. SWARMD_LAB_ENGINE=sid:29 choose
   --lab DIR   directory of the lab (${LAB_DIR})
   --keep      leave the lab running, and use the one that an earlier run has left
 `;
-const EXAMPLE = join(import.meta.dirname, "../../examples/django");
-const BASE = "python:3.11-slim";
 const LARGE_MB = 1_000;
 const WAIT = { timeoutMs: COMMAND_LIMIT_MS };
 
@@ -77,10 +84,9 @@ export async function benchDjango(argv: readonly string[]): Promise<number> {
 }
 
 function sidesOf(lab: Lab): readonly [own: Side, peer: Side] {
-  const [server, laptop] = [lab.host("m1"), lab.host("w1")];
-  const own = ["swarmd", "-H", `unix://${server.socketPath}`, "compose"];
+  const laptop = lab.host("w1");
   return [
-    { name: "swarmd", dir: join(lab.dir, "own"), program: own, flags: [], laptop, server },
+    swarmdSide(lab),
     {
       name: "docker compose",
       dir: join(lab.dir, "peer"),
@@ -95,20 +101,9 @@ function sidesOf(lab: Lab): readonly [own: Side, peer: Side] {
 async function startLab(lab: Lab, managers: number): Promise<void> {
   await lab.down();
   await lab.up({ managers, workers: 1, swarmdBin: await buildSwarmd() });
-  const [{ laptop, server, dir }, peer] = sidesOf(lab);
-  await laptop.swarmd(["leave"]);
-  await server.swarmd(["node", "rm", "--force", laptop.name]);
-  await Promise.all([
-    importProgram("django", [laptop], [BASE]),
-    publishProgram("nginx", laptop, "nginx:1.22"),
-    publishProgram("postgres", laptop, "postgres:15"),
-    publishProgram("redis", laptop, "redis:7"),
-  ]);
-  const bucket = join(lab.dir, "bucket");
-  await mkdir(bucket);
-  await server.swarmd(["edge", "on", "--no-certificates"], WAIT);
-  await server.swarmd(["bucket", "set", bucket, "--recovery-file", `${bucket}.txt`], WAIT);
-  for (const copy of [dir, peer.dir]) await cp(EXAMPLE, copy, { recursive: true });
+  const [, peer] = sidesOf(lab);
+  await prepareGuestbook(lab);
+  await cp(EXAMPLE, peer.dir, { recursive: true });
   await writeFile(join(peer.dir, "compose.override.yaml"), PEER_OVERRIDE);
 }
 

@@ -1,23 +1,27 @@
-import { readFile, writeFile } from "node:fs/promises";
+import { cp, mkdir, readFile, writeFile } from "node:fs/promises";
 import { get, type IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
-import { sleep } from "../../../src/base/clock.ts";
-import { errorMessage } from "../../../src/base/errors.ts";
-import { connectTcp } from "../../../src/sockets/network-namespace.ts";
-import { realClock } from "../../../src/system/real.ts";
-import type { LabHost } from "../../lab/lab.ts";
+import { sleep } from "../../src/base/clock.ts";
+import { errorMessage } from "../../src/base/errors.ts";
+import { connectTcp } from "../../src/sockets/network-namespace.ts";
+import { realClock } from "../../src/system/real.ts";
+import type { Lab, LabHost } from "../lab/lab.ts";
+import { importProgram, publishProgram } from "../lab/programs.ts";
 
-/** One release of examples/django, beside a visitor. Times are those of `Date.now`. */
+/** Deploys examples/django, and releases it beside a visitor. Times are those of `Date.now`. */
 
-const SITE = "guestbook.example.com";
+export const EXAMPLE = join(import.meta.dirname, "../../examples/django");
+export const BASE = "python:3.11-slim";
+export const SITE = "guestbook.example.com";
 const VISIT_EVERY_MS = 250;
 const VISIT_LIMIT_MS = 60_000;
 /** After docker compose, nginx may keep the address of the old container for ever. */
 const NEW_PAGE_LIMIT_MS = 20_000;
 const AFTERWARDS_MS = 2_000;
 export const COMMAND_LIMIT_MS = 900_000;
+const WAIT = { timeoutMs: COMMAND_LIMIT_MS };
 
 export interface Side {
   readonly name: string;
@@ -52,6 +56,30 @@ export interface Release {
   /** Without those of the builder. */
   readonly lines: readonly Line[];
   readonly visits: readonly Visit[];
+}
+
+export function swarmdSide(lab: Lab): Side {
+  const [server, laptop] = [lab.host("m1"), lab.host("w1")];
+  const program = ["swarmd", "-H", `unix://${server.socketPath}`, "compose"];
+  return { name: "swarmd", dir: join(lab.dir, "own"), program, flags: [], laptop, server };
+}
+
+/** Turns the lab's worker into a laptop with the project, and gives the cluster a proxy and a bucket. */
+export async function prepareGuestbook(lab: Lab): Promise<void> {
+  const { laptop, server, dir } = swarmdSide(lab);
+  await laptop.swarmd(["leave"]);
+  await server.swarmd(["node", "rm", "--force", laptop.name]);
+  await Promise.all([
+    importProgram("django", [laptop], [BASE]),
+    publishProgram("nginx", laptop, "nginx:1.22"),
+    publishProgram("postgres", laptop, "postgres:15"),
+    publishProgram("redis", laptop, "redis:7"),
+  ]);
+  const bucket = join(lab.dir, "bucket");
+  await mkdir(bucket);
+  await server.swarmd(["edge", "on", "--no-certificates"], WAIT);
+  await server.swarmd(["bucket", "set", bucket, "--recovery-file", `${bucket}.txt`], WAIT);
+  await cp(EXAMPLE, dir, { recursive: true });
 }
 
 export async function compose(
