@@ -51,7 +51,7 @@ export function namespaceOf(pid: number, kind: "net" | "pid"): string | null {
   return orNull(() => readlinkSync(`/proc/${pid}/ns/${kind}`));
 }
 
-function allPids(): number[] {
+export function allPids(): number[] {
   return readdirSync("/proc")
     .filter(name => /^[0-9]+$/.test(name))
     .map(Number);

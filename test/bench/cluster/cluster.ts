@@ -9,6 +9,7 @@ import {
   type ServiceSpec,
   type TaskRow,
 } from "./api.ts";
+import { familyOf } from "./processes.ts";
 import type { System } from "./system.ts";
 
 /** The pause between two requests for a short answer. */
@@ -120,6 +121,22 @@ export class Cluster {
     const nodes = await this.nodes(through);
     const name = nodes.find(node => node.ManagerStatus?.Leader === true)?.Description?.Hostname;
     return name === undefined ? null : this.lab.host(name);
+  }
+
+  /** Each host with the words by which figures name it. */
+  async roles(): Promise<(readonly [LabHost, string])[]> {
+    const leader = await this.leader();
+    return this.hosts.map(host => [
+      host,
+      host.name === leader?.name ? "the leader" : `a ${host.role}`,
+    ]);
+  }
+
+  /** The daemon, then its helpers. The children of an Engine run with either system, and are left out. */
+  async daemonProcesses(host: LabHost): Promise<number[]> {
+    const pid = await this.system.pid(host);
+    if (pid === null) throw new Error(`${host.name}: the daemon does not run`);
+    return pid === (await host.enginePid()) ? [pid] : familyOf(pid);
   }
 
   async createService(spec: ServiceSpec): Promise<string> {

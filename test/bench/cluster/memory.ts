@@ -1,57 +1,45 @@
-import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { errnoOf } from "../../../src/base/errors.ts";
+import { KIB, MB } from "../../../src/base/units.ts";
 import type { Cluster } from "./cluster.ts";
-import { familyOf } from "./rest.ts";
+import { readEach, sum } from "./processes.ts";
 import type { Recorder } from "./samples.ts";
 
 const QUIET_MS = 10_000;
-const KB_PER_MB = 1_000_000 / 1_024;
+/** An entry of smaps begins with its range of addresses. */
+const BEFORE_MAPPING = /^(?=[0-9a-f]+-[0-9a-f]+ )/m;
 
-/** Measures the memory of each host's daemon after a quiet time. */
-export async function measureMemory(
-  cluster: Cluster,
-  recorder: Recorder,
-  when: "idle" | "after load",
-): Promise<void> {
+/**
+ * The resident memory of a host's processes, from their smaps files: all anonymous pages, and each
+ * mapped part of a file once. A sum of RSS would count the shim's program for each container, and PSS
+ * would divide each program among all hosts of the machine.
+ */
+export function residentMb(smaps: readonly string[]): number {
+  const mappings = smaps.flatMap(text => text.split(BEFORE_MAPPING));
+  const files = new Map<string, number>();
+  for (const mapping of mappings) {
+    const [, , offset, device, inode] = mapping.split(/\s+/, 5);
+    const part = `${device} ${inode} ${offset}`;
+    const mappedMb = fieldMb(mapping, "Rss") - fieldMb(mapping, "Anonymous");
+    files.set(part, Math.max(mappedMb, files.get(part) ?? 0));
+  }
+  return sum([...files.values(), ...mappings.map(mapping => fieldMb(mapping, "Anonymous"))]);
+}
+
+/** Measures each daemon without the rest of its host: its RSS, and the PSS of its helpers. */
+export async function measureDaemonMemory(cluster: Cluster, recorder: Recorder): Promise<void> {
   await sleep(QUIET_MS);
-  const leader = await cluster.leader();
-  for (const host of cluster.hosts) {
-    const pid = await cluster.system.pid(host);
-    if (pid === null) throw new Error(`${host.name}: the daemon does not run`);
-    const who = host.name === leader?.name ? "the leader" : `a ${host.role}`;
-    recorder.add(`RSS of ${who}, ${when}`, "MB", kilobytes(pid, "status", "VmRSS"));
-    // The children of an Engine, such as containerd, run with either system.
-    const helpers = pid === (await host.enginePid()) ? 0 : helpersMb(pid);
-    recorder.add(
-      `memory of ${who} with its helpers, ${when}`,
-      "MB",
-      kilobytes(pid, "status", "VmRSS") + helpers,
-    );
-    recorder.add(`anonymous memory of ${who}, ${when}`, "MB", kilobytes(pid, "status", "RssAnon"));
-    recorder.add(`PSS of ${who}, ${when}`, "MB", kilobytes(pid, "smaps_rollup", "Pss"));
+  for (const [host, who] of await cluster.roles()) {
+    const pids = await cluster.daemonProcesses(host);
+    const sizes = [
+      ...readEach(pids.slice(0, 1), "status").map(text => fieldMb(text, "VmRSS")),
+      ...readEach(pids.slice(1), "smaps_rollup").map(text => fieldMb(text, "Pss")),
+    ];
+    recorder.add(`memory of ${who}'s daemon`, "MB", sum(sizes));
   }
 }
 
-/** The proportional size of the programs that a daemon has started, which share most of their pages. */
-export function helpersMb(pid: number): number {
-  const sizeOf = (helper: number): number => {
-    try {
-      return kilobytes(helper, "smaps_rollup", "Pss");
-    } catch (error) {
-      if (["ENOENT", "ESRCH"].includes(errnoOf(error))) return 0;
-      throw error;
-    }
-  };
-  return familyOf(pid)
-    .slice(1)
-    .reduce((sum, helper) => sum + sizeOf(helper), 0);
-}
-
-/** Returns a field of proc(5) that counts KiB, in MB. */
-export function kilobytes(pid: number, file: string, field: string): number {
-  const text = readFileSync(`/proc/${pid}/${file}`, "utf8");
-  const match = new RegExp(`^${field}:\\s+(\\d+) kB$`, "m").exec(text);
-  if (match === null) throw new Error(`/proc/${pid}/${file} says no ${field}`);
-  return Number(match[1]) / KB_PER_MB;
+/** A process that has exited, but was not reaped yet, has no such fields. */
+function fieldMb(text: string, field: string): number {
+  const [, kib = 0] = new RegExp(`^${field}:\\s+(\\d+) kB$`, "m").exec(text) ?? [];
+  return (Number(kib) * KIB) / MB;
 }

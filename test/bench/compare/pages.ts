@@ -10,10 +10,13 @@ const BLOCK = /(?<=<!--bench:(\S+)-->\n).*?(?=<!--\/bench-->)/gs;
 export function blocksOf(machine: Machine, figures: FiguresBySide): ReadonlyMap<string, string> {
   const { commit, date, cpu, memory, kernel, engine, node } = machine;
   const programs = `Linux ${/^\d+\.\d+/.exec(kernel)}, Docker Engine ${engine}, Node.js ${node}`;
+  const versions = { "swarm mode": engine };
   return new Map([
     ["commit", `Measured at commit ${commit}.`],
     ["machine", `Commit ${commit}, ${date}: ${cpu}, ${memory}, ${programs}.`],
-    ...Object.entries(TABLES).map(([name, table]) => [name, tableText(table, figures)] as const),
+    ...Object.entries(TABLES).map(
+      ([name, table]) => [name, tableText(table, figures, versions)] as const,
+    ),
   ]);
 }
 

@@ -8,7 +8,7 @@ import { call } from "../cluster/api.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { CUT, KILL, measureFailover, measurePowerOff } from "../cluster/failover.ts";
 import { disband, formOnce } from "../cluster/forming.ts";
-import { measureMemory } from "../cluster/memory.ts";
+import { measureDaemonMemory } from "../cluster/memory.ts";
 import { measureRest } from "../cluster/rest.ts";
 import { Recorder } from "../cluster/samples.ts";
 import { scaleOnce, updateOnce } from "../cluster/services.ts";
@@ -131,7 +131,7 @@ async function traffic(both: Both, rounds: number): Promise<void> {
 /** Measures both at the same time, because the figures are those of each process. */
 async function rest(both: Both): Promise<void> {
   await Promise.all(both.map(({ cluster, side }) => measureRest(cluster, side)));
-  await Promise.all(both.map(({ cluster, side }) => measureMemory(cluster, side, "after load")));
+  await Promise.all(both.map(({ cluster, side }) => measureDaemonMemory(cluster, side)));
 }
 
 async function failover(both: Both, rounds: number): Promise<void> {

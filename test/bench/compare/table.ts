@@ -1,5 +1,5 @@
-import { isRate, single } from "../cluster/report.ts";
-import { median, medianInterval, type Samples } from "../cluster/samples.ts";
+import { isRate, shownMedian } from "../cluster/report.ts";
+import { medianInterval, type Samples } from "../cluster/samples.ts";
 import { REQUESTS } from "../edge/load.ts";
 import type { FiguresBySide } from "./sides.ts";
 
@@ -19,11 +19,8 @@ const HEADLINES: readonly Row[] = [
   ["leader cut off to next write", "leader cut off, until the next write"],
   ["update of 10 by 2", "rolling update of 10 tasks, 2 at a time"],
   "20 replicas running",
-  [
-    "memory of the leader with its helpers, after load",
-    "leader's memory (swarmd: with its helpers, without its Engine)",
-  ],
-  ["memory of a worker with its helpers, after load", "worker's memory (likewise)"],
+  "memory of the leader's host",
+  "memory of a worker's host",
 ];
 
 function beside(peer: string, rows: readonly Row[]): Table {
@@ -35,8 +32,8 @@ export const TABLES: Readonly<Record<string, Table>> = {
   headlines: { peers: ["swarm mode"], rows: HEADLINES },
   "swarm-mode": beside("swarm mode", [
     ...HEADLINES,
-    ["CPU of the leader at rest", "leader's idle CPU (likewise)"],
-    ["CPU of a worker at rest", "worker's idle CPU (likewise)"],
+    "idle CPU of the leader's host",
+    "idle CPU of a worker's host",
     ["init, answered", "`init`"],
     ["manager join, answered", "a manager joins"],
     ["worker join, node ready", "a worker joins"],
@@ -46,6 +43,15 @@ export const TABLES: Readonly<Record<string, Table>> = {
     ["new connections", "new connections between containers"],
     ["look-ups of a name", "name look-ups"],
   ]),
+  // No page has this table. It shows changes between releases that the rest of a host would hide.
+  daemons: {
+    rows: [
+      "memory of the leader's daemon",
+      "memory of a worker's daemon",
+      "idle CPU of the leader's daemon",
+      "idle CPU of a worker's daemon",
+    ],
+  },
   power: {
     rows: [
       ["worker power-off to replacement", "a worker"],
@@ -76,8 +82,10 @@ export const TABLES: Readonly<Record<string, Table>> = {
 export function tableText(
   { peers = [], ratios = {}, rows }: Table,
   figures: FiguresBySide,
+  versions: Readonly<Record<string, string>> = {},
 ): string {
-  const titles = ["", peers.length === 0 ? "" : "swarmd", ...peers, ...Object.keys(ratios)];
+  const named = peers.map(peer => (peer in versions ? `${peer} ${versions[peer]}` : peer));
+  const titles = ["", peers.length === 0 ? "" : "swarmd", ...named, ...Object.keys(ratios)];
   const lines = rows.map(row => {
     const [id, title] = typeof row === "string" ? [row, row] : row;
     const of = (sides: readonly string[]): Samples[] =>
@@ -86,7 +94,7 @@ export function tableText(
     if (own === undefined || of(peers).length < peers.length) return line([title, "not measured"]);
     return line([
       title,
-      ...[own, ...of(peers)].map(({ values, unit }) => single(median(values), unit)),
+      ...[own, ...of(peers)].map(samples => shownMedian(samples).text),
       ...Object.values(ratios).map(sides => ratioText(own, of(sides))),
     ]);
   });
@@ -97,19 +105,16 @@ function line(cells: readonly string[]): string {
   return `| ${cells.join(" | ")} |`.replaceAll("  ", " ");
 }
 
+/** The ratio of the figures that the table shows, and the interval of the ratios in single turns. */
 function ratioText(own: Samples, peers: readonly Samples[]): string {
-  const [ratios = []] = peers
-    .map(peer => timesBetter(own, peer))
-    .sort((a, b) => median(a) - median(b));
+  const timesBetter = (mine: number, theirs: number): number =>
+    isRate(own) ? mine / theirs : theirs / mine;
+  const ratioTo = (peer: Samples): number =>
+    timesBetter(shownMedian(own).value, shownMedian(peer).value);
+  const best = peers.reduce((a, b) => (ratioTo(a) <= ratioTo(b) ? a : b));
+  const interval = medianInterval(
+    own.values.map((mine, turn) => timesBetter(mine, best.values[turn] ?? Number.NaN)),
+  );
   const text = (ratio: number): string => ratio.toFixed(ratio < 10 ? 2 : 0);
-  const interval = medianInterval(ratios);
-  return text(median(ratios)) + (interval === null ? "" : ` (${interval.map(text).join("–")})`);
-}
-
-/** Compares each figure with the one that the peer had in the same turn. */
-function timesBetter(own: Samples, peer: Samples): readonly number[] {
-  return own.values.map((mine, i) => {
-    const theirs = peer.values[i] ?? Number.NaN;
-    return isRate(own) ? mine / theirs : theirs / mine;
-  });
+  return text(ratioTo(best)) + (interval === null ? "" : ` (${interval.map(text).join("–")})`);
 }

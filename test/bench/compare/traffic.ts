@@ -1,6 +1,8 @@
 import type { ChildProcess } from "node:child_process";
+import { signal } from "../../lab/proc.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { Cluster } from "../cluster/cluster.ts";
+import { familyOf } from "../cluster/processes.ts";
 import type { Recorder } from "../cluster/samples.ts";
 import { appService } from "../cluster/services.ts";
 import { ask, resolverOf } from "../overlay/names.ts";
@@ -50,7 +52,9 @@ export async function startPair(cluster: Cluster): Promise<Pair> {
 }
 
 export async function endPair(cluster: Cluster, { servers }: Pair): Promise<void> {
-  for (const server of servers) server.kill("SIGKILL");
+  // Each server is a child of nsenter. If it stayed, it would count as memory of its host.
+  const pids = servers.flatMap(({ pid }) => (pid === undefined ? [] : familyOf(pid)));
+  for (const pid of pids) signal(pid, "SIGKILL");
   for (const name of ["client", "server"]) await cluster.removeService(name);
   await cluster.untilNoContainers();
 }

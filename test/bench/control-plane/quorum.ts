@@ -5,7 +5,7 @@ import type { PeerInfo } from "../../../src/raft/ports.ts";
 import type { Identity } from "../../../src/rpc/ports.ts";
 import { eventually } from "../../support/eventually.ts";
 import { TestCa } from "../../support/test-ca.ts";
-import { wakeUpsOf } from "../cluster/rest.ts";
+import { wakeUpsOf } from "../cluster/processes.ts";
 import type { Child } from "../raft/orders.ts";
 import { forkChild } from "../raft/swarmd-system.ts";
 import { cpuSeconds, freePorts, MEMBERS } from "../raft/system.ts";

@@ -1,6 +1,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
+import { KIB, MB } from "../../../src/base/units.ts";
+import { residentMb } from "../../bench/cluster/memory.ts";
 import type { Samples } from "../../bench/cluster/samples.ts";
 import { blocksOf, PAGES, withBlocks } from "../../bench/compare/pages.ts";
 import { Results } from "../../bench/compare/results.ts";
@@ -20,11 +22,22 @@ function lineOf(
     .at(-1);
 }
 
-t.test("a ratio is taken in each turn, so a slow minute harms neither side", async t => {
+t.test("a ratio agrees with the figures beside it", async t => {
   t.equal(
     lineOf(["a"], { swarmd: ms(100, 100, 300, 300, 500), a: ms(110, 120, 330, 270, 550) }),
-    "| row | 300 ms | 270 ms | 1.10 (0.90–1.20) |",
+    "| row | 300 ms | 270 ms | 0.90 (0.90–1.20) |",
   );
+  t.equal(lineOf(["a"], { swarmd: ms(2.4), a: ms(2.6) }), "| row | 2 ms | 3 ms | 1.50 |");
+  t.equal(lineOf(["a"], { swarmd: ms(252), a: ms(10_612) }), "| row | 252 ms | 10.61 s | 42 |");
+});
+
+t.test("a host's memory has the heap of each process, and each program once", async t => {
+  const mapping = (file: string, rss: number, anonymous: number): string =>
+    `00400000-00c00000 r-xp 00000000 ${file}\nRss: ${rss} kB\nPss: 1 kB\nAnonymous: ${anonymous} kB\n`;
+  const heap = mapping("00:00 0", 1_000, 1_000);
+  const shim = mapping("fe:00 7 /usr/bin/shim", 5_100, 100) + heap;
+  const engine = mapping("fe:00 8 /usr/bin/dockerd", 20_000, 0) + heap;
+  t.equal(Math.round((residentMb([shim, shim, engine, ""]) * MB) / KIB), 28_200);
 });
 
 t.test("a ratio is that to the best peer, so it needs all of them", async t => {
@@ -70,11 +83,12 @@ t.test("each page gets the commit and its tables", async t => {
     cpu: "",
     memory: "",
     kernel: "6.1",
-    engine: "",
+    engine: "20.10.24",
     node: "",
   };
   for (const page of PAGES) {
     const text = withBlocks(readFileSync(page, "utf8"), blocksOf(machine, {}));
+    t.match(text, "| swarmd | swarm mode 20.10.24 |", page);
     t.match(text, machine.commit, page);
     t.match(text, "| 20 replicas running | not measured |", page);
   }
