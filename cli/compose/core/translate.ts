@@ -124,6 +124,23 @@ function unsharedPaths(
   });
 }
 
+/** New volumes inside a path that a service mounts which this deployment leaves as it is. */
+function unseenVolumes(project: Project, planned: ProjectPaths): readonly string[] {
+  const selected = selectedPaths(project, planned);
+  const isRenewed = (one: ProjectPath): boolean => one.is === "filled" && selected.includes(one);
+  const others = [...planned.paths.values()].filter(one => !isRenewed(one));
+  return selected
+    .filter(({ volume, deployed }) => volume !== null && deployed.length === 0)
+    .flatMap(({ path, shown }) =>
+      others
+        .filter(one => one.path !== path && isWithin(one.path, path))
+        .flatMap(({ services }) => services.filter(name => !project.selected.has(name)))
+        .map(
+          name => `${shown} becomes a volume, which ${name} sees after its next swarmd compose up`,
+        ),
+    );
+}
+
 function withInnerNames(file: ComposeFile, project: string, differ: Differ): ComposeFile {
   const inner = (name: string): string => innerName(project, name);
   const renamed = (service: ComposeService): ComposeService => {
@@ -273,6 +290,7 @@ export function translate(
   const paths = selectedPaths(project, planned);
   secretsOnDisk(project.file, inspect).forEach(differ);
   unsharedPaths(paths, memory, stack).forEach(differ);
+  unseenVolumes(project, planned).forEach(differ);
   return {
     request: decodeJson(STACK_REQUEST_SHAPE, request) ?? {},
     serviceNames: new Map(Object.keys(file.services).map(name => [name, fullName(project, name)])),

@@ -9,6 +9,7 @@ import {
   isRefusal,
   keepsEverything,
   lastDeployed,
+  type Played,
   sharedPaths,
   sourcesOf,
   startsFewer,
@@ -173,6 +174,19 @@ const FILES: readonly Accepted[] = [
     reason: "The path becomes a volume that both mount, so that they see the same files.",
     covers: e =>
       startsMore(e) && isListed(e.step, e.service, "volumes") && sharedPaths(e).length > 0,
+  },
+  {
+    difference:
+      "If `up SERVICE` adds a writer to a path that another service already mounts, that service may see the new writes only after its own next `up`. The plan says so.",
+    reason: "It must restart to mount the new volume, and you have not named it.",
+    covers: e => {
+      const isAnnounced = ({ output }: Played): boolean =>
+        [...output.matchAll(/(\S+) becomes a volume, which .* after/g)].some(([, path]) =>
+          `${e.source}/`.startsWith(`${path}/`),
+        );
+      const since = e.steps.slice(e.steps.findLastIndex(one => deploys(one, e)) + 1);
+      return e.kind === "file" && e.swarmd === e.previous && since.some(isAnnounced);
+    },
   },
   {
     difference:

@@ -229,4 +229,29 @@ export const DATA = [
     mounting("./data:/m/data", "./data/sub:/m/sub"),
     UP,
   ),
+  history(
+    "nested-path-of-named-service",
+    mounting("./src:/m/src"),
+    { "src/a": "1", "src/lib/b": "1" },
+    UP,
+    project({
+      web: { volumes: ["./src:/m/src"], ...VERSIONED },
+      worker: { volumes: ["./src:/m/src", "./src/a:/m/a:ro", "./src/lib:/m/lib"] },
+    }),
+    `${UP} worker`,
+    UP,
+  ),
+  history(
+    "writer-beside-left-out-reader",
+    mounting("./src:/m/src:ro", "./conf:/m/conf:ro"),
+    { "src/a": "1", "src/lib/b": "1", "conf/a": "1" },
+    UP,
+    project({
+      web: { volumes: ["./src:/m/src:ro", "./conf:/m/conf:ro"], ...VERSIONED },
+      worker: { volumes: ["./src/lib:/m/lib", "./conf:/m/conf"] },
+    }),
+    `${UP} worker`,
+    "compose ps",
+    UP,
+  ),
 ];

@@ -1,0 +1,68 @@
+import type { Mount, NamedSpec } from "../api/service-spec.ts";
+import { withMounts } from "../service/edit-spec.ts";
+import { filesOf, outranksLabel, splitRank } from "../service/options/project-files.ts";
+import { readService } from "../service/read-service.ts";
+import { PATH_LABEL } from "./file-traits.ts";
+import { isInAny } from "./fill-plan.ts";
+
+/**
+ * A task fills its volumes with the files that its spec names. So a service that a deployment leaves out
+ * would bring back the old ones with its next task. Returns the specs of such services with the new files.
+ * A job without a schedule is not among them: it gets no further task, unless its spec changes.
+ */
+export function withSharedFiles(
+  leftOut: readonly NamedSpec[],
+  changed: readonly NamedSpec[],
+): readonly NamedSpec[] {
+  const isFilled = (mount: Mount): boolean => mount.Type === "volume" && filesOf(mount) !== null;
+  const mounts = changed.flatMap(spec => readService(spec).mounts);
+  const newest = new Map(mounts.filter(isFilled).map(mount => [mount.Source, mount]));
+  const whole = mounts.filter(mount => pathOf(mount) !== null && !mount.VolumeOptions?.Subpath);
+  const volumes = [...new Map(whole.map(mount => [mount.Source, mount])).values()];
+  const renewed = (mount: Mount): Mount => {
+    const other = isFilled(mount) ? newest.get(mount.Source) : undefined;
+    if (other === undefined || filesOf(other) === filesOf(mount)) return mount;
+    const { outranks } = splitRank(mount.VolumeOptions?.Labels);
+    const Labels = { ...splitRank(other.VolumeOptions?.Labels).labels, ...outranksLabel(outranks) };
+    return { ...mount, VolumeOptions: { ...mount.VolumeOptions, Labels } };
+  };
+  return leftOut.flatMap(spec => {
+    const { isJob, schedule, mounts: present } = readService(spec);
+    const outdated = present.filter(mount => renewed(mount) !== mount);
+    if ((isJob && !schedule) || outdated.length === 0) return [];
+    const inner = outdated.flatMap(outer => innerMounts(outer, present, volumes));
+    return withMounts(spec, [...present.map(renewed), ...inner]);
+  });
+}
+
+/** The path of the project that a mount of a volume shows, such as `./conf`. */
+function pathOf({ VolumeOptions: { Labels, Subpath = "" } = {} }: Mount): string | null {
+  const path = Labels?.[PATH_LABEL];
+  return path === undefined ? null : joined(path, Subpath);
+}
+
+function joined(directory: string, path: string): string {
+  return `${directory.replace(/\/$/, "")}/${path}`.replace(/\/$/, "");
+}
+
+/**
+ * A path that gets its own volume leaves only an empty mount point in the volume above it. Returns the
+ * mounts of such volumes that a service lacks below `outer`.
+ */
+function innerMounts(
+  outer: Mount,
+  present: readonly Mount[],
+  volumes: readonly Mount[],
+): readonly Mount[] {
+  const [path, { Target: top = "", ReadOnly }] = [pathOf(outer), outer];
+  const deeper = present.flatMap(({ Target = "" }) => (Target.length > top.length ? Target : []));
+  return volumes.flatMap(({ ReadOnly: _other, ...inner }) => {
+    const innerPath = pathOf(inner) ?? "";
+    if (path === null || !innerPath.startsWith(`${path}/`)) return [];
+    const Target = joined(top, innerPath.slice(path.length + 1));
+    if (isInAny(deeper, Target) || Target.split("/").includes("..")) return [];
+    const Labels = splitRank(inner.VolumeOptions?.Labels).labels;
+    const VolumeOptions = { ...inner.VolumeOptions, Labels };
+    return { ...inner, Target, VolumeOptions, ...(ReadOnly && { ReadOnly }) };
+  });
+}

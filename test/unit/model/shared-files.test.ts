@@ -1,0 +1,39 @@
+import t from "tap";
+import type { Mount } from "../../../src/model/api/service-spec.ts";
+import { FILES_LABEL, FILES_TAG } from "../../../src/model/service/options/project-files.ts";
+import { readService } from "../../../src/model/service/read-service.ts";
+import { PATH_LABEL } from "../../../src/model/volumes/file-traits.ts";
+import { withSharedFiles } from "../../../src/model/volumes/shared-files.ts";
+
+function mount(path: string, Target: string, version: string): Mount {
+  const image = `shop/files:${FILES_TAG}@sha384:${version.repeat(96)}`;
+  const Labels = { [PATH_LABEL]: path, [FILES_LABEL]: image };
+  return { Type: "volume", Source: `volume of ${path}`, Target, VolumeOptions: { Labels } };
+}
+
+function mountsAfter(leftOut: Mount[], changed: Mount[]) {
+  const spec = (Name: string, Mounts: Mount[]) => ({
+    Name,
+    TaskTemplate: { ContainerSpec: { Mounts } },
+  });
+  const specs = withSharedFiles([spec("web", leftOut)], [spec("worker", changed)]);
+  return specs.flatMap(one => readService(one).mounts);
+}
+
+const readOnly = (one: Mount): Mount => ({ ...one, ReadOnly: true });
+const SPLIT = [
+  mount("./conf", "/conf", "2"),
+  readOnly(mount("./conf/a", "/a", "1")),
+  mount("./conf/a", "/conf/a", "1"),
+  mount("./conference", "/other", "1"),
+];
+
+t.test("a service that is left out gets the volumes that are split from its files", async t => {
+  const [old, renewed] = [mount("./conf", "/etc", "1"), mount("./conf", "/etc", "2")];
+  const both = [renewed, mount("./conf/a", "/etc/a", "1")];
+  t.strictSame(mountsAfter([old], SPLIT), both);
+  t.strictSame(mountsAfter([readOnly(old)], SPLIT), both.map(readOnly), "with its own access");
+  const own: Mount = { Type: "tmpfs", Target: "/etc/a" };
+  t.strictSame(mountsAfter([old, own], SPLIT), [renewed, own], "but not over its own mounts");
+  t.strictSame(mountsAfter([old], SPLIT.slice(1)), [], "and not while its files stay");
+});
