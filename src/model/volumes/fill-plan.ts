@@ -114,6 +114,18 @@ export function sentSoFar({ sent, pending, data }: FillManifest, present: FileTr
   return new Map([...known].filter(([path]) => !data.some(one => isAtOrBelow(one, path))));
 }
 
+/** The sent entry of a file that a fill with `tree` leaves alone, whatever a container has written to it. */
+export function unaffectedFile(
+  { image, sent, pending }: FillManifest,
+  tree: FileTree,
+  path: string,
+): FileEntry | undefined {
+  const [old, next] = [sent.get(path), tree.get(path)];
+  if (old?.kind !== "file" || pending.has(path) || image === CHECKED_OUT) return undefined;
+  const isSame = isSameContent(old, next) && old.mode === next?.mode && old.access === next.access;
+  return isSame ? old : undefined;
+}
+
 /** The paths that may go: they can be had again, and so can all that is in them. Content comes first. */
 function removable(
   present: FileTree,

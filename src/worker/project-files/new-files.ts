@@ -18,11 +18,12 @@ export function hashOf(text: string): string {
   return createHash("sha256").update(text).digest("hex");
 }
 
-/** Writes a file durably, and returns its hash. */
+/** Writes a file, and returns its hash. */
 export async function createFile(
   path: string,
   content: AsyncIterable<Buffer> | Iterable<Buffer>,
   ownership: Ownership | null,
+  { isDurable = true }: { readonly isDurable?: boolean } = {},
 ): Promise<string> {
   const hash = createHash("sha256");
   const file = await open(path, "wx", PRIVATE_FILE);
@@ -32,7 +33,7 @@ export async function createFile(
       await file.writeFile(chunk);
     }
     if (ownership !== null) await setOwnership(file, ownership);
-    await file.sync();
+    if (isDurable) await file.sync();
   } finally {
     await file.close();
   }

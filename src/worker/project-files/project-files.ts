@@ -85,7 +85,7 @@ export class ProjectFiles {
     this.#reader = new ImageReader(deps.engine);
     this.#unpacked = new UnpackedImages(options.dir, this.#reader);
     this.#copies = new RunCopies(`${options.dir}-runs`);
-    const reports = new VolumeReports(deps.engine);
+    const reports = new VolumeReports(deps.engine, deps.clock);
     this.answers = { "path-volume": (question, signal) => reports.answer(question, signal) };
   }
 

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { SwarmError } from "../../base/errors.ts";
 import { MB } from "../../base/units.ts";
-import { syncDir } from "../../files/durable.ts";
+import { flush, syncDir } from "../../files/durable.ts";
 import type { TarEntry } from "../../images/tar-entries.ts";
 import type { FileEntry } from "../../model/node/file-entry.ts";
 import {
@@ -17,6 +17,8 @@ import { createDirectory, createFile, createLink, hashOf } from "./new-files.ts"
 export const ROOT = FILES_PATH.slice(1);
 /** Without setuid, setgid and the sticky bit. */
 const PERMISSIONS = 0o777;
+/** For more entries than these, one flush of the whole file system is quicker. */
+const SINGLE_FLUSHES_MAX = 100;
 
 /**
  * Unpacks the Engine's archive of an image's files into a private directory, durably. Returns the entries,
@@ -26,6 +28,7 @@ export async function unpack(
   entries: AsyncIterable<TarEntry>,
   dir: string,
   owner: FileOwner,
+  signal: AbortSignal,
 ): Promise<FileTree> {
   const tree = new Map<string, FileEntry>();
   let total = 0;
@@ -43,7 +46,8 @@ export async function unpack(
     const mode = (header.mode ?? 0) & PERMISSIONS;
     const place = join(dir, path);
     if (type === "file") {
-      const hash = await createFile(place, content, { ...owner, mode });
+      const isDurable = tree.size < SINGLE_FLUSHES_MAX;
+      const hash = await createFile(place, content, { ...owner, mode }, { isDurable });
       tree.set(path, { kind: "file", hash, bytes, mode });
     } else if (type === "directory") {
       await createDirectory(place, { ...owner, mode });
@@ -54,7 +58,9 @@ export async function unpack(
     } else throw invalid(`${path} is not a file, directory or symbolic link`);
   }
   if (tree.size === 0) throw invalid(`it lacks ${FILES_PATH}`);
-  for (const [path, { kind }] of tree) if (kind === "directory") await syncDir(join(dir, path));
+  if (tree.size > SINGLE_FLUSHES_MAX) await flush(dir, signal);
+  else
+    for (const [path, { kind }] of tree) if (kind === "directory") await syncDir(join(dir, path));
   return tree;
 }
 

@@ -61,7 +61,7 @@ export class UnpackedImages {
     try {
       const name = nameOnNode(image);
       const tree = await this.#reader.open(name, signal, read =>
-        unpack(read(FILES_PATH), partial, owner),
+        unpack(read(FILES_PATH), partial, owner, signal),
       );
       await createFile(join(partial, IMAGE_FILE), [Buffer.from(name)], null);
       await createFile(join(partial, TREE_FILE), [Buffer.from(JSON.stringify([...tree]))], null);

@@ -24,6 +24,7 @@ import {
   planFill,
   SEEDED,
   SINGLE_FILE,
+  unaffectedFile,
 } from "../../model/volumes/fill-plan.ts";
 import { Directory } from "./directory.ts";
 import {
@@ -158,7 +159,9 @@ async function newFill(root: Directory, manifest: FillManifest, files: Filling):
   );
   const data = dataPathsOf(labels).map(path => (isFile ? SINGLE_FILE : path));
   const [ignored, code] = [IGNORED_LABEL, CODE_LABEL].map(key => pathsIn(labels, key));
-  const scan = await scanVolume(root, [manifest.sent, manifest.pending, tree]);
+  // A service may be down during its fill, and most releases change few of its files.
+  const assume = (path: string): FileEntry | undefined => unaffectedFile(manifest, tree, path);
+  const scan = await scanVolume(root, [manifest.sent, manifest.pending, tree], { assume });
   const plan = planFill(manifest, scan.tree, {
     image: versionOf(files),
     tree,

@@ -1,3 +1,4 @@
+import type { Clock } from "../../base/clock.ts";
 import { errnoOf } from "../../base/errors.ts";
 import { KIB } from "../../base/units.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
@@ -13,6 +14,7 @@ import {
 import { PATH_LABEL } from "../../model/volumes/file-traits.ts";
 import { type FillManifest, SEEDED, sentSoFar } from "../../model/volumes/fill-plan.ts";
 import { Directory } from "./directory.ts";
+import { KnownHashes } from "./known-hashes.ts";
 import { hasMountedFile } from "./mounted-file.ts";
 import { isEmpty, storedManifest } from "./volume-manifest.ts";
 import { storedOwners } from "./volume-owners.ts";
@@ -26,8 +28,10 @@ export class VolumeReports {
   readonly #engine: Pick<DockerEngine, "docker">;
   /** By volume, until their last page was asked for. */
   readonly #listings = new Map<string, readonly PathState[]>();
+  readonly #hashes: KnownHashes;
 
-  constructor(engine: Pick<DockerEngine, "docker">) {
+  constructor(engine: Pick<DockerEngine, "docker">, clock: Clock) {
+    this.#hashes = new KnownHashes(clock);
     this.#engine = engine;
   }
 
@@ -75,7 +79,8 @@ export class VolumeReports {
     manifest: FillManifest,
     { name, offset = 0 }: PathVolumeQuestion,
   ): Promise<Pick<PathVolumeAnswer, "content" | "total">> {
-    const all = (offset > 0 && this.#listings.get(name)) || (await statesOf(root, manifest));
+    const all =
+      (offset > 0 && this.#listings.get(name)) || (await statesOf(root, manifest, this.#hashes));
     const content: PathState[] = [];
     let bytes = 0;
     for (const state of all.slice(offset)) {
@@ -95,8 +100,12 @@ export function isOutOfReach(error: unknown, dir: string): boolean {
   return isDenied && (error as NodeJS.ErrnoException).path === dir;
 }
 
-async function statesOf(root: Directory, manifest: FillManifest): Promise<readonly PathState[]> {
-  const { tree } = await scanVolume(root, [manifest.sent, manifest.pending]);
+async function statesOf(
+  root: Directory,
+  manifest: FillManifest,
+  hashes: KnownHashes,
+): Promise<readonly PathState[]> {
+  const { tree } = await scanVolume(root, [manifest.sent, manifest.pending], { hashes });
   const known = sentSoFar(manifest, tree);
   return [...new Set([...known.keys(), ...tree.keys()])].slice(0, PATH_STATES_MAX).map(path => {
     const [sent, now] = [known.get(path), tree.get(path)];

@@ -7,6 +7,7 @@ import type { InnerPath } from "../../model/node/path-volumes.ts";
 import { FILES_MAX, FILES_MAX_BYTES } from "../../model/service/options/project-files.ts";
 import { type FileTree, parentOf } from "../../model/volumes/fill-plan.ts";
 import type { Directory } from "./directory.ts";
+import type { KnownHashes } from "./known-hashes.ts";
 import { hashOf } from "./new-files.ts";
 import { OWN_PREFIX } from "./volume-manifest.ts";
 
@@ -19,23 +20,32 @@ export interface VolumeScan {
   readonly stats: ReadonlyMap<string, BigIntStats>;
 }
 
+/** Spares a scan the reading of files. */
+export interface ScanShortcuts {
+  /** The entry to assume for a regular file whose content does not matter. */
+  assume?(path: string): FileEntry | undefined;
+  readonly hashes?: KnownHashes;
+}
+
 /** Reads those parts of a volume that are in one of the trees. The rest may be large. */
 export async function scanVolume(
   root: Directory,
   known: readonly ReadonlyMap<string, FileEntry | null>[],
+  { assume, hashes }: ScanShortcuts,
 ): Promise<VolumeScan> {
   const tree = new Map<string, FileEntry>();
   const stats = new Map<string, BigIntStats>();
   const visit = async (dir: Directory, prefix: string): Promise<void> => {
-    for await (const { name } of await opendir(dir.path)) {
-      const path = `${prefix}${name}`;
+    for await (const listed of await opendir(dir.path)) {
+      const [{ name }, path] = [listed, `${prefix}${listed.name}`];
       if (path.startsWith(OWN_PREFIX)) continue;
       const versions = known.flatMap(one => one.get(path) ?? []);
-      if (versions.length === 0) tree.set(path, UNKNOWN);
-      const found = versions.length === 0 ? null : await dir.stat(name);
+      const unread = versions.length === 0 ? UNKNOWN : listed.isFile() && assume?.(path);
+      if (unread) tree.set(path, unread);
+      const found = unread ? null : await dir.stat(name);
       if (found === null) continue;
       stats.set(path, found);
-      tree.set(path, await entryOf(dir, name, found, versions));
+      tree.set(path, await entryOf({ dir, name, found }, versions, hashes));
       if (found.isDirectory()) await dir.below(name, inner => visit(inner, `${path}/`));
     }
   };
@@ -43,11 +53,16 @@ export async function scanVolume(
   return { tree, stats };
 }
 
+interface Found {
+  readonly dir: Directory;
+  readonly name: string;
+  readonly found: BigIntStats;
+}
+
 async function entryOf(
-  dir: Directory,
-  name: string,
-  found: BigIntStats,
+  { dir, name, found }: Found,
   versions: readonly FileEntry[],
+  hashes: KnownHashes | undefined,
 ): Promise<FileEntry> {
   const entry = { hash: "", bytes: Number(found.size), mode: Number(found.mode) };
   if (found.isDirectory()) return { ...entry, kind: "directory" };
@@ -55,12 +70,13 @@ async function entryOf(
     return { ...entry, kind: "link", hash: hashOf(await readlink(dir.at(name))) };
   if (!found.isFile()) return { ...entry, kind: "other" };
   if (!versions.some(({ bytes }) => bytes === entry.bytes)) return { ...entry, kind: "file" };
-  const hash = await dir.read(name, FILES_MAX_BYTES, async content => {
-    const sum = createHash("sha256");
-    for await (const chunk of content) sum.update(chunk);
-    return sum.digest("hex");
-  });
-  return { ...entry, kind: "file", hash: hash ?? "" };
+  const read = (): Promise<string | null> =>
+    dir.read(name, FILES_MAX_BYTES, async content => {
+      const sum = createHash("sha256");
+      for await (const chunk of content) sum.update(chunk);
+      return sum.digest("hex");
+    });
+  return { ...entry, kind: "file", hash: (await (hashes?.of(found, read) ?? read())) ?? "" };
 }
 
 /** Those of the paths that have newer files. Of each, it looks at as many entries as a path may send. */

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import fc from "fast-check";
 import t from "tap";
 import type { FileEntry } from "../../../src/model/node/file-entry.ts";
@@ -8,6 +9,7 @@ import {
   NO_MANIFEST,
   parentOf,
   planFill,
+  unaffectedFile,
 } from "../../../src/model/volumes/fill-plan.ts";
 import { assertProperty } from "../../support/properties.ts";
 
@@ -51,7 +53,13 @@ function fill(
   wanted: FileTree,
   changes = Number.POSITIVE_INFINITY,
 ): FillManifest {
-  const plan = planFill(manifest, new Map(volume), { image: "image", tree: wanted, data: [] });
+  const target = { image: "image", tree: wanted, data: [] };
+  const scanned = [...volume].map(([path, entry]): [string, FileEntry] => [
+    path,
+    (entry.kind === "file" && unaffectedFile(manifest, wanted, path)) || entry,
+  ]);
+  const plan = planFill(manifest, new Map(scanned), target);
+  assert.deepEqual(plan, planFill(manifest, volume, target), "unread files change no plan");
   const steps = [...plan.removals.map(path => [path, null] as const), ...plan.writes];
   for (const [path, entry] of steps.slice(0, changes)) {
     const hasContent = [...volume.keys()].some(other => parentOf(other) === path);
