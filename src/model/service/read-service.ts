@@ -39,9 +39,12 @@ function settingsOf(spec: ServiceSpec): ServiceSettings {
   const options = readOptions(docker);
   const { restart, container } = docker;
   const { stateful, restartBackoffMs, updateDeadlineMs: deadlineMs } = options;
+  // docker compose too has the image before it stops a container. Two cannot have the same address.
+  const mayPrepare = options.isCompose && !docker.isJob && options.fixedAddresses.length === 0;
   const policyOf = (policy: DockerUpdate): UpdatePolicy => {
     const { parallelism, delayMs, monitorMs, failureAction, maxFailureRatio } = policy;
-    const order = stateful ? "prepare-first" : policy.order;
+    const order =
+      stateful || (mayPrepare && policy.order === "stop-first") ? "prepare-first" : policy.order;
     return { parallelism, delayMs, monitorMs, failureAction, maxFailureRatio, order, deadlineMs };
   };
   // Two spreads of so many fields would take five times as long.

@@ -368,7 +368,7 @@ function awaitsImage(draft: ServiceDraft, task: Task): boolean {
 
 function replaceSlot(draft: ServiceDraft, { policy, free }: UpdateMeans, slot: Slot): void {
   const wanted = wantedOf(slot);
-  // A rollback that is to stop first only makes sure of its image. The successor still follows the data.
+  // A service that is to stop first only waits for its images. The successor still follows the data.
   const isCheck = policy.order === "prepare-first" && !draft.isStateful;
   const old = bestOf(
     wanted.filter(task => mayRunBeside(draft, task) && (!isCheck || awaitsImage(draft, task))),

@@ -475,3 +475,15 @@ t.test("a volume is not taken from a service that another user has deployed mean
   await t.rejects(up("shop_postgres"), /beside shop_db, which was deployed meanwhile/);
   t.match(await up("shop_postgres", "shop_db"), { release: 2 });
 });
+
+t.test("a stop-first service runs until its host has the new image", async t => {
+  const cluster = new ProjectCluster();
+  await cluster.up({ db: writer("db:1") });
+  cluster.pass().missing.add("db:2");
+  await cluster.up({ db: writer("db:2") });
+  t.strictSame(cluster.pass(60).started, ["db:1"], "a missing image stops nothing");
+  await cluster.up({ db: writer("db:3") });
+  const seen = new Set<string>();
+  cluster.pass(30, () => seen.add(cluster.runs().join()));
+  t.strictSame([...seen], ["db db:1", "", "db db:3"], "the two never run together");
+});
