@@ -13,6 +13,7 @@ import type { Service } from "../model/state/rows.ts";
 import {
   answerText,
   isAnswer,
+  isRedirect,
   isRefusal,
   isSuccessStatus,
   NO_ANSWER,
@@ -182,8 +183,10 @@ class Ending {
     const isExcused = isDisturbed(store.view, service);
     const patience = remembered(this.#patience, check.site, () => new Patience());
     const hasLasted = patience.hasEnded(status, isExcused, clock.monoMs());
+    // The check follows redirects within the site, so this one sends its visitors away.
+    const turnsAway = isRefusal(status) || isRedirect(status);
     if (isAnswer(status))
-      return isRefusal(status) && succeeded.includes(check.site) ? finding("warn", CHANGED) : null;
+      return turnsAway && succeeded.includes(check.site) ? finding("warn", CHANGED) : null;
     if (!answered.includes(check.site)) {
       if (status !== NO_ANSWER) return finding("warn");
       // `compose up` itself waits until a new site listens.

@@ -68,7 +68,7 @@ t.test("redirects and refusals are answers, and a page that is newly refused is 
     [400, ["shop.example.com answers with 400, unlike before the release"]],
     [401, []],
     [200, []],
-    [302, []],
+    [302, ["shop.example.com answers with 302, unlike before the release"]],
     [200, []],
     [CLOSED, ["shop.example.com closes the connection, unlike before the release"]],
   ] as const) {
