@@ -268,7 +268,9 @@ export function addVolumeCommands(program: Command, context: CliContext): void {
 export function addReleaseCommand(service: Command, context: CliContext): void {
   service
     .command("release")
-    .description("Let replicas (such as db.1) that wait for their node start on another one")
+    .description(
+      "Let replicas (such as db.1) that wait for their node start on another one, without their data",
+    )
     .option(
       "-f, --force",
       "also if the node is down: make sure first that it runs nothing any more",
