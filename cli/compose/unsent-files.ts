@@ -1,6 +1,6 @@
 import { deepEqual } from "../../src/base/deep-equal.ts";
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
-import type { NamedSpec, ServiceSpec } from "../../src/model/api/service-spec.ts";
+import type { Mount, NamedSpec, ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { filesOf } from "../../src/model/service/options/project-files.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
@@ -131,10 +131,7 @@ async function differences(
   const lines: string[] = [];
   for (const wanted of request.Services ?? []) {
     const present = deployed.find(({ Name }) => Name === wanted.Name);
-    const sent = readService(present).mounts.map(filesOf);
-    const parts = readService(wanted)
-      .mounts.filter(mount => filesOf(mount) !== null && !sent.includes(filesOf(mount)))
-      .map(({ Target }) => Target);
+    const parts = differingMounts(wanted, present);
     for (const { kind, name } of objectsOf(wanted)) {
       // A deployment of other services may have made a version that this one does not have yet.
       const hasNewest = async (): Promise<boolean> => {
@@ -144,6 +141,9 @@ async function differences(
       const what = `${kind} ${name}`;
       if (changed.includes(what) || !(await hasNewest())) parts.push(what);
     }
+    for (const { kind, name } of objectsOf(present))
+      if (!objectsOf(wanted).some(one => one.kind === kind && one.name === name))
+        parts.push(`${kind} ${name}`);
     if (withVariables && !deepEqual(readService(wanted).env, readService(present).env))
       parts.push("the variables");
     const service = unscoped(project.name, wanted.Name ?? "");
@@ -151,6 +151,15 @@ async function differences(
       lines.push(`warning: ${service} differs from your project in ${parts.join(", ")}`);
   }
   return lines;
+}
+
+/** The targets that have other files, or that the file no longer mounts. */
+function differingMounts(wanted: ServiceSpec, present: ServiceSpec | undefined): string[] {
+  const [own, sent] = [readService(wanted).mounts, readService(present).mounts];
+  const lackedBy = (others: readonly Mount[], mounts: readonly Mount[]): readonly Mount[] =>
+    mounts.filter(one => filesOf(one) !== null && !others.map(filesOf).includes(filesOf(one)));
+  const differing = [...lackedBy(sent, own), ...lackedBy(own, sent)];
+  return [...new Set(differing.map(({ Target = "" }) => Target))];
 }
 
 /** Only the leader can compare the content of a secret. */

@@ -2,7 +2,7 @@ import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import Docker from "dockerode";
-import type { ApiTask } from "../../cli/types.ts";
+import type { ApiService, ApiTask } from "../../cli/types.ts";
 import type { LabHost } from "../lab/lab.ts";
 import { api } from "../support/e2e.ts";
 
@@ -56,6 +56,8 @@ export function swarmdSide(manager: LabHost, hosts: readonly LabHost[]): Side {
     isBusy: async project => {
       const filters = encodeURIComponent(JSON.stringify({ label: [`${projectLabel}=${project}`] }));
       const tasks = await api<ApiTask[]>(manager, "GET", `/tasks?filters=${filters}`);
+      const services = await api<ApiService[]>(manager, "GET", `/services?filters=${filters}`);
+      if (services.some(service => isReplacingTasks(service, tasks))) return true;
       return tasks.some(({ Status: { State }, DesiredState }) =>
         State === "running"
           ? ["shutdown", "remove"].includes(DesiredState)
@@ -63,6 +65,13 @@ export function swarmdSide(manager: LabHost, hosts: readonly LabHost[]): Side {
       );
     },
   };
+}
+
+function isReplacingTasks({ ID, UpdateStatus }: ApiService, tasks: readonly ApiTask[]): boolean {
+  const versions = tasks
+    .filter(one => one.ServiceID === ID && ["ready", "running"].includes(one.DesiredState))
+    .map(({ Spec }) => JSON.stringify(Spec));
+  return UpdateStatus?.State === "updating" && new Set(versions).size > 1;
 }
 
 export interface Container {

@@ -373,8 +373,15 @@ function hasNewDependency(
 ): boolean {
   return (request.RestartsWith?.[name]?.split(",") ?? []).some(other => {
     const [before, after] = [live.view, planned].map(view => view.serviceByName(other)?.spec);
-    return before && after && !sameTasks(before, withForceUpdateOf(after, before));
+    if (!before || !after || ![before, after].every(hasContainers)) return false;
+    return !sameTasks(before, withForceUpdateOf(after, before));
   });
+}
+
+/** With docker compose, a stopped service has them too. */
+function hasContainers(spec: NamedSpec): boolean {
+  const { mode, startedReplicas } = readService(spec);
+  return mode !== "replicated" || startedReplicas > 0;
 }
 
 /** A companion gets the mode of its main service. */

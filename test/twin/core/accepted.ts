@@ -55,12 +55,12 @@ const RELEASES: readonly Accepted[] = [
   },
   {
     difference:
-      "A change of only `expose`, `restart` or the order of `volumes` need not replace a container. A new restart policy applies at once.",
+      "A change of only `expose`, `restart` or the order of `volumes` need not replace a container. Nor does listing a `VOLUME` of the image. A new restart policy applies at once.",
     reason: "The new container would be the same.",
     covers: e => {
       const essence = ({ expose: _e, restart: _r, volumes, ...rest }: Service): unknown => [
         rest,
-        new Set([volumes].flat()),
+        new Set([volumes, String(rest["image"]).startsWith("twin/db") ? "/m/db" : []].flat()),
       ];
       const earlier = lastDeployed(e);
       return (

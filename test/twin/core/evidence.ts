@@ -90,6 +90,7 @@ export function addresses({ command }: Step, verbs: readonly string[], service: 
 
 /** Whether a step deploys the service, itself or as a dependency. */
 export function deploys(step: Played, { steps, service }: Evidence): boolean {
+  if (step.compose["command exit code"] !== "0" && !step.output.includes("Deploying")) return false;
   const until = steps.slice(0, steps.indexOf(step) + 1);
   const isDependant = (name: string): boolean =>
     addresses(step, ["up", "run"], name) &&

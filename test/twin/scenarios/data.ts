@@ -146,6 +146,14 @@ export const DATA = [
     "compose start",
   ),
   history(
+    "mounted-file-no-longer-listed",
+    mounting("./app.conf:/m/app.conf:ro"),
+    { "app.conf": "1" },
+    UP,
+    { ...mounting(), "app.conf": "2" },
+    "compose restart",
+  ),
+  history(
     "mounted-file-reloaded",
     mounting("./app.conf:/m/app.conf:ro"),
     { "app.conf": "1" },

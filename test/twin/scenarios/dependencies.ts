@@ -33,6 +33,13 @@ export const DEPENDENCIES = [
     "compose restart --no-deps db",
   ),
   history(
+    "dependency-scaled-to-zero",
+    project({ db: VERSIONED, web: after("db", "started", { restart: true }) }),
+    UP,
+    `VERSION=2 ${UP} --scale db=0`,
+    `VERSION=3 ${UP}`,
+  ),
+  history(
     "dependency-exits",
     project({ web: after("db", "healthy"), db: { ...HEALTHY, ...CRASHING } }),
     UP,
