@@ -378,7 +378,12 @@ function replaceSlot(draft: ServiceDraft, { policy, free }: UpdateMeans, slot: S
     tie || (isCheck && old && dependsOnData(draft.view, draft.service.spec) ? old.nodeId : "");
   const isInTheWay = free.limited && old !== undefined && !free.take(home);
   const first = policy.order !== "stop-first" && !(isInTheWay && free.fitsInPlaceOf(old));
-  const keep = first ? old : undefined;
+  // The old task must not push its successor to another host, or hold a port that another service needs.
+  const staysInPlace =
+    !isInTheWay && (home === old?.nodeId || draft.view.table("nodes").size === 1);
+  const mayWait =
+    !isCheck || staysInPlace || draft.service.updateStatus?.state === "rollback_started";
+  const keep = first && mayWait ? old : undefined;
   for (const task of wanted) if (task !== keep) draft.setDesired(task, "shutdown");
   createInSlot(draft, { ...slot, specVersion: draft.service.specVersion }, 0, "running");
 }

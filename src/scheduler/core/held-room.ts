@@ -20,15 +20,17 @@ export function comingTo(
   nodeId: string,
   { names }: Standby,
 ): readonly ComingTask[] {
-  return groupOf(view, names, () => false).users.flatMap(({ service: { id, spec } }) =>
-    view
+  return groupOf(view, names, () => false).users.flatMap(({ service: { id, spec } }) => {
+    const coming = view
       .tasksOfService(id)
       .filter(
         task =>
           isWanted(task.desiredState) && task.status.state !== "complete" && task.nodeId !== nodeId,
-      )
-      .map(() => ({ nodeId, serviceId: id, demand: demandOf(spec) })),
-  );
+      );
+    // During an update, a slot has a second task.
+    const slots = new Set(coming.map(task => task.slot || task.id));
+    return [...slots].map(() => ({ nodeId, serviceId: id, demand: demandOf(spec) }));
+  });
 }
 
 /** The tasks of the failovers that are near, and of those whose tasks have no node yet. */

@@ -487,3 +487,25 @@ t.test("a stop-first service runs until its host has the new image", async t => 
   cluster.pass(30, () => seen.add(cluster.runs().join()));
   t.strictSame([...seen], ["db db:1", "", "db db:3"], "the two never run together");
 });
+
+t.test("a stop-first service without data keeps its host in a release", async t => {
+  const cluster = new ProjectCluster();
+  for (const image of ["app:1", "app:2"]) await cluster.pass().up({ worker: { image } });
+  const tasks = cluster.pass().store.view.table("tasks").unordered();
+  t.strictSame([tasks.length, new Set(tasks.map(({ nodeId }) => nodeId)).size], [2, 1]);
+});
+
+t.test("two services can exchange their ports on a host", async t => {
+  const cluster = new ProjectCluster();
+  for (const [image, ports] of [
+    ["app:1", [81, 82]],
+    ["app:2", [82, 81]],
+  ] as const) {
+    const Services = ports.map((PublishedPort, i) => ({
+      ...projectSpec(`web${i}`, { image, volume: "shop_data" }),
+      EndpointSpec: { Ports: [{ PublishedPort, TargetPort: 80, PublishMode: "host" as const }] },
+    }));
+    await cluster.pass().up({}, { Services });
+  }
+  t.strictSame(cluster.pass().runs(), ["web0 app:2", "web1 app:2"]);
+});
