@@ -55,7 +55,7 @@ const RELEASES: readonly Accepted[] = [
   },
   {
     difference:
-      "A change of only `expose`, `restart` or the order of `volumes` need not replace a container. Nor does listing a `VOLUME` of the image. A new restart policy applies at once.",
+      "A change of only `expose`, `restart` or the order of `volumes` need not replace a container. Nor does listing a `VOLUME` of the image without a source. A new restart policy applies at once.",
     reason: "The new container would be the same.",
     covers: e => {
       const essence = ({ expose: _e, restart: _r, volumes, ...rest }: Service): unknown => [
@@ -181,11 +181,13 @@ const FILES: readonly Accepted[] = [
     reason: "It must restart to mount the new volume, and you have not named it.",
     covers: e => {
       const isAnnounced = ({ output }: Played): boolean =>
-        [...output.matchAll(/(\S+) becomes a volume, which .* after/g)].some(([, path]) =>
-          `${e.source}/`.startsWith(`${path}/`),
+        [...output.matchAll(/(\S+) becomes a volume, which (its readers|\w+) see/g)].some(
+          ([, path, who]) =>
+            [e.service, "its readers"].includes(who ?? "") && `${e.source}/`.startsWith(`${path}/`),
         );
       const since = e.steps.slice(e.steps.findLastIndex(one => deploys(one, e)) + 1);
-      return e.kind === "file" && e.swarmd === e.previous && since.some(isAnnounced);
+      const isWrite = e.kind === "file" && /\/(stored|run)-[^/]*$/.test(e.name);
+      return isWrite && e.swarmd === e.previous && since.some(isAnnounced);
     },
   },
   {

@@ -1,0 +1,15 @@
+digest: 0d0d6e04b90fcbc7
+steps:
+  - command: compose up -d
+    changes:
+      command exit code: "0"
+      web running containers: "1"
+      web started containers: "1"
+      web.1 file /m/app.conf: "1"
+      web.1 owner /m/app.conf: 1000:1000 644
+      web.1 process user: 0:0 in /
+      web.1 source /m/app.conf: ./app.conf
+      web.1 variable IMAGE: "1"
+  - command: compose restart
+    changes:
+      web.1 file /m/app.conf: "2"
