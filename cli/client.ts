@@ -22,7 +22,7 @@ import {
 } from "../src/model/api/answer-notes.ts";
 import { fieldsOf, jsonOf } from "../src/model/api/untrusted.ts";
 import type { ClientTls, TcpAddress } from "./access/tls.ts";
-import { CliError, isBrokenOff, unanswered } from "./errors.ts";
+import { CliError, isBrokenOff, NoConnectionError, unanswered } from "./errors.ts";
 import { managersHint, ownCommands, socketRemedy, thisMachine } from "./remedies.ts";
 import { parseSshHost, type SshHost } from "./ssh/address.ts";
 import type { ReachedSocket } from "./ssh/reach.ts";
@@ -89,7 +89,7 @@ export async function orNull<T>(answer: Promise<T>, statuses = [404]): Promise<T
 }
 
 /** No daemon answers at the socket. */
-export class NoDaemonError extends CliError {
+export class NoDaemonError extends NoConnectionError {
   constructor(host: string, reason: string, remedy = "") {
     super(`Cannot connect to the swarmd daemon at ${host} (${reason})${remedy && `.\n${remedy}`}`);
     this.name = "NoDaemonError";

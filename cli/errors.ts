@@ -45,3 +45,6 @@ export function faultText(error: unknown): string {
     ? `${text}\nThe daemon may have carried out the request: check before you repeat it`
     : text;
 }
+
+/** Ctrl-C causes this too, because it also ends ssh. */
+export class NoConnectionError extends CliError {}

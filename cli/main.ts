@@ -1,8 +1,7 @@
 import { type Command, CommanderError } from "commander";
 import { firstWord, plainSwitches } from "./argv.ts";
-import { NoDaemonError } from "./client.ts";
 import type { CliContext } from "./context.ts";
-import { CliError, EXIT_USAGE, ExitCode, faultText } from "./errors.ts";
+import { CliError, EXIT_USAGE, ExitCode, faultText, NoConnectionError } from "./errors.ts";
 import { visible } from "./format/visible.ts";
 import { otherWord } from "./help/other-words.ts";
 import { withGivenFlags } from "./printed-commands.ts";
@@ -16,7 +15,7 @@ const EXIT_INTERRUPTED = 130;
  */
 function exitCodeOf(error: unknown, program: Command, { signal, interrupt }: CliContext): number {
   if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : EXIT_USAGE;
-  const isNews = error instanceof CliError && !(error instanceof NoDaemonError);
+  const isNews = error instanceof CliError && !(error instanceof NoConnectionError);
   const isSaid = error instanceof ExitCode || (signal.aborted && !isNews);
   if (!isSaid) process.stderr.write(`${visible(withGivenFlags(program, faultText(error)))}\n`);
   if (interrupt.aborted) return EXIT_INTERRUPTED;

@@ -1,6 +1,6 @@
 import { request } from "node:http";
 import { MS_PER_S } from "../../src/base/units.ts";
-import { CliError } from "../errors.ts";
+import { CliError, NoConnectionError } from "../errors.ts";
 import type { SshHost } from "./address.ts";
 import { SshConnection, SshError } from "./connection.ts";
 
@@ -72,7 +72,7 @@ async function connect(host: SshHost, isBrief: boolean): Promise<SshConnection> 
     return await SshConnection.open(host, isBrief ? { ...options, connectS: BRIEF_S } : options);
   } catch (error) {
     if (!(error instanceof SshError)) throw error;
-    throw new CliError(`no connection to ${host.host}: ${error.message}`);
+    throw new NoConnectionError(`no connection to ${host.host}: ${error.message}`);
   }
 }
 

@@ -77,7 +77,8 @@ function unsentIn(
   if (isDataPart)
     return found(`It is data in volume ${path.volume}. To confirm that, list it in x-swarmd.data`);
   const advice =
-    "To confirm that, list it in x-swarmd.data. To send the files, list it in x-swarmd.code";
+    "To confirm that, list it in x-swarmd.data. To send the files once, use swarmd compose cp. " +
+    "If they are code, list their directory in x-swarmd.code";
   const holds = factsOf(volume)?.holds;
   if (states === null || holds === undefined)
     return found(

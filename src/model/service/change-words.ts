@@ -13,6 +13,7 @@ const WORDS: readonly (readonly [RegExp, string])[] = [
   [/^Env (.*)/s, "variable $1"],
   [/^(?:Placement\.Platforms|Labels\.swarmd\.compose\.volumes).*/s, ""],
   [/^Labels\.swarmd\.compose\.expose$/, "exposed ports"],
+  [/^Labels\.swarmd\.after$/, "dependencies"],
   [/^Labels\.(.*)/s, "label $1"],
   [/^(?:Command|Args).*/s, "command"],
   [/^Mode.*/s, "replicas"],
