@@ -22,6 +22,9 @@ const DEFAULTS = new Map(
 /** `stack deploy` notes the image of the file here. The spec's own image says the same. */
 const IMAGE_NOTE = "Labels.com.docker.stack.image";
 
+/** Here "false" is a string, and not a switch that is off by default. */
+const USERS_TEXT = /[ ]|\]$|\b(?:Labels|Options|DriverOpts|Sysctls)\./;
+
 /** Lists the differences. A missing value equals its default. */
 export function specChanges(before: unknown, after: unknown): SpecChange[] {
   const [old, now] = [before, after].map(spec => new Map(leaves("", spec)));
@@ -29,7 +32,7 @@ export function specChanges(before: unknown, after: unknown): SpecChange[] {
   return [...paths].flatMap(path => {
     const what = path.replace(PLAIN, "");
     const [a = null, b = null] = [old?.get(path), now?.get(path)];
-    const missing = DEFAULTS.get(path) ?? "false";
+    const missing = DEFAULTS.get(path) ?? (USERS_TEXT.test(what) ? null : "false");
     const isSame = what === IMAGE_NOTE || (a ?? missing) === (b ?? missing);
     return isSame ? [] : { what, before: a, after: b };
   });
