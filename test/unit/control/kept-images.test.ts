@@ -2,6 +2,7 @@ import t from "tap";
 import { findProblems } from "../../../src/control/problems.ts";
 import type { Problem, ProblemKind } from "../../../src/model/answers/problem.ts";
 import { originText } from "../../../src/model/answers/stack-views.ts";
+import { releasesOf } from "../../../src/model/state/releases.ts";
 import { exactly } from "../../support/exactly.ts";
 import { ProjectCluster, projectSpec, type ServiceForm } from "../../support/project-cluster.ts";
 
@@ -115,6 +116,19 @@ t.test("if the return fails too, status names the way to the newer release", asy
   cluster.crashing.delete("db:2");
   await cluster.rollBack(2);
   t.strictSame([cluster.pass(40).runs(), problems(cluster, "release")], [["db db:2"], []]);
+});
+
+t.test("if the same image fails in both releases, status names the earlier data", async t => {
+  const cluster = await released({ db: store("db:1") });
+  await cluster.up({ db: { ...store("db:1"), bind: "/etc/localtime" } });
+  cluster.crashing.add("db:1");
+  const { id = "" } = releasesOf(cluster.pass(60).store.view, "shop").at(-1) ?? {};
+  const dataBefore = { release: 1, atMs: 0, isOneMoment: true, volumes: [] };
+  cluster.store.put({ op: "patch", table: "releases", id, fields: { dataBefore } });
+  t.match(
+    problems(cluster, "release"),
+    exactly([{ detail: /rollback --data 1 --at \S+$/, command: "swarmd logs shop_db" }]),
+  );
 });
 
 t.test("crashes name a release only if it has just changed their service", async t => {

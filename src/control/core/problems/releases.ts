@@ -3,6 +3,7 @@ import { MS_PER_MINUTE } from "../../../base/units.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import { keptImageNotes } from "../../../model/answers/stack-views.ts";
 import { isUndone } from "../../../model/service/code.ts";
+import { readService } from "../../../model/service/read-service.ts";
 import { roleOf } from "../../../model/service/role.ts";
 import { sameTasks } from "../../../model/service/spec-equality.ts";
 import { withStateOf } from "../../../model/service/stopping.ts";
@@ -13,7 +14,7 @@ import { stackOf } from "../../../model/state/stack-names.ts";
 import { overdueUpdateText } from "../../../model/state/update-text.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import type { RestorePhase } from "../../../model/state/volume-rows.ts";
-import { composeCommand, rollbackCommand } from "../../../model/text/compose-commands.ts";
+import { composeCommand, rollbackCommand, undoCommand } from "../../../model/text/compose-commands.ts";
 import { holdOnProject } from "../../../model/volumes/holds.ts";
 import { readRestores } from "../../../model/volumes/project-restores.ts";
 import { hasCrashed } from "../../../orchestrator/core/restart-delay.ts";
@@ -75,14 +76,31 @@ function releaseFinding(
   const broken = release.watched.filter(one => hasFailedToReturn(view, release, one, nowMs));
   if (broken.length === 0)
     return { level: "warning", text: `${name} was rolled back`, detail, command };
+  const ways = waysOut(view, release, broken);
   return {
     level: "urgent",
     text: `${name} was rolled back, and release ${returnsTo} fails too`,
-    detail:
-      `${detail}. If the old version of ${listed(broken)} cannot read the data, ` +
-      `deploy release ${number} again`,
-    command: rollbackCommand(release),
+    detail: [detail, ...ways.sentences].join(". "),
+    command: ways.command,
   };
+}
+
+/** The failed release may have changed the data. A restore discards writes, so it is never the next step. */
+function waysOut(
+  view: StateView,
+  release: Release,
+  broken: readonly string[],
+): { readonly sentences: readonly string[]; readonly command: string } {
+  const { stack, number, services, dataBefore, failure } = release;
+  const undo = dataBefore && undoCommand(stack, dataBefore.release, dataBefore.atMs);
+  const back = undo ? [`If it has changed the data, take that back too: ${undo}`] : [];
+  const hasSameImage = (name: string): boolean =>
+    readService(services.find(({ Name }) => Name === name)).image ===
+    readService(view.serviceByName(name)?.spec).image;
+  if (failure && broken.includes(failure.service) && broken.every(hasSameImage))
+    return { sentences: back, command: `swarmd logs ${failure.service}` };
+  const again = `If the old version of ${listed(broken)} cannot read the data, ` + `deploy release ${number} again`;
+  return { sentences: [again, ...back], command: rollbackCommand(release) };
 }
 
 function hasFailedToReturn(
