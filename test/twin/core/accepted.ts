@@ -55,13 +55,18 @@ const RELEASES: readonly Accepted[] = [
   },
   {
     difference:
-      "A change of only `expose`, `restart` or the order of `volumes` need not replace a container. Nor does listing a `VOLUME` of the image without a source. A new restart policy applies at once.",
+      "A change of only `expose` or `restart`, or an edit of `volumes` that gives the same mounts, need not replace a container. A new restart policy applies at once.",
     reason: "The new container would be the same.",
     covers: e => {
-      const essence = ({ expose: _e, restart: _r, volumes, ...rest }: Service): unknown => [
-        rest,
-        new Set([volumes, String(rest["image"]).startsWith("twin/db") ? "/m/db" : []].flat()),
-      ];
+      // Another source shows in the container's files.
+      const places = ({ volumes, image }: Service): readonly string[] =>
+        [volumes ?? [], String(image).startsWith("twin/db") ? "/m/db" : []]
+          .flat()
+          .map(mount => String(mount).replace(/^[^/][^:]*:/, ""));
+      const essence = (service: Service): unknown => {
+        const { expose: _e, restart: _r, volumes: _v, scale: _s, ...rest } = service;
+        return [rest, new Set(places(service))];
+      };
       const earlier = lastDeployed(e);
       return (
         startsFewer(e) &&

@@ -289,5 +289,8 @@ t.test("a stack's file from the page gets no files and variables of this machine
 t.test("a variable or label with the value false is a change, unlike a switch", async t => {
   const ContainerSpec = { Env: ["DEBUG=false"], Labels: { public: "false" }, TTY: false };
   const changes = specChanges({}, { TaskTemplate: { ContainerSpec } });
-  t.strictSame(changes.map(({ what }) => what), ["Env DEBUG", "Labels.public"]);
+  t.strictSame(
+    changes.map(({ what }) => what),
+    ["Env DEBUG", "Labels.public"],
+  );
 });

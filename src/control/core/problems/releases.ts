@@ -14,7 +14,11 @@ import { stackOf } from "../../../model/state/stack-names.ts";
 import { overdueUpdateText } from "../../../model/state/update-text.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import type { RestorePhase } from "../../../model/state/volume-rows.ts";
-import { composeCommand, rollbackCommand, undoCommand } from "../../../model/text/compose-commands.ts";
+import {
+  composeCommand,
+  rollbackCommand,
+  undoCommand,
+} from "../../../model/text/compose-commands.ts";
 import { holdOnProject } from "../../../model/volumes/holds.ts";
 import { readRestores } from "../../../model/volumes/project-restores.ts";
 import { hasCrashed } from "../../../orchestrator/core/restart-delay.ts";
@@ -99,7 +103,9 @@ function waysOut(
     readService(view.serviceByName(name)?.spec).image;
   if (failure && broken.includes(failure.service) && broken.every(hasSameImage))
     return { sentences: back, command: `swarmd logs ${failure.service}` };
-  const again = `If the old version of ${listed(broken)} cannot read the data, ` + `deploy release ${number} again`;
+  const again =
+    `If the old version of ${listed(broken)} cannot read the data, ` +
+    `deploy release ${number} again`;
   return { sentences: [again, ...back], command: rollbackCommand(release) };
 }
 
