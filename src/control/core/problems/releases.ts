@@ -89,15 +89,21 @@ function releaseFinding(
   };
 }
 
+/** None if the data was not saved before the release. */
+export function undoNotes({ stack, number, dataBefore }: Release): readonly string[] {
+  if (dataBefore === undefined) return [];
+  const undo = undoCommand(stack, dataBefore.release, dataBefore.atMs);
+  return [`If release ${number} has changed the data, take that back too: ${undo}`];
+}
+
 /** The failed release may have changed the data. A restore discards writes, so it is never the next step. */
 function waysOut(
   view: StateView,
   release: Release,
   broken: readonly string[],
 ): { readonly sentences: readonly string[]; readonly command: string } {
-  const { stack, number, services, dataBefore, failure } = release;
-  const undo = dataBefore && undoCommand(stack, dataBefore.release, dataBefore.atMs);
-  const back = undo ? [`If it has changed the data, take that back too: ${undo}`] : [];
+  const { number, services, failure } = release;
+  const back = undoNotes(release);
   const hasSameImage = (name: string): boolean =>
     readService(services.find(({ Name }) => Name === name)).image ===
     readService(view.serviceByName(name)?.spec).image;

@@ -28,7 +28,7 @@ import {
   trafficAt,
 } from "../edge/site-traffic.ts";
 import { nodeHostname } from "../lookup.ts";
-import { SUSPECTED_MS, type Suspect, suspectFor } from "./releases.ts";
+import { SUSPECTED_MS, type Suspect, suspectFor, undoNotes } from "./releases.ts";
 
 /** A proxy dates failures by its next reading, and a database needs a moment after its start. */
 export const SETTLING_MS = 15_000;
@@ -201,6 +201,7 @@ function failedReturnNotes(
   return [
     `If the old code cannot read the data, deploy release ${release.number} again: ` +
       rollbackCommand(release),
+    ...undoNotes(release),
   ];
 }
 
