@@ -302,6 +302,22 @@ const DATA: readonly Accepted[] = [
   },
   {
     difference:
+      "If you remove a read-only mount at a `VOLUME` of the image, or only its source, the service gets an anonymous volume there at once. The plan lists the change. `docker compose` keeps the removed mount until `down`.",
+    reason:
+      "The service has written nothing there, and the data stays where it is. A volume that it has written to stays mounted.",
+    endsHistory: true,
+    covers: e => {
+      const mountsOf = ({ volumes }: Service): string => String(volumes);
+      return (
+        e.name.startsWith("/m/db") &&
+        mountsOf(lastDeployed(e)).includes(":/m/db:ro") &&
+        !mountsOf(e.definition).includes(":/m/db") &&
+        isListed(e.step, e.service, "volumes")
+      );
+    },
+  },
+  {
+    difference:
       "`restart` and `stop` remove the container, with the files that it has outside its volumes. They say so first. `docker compose` keeps such files until the next update.",
     reason: "As in swarm mode, a task runs only once, and each task has a new container.",
     covers: ({ name, swarmd, step, service }) =>

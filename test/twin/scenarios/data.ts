@@ -186,6 +186,14 @@ export const DATA = [
     { "src/a": "2" },
     UP,
   ),
+  history(
+    "read-only-mount-removed",
+    project({ db: { image: DB, volumes: ["./data:/m/db:ro"] } }),
+    { "data/a": "1" },
+    UP,
+    project({ db: { image: DB } }),
+    UP,
+  ),
   history("mounted-over-image", project({ db: { image: DB, volumes: ["./data:/m/db"] } }), UP),
   history(
     "ignored-build-output",
