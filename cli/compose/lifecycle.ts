@@ -218,7 +218,7 @@ function refuseDisabledJobs(stack: string, specs: readonly NamedSpec[]): void {
   }
 }
 
-function restartable(chosen: readonly NamedSpec[], withJobs: boolean): NamedSpec[] {
+export function restartable(chosen: readonly NamedSpec[], withJobs: boolean): NamedSpec[] {
   const isRepeated = (spec: NamedSpec): boolean =>
     withJobs && readService(spec).schedule === null && !isDisabledJob(spec);
   return withoutCompanions(chosen).filter(spec => runsContinuously(spec) || isRepeated(spec));
@@ -281,12 +281,13 @@ export async function restart(
  */
 export async function recreate(
   context: CliContext,
-  { stack, chosen }: Pick<Deployed, "stack" | "chosen">,
+  stack: string,
+  chosen: readonly NamedSpec[],
   flags: JobWaitFlags,
 ): Promise<void> {
   const { specs } = await statusOf(context, stack);
-  const untouched = restartable(chosen, true).filter(
-    old => !isStopped(old) && specs.some(now => now.Name === old.Name && sameTasks(old, now)),
+  const untouched = chosen.filter(old =>
+    specs.some(now => now.Name === old.Name && sameTasks(old, now)),
   );
   if (untouched.length > 0) await waitForJobs(context, stack, flags);
   await changeInOrder(context, stack, untouched, { verb: "Restarting", edit: restarted });

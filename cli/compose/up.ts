@@ -1,6 +1,7 @@
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
+import { isStopped } from "../../src/model/service/stopping.ts";
 import type { Provenance } from "../../src/model/state/release-rows.ts";
 import { realClock } from "../../src/system/real.ts";
 import type { CliContext } from "../context.ts";
@@ -26,7 +27,7 @@ import type { Shares } from "./core/shares.ts";
 import { fullName } from "./core/translate.ts";
 import { fetchImages, spreadSentImages, withNewRegistryImage } from "./fetch-images.ts";
 import { tasksWithWarnings } from "./hosts.ts";
-import { recreate } from "./lifecycle.ts";
+import { recreate, restartable } from "./lifecycle.ts";
 import { copyDirectories, refuseReplacement, stopWriters } from "./move-in.ts";
 import { openProject, type ProjectFlags, sharesWithOriginal, specNamed, statusOf } from "./open.ts";
 import { type PreparedProject, type PrepareFlags, prepare, withAuth } from "./prepare.ts";
@@ -228,7 +229,17 @@ async function send(context: CliContext, plan: Plan, flags: UpFlags): Promise<St
   if (!plan.isOneHost) await spreadSentImages(context, request.Services ?? [], deployed);
   // The credentials of a CI job may end with it.
   await fetchImages(context, withNewRegistryImage(request.Services ?? [], deployed), flags);
-  return { ...request, ...plan.record };
+  const Recreate = flags.forceRecreate === true ? recreatedBy(plan).map(({ Name }) => Name) : [];
+  return { ...request, ...plan.record, Recreate };
+}
+
+/** The deployed services to which `--force-recreate` applies. */
+function recreatedBy({ project, named, deployed }: Draft): readonly NamedSpec[] {
+  const names = (named.length > 0 ? named : [...project.selected]).map(one =>
+    fullName(project, one),
+  );
+  const chosen = deployed.filter(({ Name }) => names.includes(Name));
+  return restartable(chosen, true).filter(spec => !isStopped(spec));
 }
 
 /** Waits for running jobs, backs up the data, and makes the release. */
@@ -256,13 +267,7 @@ async function deploy(
   });
   await flags.onRelease?.(name, release);
   if (release > 0) context.out(`Deploying release ${release}\n`);
-  if (flags.forceRecreate === true) {
-    const { project, named, deployed } = plan;
-    const isNamed = named.length > 0;
-    const names = (isNamed ? named : [...project.selected]).map(one => fullName(project, one));
-    const chosen = deployed.filter(({ Name }) => names.includes(Name));
-    await recreate(context, { stack: name, chosen }, flags);
-  }
+  if (flags.forceRecreate === true) await recreate(context, name, recreatedBy(plan), flags);
   return { release, moment, before };
 }
 

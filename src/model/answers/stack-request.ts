@@ -22,6 +22,8 @@ export const STACK_REQUEST_SHAPE = struct("stack", {
   Exposed: STRING_MAP,
   /** By service: those whose new versions restart it, separated by commas. COMPAT(0.6): ignored. */
   RestartsWith: STRING_MAP,
+  /** Services that get new containers with any change, also of their scale. COMPAT(0.6): ignored. */
+  Recreate: STRINGS,
   /** Services of the stack that are to be removed. */
   Remove: STRINGS,
   /** The services that the client has considered. No volume is taken from another one. */

@@ -9,6 +9,13 @@ const PROFILES = project({ web: {}, tool: { profiles: ["tools"] } });
 const TOOLS_FILE = { "tools.yaml": composeFile({ tool: {} }) };
 
 export const LIFECYCLE = [
+  history(
+    "recreate-and-scale",
+    project({ web: {} }),
+    `${UP} --scale web=0`,
+    `${UP} --force-recreate`,
+    `${UP} --force-recreate --scale web=2`,
+  ),
   history("up-twice", TWO, UP, UP, `VERSION=2 ${UP}`, "compose down"),
   history("up-wait", ONE, "compose up --wait", "compose ps --services | show"),
   history("up-dry-run", ONE, "compose up -d --dry-run"),
