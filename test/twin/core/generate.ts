@@ -2,9 +2,11 @@ import { randomInt, SeededRng } from "../../../src/base/rng.ts";
 import {
   APP,
   after,
+  builtFrom,
   type ClusterEvent,
   composeFile,
   DB,
+  DOCKERFILE,
   type Files,
   HEALTHY,
   type History,
@@ -29,7 +31,7 @@ const FIRST_FILES: Files = {
   ".gitignore": ["uploads", "data", "dist", "cache", ".env", "key"].join("\n"),
   ".env": "VERSION=0",
   "uploads/logo.png": "0",
-  "image/Dockerfile": `FROM ${APP}\nCOPY code /m/`,
+  "image/Dockerfile": DOCKERFILE,
 };
 
 /** By target, what may be mounted there. An empty source is an anonymous volume. */
@@ -170,7 +172,7 @@ class User {
       return;
     }
     const service: Draft = {
-      ...this.#pick([{ image: APP }, { image: APP }, { image: DB }, { build: "image" }]),
+      ...this.#pick([{ image: APP }, { image: APP }, { image: DB }, builtFrom("image")]),
       ...(name === "tool" && { profiles: ["tools"] }),
       ...(name !== "db" && this.#oneIn(2) && after("db", "started", { restart: this.#oneIn(3) })),
       ...(name === "web" && this.#services.has("job") && after("job", "completed_successfully")),

@@ -33,6 +33,11 @@ export const APP = "twin/app:1";
 export const DB = "twin/db:1";
 export const UP = "compose up -d";
 export const JOB = { command: ["migrate"] };
+/** Histories run at the same time. With a shared build cache, one could get the image of another. */
+export const DOCKERFILE = `FROM ${APP}\nARG A\nENV A=$A\nCOPY code /m/`;
+export const builtFrom = (context: string): Service => ({
+  build: { context, args: { A: "$PROJECT" } },
+});
 export const HEALTHY = { healthcheck: { test: "test -e /dev/shm/ready", interval: "2s" } };
 
 /** Each string is a command. The files before it are written first. */

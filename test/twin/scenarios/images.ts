@@ -1,10 +1,10 @@
-import { APP, after, history, project, UP } from "../core/history.ts";
+import { after, builtFrom, DOCKERFILE, history, project, UP } from "../core/history.ts";
 
 /** Builds and pulls. */
 
 const BUILD = `${UP} --build`;
-const SOURCE = { "app/Dockerfile": `FROM ${APP}\nARG A\nENV A=$A\nCOPY code /m/`, "app/code": "1" };
-const BUILT = { build: "app" };
+const SOURCE = { "app/Dockerfile": DOCKERFILE, "app/code": "1" };
+const BUILT = builtFrom("app");
 const MISSING = project({ web: { image: "twin/missing" } });
 const push = (version: number): string =>
   `docker tag twin/app:${version} $REGISTRY/twin/$PROJECT && docker push $REGISTRY/twin/$PROJECT`;
