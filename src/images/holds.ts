@@ -1,8 +1,9 @@
+import { posix } from "node:path";
 import type { ContainerInfo } from "dockerode";
 import { isSwarmError } from "../base/errors.ts";
 import { createContainer } from "../engine/create-container.ts";
 import type { DockerEngine } from "../engine/docker-engine.ts";
-import type { Labels } from "../model/api/service-spec.ts";
+import type { Labels, Mount } from "../model/api/service-spec.ts";
 import { contentHexOf, nameOnNode } from "../model/service/options/cluster-image.ts";
 import type { ImageAnswer } from "./content.ts";
 
@@ -63,16 +64,24 @@ export function isHold({ Labels, State }: ContainerInfo): boolean {
 }
 
 /** The body for `POST /containers/create` of a container that never starts. */
-export function idleContainer(name: string, { Config }: ImageAnswer, labels: Labels): object {
+export function idleContainer(
+  name: string,
+  { Config }: ImageAnswer,
+  labels: Labels,
+  Mounts: readonly Mount[] = [],
+): object {
   const emptied = (field: string): Record<string, string> =>
     Object.fromEntries(Object.keys(Config?.[field] ?? {}).map(key => [key, ""]));
+  const unmounted = Object.entries(emptied("Volumes")).filter(([path]) =>
+    Mounts.every(({ Target = "" }) => posix.resolve("/", Target) !== posix.resolve("/", path)),
+  );
   return {
     Image: name,
     Entrypoint: ["/never-started"],
     // Other tools would take the container for theirs by the labels of its image.
     Labels: { ...emptied("Labels"), ...labels },
     // The Engine would make a volume for each VOLUME of the image, and fill it.
-    HostConfig: { NetworkMode: "none", Tmpfs: emptied("Volumes") },
+    HostConfig: { NetworkMode: "none", Tmpfs: Object.fromEntries(unmounted), Mounts },
   };
 }
 

@@ -28,9 +28,10 @@ export function mayTake(view: StateView, image: string, nodeId: string): boolean
   if (!image.includes("@")) return false;
   const isIt = (own: string): boolean =>
     own === image || (mayHaveCopy(own) && copyNameOf(own) === givenName(image));
-  const tasks = view.tasksOfNode(nodeId);
-  if (tasks.some(task => imagesOf(readService(specOfTask(view, task)?.spec)).some(isIt)))
-    return true;
+  const needsIt = (task: Task): boolean =>
+    imagesOf(readService(specOfTask(view, task)?.spec)).some(isIt) ||
+    (task.volumeSources ?? []).some(source => isIt(source.image));
+  if (view.tasksOfNode(nodeId).some(needsIt)) return true;
   return arrivingImages(view, nodeId).some(isIt);
 }
 

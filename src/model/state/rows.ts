@@ -510,6 +510,8 @@ export interface Task extends RowMeta {
   readonly knownVolumes?: readonly string[];
   /** Names of kept volumes on this node. The task is rejected if one is missing. Absent: none. */
   readonly requiredVolumes?: readonly string[];
+  /** What may fill its new volumes before it starts. COMPAT(0.6): its nodes ignore it. */
+  readonly volumeSources?: readonly VolumeSource[];
   /** The volumes that fail over together with its own, sorted. Absent: they have no standby. */
   readonly standbyVolumes?: readonly string[];
   /** Whether its node has ceased to be the home of a volume since the task got the node. */
@@ -787,3 +789,10 @@ export const TABLE_NAMES: readonly TableName[] = [
   "releases",
   "standbys",
 ];
+
+/** A directory of an image. The Engine copies it, with its owner, to a volume that is empty. */
+export interface VolumeSource {
+  readonly volume: string;
+  readonly image: string;
+  readonly path: string;
+}

@@ -22,11 +22,12 @@ import { holdWait, homeWait, moveWait, oldCopyWait, splitWait, volumeNoteOn } fr
 import { type NodeInfo, occupiesNode, serviceTasks } from "./node-info.ts";
 import { demandOfGroup } from "./pair-demand.ts";
 import { filtersOf, type TaskGroup } from "./survey.ts";
+import { volumeSources } from "./volume-sources.ts";
 
 /** What the task must know about its volumes on the chosen node. */
 export type VolumeFacts = Pick<
   Task,
-  "knownVolumes" | "requiredVolumes" | "standbyVolumes" | "volumeNote"
+  "knownVolumes" | "requiredVolumes" | "standbyVolumes" | "volumeSources" | "volumeNote"
 >;
 
 export type DataDecision = { readonly info: NodeInfo; readonly facts: VolumeFacts } | Wait;
@@ -90,7 +91,13 @@ export class DataPlacement {
     });
     const known = task.stateful === true ? [] : need.plain.filter(isThere);
     const standbyVolumes = this.#standbyVolumes(need);
+    const sources = volumeSources(
+      view,
+      spec,
+      need.kept.filter(name => !isThere(name)),
+    );
     const facts = {
+      ...(sources.length > 0 && { volumeSources: sources }),
       ...(standbyVolumes !== undefined && { standbyVolumes }),
       ...(required.length > 0 && { requiredVolumes: required }),
       ...(known.length > 0 && { knownVolumes: known }),

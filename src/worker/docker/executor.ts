@@ -1,6 +1,6 @@
 import type Docker from "dockerode";
 import type { Clock } from "../../base/clock.ts";
-import { isSwarmError, orNull, SwarmError } from "../../base/errors.ts";
+import { errorMessage, isSwarmError, orNull, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { MS_PER_S } from "../../base/units.ts";
 import { createContainer } from "../../engine/create-container.ts";
@@ -12,7 +12,7 @@ import { isEngineVolumeName } from "../../model/service/image-volumes.ts";
 import { imagesOf } from "../../model/service/images.ts";
 import { isNeverPulled } from "../../model/service/never-pulled.ts";
 import type { CheckTarget } from "../../model/service/options/checks.ts";
-import { withoutPins } from "../../model/service/options/cluster-image.ts";
+import { nameOnNode, withoutPins } from "../../model/service/options/cluster-image.ts";
 import { hostRequirements } from "../../model/service/options/container-options.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { taskName } from "../../model/service/task-context.ts";
@@ -123,7 +123,7 @@ export interface DockerExecutorDeps {
   readonly info?: EngineInfo;
   readonly files: TaskFileStore;
   /** Absent: no task mounts files of a project. */
-  readonly projectFiles?: Pick<ProjectFiles, "prepare" | "fill" | "finish">;
+  readonly projectFiles?: Pick<ProjectFiles, "prepare" | "fill" | "copyToVolume" | "finish">;
   /** Absent: no volume has a standby. */
   readonly standbys?: TaskStandbys;
   readonly networks: TaskNetworks;
@@ -251,8 +251,12 @@ export class DockerExecutor implements Executor {
       imagesOf(service).filter(one => !isNeverPulled(work.assigned.spec, one)),
     );
     const pulls = [...images].map(one => this.#images.pull(one, registryAuth, signal));
+    // The credentials are not for other services' registries. A manager has a copy of such an image.
+    const ofOthers = (work.assigned.task.volumeSources ?? [])
+      .filter(({ image }) => !images.has(image) && image.includes("@"))
+      .map(({ image }) => this.#images.pull(image, "", signal));
     // The task goes on after a failed pull, with the image that is here. It needs its files by then.
-    await Promise.allSettled(pulls);
+    await Promise.allSettled([...pulls, ...ofOthers]);
     await Promise.all(pulls.reverse());
   }
 
@@ -326,8 +330,9 @@ export class DockerExecutor implements Executor {
       // Not earlier: it creates volumes, also a kept one that is missing.
       const { body = asked, notes = [] } =
         (await this.#projectFiles?.prepare(work, asked, signal)) ?? {};
-      const note = [volumeNotes, ...notes].filter(one => one !== "").join("; ");
       const created = await this.#createOrFind(name, task.id, { body, prepared }, signal);
+      const unfilled = await this.#copyToVolumes(task, signal);
+      const note = [volumeNotes, ...notes, ...unfilled].filter(one => one !== "").join("; ");
       return note === "" ? created : { ...created, note };
     } catch (error) {
       if (isSwarmError(error, "unavailable")) throw error;
@@ -335,6 +340,27 @@ export class DockerExecutor implements Executor {
       await this.#projectFiles?.finish(task.id);
       throw error;
     }
+  }
+
+  /** Returns notes for the failures, because another service's image must not stop this task. */
+  async #copyToVolumes({ volumeSources = [] }: Task, signal: AbortSignal): Promise<string[]> {
+    const notes: string[] = [];
+    for (const source of volumeSources) {
+      try {
+        const copy = await this.#images.onlyCopyOf(source.image, signal);
+        await this.#projectFiles?.copyToVolume(
+          { ...source, image: nameOnNode(copy ?? source.image) },
+          signal,
+        );
+      } catch (error) {
+        signal.throwIfAborted();
+        const { volume, image } = source;
+        notes.push(
+          `volume ${volume} lacks the files of ${withoutPins(image)}: ${errorMessage(error)}`,
+        );
+      }
+    }
+    return notes;
   }
 
   /**

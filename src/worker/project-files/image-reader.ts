@@ -9,6 +9,8 @@ import type { DockerEngine } from "../../engine/docker-engine.ts";
 import type { ImageAnswer } from "../../images/content.ts";
 import { idleContainer } from "../../images/holds.ts";
 import { type TarEntry, tarEntries } from "../../images/tar-entries.ts";
+import type { Mount } from "../../model/api/service-spec.ts";
+import type { VolumeSource } from "../../model/state/rows.ts";
 import { type FileOwner, ownerOf } from "../core/file-owner.ts";
 
 const LABEL = "swarmd.reads-image";
@@ -54,25 +56,44 @@ export class ImageReader {
 
   /** Calls `use` with a function that returns the entries at and below a path of the image. */
   open<T>(image: string, signal: AbortSignal, use: (read: ReadPath) => Promise<T>): Promise<T> {
-    const key = createHash("sha256").update(image).digest("hex").slice(0, NAME_DIGITS);
     const engine = this.#engine;
+    return this.#withContainer(image, [], signal, id =>
+      use(async function* (path) {
+        const asked = engine.stream(
+          docker => docker.getContainer(id).getArchive({ path }),
+          signal,
+          ARCHIVE_TIMEOUT_MS,
+        );
+        const archive = await asked.catch(noSuchPath);
+        if (archive !== null) yield* tarEntries(archive);
+      }),
+    );
+  }
+
+  /** The Engine fills the volume when it creates the container, and only if the volume is empty. */
+  copyToVolume({ image, volume, path }: VolumeSource, signal: AbortSignal): Promise<void> {
+    const mount: Mount = { Type: "volume", Source: volume, Target: path };
+    return this.#withContainer(image, [mount], signal, () => Promise.resolve());
+  }
+
+  #withContainer<T>(
+    image: string,
+    mounts: readonly Mount[],
+    signal: AbortSignal,
+    use: (id: string) => Promise<T>,
+  ): Promise<T> {
+    const key = createHash("sha256").update(image).digest("hex").slice(0, NAME_DIGITS);
     return this.#turns.take(key, async () => {
-      const body = idleContainer(image, await this.#inspect(image, signal), { [LABEL]: key });
+      const body = idleContainer(
+        image,
+        await this.#inspect(image, signal),
+        { [LABEL]: key },
+        mounts,
+      );
       await this.#remove(key, signal);
-      const id = await createContainer(engine.docker(signal), containerName(key), body);
-      try {
-        return await use(async function* (path) {
-          const asked = engine.stream(
-            docker => docker.getContainer(id).getArchive({ path }),
-            signal,
-            ARCHIVE_TIMEOUT_MS,
-          );
-          const archive = await asked.catch(noSuchPath);
-          if (archive !== null) yield* tarEntries(archive);
-        });
-      } finally {
-        await this.#remove(key, signal);
-      }
+      const docker = this.#engine.docker(signal, ARCHIVE_TIMEOUT_MS);
+      const id = await createContainer(docker, containerName(key), body);
+      return use(id).finally(() => this.#remove(key, signal));
     });
   }
 

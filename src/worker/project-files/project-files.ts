@@ -13,6 +13,7 @@ import type { Answerers } from "../../model/node/questions.ts";
 import { hasFeature, VOLUME_SUBPATH } from "../../model/service/engine-features.ts";
 import { FILES_LABEL, filesOf, splitRank } from "../../model/service/options/project-files.ts";
 import { readService } from "../../model/service/read-service.ts";
+import type { VolumeSource } from "../../model/state/rows.ts";
 import {
   accessOf,
   isSeed,
@@ -190,6 +191,11 @@ export class ProjectFiles {
     }
   }
 
+  /** Gives an empty volume the files of an image that this node has. */
+  copyToVolume(source: VolumeSource, signal: AbortSignal): Promise<void> {
+    return this.#volumes.take(source.volume, () => this.#reader.copyToVolume(source, signal));
+  }
+
   /** Each fill saves the files that it replaces in a folder that is named after the time. */
   #keeper({ Source = "" }: Mount, signal: AbortSignal): KeepFiles {
     return async (from, paths) => {
@@ -302,8 +308,8 @@ export class ProjectFiles {
 
   /** Removes the files of images that this node has released. */
   async sweep(signal: AbortSignal): Promise<void> {
-    if (!(await this.#unpacked.exists())) return;
     await this.#reader.removeLeftovers(signal);
+    if (!(await this.#unpacked.exists())) return;
     await this.#unpacked.sweep(async path => {
       const containers = await this.#deps.engine.docker(signal).listContainers({ all: true });
       return containers.some(({ Mounts }) => Mounts.some(({ Source }) => Source === path));

@@ -1,4 +1,4 @@
-import { after, DB, history, project, UP, VERSIONED } from "../core/history.ts";
+import { after, DB, history, JOB, project, UP, VERSIONED } from "../core/history.ts";
 
 /** Volumes and mounted paths. After each step, each container stores a file in its mounts. */
 
@@ -36,6 +36,23 @@ export const DATA = [
     UP,
     mounting("data:/m/data"),
     UP,
+  ),
+  history(
+    "volume-filled-before-job",
+    project(
+      {
+        job: { ...JOB, volumes: ["data:/m/schema"] },
+        web: {
+          image: DB,
+          ...USER,
+          volumes: ["data:/m/db"],
+          ...after("job", "completed_successfully"),
+        },
+      },
+      VOLUMES,
+    ),
+    UP,
+    `compose down -v && ${UP}`,
   ),
   history(
     "volume-nocopy",

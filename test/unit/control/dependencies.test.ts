@@ -1,8 +1,9 @@
 import t from "tap";
+import { mayTake } from "../../../src/images/core/rights.ts";
 import { exactly } from "../../support/exactly.ts";
 import { ProjectCluster } from "../../support/project-cluster.ts";
 
-/** `restart` and `required` in the `depends_on` of a compose project. */
+/** `depends_on` in a compose project, and the restarts of a deployment. */
 
 t.test("a new version of a dependency restarts those that ask for it", async t => {
   const cluster = new ProjectCluster();
@@ -26,4 +27,34 @@ t.test("a dependency that never starts blocks only those that require it", async
     worker: { after: "cache" },
   });
   t.strictSame(cluster.pass().runs(), ["web app:1"]);
+});
+
+t.test("the image of a waiting service may fill a new volume first", async t => {
+  const cluster = new ProjectCluster();
+  const image = `web@sha256:${"1".repeat(64)}`;
+  const web = { image, volume: "shop_data", after: "job:completed" };
+  const taskOfJob = async (version: string) => {
+    await cluster.up({ job: { image: version, isJob: true, volume: "shop_data" }, web });
+    const { view } = cluster.pass().store;
+    const job = view.serviceByName("shop_job");
+    return view.tasksOfService(job?.id ?? "").find(one => one.specVersion === job?.specVersion);
+  };
+  cluster.busy.add("job:1");
+  const first = await taskOfJob("job:1");
+  t.strictSame(first?.volumeSources, [{ volume: "shop_data", image, path: "/data" }]);
+  t.ok(mayTake(cluster.store.view, image, first?.nodeId ?? ""));
+  cluster.busy.clear();
+  cluster.pass();
+  const second = await taskOfJob("job:2");
+  t.strictSame([second?.requiredVolumes, second?.volumeSources], [["shop_data"], undefined]);
+});
+
+t.test("a service that is recreated and changed restarts with the change", async t => {
+  const cluster = new ProjectCluster();
+  await cluster.up({ db: {}, web: {} });
+  const Recreate = ["shop_db", "shop_web"];
+  const { changes } = await cluster
+    .pass()
+    .up({ db: {}, web: { labels: { a: "1" } } }, { Recreate });
+  t.match(changes.join("\n"), /^web: .*restart.*$/);
 });
