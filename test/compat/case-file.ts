@@ -79,20 +79,23 @@ export function parseCases(
       throw new Error(`${name}: the state must be one of ${STATES.join(", ")}`);
     const isDirty = options.includes("dirty") || state === "none" || state === "fresh";
     const goldens = [...goldensOf(name)];
+    // A recording may have results of steps that the case checks with a pattern.
+    const next = (command: string): Golden | undefined =>
+      goldens.splice(0, goldens.findIndex(({ cmd }) => cmd === command) + 1).at(-1);
     return {
       name,
       state,
       isDirty,
-      steps: lines.map(line => parseStep(line, () => goldens.shift())),
+      steps: lines.map(line => parseStep(line, next)),
     };
   });
 }
 
-function parseStep(line: string, nextGolden: () => Golden | undefined): Step {
+function parseStep(line: string, nextGolden: (command: string) => Golden | undefined): Step {
   const [, sign = "", command = ""] = /^(\S+)\s+(.*)$/.exec(line) ?? [];
   if (sign === "%") return { kind: "succeed", command };
   if (sign === "!") return { kind: "try", command };
-  if (sign === "$") return { kind: "compare", command, golden: nextGolden() };
+  if (sign === "$") return { kind: "compare", command, golden: nextGolden(command) };
   if (sign === "=") {
     const [variable = "", ...words] = command.split(" ");
     return { kind: "capture", variable, command: words.join(" ") };

@@ -22,8 +22,10 @@ export function difference(recorded: string, masked: string): string | null {
   return `wanted: ${wanted[at] ?? "(the end)"}\nfound:  ${found[at] ?? "(the end)"}`;
 }
 
+/** An empty first line is what `sort` leaves of the masked warning about a registry. */
 function essentialLines(text: string): string[] {
   return text
+    .replace(/^\n/, "")
     .replace(/rpc error: code = \w+ desc = /g, "")
     .replace(INDENTED_JSON, json => reprint(json, value => indented(pruned(value))))
     .replace(PICKED_JSON, json => reprint(json, value => inOneLine(pruned(value))))

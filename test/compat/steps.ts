@@ -65,8 +65,7 @@ function judge(
     case "wait":
       return mismatch(step);
     case "compare":
-      if (step.golden?.cmd !== step.command)
-        return "the next recorded result is not of this command";
+      if (step.golden === undefined) return "this command has no recorded result";
       return (
         wrongCode(step.golden.rc) ??
         difference(step.golden.out.join("\n"), mask.apply(withSortedJson(stdout))) ??

@@ -48,7 +48,7 @@ t.test("a comparison ignores only the layout of JSON and empty members", async t
   t.match(await compare(`${same}; echo more`), /found: +more/);
   t.match(await compare(`${same}; echo warning >&2`), /found: +warning/);
   t.match(await compare(`${same}; false`), /exit code 1 instead of 0/);
-  t.match(await failureOf(dir, "$ true"), /recorded result is not of this command/);
+  t.match(await failureOf(dir, "$ true"), /has no recorded result/);
 });
 
 t.test("a mask keeps different IDs apart", async t => {
