@@ -1,4 +1,4 @@
-digest: ad893613ff2ef589
+digest: c54adc864ccd12f7
 steps:
   - command: compose up -d
     changes:
@@ -8,7 +8,7 @@ steps:
       web.1 file /m/code: "1"
       web.1 owner /m/code: 0:0 644
       web.1 process user: 0:0 in /
-      web.1 variable A: ""
+      web.1 variable A: PROJECT
       web.1 variable IMAGE: "1"
       web.1 writable /m/code: yes
   - command: compose up -d
@@ -18,7 +18,7 @@ steps:
       cache.1 file /m/code: "1"
       cache.1 owner /m/code: 0:0 644
       cache.1 process user: 0:0 in /
-      cache.1 variable A: ""
+      cache.1 variable A: PROJECT
       cache.1 variable IMAGE: "1"
       cache.1 writable /m/code: yes
       web started containers: null

@@ -1,4 +1,4 @@
-digest: bb96a752337ed413
+digest: 12e8267c9bb38a65
 steps:
   - command: compose up -d --build
     changes:
@@ -8,14 +8,14 @@ steps:
       web.1 file /m/code: "1"
       web.1 owner /m/code: 0:0 644
       web.1 process user: 0:0 in /
-      web.1 variable A: ""
+      web.1 variable A: PROJECT
       web.1 variable IMAGE: "1"
       web.1 writable /m/code: yes
   - command: compose up -d --build
+    changes: {}
+  - command: compose up -d --no-build
     changes:
       web started containers: null
-  - command: compose up -d --no-build
-    changes: {}
   - command: compose up -d --build
     changes:
       web started containers: "1"
