@@ -229,7 +229,9 @@ async function send(context: CliContext, plan: Plan, flags: UpFlags): Promise<St
   if (!plan.isOneHost) await spreadSentImages(context, request.Services ?? [], deployed);
   // The credentials of a CI job may end with it.
   await fetchImages(context, withNewRegistryImage(request.Services ?? [], deployed), flags);
-  const Recreate = flags.forceRecreate === true ? recreatedBy(plan).map(({ Name }) => Name) : [];
+  // A later restart would replace the replicas that the release adds. A restart alone is no release.
+  const isInRelease = flags.forceRecreate === true && outcome.changes.length > 0;
+  const Recreate = isInRelease ? recreatedBy(plan).map(({ Name }) => Name) : [];
   return { ...request, ...plan.record, Recreate };
 }
 

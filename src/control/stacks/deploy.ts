@@ -332,14 +332,15 @@ function stepFor(dryRun: OperationContext, sent: NamedSpec, deployment: Deployme
   const update = { ...args, ref, version, registryAuthFrom: "", rollback: "" };
   const allowed = checkOperation(dryRun, SERVICE_OPERATIONS["service.update"].access, update);
   const after = withRegistryAuth(read(allowed, ref), allowed.registryAuth || authOf(before.spec));
+  const mustRestart = (): boolean =>
+    request.Recreate?.includes(name) === true ||
+    isStuck(live, before) ||
+    hasNewDependency(view, name, deployment);
+  if (readService(after).isCompose && sameTasks(before.spec, after) && mustRestart())
+    return { before, after: restarted(after) };
   // COMPAT(0.3): its services lack the label, and get it only together with another change.
   const compared = wasExposed === undefined ? withLabel(after, EXPOSE_LABEL, undefined) : after;
   const isSame = sameService(before.spec, compared) && authOf(after) === authOf(before.spec);
-  const isRecreated = !isSame && request.Recreate?.includes(name) === true;
-  const mustRestart = (): boolean =>
-    isRecreated || isStuck(live, before) || hasNewDependency(view, name, deployment);
-  if (readService(after).isCompose && sameTasks(before.spec, after) && mustRestart())
-    return { before, after: restarted(after) };
   return isSame ? null : { before, after };
 }
 

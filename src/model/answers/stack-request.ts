@@ -22,7 +22,7 @@ export const STACK_REQUEST_SHAPE = struct("stack", {
   Exposed: STRING_MAP,
   /** By service: those whose new versions restart it, separated by commas. COMPAT(0.6): ignored. */
   RestartsWith: STRING_MAP,
-  /** Services that get new containers with any change, also of their scale. COMPAT(0.6): ignored. */
+  /** Services that get new containers even if they have not changed. COMPAT(0.6): ignored. */
   Recreate: STRINGS,
   /** Services of the stack that are to be removed. */
   Remove: STRINGS,

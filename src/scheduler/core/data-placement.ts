@@ -91,10 +91,8 @@ export class DataPlacement {
     });
     const known = task.stateful === true ? [] : need.plain.filter(isThere);
     const standbyVolumes = this.#standbyVolumes(need);
-    const sources = volumeSources(
-      view,
-      spec,
-      need.kept.filter(name => !isThere(name)),
+    const sources = need.kept.flatMap(name =>
+      isThere(name) ? [] : volumeSources(view, spec, name),
     );
     const facts = {
       ...(sources.length > 0 && { volumeSources: sources }),

@@ -1,46 +1,52 @@
-import type { NamedSpec } from "../../model/api/service-spec.ts";
+import type { Mount, NamedSpec } from "../../model/api/service-spec.ts";
+import { filesOf } from "../../model/service/options/project-files.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { allDependencies } from "../../model/service/start-order.ts";
 import type { Service, VolumeSource } from "../../model/state/rows.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { PATH_LABEL } from "../../model/volumes/file-traits.ts";
 
-/** Each source costs the node a container, and the task's row some bytes. */
-const SOURCES_MAX = 20;
+/** Each user costs the node a container, and the task's row some bytes. */
+const USERS_MAX = 20;
 
 /**
- * The images of the project's other services that may fill these new volumes, dependencies first.
- * docker compose creates all containers before it starts one, so no service writes before that.
+ * The images that may fill a project's new volume, dependencies first. docker compose creates all
+ * containers before it starts one, so no service writes before that. None if the Engine needs no help.
  */
 export function volumeSources(
   view: StateView,
   spec: NamedSpec,
-  volumes: readonly string[],
+  volume: string,
 ): readonly VolumeSource[] {
   if (!readService(spec).isCompose) return [];
-  const isPeer = ({ spec: other }: Service): boolean => {
-    const { oneOff, mode, replicas } = readService(other);
-    const hasContainers = oneOff === null && (mode !== "replicated" || replicas > 0);
-    return (
-      hasContainers && other.Name !== spec.Name && stackOf(other.Labels) === stackOf(spec.Labels)
-    );
-  };
-  return volumes
-    .flatMap(volume =>
-      view
-        .servicesMounting(volume)
-        .filter(isPeer)
-        .flatMap(service => sourcesIn(service, volume).map(source => ({ service, source }))),
-    )
-    .slice(0, SOURCES_MAX)
-    .map(({ service, source }) => ({ source, rank: allDependencies(view, service).length }))
+  const sources = view
+    .servicesMounting(volume)
+    .slice(0, USERS_MAX)
+    .filter(one => stackOf(one.spec.Labels) === stackOf(spec.Labels) && hasContainers(one))
+    .map(one => ({ own: sourcesIn(one.spec, volume), rank: allDependencies(view, one).length }))
     .sort((a, b) => a.rank - b.rank)
-    .map(({ source }) => source);
+    .flatMap(({ own }) => own);
+  const [own] = sourcesIn(spec, volume);
+  const isOwn = ({ image, path }: VolumeSource): boolean =>
+    image === own?.image && path === own.path;
+  return sources.every(isOwn) ? [] : sources;
 }
 
-function sourcesIn({ spec }: Service, volume: string): readonly VolumeSource[] {
+function hasContainers({ spec }: Service): boolean {
+  const { oneOff, mode, replicas } = readService(spec);
+  return oneOff === null && (mode !== "replicated" || replicas > 0);
+}
+
+function sourcesIn(spec: NamedSpec, volume: string): readonly VolumeSource[] {
   const { image, mounts } = readService(spec);
   return mounts
-    .filter(({ Source, VolumeOptions: it }) => Source === volume && !it?.NoCopy && !it?.Subpath)
+    .filter(mount => mount.Source === volume && getsImageFiles(mount))
     .map(({ Target: path = "" }) => ({ volume, image, path }));
+}
+
+/** The volume of a project's path has its own rules for files and owners. */
+function getsImageFiles(mount: Mount): boolean {
+  const { NoCopy, Subpath, Labels } = mount.VolumeOptions ?? {};
+  return !NoCopy && !Subpath && Labels?.[PATH_LABEL] === undefined && filesOf(mount) === null;
 }

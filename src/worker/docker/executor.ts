@@ -332,6 +332,7 @@ export class DockerExecutor implements Executor {
         (await this.#projectFiles?.prepare(work, asked, signal)) ?? {};
       const created = await this.#createOrFind(name, task.id, { body, prepared }, signal);
       const unfilled = await this.#copyToVolumes(task, signal);
+      if (!created.existed) this.#complete.add(created.id);
       const note = [volumeNotes, ...notes, ...unfilled].filter(one => one !== "").join("; ");
       return note === "" ? created : { ...created, note };
     } catch (error) {
@@ -342,7 +343,7 @@ export class DockerExecutor implements Executor {
     }
   }
 
-  /** Returns notes for the failures, because another service's image must not stop this task. */
+  /** Returns notes for missing images, because another service's image must not stop this task. */
   async #copyToVolumes({ volumeSources = [] }: Task, signal: AbortSignal): Promise<string[]> {
     const notes: string[] = [];
     for (const source of volumeSources) {
@@ -353,7 +354,7 @@ export class DockerExecutor implements Executor {
           signal,
         );
       } catch (error) {
-        signal.throwIfAborted();
+        if (!isSwarmError(error, "not_found")) throw error;
         const { volume, image } = source;
         notes.push(
           `volume ${volume} lacks the files of ${withoutPins(image)}: ${errorMessage(error)}`,
@@ -425,7 +426,6 @@ export class DockerExecutor implements Executor {
   ): Promise<CreatedContainer> {
     const Id = await createContainer(this.#engine.docker(signal, CREATE_TIMEOUT_MS), name, body);
     await this.#connect(Id, prepared, signal);
-    this.#complete.add(Id);
     return { id: Id, existed: false };
   }
 
@@ -454,6 +454,7 @@ export class DockerExecutor implements Executor {
       const prepared = await this.#prepare(work, signal);
       await this.#writeFiles(work, prepared, signal);
       await this.#connect(containerId, prepared, signal);
+      await this.#copyToVolumes(work.assigned.task, signal);
     }
     await this.#projectFiles?.fill(await this.#withCopy(work, signal), signal);
     try {

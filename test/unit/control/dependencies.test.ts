@@ -41,7 +41,10 @@ t.test("the image of a waiting service may fill a new volume first", async t => 
   };
   cluster.busy.add("job:1");
   const first = await taskOfJob("job:1");
-  t.strictSame(first?.volumeSources, [{ volume: "shop_data", image, path: "/data" }]);
+  t.strictSame(
+    first?.volumeSources,
+    ["job:1", image].map(image => ({ volume: "shop_data", image, path: "/data" })),
+  );
   t.ok(mayTake(cluster.store.view, image, first?.nodeId ?? ""));
   cluster.busy.clear();
   cluster.pass();
@@ -49,12 +52,10 @@ t.test("the image of a waiting service may fill a new volume first", async t => 
   t.strictSame([second?.requiredVolumes, second?.volumeSources], [["shop_data"], undefined]);
 });
 
-t.test("a service that is recreated and changed restarts with the change", async t => {
+t.test("a release restarts the services that are to be recreated", async t => {
   const cluster = new ProjectCluster();
-  await cluster.up({ db: {}, web: {} });
-  const Recreate = ["shop_db", "shop_web"];
-  const { changes } = await cluster
-    .pass()
-    .up({ db: {}, web: { labels: { a: "1" } } }, { Recreate });
-  t.match(changes.join("\n"), /^web: .*restart.*$/);
+  await cluster.up({ cache: {}, db: {}, web: {} });
+  const next = { cache: {}, db: {}, web: { image: "app:2" } };
+  const { changes } = await cluster.pass().up(next, { Recreate: ["shop_db", "shop_web"] });
+  t.strictSame(changes, ["db: restart", "web: image app:2"]);
 });
