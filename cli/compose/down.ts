@@ -13,6 +13,7 @@ import { type JobWaitFlags, waitForJobs } from "../releases/job-wait.ts";
 import { removeAll, untilGone } from "../stack/removal.ts";
 import type { ApiService } from "../types.ts";
 import { backUpBeforeDown } from "./backup.ts";
+import { anonymousTargets } from "./core/anonymous-volumes.ts";
 import { isAnonymousVolume, mayBeVolumeOfPath } from "./core/names.ts";
 import type { Project } from "./core/project.ts";
 import { inStages } from "./core/service-order.ts";
@@ -163,16 +164,13 @@ function tellKept(
   const kept = volumes.filter(({ service }) => specs.some(({ Name }) => Name === service));
   const places = kept.map(({ name, hostname }) => `${name} on ${hostname}`);
   if (kept.length > 0) context.out(`Keeping volumes: ${places.join(", ")}\n`);
-  const withoutSlot = (name = ""): string => name.replace(/-[^-]*$/, "");
   const lines = volumes
-    .filter(({ name, hasLostWrites }) => isAnonymousVolume(name) && !hasLostWrites)
+    .filter(({ hasLostWrites }) => !hasLostWrites)
     .flatMap(({ name, hostname }) =>
       specs.flatMap(spec =>
-        readService(spec)
-          .mounts.filter(({ Source }) => withoutSlot(Source) === withoutSlot(name))
-          .map(
-            ({ Target }) => `  ${Target} of ${spec.Name}: swarmd volume rm ${hostname}/${name}\n`,
-          ),
+        anonymousTargets(spec, name).map(
+          path => `  ${path} of ${spec.Name}: swarmd volume rm ${hostname}/${name}\n`,
+        ),
       ),
     );
   if (lines.length === 0) return;

@@ -18,6 +18,7 @@ import {
   wantsTerminal,
   withValues,
 } from "./containers.ts";
+import { reusedVolumeLines } from "./core/anonymous-volumes.ts";
 import { oneOffOf } from "./core/one-off.ts";
 import type { Project } from "./core/project.ts";
 import type { Translation } from "./core/translate.ts";
@@ -80,8 +81,9 @@ export async function run(
       query,
       body: { ...body, Services },
     });
-  const { wantsBackup } = await deploy([job], { plan: true });
-  if (wantsBackup)
+  const plan = await deploy([job], { plan: true });
+  for (const line of reusedVolumeLines(service, job, plan)) context.warn(line);
+  if (plan.wantsBackup)
     await afterBackup(aside, name, { isNeeded: false }, backup => deploy([job], { backup }));
   else await deploy([job]);
   if (!isAttached) return context.out(`${jobName}\n`);

@@ -4,6 +4,7 @@ import type { DeployOutcome } from "../../../src/model/answers/stack-views.ts";
 import { addressesAt } from "../../../src/model/service/options/publish-address.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { unscoped } from "../../../src/model/state/stack-names.ts";
+import { reusedVolumeLines } from "./anonymous-volumes.ts";
 import { isAnonymousVolume } from "./names.ts";
 import type { Notes, ServiceNote } from "./notes.ts";
 import type { Project } from "./project.ts";
@@ -125,7 +126,13 @@ function sectionsOf(facts: PlanFacts): readonly Section[] {
       "Open on every address of the hosts, also public ones",
       portLines(name, translation).map(advice),
     ],
-    ["Note", [...[...missing, ...notes.differences].map(advice), ...warningLines(facts)]],
+    [
+      "Note",
+      [
+        ...[...missing, ...notes.differences, ...hiddenImageLines(name, outcome)].map(advice),
+        ...warningLines(facts),
+      ],
+    ],
     ["No longer served", lostHosts],
     ["Must stop first, for example with docker compose down", outcome.obstacles ?? []],
     ["To move in from docker compose", moveInLines(name, outcome)],
@@ -134,6 +141,14 @@ function sectionsOf(facts: PlanFacts): readonly Section[] {
       [...outcome.objects, ...outcome.changes],
     ],
   ];
+}
+
+function hiddenImageLines(stack: string, outcome: DeployOutcome): readonly string[] {
+  return (outcome.steps ?? []).flatMap(({ name, before, after }) =>
+    after === null || readService(before ?? {}).image === readService(after).image
+      ? []
+      : reusedVolumeLines(unscoped(stack, name), after, outcome),
+  );
 }
 
 function warningLines({ project, outcome, orphans }: PlanFacts): readonly Line[] {
