@@ -7,6 +7,7 @@ import {
   getsEditedFiles,
   isListed,
   isRefusal,
+  isSecretOrConfig,
   keepsEverything,
   lastDeployed,
   type Played,
@@ -41,6 +42,7 @@ const RELEASES: readonly Accepted[] = [
     endsHistory: true,
     covers: e =>
       e.step.command.endsWith("up -d") &&
+      "build" in e.definition &&
       "app/code" in e.step.files &&
       (startsMore(e) || (e.name === "/m/code" && e.swarmd === e.step.files["app/code"])),
   },
@@ -85,8 +87,9 @@ const RELEASES: readonly Accepted[] = [
     covers: e =>
       startsFewer(e) &&
       e.service === "job" &&
-      !/(--force-recreate|restart job)$/.test(e.step.command) &&
-      (!addresses(e.step, ["up"], "job") || /not run again/.test(e.step.output)),
+      !/restart job|down.* up/.test(e.step.command) &&
+      (!(/ up\b/.test(e.step.command) && deploys(e.step, e)) ||
+        /not run again/.test(e.step.output)),
   },
   {
     difference:
@@ -100,6 +103,7 @@ const RELEASES: readonly Accepted[] = [
         !(`${failed} running containers` in e.step.compose);
       return (
         hasExited &&
+        (failed !== "job" || e.step.compose["command exit code"] !== "0") &&
         keepsEverything(e) &&
         (e.kind === "exit" ? e.swarmd === "1" : e.subject === failed)
       );
@@ -134,6 +138,7 @@ const RELEASES: readonly Accepted[] = [
     reason: "To replace a network, all of its services would have to stop.",
     covers: e =>
       /exists with other settings/.test(e.step.output) &&
+      !e.step.command.includes("--force-recreate") &&
       keepsEverything(e) &&
       (startsFewer(e) || e.swarmd?.startsWith("inet ") === true),
   },
@@ -148,7 +153,7 @@ const FILES: readonly Accepted[] = [
       const since = stepsSinceEdit(e.steps, e.source);
       const uses = since.filter(one => addresses(one, ["restart", "start", "exec"], e.service));
       return (
-        e.kind === "file" &&
+        (e.kind === "file" || e.kind === "owner") &&
         e.swarmd === e.previous &&
         since.length > 0 &&
         !since.some(one => deploys(one, e)) &&
@@ -210,8 +215,9 @@ const FILES: readonly Accepted[] = [
     difference:
       "If you delete a file that git does not track, it stays in a writable mount, and `up` names it. A mount with `:ro` is always an exact copy.",
     reason: "A colleague's checkout, or that of CI, may simply never have had the file.",
-    covers: ({ kind, compose, source, step }) =>
+    covers: ({ kind, compose, source, subject, name, step }) =>
       kind === "file" &&
+      `${subject} writable ${name}` in step.swarmd &&
       compose === undefined &&
       source.startsWith("./dist/") &&
       new RegExp(`keeps .*${source.slice("./dist/".length)}.* git did not track`).test(step.output),
@@ -228,9 +234,9 @@ const FILES: readonly Accepted[] = [
       "The files of a mounted path have [one owner](../deploy/compose-files.md#owners-and-modes), which swarmd chooses from the users of the services that write to it. If their users differ, the plan says how to let all of them write.",
     reason: "The users of your machine do not exist on the hosts.",
     // Lost access shows in the facts "file" and "writable". Root lacks it only on a read-only mount.
-    covers: ({ source, kind, swarmd, step, subject }) =>
+    covers: ({ source, kind, compose, swarmd, step, subject }) =>
       source.startsWith(".") &&
-      (kind === "owner" ||
+      ((kind === "owner" && compose?.split(" ")[1] === swarmd?.split(" ")[1]) ||
         (kind === "writable" &&
           swarmd === "yes" &&
           !step.compose[`${subject} process user`]?.startsWith("0:"))),
@@ -240,13 +246,19 @@ const FILES: readonly Accepted[] = [
       "Secrets and configs are read-only, also if they come from a variable or from `content`. The plan says so.",
     reason:
       "Those from files are read-only with `docker compose` too, and it discards changes of the others with the container.",
-    covers: ({ kind, source, name, swarmd, definition, step }) =>
-      kind === "writable" &&
-      source === "" &&
-      swarmd === undefined &&
-      /it is read-only, unlike/.test(step.output) &&
-      (name.startsWith("/run/secrets/") ||
-        JSON.stringify(definition["configs"] ?? []).includes(`"${name}"`)),
+    covers: e =>
+      e.kind === "writable" &&
+      e.source === "" &&
+      e.swarmd === undefined &&
+      /it is read-only, unlike/.test(e.step.output) &&
+      isSecretOrConfig(e),
+  },
+  {
+    difference:
+      "A secret or config from a file belongs to root, and all users in the container can read it, unless you set `uid`, `gid` or `mode`.",
+    reason: "That is the default of swarm mode, and the file's owner does not exist on the hosts.",
+    covers: e =>
+      e.kind === "owner" && /^0:0 (444|555)$/.test(e.swarmd ?? "") && isSecretOrConfig(e),
   },
 ];
 
@@ -279,15 +291,23 @@ const DATA: readonly Accepted[] = [
       kind === "file" &&
       compose === undefined &&
       /^\..*\/initial$/.test(source) &&
-      steps.some(({ output }) => output.includes("filled once from the image")),
+      steps.some(({ output }) =>
+        [...output.matchAll(/(\S+) is volume .*filled once from the image/g)].some(([, path]) =>
+          source.startsWith(`${path}/`),
+        ),
+      ),
   },
   {
     difference:
-      "A replica keeps its anonymous volumes after `down` or a scale-down, and `run` shares those of the first replica. So files that an earlier image has put there, such as `node_modules`, stay too. `down` names them, with the command that removes them.",
+      "A replica keeps its anonymous volumes after `down` or a scale-down, and `run` shares those of the first replica. So files that an earlier image has put there, such as `node_modules`, stay too. `run` says so, and `up` does when the image changes. `down` prints the command that removes them.",
     reason: "A database without a named volume would otherwise start empty.",
-    covers: ({ kind, source, compose, swarmd, name, steps }) => {
+    covers: ({ kind, source, compose, swarmd, name, service, steps }) => {
       const since = steps.slice(steps.findLastIndex(({ command }) => /down -v/.test(command)) + 1);
-      const isOfOlderImage = name.endsWith("/initial") && Number(swarmd) < Number(compose);
+      const isTold = since.some(({ output }) =>
+        output.includes(`${service} has the files of its anonymous`),
+      );
+      const isOfOlderImage =
+        isTold && name.endsWith("/initial") && Number(swarmd) < Number(compose);
       return (
         kind === "file" &&
         source.startsWith("anonymous") &&
@@ -310,6 +330,7 @@ const DATA: readonly Accepted[] = [
       const mountsOf = ({ volumes }: Service): string => String(volumes);
       return (
         e.name.startsWith("/m/db") &&
+        (e.kind !== "writable" || e.swarmd === "yes") &&
         mountsOf(lastDeployed(e)).includes(":/m/db:ro") &&
         !mountsOf(e.definition).includes(":/m/db") &&
         isListed(e.step, e.service, "volumes")
@@ -401,6 +422,7 @@ const COMMANDS: readonly Accepted[] = [
     endsHistory: true,
     covers: e =>
       e.steps.some(({ files }) => JSON.stringify(files).includes("container_name")) &&
+      /scale|container_name.*container_name/.test(e.step.command + JSON.stringify(e.step.files)) &&
       e.step.compose["command exit code"] !== "0" &&
       e.step.swarmd["command exit code"] === "0" &&
       (e.kind === "exit" || (e.name === "containers" && Number(e.swarmd) > Number(e.compose ?? 0))),

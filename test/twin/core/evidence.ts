@@ -152,3 +152,9 @@ export function sourcesOf({ service, step }: Evidence): string[] {
     key.startsWith(`${service}.1 source `) ? source : [],
   );
 }
+
+export function isSecretOrConfig(evidence: Evidence): boolean {
+  const { name, definition } = evidence;
+  const configs = JSON.stringify([definition, lastDeployed(evidence)].map(one => one["configs"]));
+  return name.startsWith("/run/secrets/") || configs.includes(`"${name}"`);
+}

@@ -213,6 +213,24 @@ export const DATA = [
   ),
   history("mounted-over-image", project({ db: { image: DB, volumes: ["./data:/m/db"] } }), UP),
   history(
+    "mounted-over-two-images",
+    project({
+      db: { image: DB, volumes: ["./uploads:/m/db"] },
+      web: { image: "twin/db:2", volumes: ["./uploads:/m/db"] },
+    }),
+    { ".gitignore": "uploads", "uploads/initial": "0" },
+    UP,
+  ),
+  history(
+    "anonymous-volume-and-new-image",
+    project({ db: { image: DB } }),
+    UP,
+    `${UP} --scale db=0`,
+    project({ db: { image: "twin/db:2" } }),
+    UP,
+    "compose run --rm -T db true",
+  ),
+  history(
     "ignored-build-output",
     mounting("./dist:/m/dist"),
     { ".gitignore": "dist", "dist/a": "1" },
