@@ -277,6 +277,7 @@ const DATA: readonly Accepted[] = [
       "`docker compose` creates it in your project when a container starts, and swarmd does not write there.",
     covers: ({ kind, compose, swarmd, source, name, subject, step, steps }) =>
       kind === "file" &&
+      source.startsWith(".") &&
       (compose ?? swarmd) === "directory" &&
       !(`${subject} source ${name}` in step.compose) &&
       !Object.keys(step.compose).some(key => key.startsWith(`${subject} file ${name}/`)) &&
