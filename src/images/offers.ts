@@ -8,7 +8,7 @@ import type { StateView } from "../model/state/view.ts";
 import type { KnownLayers } from "./checked-archive.ts";
 import { contentDigest, type ImageAnswer, literalDigest } from "./content.ts";
 import { pushRefusal } from "./core/push-rights.ts";
-import { canAllTake, chooseDigest, imageInUse, neededImages } from "./core/rights.ts";
+import { baseInUse, canAllTake, chooseDigest, imageInUse, neededImages } from "./core/rights.ts";
 import type { ImagePuller } from "./puller.ts";
 import type { ImageReservations } from "./reservations.ts";
 import type { ImageRoom, Transfer } from "./room.ts";
@@ -120,10 +120,10 @@ export class ImageOffers {
     return neededImages(view).has(image) || store.hasNamed(image, signal);
   }
 
-  /** The image that services run by this name. Null unless there is one, and this manager has it. */
+  /** An image that services run by this name. Null unless this manager has it. */
   async inUse(name: string, signal: AbortSignal): Promise<UsedImage | null> {
     const { store, view } = this.#deps;
-    const image = imageInUse(view, name);
+    const image = baseInUse(view, name);
     const found = image === null ? null : await store.find(image, signal);
     return image === null || found === null ? null : { image, layers: found.RootFS.Layers ?? [] };
   }

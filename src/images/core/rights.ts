@@ -133,12 +133,21 @@ export function chooseDigest(
   return stored ?? (isKnown ? content : literal);
 }
 
-/** The image of the cluster that services run by this name. Null unless there is exactly one. */
-export function imageInUse(view: StateView, name: string): string | null {
-  const images = view
-    .table("services")
-    .unordered()
+function imagesRunBy(services: readonly Service[], name: string): readonly string[] {
+  return services
     .flatMap(({ spec }) => clusterImagesOf(spec))
     .filter(image => givenName(image) === name);
+}
+
+/** The image of the cluster that services run by this name. Null unless there is exactly one. */
+export function imageInUse(view: StateView, name: string): string | null {
+  const images = imagesRunBy(view.table("services").unordered(), name);
   return new Set(images).size === 1 ? (images[0] ?? null) : null;
+}
+
+/** The image whose layers a newer one of this name may share. After a rollback, a job has another one. */
+export function baseInUse(view: StateView, name: string): string | null {
+  const services = view.table("services").unordered();
+  const running = services.filter(({ spec }) => !readService(spec).isJob);
+  return imagesRunBy([...running, ...services], name)[0] ?? null;
 }

@@ -2,6 +2,7 @@ import t from "tap";
 import { pushRefusal } from "../../../src/images/core/push-rights.ts";
 import { copyNameOf } from "../../../src/images/core/registry-copies.ts";
 import {
+  baseInUse,
   canAllTake,
   chooseDigest,
   imageInUse,
@@ -77,6 +78,22 @@ t.test("the files of a project are images of the services that mount them", asyn
   t.same([mayTake(store.view, filled, "w1"), mayTake(store.view, filled, "w2")], [true, false]);
   t.equal(imageInUse(store.view, "shop/a:swarmd-files"), mounted);
   t.same(engineFeatures(readService(spec)), [], "they need no Engine with image mounts");
+});
+
+t.test("a job with another image does not hide the base of the next one", async t => {
+  const [failed = "", running = ""] = ["1", "2"].map(
+    n => `shop:swarmd-build@sha384:${n.repeat(96)}`,
+  );
+  const service = (id: string, Image: string, Mode: object) =>
+    createService(
+      aService({ id, spec: { Name: id, Mode, TaskTemplate: { ContainerSpec: { Image } } } }),
+    );
+  const store = new MemoryStore();
+  store.put(
+    ...service("a", failed, { ReplicatedJob: {} }),
+    ...service("b", running, { Replicated: {} }),
+  );
+  t.equal(baseInUse(store.view, "shop:swarmd-build"), running);
 });
 
 t.test("such images wait until every node can get them", async t => {
