@@ -38,6 +38,7 @@ import { servicesOf, withServices } from "./services.ts";
 import type { ImageSource, ReadyImage, ReadyImages, Sources } from "./sources.ts";
 import { localVolumes, volumeName, withStorage } from "./storage.ts";
 import { withUpdateOrders } from "./update-order.ts";
+import { staticFrontLines } from "./web-servers.ts";
 
 export interface Translation {
   /** Without RegistryAuth and Remove, and without the ids of secrets and configs. */
@@ -254,6 +255,7 @@ export function translate(
   const { file: whole, stopping } = withUpdateOrders(ties.file, {
     builtImage: service => (built.has(sourceOf(service)) ? sourceOf(service) : null),
   });
+  differences.push(...staticFrontLines(whole));
   const others = Object.keys(whole.services).filter(name => !project.selected.has(name));
   const file = {
     ...whole,

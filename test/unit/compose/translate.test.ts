@@ -400,6 +400,25 @@ volumes: {uploads: {}, pg: {}}`,
   ]);
 });
 
+t.test("a ready-made web server starts first, and may hide a broken program", async t => {
+  const site = (labels: string): string =>
+    `{image: "nginx:1.27", depends_on: [api], volumes: ["pages:/usr/share/nginx/html"], labels: {${labels}}}`;
+  const { spec, notes } = await translated(
+    t,
+    `services:
+      web: ${site("swarmd.host: a.test:80")}
+      checked: ${site("swarmd.host: b.test:80, swarmd.host.check: /api")}
+      api: {image: linuxserver/nginx, expose: [80], volumes: ["sqlite:/a"]}
+volumes: {pages: {}, sqlite: {}}`,
+  );
+  t.same(
+    ["web", "api"].map(name => spec(name).UpdateConfig?.Order),
+    ["start-first", "stop-first"],
+  );
+  const lines = notes.differences.filter(line => line.includes("front page"));
+  t.match(lines.join("\n"), /^.* of web, which may work without api.*$/);
+});
+
 t.test("start-first is suggested only for files that a server reads", async t => {
   const { notes } = await translated(
     t,

@@ -1,0 +1,29 @@
+import { HOST_CHECK_LABEL } from "../../../src/model/service/options/host-check.ts";
+import { HOST_LABEL } from "../../../src/model/service/options/host-names.ts";
+import type { ComposeFile, ComposeService } from "../../compose-file/core/model.ts";
+import { servicesOf } from "./services.ts";
+
+/** The ready-made images of nginx and Apache, which serve files and pass requests on. */
+
+/** Other makers' images of these names may contain a program with data. */
+const IMAGE = /(?:^|\blibrary\/|\bnginxinc\/)(?:nginx|nginx-unprivileged|httpd)(?:[:@][^/]*)?$/;
+const DOCUMENT_ROOT = /^\/usr\/(?:share\/nginx\/html|local\/apache2\/htdocs)\/?$/;
+
+export function isWebServer({ image = "", build }: ComposeService): boolean {
+  return build === undefined && IMAGE.test(image);
+}
+
+/** A front page that is a file still works when a release has broken the program behind it. */
+export function staticFrontLines(file: ComposeFile): readonly string[] {
+  return servicesOf(file).flatMap(([name, service]) => {
+    const { volumes = [], depends_on = [], deploy: { labels = {} } = {} } = service;
+    const checksFront = HOST_LABEL in labels && !(HOST_CHECK_LABEL in labels);
+    const hasPages = volumes.some(({ target = "" }) => DOCUMENT_ROOT.test(target));
+    if (!checksFront || !hasPages || depends_on.length === 0) return [];
+    const others = depends_on.map(one => one.name).join(", ");
+    return (
+      `a release is judged by the front page of ${name}, which may work without ${others}. ` +
+      `To judge by another path, give ${name} a label such as ${HOST_CHECK_LABEL}=/api/health`
+    );
+  });
+}
