@@ -3,6 +3,9 @@ import { resolve } from "node:path";
 import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { publicDatabasePorts } from "../../src/model/service/database-ports.ts";
+import { givenName } from "../../src/model/service/options/cluster-image.ts";
+import { filesOf } from "../../src/model/service/options/project-files.ts";
+import { readService } from "../../src/model/service/read-service.ts";
 import { secondWriter } from "../../src/model/service/second-writer.ts";
 import { shellWord } from "../../src/system/shells.ts";
 import { confirm } from "../confirm.ts";
@@ -65,6 +68,27 @@ async function hostForData(context: CliContext): Promise<string> {
   const [first] = names.sort();
   if (first === undefined) throw new CliError("no host is ready for the data: swarmd node ls");
   return names.includes(hostname()) ? hostname() : first;
+}
+
+/** A fresh clone lacks what git ignores, such as `./dist`. The site must not lose those files for that. */
+export function refuseMissingPaths(
+  { paths, request }: Translation,
+  deployed: readonly ServiceSpec[],
+): void {
+  const imagesIn = (specs: readonly ServiceSpec[]): readonly string[] =>
+    specs.flatMap(spec => readService(spec).mounts).flatMap(mount => filesOf(mount) ?? []);
+  const wanted = imagesIn(request.Services ?? []);
+  const replaced = imagesIn(deployed)
+    .filter(image => !wanted.includes(image))
+    .map(givenName);
+  const lost = paths.find(
+    ({ is, source }) => is === "missing" && replaced.includes(source?.name ?? ""),
+  );
+  if (lost === undefined) return;
+  throw new CliError(
+    `${lost.shown} does not exist here, so ${lost.services.join(", ")} would lose the deployed files. ` +
+      "Build or copy it first. If it is meant to be empty, create an empty directory",
+  );
 }
 
 export function refuseObstacles({ obstacles: [obstacle] = [] }: DeployOutcome): void {

@@ -39,6 +39,7 @@ import {
   checkLostHosts,
   checkNetworks,
   importLines,
+  refuseMissingPaths,
   refuseObstacles,
   refuseSecondWriter,
 } from "./up-checks.ts";
@@ -191,6 +192,7 @@ async function check(context: CliContext, draft: Draft, flags: UpFlags): Promise
   if (!dryRun) refuseObstacles(outcome);
   refuseSecondWriter(wanted, deployed, orphans);
   const replaced = deployed.filter(({ Name }) => wanted.some(one => one.Name === Name));
+  refuseMissingPaths(planned, replaced);
   await refuseUnkeptVolumes(context, project.name, replaced, outcome.directories);
   context.waitsFor?.(null);
   const mayAsk = !dryRun && !yes;

@@ -204,6 +204,21 @@ secrets: { key: { file: key } }`,
   }
 });
 
+t.test("up does not replace deployed files with a missing directory", async t => {
+  const files = {
+    "compose.yaml": 'name: shop\nservices: { web: { image: app, volumes: ["./dist:/a:ro"] } }',
+  };
+  const withoutDist = async (first: object) => {
+    const { sent } = await compose(t, "up -d", { files: { ...files, ...first }, specs: [] });
+    return compose(t, "up -d", { files, specs: sent[0]?.Services ?? [] });
+  };
+  const { error, sent } = await withoutDist({ dist: { "index.html": "a" } });
+  t.match(error?.message, /dist does not exist here, so web would lose/);
+  t.strictSame(sent, []);
+  t.equal((await withoutDist({})).error, null);
+  t.equal((await withoutDist({ dist: {} })).error, null);
+});
+
 t.test("up names the jobs that it does not run again", async t => {
   const said = async (line: string, ...names: string[]): Promise<string> => {
     const steps = names.map(name => ({ name }));
