@@ -180,10 +180,15 @@ const FILES: readonly Accepted[] = [
   },
   {
     difference:
-      "A service restarts once if another service begins to write to its read-only path, or to mount a part of its directory. The plan lists it.",
-    reason: "The path becomes a volume that both mount, so that they see the same files.",
-    covers: e =>
-      startsMore(e) && isListed(e.step, e.service, "volumes") && sharedPaths(e).length > 0,
+      "A service restarts once if another service begins or ceases to write to its read-only path, or to mount a part of its directory. The plan lists it.",
+    reason: "While both use it, the path is a volume, so that they see the same files.",
+    covers: e => {
+      const last = e.steps.slice(0, -1).findLastIndex(one => deploys(one, e));
+      const wasShared = e.steps
+        .slice(Math.max(0, last))
+        .some(step => sharedPaths({ ...e, step }).length > 0);
+      return startsMore(e) && isListed(e.step, e.service, "volumes") && wasShared;
+    },
   },
   {
     difference:
@@ -228,6 +233,13 @@ const FILES: readonly Accepted[] = [
     reason: "Either guess could be harmful: old code would stay, or data would be overwritten.",
     endsHistory: true,
     covers: e => isRefusal(e, /x-swarmd: \{code: \["\.\/src\/core"/),
+  },
+  {
+    difference:
+      "`up` refuses to replace the deployed files of a read-only mount if its path is missing on your machine. An empty directory is deployed.",
+    reason: "A fresh clone lacks what git ignores, such as `./dist`.",
+    endsHistory: true,
+    covers: e => isRefusal(e, /does not exist here/),
   },
   {
     difference:

@@ -1,4 +1,4 @@
-digest: 641c848ccfb03af6
+digest: 5e54798e75271711
 steps:
   - command: compose up -d
     changes:
@@ -8,7 +8,7 @@ steps:
       web.1 file /m/code: "1"
       web.1 owner /m/code: 0:0 644
       web.1 process user: 0:0 in /
-      web.1 variable A: ""
+      web.1 variable A: PROJECT
       web.1 variable IMAGE: "1"
       web.1 writable /m/code: yes
   - command: compose up -d --build

@@ -1,4 +1,4 @@
-digest: 383cb2b58d86cc3b
+digest: a55a6aafa2ee799c
 steps:
   - command: compose up -d --build
     changes:
@@ -8,7 +8,7 @@ steps:
       web.1 file /m/code: "1"
       web.1 owner /m/code: 0:0 644
       web.1 process user: 0:0 in /
-      web.1 variable A: ""
+      web.1 variable A: PROJECT
       web.1 variable IMAGE: "1"
       web.1 writable /m/code: yes
       worker running containers: "1"
@@ -16,6 +16,6 @@ steps:
       worker.1 file /m/code: "1"
       worker.1 owner /m/code: 0:0 644
       worker.1 process user: 0:0 in /
-      worker.1 variable A: ""
+      worker.1 variable A: PROJECT
       worker.1 variable IMAGE: "1"
       worker.1 writable /m/code: yes

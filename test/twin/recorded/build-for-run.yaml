@@ -1,4 +1,4 @@
-digest: 96ff0b7eff476b50
+digest: 171638e954d28e26
 steps:
   - command: compose run --rm --build web true
     changes:
@@ -8,7 +8,7 @@ steps:
       db.1 file /m/code: "1"
       db.1 owner /m/code: 0:0 644
       db.1 process user: 0:0 in /
-      db.1 variable A: ""
+      db.1 variable A: PROJECT
       db.1 variable IMAGE: "1"
       db.1 writable /m/code: yes
       one-off started containers: "1"

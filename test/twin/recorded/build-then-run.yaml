@@ -1,4 +1,4 @@
-digest: 64bb63d2563f2608
+digest: 7ffd3efea0e54697
 steps:
   - command: compose up -d
     changes:
@@ -8,7 +8,7 @@ steps:
       web.1 file /m/code: "1"
       web.1 owner /m/code: 0:0 644
       web.1 process user: 0:0 in /
-      web.1 variable A: ""
+      web.1 variable A: PROJECT
       web.1 variable IMAGE: "1"
       web.1 writable /m/code: yes
   - command: compose build && compose run --rm -T web cat /m/code | show

@@ -1,4 +1,4 @@
-digest: 0c66b08df0c9f88e
+digest: 0492957bab8d51ed
 steps:
   - command: compose pull
     changes:

@@ -231,6 +231,13 @@ export const DATA = [
     "compose run --rm -T db true",
   ),
   history(
+    "missing-build-output",
+    mounting("./dist:/m/dist:ro"),
+    { "dist/a": "1" },
+    UP,
+    `rm -r dist && VERSION=2 ${UP}`,
+  ),
+  history(
     "ignored-build-output",
     mounting("./dist:/m/dist"),
     { ".gitignore": "dist", "dist/a": "1" },

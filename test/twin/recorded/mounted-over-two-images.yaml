@@ -1,0 +1,27 @@
+digest: 54bdc0c472b5f76f
+steps:
+  - command: compose up -d
+    changes:
+      command exit code: "0"
+      db running containers: "1"
+      db started containers: "1"
+      db.1 file /m/db: directory
+      db.1 file /m/db/initial: "0"
+      db.1 owner /m/db: 1000:1000 755
+      db.1 owner /m/db/initial: 1000:1000 644
+      db.1 process user: 0:0 in /
+      db.1 source /m/db: ./uploads
+      db.1 variable IMAGE: "1"
+      db.1 writable /m/db: yes
+      db.1 writable /m/db/initial: yes
+      web running containers: "1"
+      web started containers: "1"
+      web.1 file /m/db: directory
+      web.1 file /m/db/initial: "0"
+      web.1 owner /m/db: 1000:1000 755
+      web.1 owner /m/db/initial: 1000:1000 644
+      web.1 process user: 0:0 in /
+      web.1 source /m/db: ./uploads
+      web.1 variable IMAGE: "2"
+      web.1 writable /m/db: yes
+      web.1 writable /m/db/initial: yes
