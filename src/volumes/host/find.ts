@@ -48,12 +48,16 @@ async function newestChange(dir: string): Promise<number> {
   let newestMs = 0;
   let left = ENTRIES_MAX;
   const read = async (path: string, prefix: string): Promise<void> => {
-    for await (const entry of await opendir(path)) {
-      if (left === 0) return;
+    const names: string[] = [];
+    for await (const entry of await opendir(path, { bufferSize: ENTRIES_MAX })) {
+      if (left === 0) break;
       left -= 1;
-      newestMs = Math.max(newestMs, Math.floor((await lstat(join(path, entry.name))).mtimeMs));
+      names.push(entry.name);
       if (entry.isDirectory()) folders.push(prefix + entry.name);
     }
+    // A task waits for this, and on a busy host each single call waits for a processor.
+    const stats = await Promise.all(names.map(name => lstat(join(path, name))));
+    newestMs = Math.max(newestMs, ...stats.map(({ mtimeMs }) => Math.floor(mtimeMs)));
   };
   await read(dir, "");
   for (const folder of folders) {
