@@ -178,7 +178,12 @@ export async function start(
   if (names.length > 0) refuseEmpty(stack, chosen);
   const specs = withDependencies(chosen, all);
   const before = await reportsBefore(context, { stack });
-  await changeInOrder(context, stack, specs.filter(isStopped), { verb: "Starting", edit: started });
+  // The stages include the jobs, through which a service may depend on another.
+  for (const stage of inStages(specs))
+    await changeInOrder(context, stack, stage.filter(isStopped), {
+      verb: "Starting",
+      edit: started,
+    });
   tellLeftOut(context, { ...deployed, chosen: specs }, "start");
   await warnOfUnsentFiles(context, project, { ...deployed, chosen: specs });
   const part = chosen.length < all.length ? shortNames(stack, chosen) : names;

@@ -39,9 +39,31 @@ interface Reason {
 }
 
 function reasonsToWait(view: StateView, service: Service, nowMs: number): readonly Reason[] {
-  return readService(service.spec).startsAfter.flatMap(
-    dependency => reasonToWait(view, service, dependency, nowMs) ?? [],
-  );
+  const unmet = (dependencies: readonly Dependency[]): readonly Reason[] =>
+    dependencies.flatMap(dependency => reasonToWait(view, service, dependency, nowMs) ?? []);
+  const own = unmet(readService(service.spec).startsAfter);
+  return own.length > 0 ? own : unmet(dependenciesOfJobs(view, service));
+}
+
+/**
+ * What the jobs before a starting service of a project need. docker compose runs them again at each
+ * start, so an application often names only its migration, and still starts after its database.
+ */
+function dependenciesOfJobs(view: StateView, service: Service): readonly Dependency[] {
+  if (!readService(service.spec).isCompose || service.startWait?.runs !== 0) return [];
+  const found = new Map<string, Dependency>();
+  const waiting = new Set([service]);
+  for (const one of waiting) {
+    for (const dependency of readService(one.spec).startsAfter) {
+      const next = findDependency(name => view.serviceByName(name), one.spec, dependency.name);
+      if (next === undefined) continue;
+      if (readService(next.spec).isJob) waiting.add(next);
+      // The service has not asked for this one, so its failure does not keep the service down.
+      else if (one !== service)
+        found.set(`${next.id} ${dependency.condition}`, { ...dependency, optional: true });
+    }
+  }
+  return [...found.values()];
 }
 
 function reasonToWait(

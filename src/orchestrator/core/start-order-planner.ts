@@ -33,18 +33,21 @@ export class StartOrderPlanner implements Planner {
   readonly #waiting = new ServiceIndex(namesAwaitedBy);
   readonly caches = [this.#waiting];
 
-  keysOf(event: RowEvent): Iterable<string> {
+  keysOf(event: RowEvent, view: StateView): Iterable<string> {
     if (event.table === "nodes") {
       return event.before?.status.state === event.after?.status.state ? [] : this.#waiting.ids;
     }
     if (event.table === "services") {
       const changed = [event.before, event.after].map(service => service?.spec.Name ?? "");
-      return [event.id, ...changed.flatMap(name => this.#after(name))];
+      return [event.id, ...changed.flatMap(name => this.#after(view, name))];
     }
     if (event.table !== "tasks") return [];
     const task = event.after ?? event.before;
     const isNew = event.before === null && this.#waiting.has(task?.serviceId ?? "");
-    return [...(isNew ? [task?.serviceId ?? ""] : []), ...this.#after(task?.serviceName ?? "")];
+    return [
+      ...(isNew ? [task?.serviceId ?? ""] : []),
+      ...this.#after(view, task?.serviceName ?? ""),
+    ];
   }
 
   allKeys(): Iterable<string> {
@@ -68,9 +71,15 @@ export class StartOrderPlanner implements Planner {
     return { ...EMPTY_PLAN, changes: [patchOf("services", service, fields)] };
   }
 
-  /** Ids of the services that wait for the one with this name. */
-  #after(name: string): readonly string[] {
-    return this.#waiting.ids.filter(id => this.#waiting.get(id)?.has(name) === true);
+  /** Ids of the services that wait for the one with this name, also through jobs. */
+  #after(view: StateView, name: string): readonly string[] {
+    if (this.#waiting.size === 0) return [];
+    const names = new Set([name]);
+    for (const one of names)
+      for (const { spec } of view.dependentsOf(one))
+        if (readService(spec).isJob) names.add(spec.Name);
+    const all = [...names];
+    return this.#waiting.ids.filter(id => all.some(one => this.#waiting.get(id)?.has(one)));
   }
 }
 

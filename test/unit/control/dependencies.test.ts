@@ -1,5 +1,6 @@
 import t from "tap";
 import { mayTake } from "../../../src/images/core/rights.ts";
+import { started, stopped } from "../../../src/model/service/stopping.ts";
 import { exactly } from "../../support/exactly.ts";
 import { ProjectCluster } from "../../support/project-cluster.ts";
 
@@ -58,4 +59,19 @@ t.test("a release restarts the services that are to be recreated", async t => {
   const next = { cache: {}, db: {}, web: { image: "app:2" } };
   const { changes } = await cluster.pass().up(next, { Recreate: ["shop_db", "shop_web"] });
   t.strictSame(changes, ["db: restart", "web: image app:2"]);
+});
+
+t.test("a stopped service starts after what its completed job depends on", async t => {
+  const cluster = new ProjectCluster();
+  await cluster.up({
+    db: { image: "db:1", node: "n1" },
+    migrate: { image: "job:1", isJob: true, after: "db" },
+    web: { after: "migrate:completed" },
+  });
+  for (const name of ["web", "db"]) await cluster.pass().update(name, stopped);
+  cluster.pass().setNode("n1", "ready", "pause");
+  for (const name of ["db", "web"]) await cluster.update(name, started);
+  t.strictSame(cluster.pass().runs(), []);
+  cluster.setNode("n1", "ready", "active");
+  t.strictSame(cluster.pass().runs(), ["db db:1", "web app:1"]);
 });
