@@ -197,6 +197,9 @@ t.test("the excerpt of a log has the error above a long stack trace", async t =>
   t.same(logExcerpt(frames), frames.slice(5));
   const php = frames.map((_, i) => `#${i} Database.php(952): reportQueryError()`);
   t.same(logExcerpt([cause, ...php]), [cause, "…", ...php.slice(5)]);
+  const ruby = frames.map((_, i) => `/gems/errors.rb:${i}:in 'connect'`);
+  const bad = "PG::ConnectionBad: could not translate host name";
+  t.same(logExcerpt([bad, ...ruby]), [bad, "…", ...ruby.slice(5)]);
 });
 
 t.test("down --volumes keeps the last writes before a failover", async t => {
