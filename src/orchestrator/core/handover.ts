@@ -1,4 +1,5 @@
 import { isIn } from "../../base/lookups.ts";
+import { allDependencies } from "../../model/service/start-order.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -30,6 +31,7 @@ export function formerWriter(view: StateView, service: Service): FormerWriter | 
         name =>
           isIn(names, name) &&
           hasLeft(view, task, name) &&
+          !awaitsSharer(view, task, service, name) &&
           !own.some(other => isIn(volumesOfTask(view, other), name) && ranBeside(other, task)),
       );
       if (volume !== undefined) return { task, volume };
@@ -53,4 +55,18 @@ function hasLeft(view: StateView, { serviceId }: Task, volume: string): boolean 
 function ranBeside(task: Task, other: Task): boolean {
   if (task.runningSinceMs === 0 || other.runningSinceMs === 0) return false;
   return !isTerminal(task.status.state) || task.endedAtMs > other.runningSinceMs;
+}
+
+/**
+ * Whether the task goes on until the service has started, and both had the volume before. A job has
+ * ended before its dependents start, so it has never run beside them.
+ */
+function awaitsSharer(view: StateView, task: Task, service: Service, volume: string): boolean {
+  const former = view.table("services").get(task.serviceId);
+  if (!former?.startWait || former.pendingDelete) return false;
+  const { id, spec, previousSpec, createdAtMs } = service;
+  const hadIt =
+    createdAtMs < former.startWait.sinceMs &&
+    mountedNames({ id, spec: previousSpec ?? spec }).has(volume);
+  return hadIt && allDependencies(view, former).some(one => one.service.id === id);
 }
