@@ -1,3 +1,5 @@
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { withReplicas } from "../../model/service/edit-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { awaitedNames, isHeldBack } from "../../model/service/start-order.ts";
 import type { Change, RowEvent } from "../../model/state/change.ts";
@@ -117,9 +119,22 @@ export function withRunningSpec(view: StateView, service: Service): Service {
   const runs = service.startWait?.runs ?? 0;
   const old = view.table("serviceSpecs").get(specRowId(service.id, runs));
   if (old === undefined) return service;
-  const { Mode } = service.spec;
+  const { Mode } = withoutAddedReplicas(view, service, old.spec);
   const spec = { ...old.spec, ...(Mode === undefined ? {} : { Mode }) };
   return { ...service, spec, specVersion: runs, previousSpec: null, previousSpecVersion: 0 };
+}
+
+/** A replica that a release adds would run the old code, perhaps on the first replica's volume. */
+function withoutAddedReplicas(
+  view: StateView,
+  { id, spec }: Service,
+  old: ServiceSpec,
+): ServiceSpec {
+  const { isCompose, mode, replicas } = readService(spec);
+  if (!isCompose || mode !== "replicated") return spec;
+  const wanted = view.tasksOfService(id).filter(task => isWanted(task.desiredState));
+  const present = Math.max(readService(old).replicas, new Set(wanted.map(({ slot }) => slot)).size);
+  return replicas > present ? withReplicas(spec, present) : spec;
 }
 
 /** Tasks of an older spec version that have never started, because the service still waits. */
