@@ -31,6 +31,7 @@ const NO_CHECKS = { isReady: true, isLive: true, why: "" };
 export interface ServiceForm {
   readonly image?: string;
   readonly isJob?: true | "global";
+  readonly replicas?: number;
   readonly after?: string;
   readonly port?: number;
   readonly secret?: string;
@@ -56,7 +57,9 @@ export function projectSpec(name: string, form: ServiceForm = {}): ServiceSpec {
       ...(volume && { "swarmd.data": "keep" }),
       ...form.labels,
     },
-    Mode: isJob ? { [isJob === "global" ? "GlobalJob" : "ReplicatedJob"]: {} } : { Replicated: {} },
+    Mode: isJob
+      ? { [isJob === "global" ? "GlobalJob" : "ReplicatedJob"]: {} }
+      : { Replicated: form.replicas === undefined ? {} : { Replicas: form.replicas } },
     ...(form.startsFirst && {
       UpdateConfig: { Order: "start-first" },
       RollbackConfig: { Order: "start-first" },

@@ -81,8 +81,9 @@ function keysOfTask(view: StateView, before: Task | null, after: Task | null): r
     before?.status.containerId === after?.status.containerId &&
     before?.desiredState === after?.desiredState;
   if (task === null || task.nodeId === "" || isSame) return [];
-  const spec = specOfTask(view, task)?.spec ?? view.table("services").get(task.serviceId)?.spec;
-  if (spec === undefined || !mayHaveLocalVolumes(spec)) return [];
+  // With start-first, a new volume counts from the end of the old task, which may have none.
+  const versions = [specOfTask(view, task), view.table("services").get(task.serviceId)];
+  if (!versions.some(one => one !== undefined && mayHaveLocalVolumes(one.spec))) return [];
   const owners = volumesOfTask(view, task).flatMap(name => {
     return view.serviceByName(recordOn(view, task.nodeId, name)?.serviceName ?? "")?.id ?? [];
   });
@@ -200,6 +201,8 @@ function record(view: StateView, service: Service, task: Task, name: string): re
   // The services of a stack are removed one by one, and the last one must not undo the label.
   const isRemoved = view.serviceByName(known.serviceName) === undefined;
   if (isRemoved && kind === "plain" && readVolume(known).owner !== "plain") return [];
+  // Two services that have both left the volume would take its record from each other.
+  if (!isOwn && !isRemoved && kind !== "stateful" && !mountedNames(service).has(name)) return [];
   const isSame =
     known.slot === slot && readVolume(known).owner === kind && known.serviceId === row.serviceId;
   if (isOwn && isSame) return [];
