@@ -1,8 +1,11 @@
 import { isIn } from "../../base/lookups.ts";
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { databaseDirectories } from "../../model/service/database-servers.ts";
+import { readService } from "../../model/service/read-service.ts";
 import { allDependencies } from "../../model/service/start-order.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
-import type { StateView } from "../../model/state/view.ts";
+import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { homesOf, tasksMounting } from "../../model/volumes/homes.ts";
 import { volumesOfTask } from "../../model/volumes/slot-volumes.ts";
 import { isKept, mountedNames, servicesOfVolumes } from "../../model/volumes/users.ts";
@@ -63,10 +66,17 @@ function ranBeside(task: Task, other: Task): boolean {
  */
 function awaitsSharer(view: StateView, task: Task, service: Service, volume: string): boolean {
   const former = view.table("services").get(task.serviceId);
-  if (!former?.startWait || former.pendingDelete) return false;
+  if (!former?.startWait || former.pendingDelete || !readService(former.spec).isCompose)
+    return false;
   const { id, spec, previousSpec, createdAtMs } = service;
+  // A second server may have the volume in its spec while it is stopped.
+  if ([spec, specOfTask(view, task)?.spec ?? {}].every(isDatabaseServer)) return false;
   const hadIt =
     createdAtMs < former.startWait.sinceMs &&
     mountedNames({ id, spec: previousSpec ?? spec }).has(volume);
   return hadIt && allDependencies(view, former).some(one => one.service.id === id);
+}
+
+function isDatabaseServer(spec: ServiceSpec): boolean {
+  return databaseDirectories(spec).some(({ isCertain }) => isCertain);
 }
