@@ -343,7 +343,7 @@ export class DockerExecutor implements Executor {
     }
   }
 
-  /** Returns notes for missing images, because another service's image must not stop this task. */
+  /** Returns notes for the failures, because another service's image must not stop this task. */
   async #copyToVolumes({ volumeSources = [] }: Task, signal: AbortSignal): Promise<string[]> {
     const notes: string[] = [];
     for (const source of volumeSources) {
@@ -354,7 +354,10 @@ export class DockerExecutor implements Executor {
           signal,
         );
       } catch (error) {
-        if (!isSwarmError(error, "not_found")) throw error;
+        signal.throwIfAborted();
+        // The Engine may still be copying.
+        if (isSwarmError(error, "unavailable") || isSwarmError(error, "deadline_exceeded"))
+          throw error;
         const { volume, image } = source;
         notes.push(
           `volume ${volume} lacks the files of ${withoutPins(image)}: ${errorMessage(error)}`,
