@@ -52,14 +52,15 @@ function refuseCompanions(stack: string, specs: readonly NamedSpec[], verb: stri
   }
 }
 
-/** Dependencies come first, so that the cluster lets the others wait for them. */
+/** Dependencies come first, also those through a job in `all`, so that the cluster lets the others wait for them. */
 async function changeInOrder(
   context: CliContext,
   stack: string,
   specs: readonly NamedSpec[],
   { verb, edit }: { readonly verb: string; edit(spec: NamedSpec): NamedSpec },
+  all: readonly NamedSpec[] = specs,
 ): Promise<void> {
-  for (const { Name } of inStages(specs).flat()) {
+  for (const Name of namesOf(inStages(all).flat()).filter(one => namesOf(specs).includes(one))) {
     context.interrupt.throwIfAborted();
     context.out(`${verb} ${unscoped(stack, Name)}\n`);
     await editSpec(context, Name, edit);
@@ -178,12 +179,13 @@ export async function start(
   if (names.length > 0) refuseEmpty(stack, chosen);
   const specs = withDependencies(chosen, all);
   const before = await reportsBefore(context, { stack });
-  // The stages include the jobs, through which a service may depend on another.
-  for (const stage of inStages(specs))
-    await changeInOrder(context, stack, stage.filter(isStopped), {
-      verb: "Starting",
-      edit: started,
-    });
+  await changeInOrder(
+    context,
+    stack,
+    specs.filter(isStopped),
+    { verb: "Starting", edit: started },
+    all,
+  );
   tellLeftOut(context, { ...deployed, chosen: specs }, "start");
   await warnOfUnsentFiles(context, project, { ...deployed, chosen: specs });
   const part = chosen.length < all.length ? shortNames(stack, chosen) : names;
@@ -271,7 +273,7 @@ export async function restart(
   await waitForJobs(context, stack, flags);
   const before = await reportsBefore(context, { stack });
   const edit = (spec: NamedSpec): NamedSpec => (isStopped(spec) ? started(spec) : restarted(spec));
-  await changeInOrder(context, stack, specs, { verb: "Restarting", edit });
+  await changeInOrder(context, stack, specs, { verb: "Restarting", edit }, deployed.all);
   tellLeftOut(context, deployed, "restart");
   await warnOfUnsentFiles(context, project, { ...deployed, chosen: specs });
   const afterwards =

@@ -87,7 +87,7 @@ export function refuseMissingPaths(
   if (lost === undefined) return;
   throw new CliError(
     `${lost.shown} does not exist here, so ${lost.services.join(", ")} would lose the deployed files. ` +
-      "Build or copy it first. If it is meant to be empty, create an empty directory",
+      "Build or copy it first. If you no longer need it, remove the mount or create it empty",
   );
 }
 

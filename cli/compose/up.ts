@@ -85,8 +85,8 @@ interface Draft extends PreparedProject {
 /** A draft that the leader would accept. */
 interface Plan extends Draft {
   readonly outcome: DeployOutcome;
-  /** What the release records for the next plan. */
-  readonly record: Pick<StackRequest, "Inputs" | "Advice">;
+  /** The parts of the request that follow from the plan. */
+  readonly record: Pick<StackRequest, "Inputs" | "Advice" | "Recreate">;
   readonly isOneHost: boolean;
   /** How to bring the data that is not sent. */
   readonly imports: readonly string[];
@@ -168,9 +168,7 @@ async function check(context: CliContext, draft: Draft, flags: UpFlags): Promise
   const wanted = planned.request.Services ?? [];
   context.waitsFor?.("the leader must check the project");
   await checkNetworks(context, planned.externalNetworks);
-  const outcome = await patiently(context, () =>
-    submit(context, draft, planned.request, { plan: true, specs: true }),
-  );
+  const { outcome, Recreate } = await askLeader(context, draft, flags);
   const Inputs = checkedInputs(project, outcome.inputs, { wanted, deployed });
   const lost = lostHosts(deployed, wanted, draft.removed);
   const isOneHost = (await context.client().get<ApiNode[]>("/nodes")).length === 1;
@@ -185,7 +183,7 @@ async function check(context: CliContext, draft: Draft, flags: UpFlags): Promise
     outcome,
     isOneHost,
     imports,
-    record: { Inputs, Advice: adviceOf(facts) },
+    record: { Inputs, Advice: adviceOf(facts), Recreate },
   };
   if (flags.start === false && !dryRun) return plan;
   if (imports.length > 0) throw new CliError(imports.join("\n"));
@@ -202,6 +200,22 @@ async function check(context: CliContext, draft: Draft, flags: UpFlags): Promise
   if (outcome.takesOver) await askToTakeOver(context, project.name);
   refuseReplacement(outcome);
   return plan;
+}
+
+/** A release includes the restarts of `--force-recreate`, because later ones would hit its new replicas. */
+async function askLeader(
+  context: CliContext,
+  draft: Draft,
+  { forceRecreate = false }: UpFlags,
+): Promise<{ readonly outcome: DeployOutcome; readonly Recreate: readonly string[] }> {
+  const ask = (Recreate: readonly string[]): Promise<DeployOutcome> =>
+    patiently(context, () =>
+      submit(context, draft, { ...draft.planned.request, Recreate }, { plan: true, specs: true }),
+    );
+  const outcome = await ask([]);
+  if (!forceRecreate || outcome.release === 0) return { outcome, Recreate: [] };
+  const Recreate = recreatedBy(draft).map(({ Name }) => Name);
+  return { outcome: await ask(Recreate), Recreate };
 }
 
 /** `--no-start`. */
@@ -231,10 +245,7 @@ async function send(context: CliContext, plan: Plan, flags: UpFlags): Promise<St
   if (!plan.isOneHost) await spreadSentImages(context, request.Services ?? [], deployed);
   // The credentials of a CI job may end with it.
   await fetchImages(context, withNewRegistryImage(request.Services ?? [], deployed), flags);
-  // A later restart would replace the replicas that the release adds. A restart alone is no release.
-  const isInRelease = flags.forceRecreate === true && outcome.changes.length > 0;
-  const Recreate = isInRelease ? recreatedBy(plan).map(({ Name }) => Name) : [];
-  return { ...request, ...plan.record, Recreate };
+  return { ...request, ...plan.record };
 }
 
 /** The deployed services to which `--force-recreate` applies. */

@@ -6,6 +6,7 @@ import type { StackRequest } from "../../../src/model/answers/stack-request.ts";
 import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { databaseDirectories } from "../../../src/model/service/database-servers.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
+import { stopped } from "../../../src/model/service/stopping.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 import { projectSpec } from "../../support/project-cluster.ts";
 
@@ -217,6 +218,16 @@ t.test("up does not replace deployed files with a missing directory", async t =>
   t.strictSame(sent, []);
   t.equal((await withoutDist({})).error, null);
   t.equal((await withoutDist({ dist: {} })).error, null);
+});
+
+t.test("a database starts before a service that depends on it through a job", async t => {
+  const specs = [
+    stopped(projectSpec("app", { after: "seed:completed" })),
+    stopped(projectSpec("db")),
+    projectSpec("seed", { isJob: true, after: "db" }),
+  ];
+  for (const verb of ["start", "restart"])
+    t.equal((await compose(t, `-p shop ${verb}`, { specs })).changed, "db app", verb);
 });
 
 t.test("up names the jobs that it does not run again", async t => {
