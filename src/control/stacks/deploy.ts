@@ -57,7 +57,7 @@ import { watcherNotes } from "./engine-watchers.ts";
 import { putObjects, withNewestObjects } from "./objects.ts";
 import { locateData, refuseEmptyVolumes } from "./old-directories.ts";
 import { chooseHost, createPaths, onHost, pathNotes } from "./one-host.ts";
-import { partedDataNotes } from "./parted-data.ts";
+import { partedDataNotes, separateFailoverNotes } from "./parted-data.ts";
 import { provenanceFields } from "./provenance.ts";
 
 export interface DeployArgs extends Provenance {
@@ -132,14 +132,17 @@ export async function deployProject(
     ...affinityWarnings(dryRun.view, one.spec),
   ]);
   const ofBackups = backupNotes(ctx.view, volumes);
-  const ofWatchers = watcherNotes(dryRun.view, stack);
+  const advice = [
+    ...watcherNotes(dryRun.view, stack),
+    ...separateFailoverNotes(dryRun.view, stack),
+  ];
   const facts = {
     objects,
     volumes,
     directories,
     inputs: lastRecorded(ctx.view, stack, "inputs"),
     advice: lastRecorded(ctx.view, stack, "advice"),
-    standingWarnings: [...(bucketOf(ctx.view) ? [] : ofBackups), ...ofWatchers],
+    standingWarnings: [...(bucketOf(ctx.view) ? [] : ofBackups), ...advice],
     ...place,
     takesOver,
     warnings: [
@@ -150,7 +153,7 @@ export async function deployProject(
       ...ofBackups,
       ...partedDataNotes(ctx.view, dryRun.view, stack),
       ...pathNotes(ctx, sent, place),
-      ...ofWatchers,
+      ...advice,
     ],
   };
   if (isPlan) {

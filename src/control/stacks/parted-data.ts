@@ -2,6 +2,7 @@ import type { NamedSpec, ServiceSpec } from "../../model/api/service-spec.ts";
 import { databaseDirectories, unmountedDirectory } from "../../model/service/database-servers.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { homesOf } from "../../model/volumes/homes.ts";
+import { standbyGroups } from "../../model/volumes/standbys.ts";
 import { usersOf } from "../../model/volumes/users.ts";
 import { servicesOfStack } from "../core/releases/history.ts";
 import { keptVolumesOf } from "./data-places.ts";
@@ -22,6 +23,21 @@ export function partedDataNotes(
     ...specsIn(after).flatMap(
       spec => databaseNote(before.serviceByName(spec.Name)?.spec, spec) ?? [],
     ),
+  ];
+}
+
+/** Rows of a database often name files in another service's volume. */
+export function separateFailoverNotes(view: StateView, stack: string): readonly string[] {
+  const groups = standbyGroups(view);
+  const parts = servicesOfStack(view, stack).flatMap(({ spec }) => {
+    const group = groups.get(keptVolumesOf(spec)[0] ?? "");
+    return group === undefined ? [] : { group, name: spec.Name };
+  });
+  const names = [...new Map(parts.map(({ group, name }) => [group, name])).values()].sort();
+  if (names.length < 2) return [];
+  return [
+    `${names.join(", ")} may fail over to moments that are some seconds apart, ` +
+      "so the data of one can refer to something that another has lost",
   ];
 }
 

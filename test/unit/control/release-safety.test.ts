@@ -509,3 +509,13 @@ t.test("two services can exchange their ports on a host", async t => {
   }
   t.strictSame(cluster.pass().runs(), ["web0 app:2", "web1 app:2"]);
 });
+
+t.test("the plan says which services fail over to different moments", async t => {
+  const labels = { "swarmd.data": "standby" };
+  const advice = async (volume: string): Promise<string> => {
+    const services = { db: { volume: "shop_db", labels }, web: { volume, labels } };
+    return String((await new ProjectCluster().up(services, { isPlan: true })).standingWarnings);
+  };
+  t.match(await advice("shop_files"), /shop_db, shop_web may fail over to moments/);
+  t.notMatch(await advice("shop_db"), /moments/);
+});
