@@ -9,6 +9,7 @@ import type { StateView } from "../state/view.ts";
 import { concernsTool, toolIn, understands } from "./foreign-labels.ts";
 import { type HostGuard, isGuarded } from "./options/host-guard.ts";
 import { type HostRoute, routeKey } from "./options/host-names.ts";
+import { addressesAt } from "./options/publish-address.ts";
 import { TRAEFIK_RULES } from "./options/traefik-labels.ts";
 import { readService } from "./read-service.ts";
 
@@ -124,7 +125,11 @@ export function usesIngressIn(view: StateView, spec: ServiceSpec): boolean {
 
 /** A warning if a published port leads around the service's password or allow-list; else empty. */
 export function publishedBypass(spec: ServiceSpec): string {
-  const { hostGuard, traefikRoutes, ports } = readService(spec);
+  const { hostGuard, traefikRoutes, ports: all, publishAddresses } = readService(spec);
+  const ports = all.filter(({ PublishedPort = 0 }) => {
+    const places = addressesAt(publishAddresses, PublishedPort);
+    return places.length === 0 || !places.every(one => one.startsWith("127.") || one === "::1");
+  });
   if (ports.length === 0 || ![hostGuard, ...traefikRoutes].some(isGuarded)) return "";
   const list = [...new Set(ports.map(({ TargetPort }) => TargetPort))].join(", ");
   return `the service publishes port ${list} of its containers, where no password or allow-list applies`;

@@ -7,6 +7,7 @@ import { planOrders } from "../../../src/edge/core/orders.ts";
 import type { Labels } from "../../../src/model/api/service-spec.ts";
 import { readNodeDescription } from "../../../src/model/node/node-report.ts";
 import { withHostNamesOf } from "../../../src/model/service/edit-spec.ts";
+import { publishedBypass } from "../../../src/model/service/host-routes.ts";
 import { EDGE_ID } from "../../../src/model/state/edge.ts";
 import { STACK_LABEL } from "../../../src/model/state/stack-names.ts";
 import { OWN_FEATURES } from "../../../src/model/validation/state-features.ts";
@@ -161,6 +162,8 @@ t.test("ways around a rule are named", async t => {
   rig.serve("shop", { ...NAMED, "swarmd.host.allow": "192.0.2.0/24" }, { EndpointSpec });
   rig.serve("api", { "swarmd.host": `${HOST}/api` });
   t.match(rig.shown()?.warning, /publishes port 80 .*; shop.example.com\/api .* is not protected$/);
+  const local = { "swarmd.host.allow": "192.0.2.0/24", "swarmd.publish.address": "127.0.0.1" };
+  t.equal(publishedBypass({ Labels: { ...NAMED, ...local }, EndpointSpec }), "");
 });
 
 t.test("a name moves between services together with its protection", async t => {
