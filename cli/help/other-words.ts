@@ -48,7 +48,7 @@ export const OTHER_WORDS: ReadonlyMap<string, string> = new Map([
   ["compose run --name", "`swarmd compose run -d SERVICE`, which prints the name of the job"],
   ["compose create", "`swarmd compose up --no-start`"],
   ["compose push", "`swarmd compose up --no-start`"],
-  ["compose kill", "`swarmd compose stop SERVICE`"],
+  ["compose kill", "`swarmd compose stop SERVICE`, or `swarmd compose up` to load changed files"],
   ["compose rm", "`swarmd compose down SERVICE`"],
   ["compose images", "`swarmd compose ps`"],
   ["compose port", "`swarmd compose ps`"],
