@@ -128,6 +128,19 @@ t.test("the daily work on a compose project", { skip }, async t => {
     t.match((await inShop("completion bash volume move ")).stdout, /^\.\/uploads\ndb\nshop_db\n/);
   });
 
+  await t.test("a rollback takes back a new file that git does not track", async t => {
+    const command = "sh -c '[ ! -e /rules/bad ] && exec sleep 1d'";
+    const rules = `{ image: busybox, init: true, restart: always, command: "${command}", volumes: ["./rules:/rules"] }`;
+    await writeFile(join(cwd, "rules.yaml"), `name: rules\nservices: { app: ${rules} }`);
+    await mkdir(join(cwd, "rules"));
+    await writeFile(join(cwd, "rules/good"), "1");
+    await compose("-f rules.yaml up");
+    await writeFile(join(cwd, "rules/bad"), "1");
+    t.match(await inShop("compose -f rules.yaml up"), { code: 1, stderr: "is back at release 1" });
+    t.equal(await compose("-p rules exec app ls /rules"), "good\n");
+    await compose("-p rules down");
+  });
+
   await t.test("up deploys what build and pull have got, and never an older image", async t => {
     const built = await compose("exec web cat /build");
     await compose("build --no-cache");

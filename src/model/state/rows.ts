@@ -498,6 +498,8 @@ export interface Task extends RowMeta {
   readonly clientWait?: ClientWait | null;
   /** The task runs only when it answers these. The leader drops those that the old version failed. */
   readonly awaitedAnswers?: readonly SiteCheck[];
+  /** A rollback of a project has made the task. COMPAT(0.6): its nodes ignore it. */
+  readonly isRollback?: true;
   /** The task must end, and does not get the rest of its grace period. COMPAT(0.5): its nodes ignore it. */
   readonly isGraceOver?: true;
   /** Why the task's answers fail its update. */

@@ -16,7 +16,8 @@ export function manifestText({ sent, pending, ...rest }: FillManifest): string {
 export function readManifest(text: string): FillManifest {
   try {
     // COMPAT(0.3): its manifests have no `data`, and no traits of entries.
-    const { image, sent, pending, data = [], differences } = fieldsOf(JSON.parse(text));
+    const { image, sent, pending, data = [], differences, added } = fieldsOf(JSON.parse(text));
+    const { to, paths } = fieldsOf(added);
     const entries = (list: unknown): [string, FileEntry | null][] =>
       (list as [unknown, unknown][]).map(([path, one]) => [
         String(path),
@@ -28,6 +29,7 @@ export function readManifest(text: string): FillManifest {
       pending: new Map(entries(pending)),
       data: (data as unknown[]).map(String),
       differences: String(differences).slice(0, DIFFERENCES_MAX_CHARS),
+      ...(Array.isArray(paths) && { added: { to: String(to), paths: paths.map(String) } }),
     };
   } catch (error) {
     if (!(error instanceof SyntaxError || error instanceof TypeError)) throw error;

@@ -19,6 +19,8 @@ export interface FillManifest {
   readonly data: readonly string[];
   /** Where the volume differs from the image, for users; empty if nowhere. */
   readonly differences: string;
+  /** The untracked paths that the last fill has created, and the version that the volume had before. */
+  readonly added?: { readonly to: string; readonly paths: readonly string[] };
 }
 
 /** In place of an image: the volume has become data after its first fill. */
@@ -56,6 +58,8 @@ export interface FillTarget {
   readonly ignored?: readonly string[] | undefined;
   /** The folders inside those that get all their files. */
   readonly code?: readonly string[] | undefined;
+  /** A rollback asks for this version, and not a checkout that may just lack some files. */
+  readonly isRollback?: boolean | undefined;
 }
 
 export interface FillPlan {
@@ -70,7 +74,7 @@ export interface FillPlan {
   readonly kept: readonly string[];
   /** Files that the project no longer has, and that stay. */
   readonly stale: readonly string[];
-  /** Files that are replaced, and whose present version git may not have. Save these first. */
+  /** Files that are replaced or removed, and whose present version git may not have. Save these first. */
   readonly untracked: readonly string[];
 }
 
@@ -154,10 +158,13 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
   const inUse = new Set([...present.keys()].map(databaseOfJournal));
   const isUntouched = (path: string): boolean =>
     isSameContent(sent.get(path), present.get(path)) && !inUse.has(path);
+  const isUndo = target.isRollback === true && manifest.added?.to === image;
+  const undone = new Set(isUndo ? manifest.added.paths : []);
   const removals = removable(present, (path, now) => {
     const next = wanted.get(path);
     const isLeft = next === undefined ? !target.tree.has(path) : needsRemoval(now, next);
-    return isLeft && isUntouched(path) && (sent.get(path)?.isTracked === true || isClutter(path));
+    const mayGo = sent.get(path)?.isTracked === true || isClutter(path) || undone.has(path);
+    return isLeft && isUntouched(path) && mayGo;
   });
   const next = new Map(
     [...sent].filter(
@@ -194,18 +201,41 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
     target.tree.has(path) || kind === "directory" || isSeed ? [] : path,
   );
   const differences = differencesOf(kept, stale);
+  const added = isUndo ? manifest.added : addedBy(writes, manifest, present);
   return {
-    during: { image: "", sent, pending, data, differences: "" },
+    during: { image: "", sent, pending, data, differences: "", ...(added && { added }) },
     removals: [...removals],
     writes,
-    after: { image, sent: next, pending: new Map(), data, differences },
+    after: {
+      image,
+      sent: next,
+      pending: new Map(),
+      data,
+      differences,
+      ...(added && !isUndo && { added }),
+    },
     kept,
     stale,
-    untracked: [...writes].flatMap(([path, entry]) => {
+    untracked: [...pending].flatMap(([path, entry]) => {
       const old = sent.get(path);
-      return old?.kind === "file" && !old.isTracked && !isSameContent(old, entry) ? path : [];
+      const isLost = entry === null ? undone.has(path) : !isSameContent(old, entry);
+      return old?.kind === "file" && !old.isTracked && isLost ? path : [];
     }),
   };
+}
+
+/** An interrupted fill continues its record. The first fill has no version before it. */
+function addedBy(
+  writes: FileTree,
+  { image, added }: FillManifest,
+  present: FileTree,
+): FillManifest["added"] {
+  const begun = image === "" ? added : { to: image, paths: [] };
+  const created = [...writes].flatMap(([path, { isTracked, isSeed }]) =>
+    present.has(path) || isTracked || isSeed ? [] : path,
+  );
+  const paths = [...new Set([...(begun?.paths ?? []), ...created])];
+  return begun && paths.length > 0 ? { to: begun.to, paths } : undefined;
 }
 
 /**

@@ -51,6 +51,7 @@ export interface NewTask {
   readonly startAfterMs: number;
   readonly fastFailures?: number;
   readonly hostLosses?: number;
+  readonly isRollback?: true;
   readonly knownVolumes?: readonly string[];
   readonly seeksVolumes?: true;
   readonly awaitsFirstRun?: true;

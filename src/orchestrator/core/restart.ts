@@ -8,7 +8,7 @@ import { waitReason } from "../../model/state/wait-reasons.ts";
 import { holdOnTask } from "../../model/volumes/holds.ts";
 import { interruptingMove } from "../../model/volumes/moves.ts";
 import { occupiesNode } from "../../scheduler/core/node-info.ts";
-import { answersToAwait } from "./awaited-answers.ts";
+import { answersToAwait, isReturning } from "./awaited-answers.ts";
 import { portsToAwait } from "./awaited-ports.ts";
 import { compareByAge, type ServiceDraft, type Slot, slotKey, wantedOf } from "./draft.ts";
 import { FreePlaces, isUnplaced } from "./free-places.ts";
@@ -132,6 +132,8 @@ export function createInSlot(
   const nodeId = slot.nodeId || homeOf(draft, slot.slot);
   const awaitedPorts = portsToAwait(draft, key, specVersion);
   const awaitedAnswers = answersToAwait(draft, key, specVersion);
+  const isRollback =
+    readService(draft.service.spec).isCompose && isReturning(draft.view, draft.service);
   const task = draft.create({
     specVersion,
     slot: slot.slot,
@@ -143,6 +145,7 @@ export function createInSlot(
     ...(losses > 0 ? { hostLosses: losses } : {}),
     ...(awaitedPorts.length > 0 && { awaitedPorts }),
     ...(awaitedAnswers.length > 0 && { awaitedAnswers }),
+    ...(isRollback && { isRollback }),
     desiredState: waits ? "ready" : run,
     startAfterMs: startAfterMs > draft.nowMs ? startAfterMs : 0,
   });

@@ -251,7 +251,8 @@ export class ProjectFiles {
     if (image === null || !imagesIn(work).includes(image)) return null;
     const owner = await this.#reader.ownerOf(Image, User, signal);
     const labels = mount.VolumeOptions?.Labels ?? {};
-    const files = { ...(await this.#unpacked.get(image, owner, signal)), labels };
+    const { isRollback } = work.assigned.task;
+    const files = { ...(await this.#unpacked.get(image, owner, signal)), labels, isRollback };
     if (mount.Type === "image" || !mount.ReadOnly || owner.uid === 0) return files;
     // A reader needs to own a volume's files only if some are private. A writer still takes them.
     const entries = [files, ...(await files.tree()).values()];

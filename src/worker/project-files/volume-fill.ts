@@ -57,6 +57,7 @@ const HOLDS_DATA = "holds data, and gets no files of the project";
 export interface Filling extends Unpacked {
   /** Those of the mount. */
   readonly labels: Readonly<Record<string, string>>;
+  readonly isRollback?: boolean | undefined;
 }
 
 interface Fill {
@@ -168,6 +169,7 @@ async function newFill(root: Directory, manifest: FillManifest, files: Filling):
     data,
     ignored,
     code,
+    isRollback: files.isRollback,
   });
   return { root, files, scan, plan, own, temporary: await temporaryOf(root) };
 }

@@ -519,3 +519,19 @@ t.test("the plan says which services fail over to different moments", async t =>
   t.match(await advice("shop_files"), /shop_db, shop_web may fail over to moments/);
   t.notMatch(await advice("shop_db"), /moments/);
 });
+
+t.test("only the tasks of a rollback tell their nodes to take files back", async t => {
+  const cluster = await deployed({ db: writer("db:1") });
+  const marks = () =>
+    cluster
+      .pass(40)
+      .store.view.table("tasks")
+      .unordered()
+      .flatMap(task => (task.status.state === "running" ? task.isRollback === true : []));
+  await cluster.up({ db: writer("db:bad") });
+  t.strictSame(marks(), [true]);
+  await cluster.up({ db: writer("db:2") });
+  t.strictSame(marks(), [false]);
+  await cluster.rollBack();
+  t.strictSame(marks(), [true]);
+});

@@ -130,3 +130,30 @@ t.test("a journal is neither put beside a database, nor does it lose its databas
   fill(fill(manifest, sent, version("developer")), sent, new Map());
   t.same([...sent.values()], [file("seed"), file("production")]);
 });
+
+t.test("only a rollback takes back the untracked files that the last fill has added", async t => {
+  const treeOf = (...paths: string[]) =>
+    new Map(paths.map(path => [path, { ...file(path), isTracked: false }]));
+  const target = (image: string, ...paths: string[]) => ({
+    image,
+    tree: treeOf(...paths),
+    data: [],
+  });
+  const first = planFill(NO_MANIFEST, treeOf(), target("0", "a", "local")).after;
+  const good = planFill(first, treeOf("a", "local"), target("1", "a")).after;
+  const bad = planFill(good, treeOf("a", "local"), target("2", "a", "local", "bad", "changed"));
+  const volume = new Map<string, FileEntry>(treeOf("a", "local", "bad")).set(
+    "changed",
+    file("by a container"),
+  );
+  const back = { ...target("1", "a"), isRollback: true };
+  const stored = readManifest(manifestText(bad.after));
+  for (const manifest of [stored, bad.during, planFill(stored, volume, back).during]) {
+    const { removals, untracked } = planFill(manifest, volume, back);
+    t.strictSame([removals, untracked], [["bad"], ["bad"]]);
+  }
+  const clone = planFill(stored, volume, target("1", "a"));
+  t.strictSame(clone.removals, []);
+  const later = planFill(clone.after, volume, target("3", "a")).after;
+  t.strictSame(planFill(later, volume, back).removals, []);
+});
