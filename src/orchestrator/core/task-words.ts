@@ -3,6 +3,12 @@ import { isTerminal } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { nodeOf } from "./nodes.ts";
 
+/** The names of these states would read as good news. */
+const STATE_WORDS: Partial<Record<Task["status"]["state"], string>> = {
+  ready: "has not started yet",
+  complete: "has exited with code 0",
+};
+
 /** Describes a task and its problem for users: `web.2 on w1: task: non-zero exit (1)`. */
 export function taskProblemText(
   view: StateView,
@@ -11,6 +17,7 @@ export function taskProblemText(
   const name = slot > 0 ? `${serviceName}.${slot}` : serviceName;
   const node = nodeOf(view, nodeId);
   const place = node === undefined ? "" : ` on ${hostnameOf(node) || nodeId}`;
-  const state = isTerminal(status.state) ? `has ended (${status.state})` : `is ${status.state}`;
+  const plain = isTerminal(status.state) ? `has ended (${status.state})` : `is ${status.state}`;
+  const state = STATE_WORDS[status.state] ?? plain;
   return status.err === "" ? `${name}${place} ${state}` : `${name}${place}: ${status.err}`;
 }
