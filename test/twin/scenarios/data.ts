@@ -9,6 +9,14 @@ const WITH_TOOL = project(
   VOLUMES,
 );
 const USER = { user: "1000:1000" };
+const afterJob = (web: object) =>
+  project(
+    {
+      job: { ...JOB, ...VERSIONED, volumes: ["data:/m/schema"] },
+      web: { ...VERSIONED, ...after("job", "completed_successfully"), ...web },
+    },
+    VOLUMES,
+  );
 
 export const DATA = [
   history(
@@ -39,21 +47,18 @@ export const DATA = [
   ),
   history(
     "volume-filled-before-job",
-    project(
-      {
-        job: { ...JOB, volumes: ["data:/m/schema"] },
-        web: {
-          image: DB,
-          ...USER,
-          volumes: ["data:/m/db"],
-          ...after("job", "completed_successfully"),
-        },
-      },
-      VOLUMES,
-    ),
+    afterJob({ image: DB, ...USER, volumes: ["data:/m/db"] }),
     UP,
     `compose down -v && ${UP}`,
   ),
+  history(
+    "volume-left-to-job",
+    afterJob({ volumes: ["data:/m/data"] }),
+    UP,
+    afterJob({}),
+    `VERSION=2 ${UP}`,
+  ),
+  history("replica-added-after-job", afterJob({ image: DB }), UP, `VERSION=2 ${UP} --scale web=2`),
   history(
     "volume-nocopy",
     project(
