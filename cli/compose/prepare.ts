@@ -77,7 +77,7 @@ export async function prepare(
     noBuild: flags.build === false,
     keepsImages: flags.keepsImages === true,
     changesOf: async ({ volume, data, ignored, code, deployed: images }, { image, tree }) => {
-      if (images.includes(image)) return [];
+      if (images.includes(image) || flags.skipsImages === true) return [];
       const view = memory.volumes.has(volume) ? await volumes.withContent(volume) : undefined;
       if (typeof view?.facts === "string")
         return [`cannot be compared on ${view.host}: ${view.facts}`];

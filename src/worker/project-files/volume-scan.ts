@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import type { BigIntStats } from "node:fs";
 import { opendir, readlink } from "node:fs/promises";
 import { posix } from "node:path";
+import { allOf } from "../../base/async.ts";
 import type { FileEntry } from "../../model/node/file-entry.ts";
 import type { InnerPath } from "../../model/node/path-volumes.ts";
 import { FILES_MAX, FILES_MAX_BYTES } from "../../model/service/options/project-files.ts";
@@ -13,6 +14,8 @@ import { OWN_PREFIX } from "./volume-manifest.ts";
 
 /** An entry that none of the trees has. */
 const UNKNOWN: FileEntry = { kind: "other", hash: "", bytes: 0, mode: 0 };
+/** On a busy host, each single call waits for a processor. */
+const READS_AT_ONCE = 32;
 
 export interface VolumeScan {
   readonly tree: FileTree;
@@ -35,19 +38,27 @@ export async function scanVolume(
 ): Promise<VolumeScan> {
   const tree = new Map<string, FileEntry>();
   const stats = new Map<string, BigIntStats>();
+  const versionsOf = (path: string): readonly FileEntry[] =>
+    known.flatMap(one => one.get(path) ?? []);
   const visit = async (dir: Directory, prefix: string): Promise<void> => {
+    const names: string[] = [];
     for await (const listed of await opendir(dir.path)) {
-      const [{ name }, path] = [listed, `${prefix}${listed.name}`];
+      const path = prefix + listed.name;
       if (path.startsWith(OWN_PREFIX)) continue;
-      const versions = known.flatMap(one => one.get(path) ?? []);
-      const unread = versions.length === 0 ? UNKNOWN : listed.isFile() && assume?.(path);
+      const unread = versionsOf(path).length === 0 ? UNKNOWN : listed.isFile() && assume?.(path);
       if (unread) tree.set(path, unread);
-      const found = unread ? null : await dir.stat(name);
-      if (found === null) continue;
-      stats.set(path, found);
-      tree.set(path, await entryOf({ dir, name, found }, versions, hashes));
-      if (found.isDirectory()) await dir.below(name, inner => visit(inner, `${path}/`));
+      else names.push(listed.name);
     }
+    const read = async (name: string): Promise<void> => {
+      const [path, found] = [prefix + name, await dir.stat(name)];
+      if (found === null) return;
+      stats.set(path, found);
+      tree.set(path, await entryOf({ dir, name, found }, versionsOf(path), hashes));
+    };
+    for (let at = 0; at < names.length; at += READS_AT_ONCE)
+      await allOf(names.slice(at, at + READS_AT_ONCE).map(read));
+    for (const name of names.filter(one => stats.get(prefix + one)?.isDirectory()))
+      await dir.below(name, inner => visit(inner, `${prefix}${name}/`));
   };
   await visit(root, "");
   return { tree, stats };
