@@ -1,3 +1,4 @@
+import { isIn } from "../../base/lookups.ts";
 import type { FileEntry } from "../node/file-entry.ts";
 
 /** Decides how a volume gets a new version of a project's files without losing what containers wrote. */
@@ -120,13 +121,17 @@ export function sentSoFar({ sent, pending, data }: FillManifest, present: FileTr
 
 /** The sent entry of a file that a fill with `tree` leaves alone, whatever a container has written to it. */
 export function unaffectedFile(
-  { image, sent, pending }: FillManifest,
+  { image, sent, pending, added }: FillManifest,
   tree: FileTree,
   path: string,
 ): FileEntry | undefined {
   const [old, next] = [sent.get(path), tree.get(path)];
   if (old?.kind !== "file" || pending.has(path) || image === CHECKED_OUT) return undefined;
-  const isSame = isSameContent(old, next) && old.mode === next?.mode && old.access === next.access;
+  if (next === undefined) {
+    const mayGo = old.isTracked || isClutter(path) || (added && isIn(added.paths, path));
+    return mayGo ? undefined : old;
+  }
+  const isSame = isSameContent(old, next) && old.mode === next.mode && old.access === next.access;
   return isSame ? old : undefined;
 }
 

@@ -152,6 +152,8 @@ t.test("only a rollback takes back the untracked files that the last fill has ad
     const { removals, untracked } = planFill(manifest, volume, back);
     t.strictSame([removals, untracked], [["bad"], ["bad"]]);
   }
+  const unread = ["local", "bad"].filter(path => unaffectedFile(stored, back.tree, path));
+  t.strictSame(unread, ["local"], "a file that may be removed is read first");
   const clone = planFill(stored, volume, target("1", "a"));
   t.strictSame(clone.removals, []);
   const later = planFill(clone.after, volume, target("3", "a")).after;
