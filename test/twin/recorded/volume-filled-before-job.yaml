@@ -1,4 +1,4 @@
-digest: 2fed277de194a0af
+digest: 5bf6f58bb7f6608f
 steps:
   - command: compose up -d
     changes:
