@@ -16,6 +16,7 @@ import { awaitOutcome } from "../outcome/wait.ts";
 import { patiently } from "../patience.ts";
 import { type JobWaitFlags, waitForJobs } from "../releases/job-wait.ts";
 import { checkScalable, parseScale } from "../service/write.ts";
+import { checkContainerFiles } from "./container-files.ts";
 import { inStages, withDependencies } from "./core/service-order.ts";
 import { withVolumePerReplica } from "./core/storage.ts";
 import { restartCauses } from "./core/translate.ts";
@@ -89,12 +90,6 @@ async function awaitStart(
   await awaitOutcome(context, { kind: "start", stack, services, before }, { ...wait, afterwards });
 }
 
-/** docker compose keeps the containers, so its users do not expect this. */
-function tellOfRemoval(context: CliContext, specs: readonly NamedSpec[]): void {
-  if (specs.some(spec => runsContinuously(spec) && !isStopped(spec)))
-    context.warn("The containers are removed, with the files that they have outside volumes.");
-}
-
 /** `swarmd compose stop`. */
 export async function stop(
   context: CliContext,
@@ -107,7 +102,7 @@ export async function stop(
   const specs = withoutCompanions(chosen);
   refuseCompanions(stack, specs, "stop");
   await refuseUnkeptVolumes(context, stack, chosen);
-  tellOfRemoval(context, specs);
+  await checkContainerFiles(context, stack, specs);
   // A migration must not lose its database.
   await waitForJobs(context, stack, flags);
   const schedules = await activeSchedules(context, specs);
@@ -269,7 +264,7 @@ export async function restart(
   if (specs.length === 0 && first !== undefined && isNamed)
     throw new CliError(`${names[0]} runs on a schedule: swarmd cron run ${first.Name}`);
   await refuseUnkeptVolumes(context, stack, specs);
-  tellOfRemoval(context, specs);
+  await checkContainerFiles(context, stack, specs);
   await waitForJobs(context, stack, flags);
   const before = await reportsBefore(context, { stack });
   const edit = (spec: NamedSpec): NamedSpec => (isStopped(spec) ? started(spec) : restarted(spec));

@@ -236,7 +236,7 @@ const FILES: readonly Accepted[] = [
   },
   {
     difference:
-      "`up` refuses to replace the deployed files of a read-only mount if its path is missing on your machine. An empty directory is deployed.",
+      "`up` refuses to replace the deployed files of a read-only mount if its path is missing on your machine. If the directory exists and is empty, `up` deploys it.",
     reason: "A fresh clone lacks what git ignores, such as `./dist`.",
     endsHistory: true,
     covers: e => isRefusal(e, /does not exist here/),
@@ -267,7 +267,7 @@ const FILES: readonly Accepted[] = [
   },
   {
     difference:
-      "A secret or config from a file belongs to root, and all users in the container can read it, unless you set `uid`, `gid` or `mode`.",
+      "A secret or config from a file belongs to root, and all users in the container can read it, unless you set `uid`, `gid` or `mode`. Set them for a program that insists on a private key file, such as ssh or PostgreSQL.",
     reason: "That is the default of swarm mode, and the file's owner does not exist on the hosts.",
     covers: e =>
       e.kind === "owner" && /^0:0 (444|555)$/.test(e.swarmd ?? "") && isSecretOrConfig(e),
@@ -352,13 +352,13 @@ const DATA: readonly Accepted[] = [
   },
   {
     difference:
-      "`restart` and `stop` remove the container, with the files that it has outside its volumes. They say so first. `docker compose` keeps such files until the next update.",
+      "`restart` and `stop` remove the container, with the files that it has outside its volumes. They first name these files, except those in `/etc`, logs, caches and the like, and ask in a terminal. `docker compose` keeps such files until the next update.",
     reason: "As in swarm mode, a task runs only once, and each task has a new container.",
     covers: ({ name, swarmd, step, service }) =>
       name === "/m/scratch" &&
       swarmd === undefined &&
       addresses(step, ["restart", "stop"], service) &&
-      /outside .*volumes/.test(step.output),
+      step.output.includes(`${service} would lose ${name}\n`),
   },
 ];
 
