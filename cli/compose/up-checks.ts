@@ -4,7 +4,6 @@ import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { publicDatabasePorts } from "../../src/model/service/database-ports.ts";
 import { givenName } from "../../src/model/service/options/cluster-image.ts";
-import { filesOf } from "../../src/model/service/options/project-files.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { secondWriter } from "../../src/model/service/second-writer.ts";
 import { shellWord } from "../../src/system/shells.ts";
@@ -75,12 +74,17 @@ export function refuseMissingPaths(
   { paths, request }: Translation,
   deployed: readonly ServiceSpec[],
 ): void {
-  const imagesIn = (specs: readonly ServiceSpec[]): readonly string[] =>
-    specs.flatMap(spec => readService(spec).mounts).flatMap(mount => filesOf(mount) ?? []);
-  const wanted = imagesIn(request.Services ?? []);
-  const replaced = imagesIn(deployed)
-    .filter(image => !wanted.includes(image))
-    .map(givenName);
+  const wanted = (request.Services ?? []).flatMap(sentFilesOf);
+  // Other mount points alone give a path that has always been missing another image.
+  const replaced = deployed
+    .flatMap(sentFilesOf)
+    .filter(old =>
+      wanted.some(
+        ({ name, image, mountPoints }) =>
+          name === old.name && image !== old.image && mountPoints === old.mountPoints,
+      ),
+    )
+    .map(({ name }) => name);
   const lost = paths.find(
     ({ is, source }) => is === "missing" && replaced.includes(source?.name ?? ""),
   );
@@ -89,6 +93,20 @@ export function refuseMissingPaths(
     `${lost.shown} does not exist here, so ${lost.services.join(", ")} would lose the deployed files. ` +
       "Build or copy it first. If you no longer need it, remove the mount or create it empty",
   );
+}
+
+function sentFilesOf(
+  spec: ServiceSpec,
+): readonly Record<"name" | "image" | "mountPoints", string>[] {
+  const { mounts } = readService(spec);
+  return mounts
+    .filter(({ Type }) => Type === "image")
+    .map(({ Source: image = "", Target: outer }) => {
+      const inner = mounts.flatMap(({ Target = "" }) =>
+        Target.startsWith(`${outer}/`) ? Target.slice(outer?.length) : [],
+      );
+      return { name: givenName(image), image, mountPoints: inner.sort().join() };
+    });
 }
 
 export function refuseObstacles({ obstacles: [obstacle] = [] }: DeployOutcome): void {

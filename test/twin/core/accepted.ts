@@ -239,7 +239,7 @@ const FILES: readonly Accepted[] = [
       "`up` refuses to replace the deployed files of a read-only mount if its path is missing on your machine. If the directory exists and is empty, `up` deploys it.",
     reason: "A fresh clone lacks what git ignores, such as `./dist`.",
     endsHistory: true,
-    covers: e => isRefusal(e, /does not exist here/),
+    covers: e => e.step.command.includes("rm -r dist") && isRefusal(e, /dist does not exist here/),
   },
   {
     difference:

@@ -236,6 +236,13 @@ export const DATA = [
     "compose run --rm -T db true",
   ),
   history(
+    "mount-in-missing-directory",
+    mounting("./data:/m/data:ro"),
+    UP,
+    mounting("./data:/m/data:ro", "./data/db:/m/db"),
+    UP,
+  ),
+  history(
     "missing-build-output",
     mounting("./dist:/m/dist:ro"),
     { "dist/a": "1" },
