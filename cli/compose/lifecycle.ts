@@ -53,7 +53,7 @@ function refuseCompanions(stack: string, specs: readonly NamedSpec[], verb: stri
   }
 }
 
-/** Dependencies come first, also those through a job in `all`, so that the cluster lets the others wait for them. */
+/** Dependencies come first, also through a job in `all`, so that the others wait for them. */
 async function changeInOrder(
   context: CliContext,
   stack: string,

@@ -219,8 +219,8 @@ export class Sites {
     const isSettled = ready.some(({ status }) => status.timestampMs + PORT_CHECK_MS < this.#nowMs);
     if (this.#faults.get(routeKey(route)) !== "port" || !isSettled) return "";
     return (
-      `nothing listens on port ${target} of the containers: unless the program is still starting, name its port, as in ` +
-      `swarmd.host=${host}:PORT${path}`
+      `nothing listens on port ${target} of the containers: unless the program is still ` +
+      `starting, name its port, as in swarmd.host=${host}:PORT${path}`
     );
   }
 }
