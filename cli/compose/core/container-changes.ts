@@ -8,8 +8,11 @@ export interface FileChange {
 
 const DELETED = 2;
 /** What programs write again at their next start, or what nobody misses. */
-const PASSING =
-  /^\/(?:etc|dev|\.swarmd)(?:\/|$)|\/(?:te?mp|run|logs?|\.?cache|__pycache__|\.npm|node_modules)(?:\/|$)|\.(?:pid|sock|lock|log)$|_history$|\/docker-init$/;
+const PASSING = [
+  /^\/(?:etc|dev|\.swarmd)(?:\/|$)/,
+  /\/(?:te?mp|run|logs?|\.?cache|__pycache__|\.npm|node_modules)(?:\/|$)/,
+  /\.(?:pid|sock|lock|log)$|_history$|\/docker-init$/,
+];
 
 /** The files that a container has written outside its mounts, and that a user may want to keep. */
 export function likelyData(
@@ -21,7 +24,10 @@ export function likelyData(
     ...mountPoints.map(path => `/${path.split("/").filter(Boolean).join("/")}`),
   ]);
   return changes
-    .filter(({ Path, Kind }) => Kind !== DELETED && !others.has(Path) && !PASSING.test(Path))
+    .filter(
+      ({ Path, Kind }) =>
+        Kind !== DELETED && !others.has(Path) && !PASSING.some(one => one.test(Path)),
+    )
     .map(({ Path }) => Path)
     .sort();
 }
