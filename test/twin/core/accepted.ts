@@ -5,6 +5,7 @@ import {
   type Evidence,
   followsRestart,
   getsEditedFiles,
+  hasWriter,
   isListed,
   isRefusal,
   isSecretOrConfig,
@@ -293,7 +294,7 @@ const DATA: readonly Accepted[] = [
       (compose ?? swarmd) === "directory" &&
       !(`${subject} source ${name}` in step.compose) &&
       !Object.keys(step.compose).some(key => key.startsWith(`${subject} file ${name}/`)) &&
-      (compose === undefined || swarmd === undefined) &&
+      (compose === undefined || (swarmd === undefined && !hasWriter(step.compose, source))) &&
       steps.some(({ files }) => JSON.stringify(files).includes(`"${source}:`)),
   },
   {

@@ -158,3 +158,13 @@ export function isSecretOrConfig(evidence: Evidence): boolean {
   const configs = JSON.stringify([definition, lastDeployed(evidence)].map(one => one["configs"]));
   return name.startsWith("/run/secrets/") || configs.includes(`"${name}"`);
 }
+
+/** Whether a container mounts this source, and can write to it. */
+export function hasWriter(facts: Facts, source: string): boolean {
+  return Object.entries(facts).some(
+    ([key, value]) =>
+      key.includes(" source ") &&
+      value === source &&
+      key.replace(" source ", " writable ") in facts,
+  );
+}
