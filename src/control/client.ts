@@ -384,7 +384,7 @@ const UNKNOWN_OUTCOME_TEXT =
 function costsLeaders(uncertain: boolean, cause: unknown): SwarmError {
   const text =
     "Two leaders in a row were lost during this request, so it is not sent to another one. The " +
-    "managers may be overloaded, or the request may be too large.";
+    "managers may be overloaded: try again later. If the request is large, make it smaller.";
   if (!uncertain) return new SwarmError("unavailable", text, {}, cause);
   return new SwarmError("unknown_outcome", `${text} ${UNKNOWN_OUTCOME_TEXT}`, {}, cause);
 }
