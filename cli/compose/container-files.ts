@@ -8,6 +8,7 @@ import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { faultText } from "../errors.ts";
 import { type FileChange, likelyData } from "./core/container-changes.ts";
+import { hasDatabaseName } from "./databases.ts";
 import { isReachable, type PlacedTask, placedTasks } from "./hosts.ts";
 
 /** A restart may be meant to repair a host that is slow. */
@@ -33,7 +34,9 @@ export async function checkContainerFiles(
   if (lines.size === 0) return;
   for (const line of lines) context.warn(`warning: ${line}`);
   context.warn("To keep such files, save them with swarmd compose cp, and mount a volume there");
-  if (context.streams.stdin.isTTY === true) await confirm(context, "Continue?");
+  // Nobody would see the question in a file.
+  if (context.streams.stdin.isTTY === true && context.stdoutIsTty)
+    await confirm(context, "Continue?");
 }
 
 async function warningsFor(
@@ -50,7 +53,11 @@ async function warningsFor(
       .call<FileChange[] | null>("GET", `/containers/${id}/changes`, { signal });
     const { mounts, secrets, configs } = readService({ TaskTemplate: Spec });
     const files = [...secrets, ...configs].map(({ File }) => File?.Name ?? "");
-    const paths = likelyData(changes ?? [], [...mounts.map(({ Target = "" }) => Target), ...files]);
+    const paths = likelyData(
+      changes ?? [],
+      [...mounts.map(({ Target = "" }) => Target), ...files],
+      hasDatabaseName,
+    );
     return paths.length === 0 ? [] : [`${name} would lose ${namedPaths(paths)}`];
   } catch (error) {
     context.interrupt.throwIfAborted();

@@ -256,7 +256,6 @@ export async function restart(
     refuseEmpty(stack, chosen);
     refuseDisabledJobs(stack, chosen);
   }
-  if (chosen.some(isStopped)) await settleRestore(context, deployed, chosen);
   const reached = flags.deps === false ? chosen : withDependents(deployed);
   // A restart of the whole project repeats no migration.
   const specs = [...new Set([...restartable(reached, isNamed), ...chosen.filter(isStopped)])];
@@ -265,6 +264,7 @@ export async function restart(
     throw new CliError(`${names[0]} runs on a schedule: swarmd cron run ${first.Name}`);
   await refuseUnkeptVolumes(context, stack, specs);
   await checkContainerFiles(context, stack, specs);
+  if (chosen.some(isStopped)) await settleRestore(context, deployed, chosen);
   await waitForJobs(context, stack, flags);
   const before = await reportsBefore(context, { stack });
   const edit = (spec: NamedSpec): NamedSpec => (isStopped(spec) ? started(spec) : restarted(spec));

@@ -128,6 +128,32 @@ t.test("the daily work on a compose project", { skip }, async t => {
     t.match((await inShop("completion bash volume move ")).stdout, /^\.\/uploads\ndb\nshop_db\n/);
   });
 
+  await t.test("restart asks before it discards a file, but only where a user sees it", async t => {
+    const inTerminal = (line: string, input: string): Promise<RunResult> =>
+      m1.tryExec(["env", "-C", cwd, "script", "-qec", `swarmd compose ${line}`, "/dev/null"], {
+        input,
+        timeoutMs: TIMEOUT_MS,
+      });
+    await compose("exec db touch /app.db");
+    t.match(await inTerminal("restart db", "n\n"), {
+      code: 1,
+      stdout: /db would lose \/app.db\s.*Continue\?.*nothing was changed/s,
+    });
+    t.equal(await compose("exec db ls /app.db"), "/app.db\n");
+    for (const [redirection, input] of [
+      ["", "y\n"],
+      [">/dev/null", "n\n"],
+      ["</dev/null", "n\n"],
+    ] as const) {
+      await compose("exec db touch /app.db");
+      t.match(await inTerminal(`restart db ${redirection}`, input), {
+        code: 0,
+        stdout: "would lose",
+      });
+    }
+    t.match(await inTerminal("restart db", "n\n"), { code: 0 }, "no file, no question");
+  });
+
   await t.test("a rollback takes back a new file that git does not track", async t => {
     const command = "sh -c '[ ! -e /rules/bad ] && exec sleep 1d'";
     const rules = `{ image: busybox, init: true, restart: always, command: "${command}", volumes: ["./rules:/rules"] }`;

@@ -18,16 +18,16 @@ const PASSING = [
 export function likelyData(
   changes: readonly FileChange[],
   mountPoints: readonly string[],
+  isDatabase: (path: string) => boolean,
 ): readonly string[] {
+  const matters = (path: string): boolean =>
+    isDatabase(path) || !PASSING.some(one => one.test(path));
   const others = new Set([
     ...changes.map(({ Path }) => parentOf(Path)),
     ...mountPoints.map(path => `/${path.split("/").filter(Boolean).join("/")}`),
   ]);
   return changes
-    .filter(
-      ({ Path, Kind }) =>
-        Kind !== DELETED && !others.has(Path) && !PASSING.some(one => one.test(Path)),
-    )
+    .filter(({ Path, Kind }) => Kind !== DELETED && !others.has(Path) && matters(Path))
     .map(({ Path }) => Path)
     .sort();
 }

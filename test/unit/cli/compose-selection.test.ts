@@ -248,6 +248,7 @@ t.test("restart and stop name the files that a container would lose", async t =>
   };
   t.match(await said("/app /app/app.db /data /tmp/a"), "db would lose /app/app.db\n");
   t.notMatch(await said("/data /var /var/cache /var/cache/nginx /run/a.pid"), "would lose");
+  t.match(await said("/etc/app.conf /etc/app.db"), "db would lose /etc/app.db\n");
   t.match(await said(), "cannot tell which files db would lose");
 });
 
