@@ -102,8 +102,9 @@ function pending(
 }
 
 /** The services whose logs explain the failure of a release. */
-function suspectsOf({ suspects, failure }: ReleaseView): readonly string[] {
-  return suspects ?? (failure ? [failure.service] : []);
+function suspectsOf({ suspects, failure, blame }: ReleaseView): readonly string[] {
+  const cause = failure ?? blame;
+  return suspects ?? (cause ? [cause.service] : []);
 }
 
 function endText(
@@ -121,8 +122,14 @@ function endText(
   }
   const failed = outcome.code === "release-failed" ? [] : causesOf(outcome);
   const lines = failed.map(findingText);
-  const services = release?.failure ? suspectsOf(release) : [failed[0]?.service];
+  const services = release?.failure || release?.blame ? suspectsOf(release) : [failed[0]?.service];
   const logs = services.map(service => `See the logs: swarmd logs ${service}`);
+  if (release?.blame)
+    return [
+      `Release ${release.number} is deployed, but ${release.blame.reason}.`,
+      ...logs,
+      `To go back: swarmd stack rollback ${stack}`,
+    ].join("\n");
   if (outcome.code === "site-broken")
     return [`${stack} has started, but ${lines.join(", and ")}.`, ...logs, wayBack]
       .join("\n")

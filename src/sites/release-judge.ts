@@ -1,8 +1,9 @@
 import { sleep } from "../base/clock.ts";
 import { deepEqual } from "../base/deep-equal.ts";
 import { remembered } from "../base/lookups.ts";
-import { isDisturbed } from "../control/core/edge/disturbance.ts";
+import { isDisturbed, lastStartMs } from "../control/core/edge/disturbance.ts";
 import { knownShare } from "../control/core/edge/error-rise.ts";
+import { askTraffic, joinTraffic, type TrafficBySite } from "../control/core/edge/site-traffic.ts";
 import { servicesOfStack } from "../control/core/releases/history.ts";
 import { isWorking } from "../control/core/releases/release-planner.ts";
 import { readService } from "../model/service/read-service.ts";
@@ -25,6 +26,7 @@ import { stopsServices } from "../model/volumes/project-restores.ts";
 import { mayBeMigrating } from "../orchestrator/core/migrations.ts";
 import { answeredSites, askService, type CheckResult } from "./answers.ts";
 import { Patience } from "./core/patience.ts";
+import { VisitorErrors } from "./core/visitor-errors.ts";
 import type { JudgeDeps } from "./update-judge.ts";
 
 /** The command waits for the result, so the end of a release is noticed quickly. */
@@ -140,6 +142,7 @@ async function atStart(
 class Ending {
   readonly #deps: JudgeDeps;
   readonly #patience = new Map<string, Patience>();
+  readonly #visitors = new Map<string, VisitorErrors>();
   #sinceMs: number | null = null;
 
   constructor(deps: JudgeDeps) {
@@ -152,18 +155,37 @@ class Ending {
     before: ReleaseSites,
     signal: AbortSignal,
   ): Promise<ReleaseSites | null> {
-    const { clock } = this.#deps;
+    const { store, carrier, clock } = this.#deps;
     this.#sinceMs ??= clock.monoMs();
     // A site that has only become slower must not fail the release.
     const patient = before.notes?.length ? { limitMs: SLOW_ANSWER_MS } : {};
-    const all = await askStack({ ...this.#deps, ...patient }, release.stack, signal);
+    const [all, traffic] = await Promise.all([
+      askStack({ ...this.#deps, ...patient }, release.stack, signal),
+      askTraffic(store.view, carrier, signal),
+    ]);
     const waitedMs = clock.monoMs() - this.#sinceMs;
     if (all === null && (before.overdue || waitedMs < SILENT_HOST_MS)) return null;
-    const findings = (all ?? []).flatMap(({ service, answers }) =>
-      answers.flatMap(answer => this.#findingOf(release, service, answer, waitedMs) ?? []),
-    );
+    const findings = (all ?? []).flatMap(({ service, answers }) => {
+      const own = answers.flatMap(one => this.#findingOf(release, service, one, waitedMs) ?? []);
+      return own.length > 0 ? own : (this.#visitorFinding(before, service, traffic) ?? []);
+    });
     const next = withFindings(before, all === null ? [SILENT_HOST] : findings);
     return deepEqual(next, before) ? null : next;
+  }
+
+  /** A front page can work while the program behind the other pages is broken. */
+  #visitorFinding(before: ReleaseSites, service: Service, all: TrafficBySite): Finding | null {
+    const { store, clock } = this.#deps;
+    const { id, spec } = service;
+    const shareBefore = before.errorShares[spec.Name];
+    if (shareBefore === undefined || isDisturbed(store.view, service)) return null;
+    const traffic = joinTraffic(siteKeys(store.view, spec).flatMap(site => all.get(site) ?? []));
+    const ageMs = clock.nowMs() - lastStartMs(store.view, service);
+    const errors = remembered(this.#visitors, id, () => new VisitorErrors());
+    const verdict = errors.judge({ traffic, ageMs, shareBefore }, clock.monoMs());
+    if (verdict === null) return null;
+    const reason = `visitors of ${spec.Name} get errors, most at ${verdict.paths}`;
+    return { effect: verdict.effect, service: spec.Name, reason };
   }
 
   /** Null if the user need not know about this answer. */
@@ -201,7 +223,7 @@ class Ending {
 
 /** What the answer of one site means for a release. */
 interface Finding {
-  readonly effect: "warn" | "wait" | "overdue" | "fail";
+  readonly effect: "warn" | "wait" | "overdue" | "blame" | "fail";
   readonly service: string;
   readonly reason: string;
 }
@@ -220,9 +242,10 @@ function withFindings(
     const found = findings.find(({ effect }) => effect === wanted);
     return found && { service: found.service, reason: found.reason };
   };
-  const [failure, overdue] = [first("fail"), first("overdue")];
+  const [failure, overdue, blame] = [first("fail"), first("overdue"), first("blame")];
   if (failure) return { ...sites, isOpen: false, notes: [], failure };
   const awaited = overdue ?? first("wait");
   if (awaited) return { ...sites, notes: [awaited.reason], ...(overdue && { overdue }) };
-  return { ...sites, isOpen: false, notes: findings.map(({ reason }) => reason) };
+  const notes = findings.map(({ reason }) => reason);
+  return { ...sites, isOpen: false, notes, ...(blame && { blame }) };
 }

@@ -44,6 +44,7 @@ export type ReasonCode =
   | "deploying"
   | "started"
   | "release-failed"
+  | "visitor-errors"
   | "sites-unchecked"
   | "site-broken";
 

@@ -100,6 +100,8 @@ function judgeRelease(
       return release.overdue
         ? { state: "failed", code: "overdue" }
         : { state: "waiting", code: "deploying" };
+    case "deployed":
+      return release.blame && { state: "failed", code: "visitor-errors" };
     case "replaced":
       return { state: "superseded", code: "replaced" };
     case "failed":

@@ -83,6 +83,7 @@ function viewOf(view: StateView, release: Release): ReleaseView {
     ...(overdue && { overdue }),
     ...(release.traffic && { traffic: release.traffic }),
     ...(release.sites?.notes?.length && { siteNotes: release.sites.notes }),
+    ...(release.sites?.blame && { blame: release.sites.blame }),
     ...(release.dataBefore && { hasDataOf: release.dataBefore.release }),
     ...(release.dataBefore && { savedAtMs: release.dataBefore.atMs }),
     ...(others.length > 0 && { otherCode: otherCodeText(others) }),
@@ -112,6 +113,7 @@ function historyOf({ view }: OperationContext, { name }: Named): StackHistory {
 /** A proxy in front only passes on the errors of the services behind it. */
 function suspectsOf(view: StateView, release: Release): Pick<ReleaseView, "suspects"> {
   const { failure, sites, watched } = release;
+  if (sites?.blame && watched.length > 0) return { suspects: watched };
   if (failure === undefined || watched.every(name => name === failure.service)) return {};
   const hasFailedCheck = hasFailedSiteCheck(view, release, failure.service);
   return sites?.failure || hasFailedCheck ? { suspects: watched } : {};

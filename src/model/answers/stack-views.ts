@@ -27,6 +27,8 @@ export interface ReleaseView
   readonly suspects?: readonly string[];
   /** It has missed its deadline, and goes on deploying. The reason names the ways on and back. */
   readonly overdue?: { readonly service: string; readonly reason: string };
+  /** It is deployed, but its visitors kept getting new errors. COMPAT(0.6): absent. */
+  readonly blame?: { readonly service: string; readonly reason: string };
   /** The release whose data was saved just before this one, for `rollback --data`. */
   readonly hasDataOf?: number;
   /** The time of that data. COMPAT(0.5): absent. */

@@ -89,4 +89,6 @@ export interface ReleaseSites {
   /** A site has missed the deadline, and the release goes on waiting, because data may be migrating. */
   readonly overdue?: { readonly service: string; readonly reason: string };
   readonly failure?: { readonly service: string; readonly reason: string };
+  /** Its visitors kept getting new errors. The command fails, but strangers must not roll a release back. */
+  readonly blame?: { readonly service: string; readonly reason: string };
 }

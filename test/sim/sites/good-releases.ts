@@ -69,7 +69,7 @@ export async function wrongVerdicts(seed: number): Promise<readonly string[]> {
     ]);
     await world.deploy({ ...form, image: `app:${n}` }, `db:${Math.floor(n / 4)}`);
     await world.finish();
-    let verdict = world.release?.failure?.reason;
+    let verdict = (world.release?.failure ?? world.release?.sites?.blame)?.reason;
     for (let s = 0; s < AFTERMATH_S; s += 10) {
       await world.run(10);
       verdict ??= (await world.problems()).find(({ command }) =>

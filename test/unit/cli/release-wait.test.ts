@@ -65,3 +65,20 @@ t.test("a release that fails at its proxy shows the log of the changed service",
   ]);
   t.match(error?.message, /as they are.\nSee the logs: swarmd logs shop_web$/);
 });
+
+t.test("a release whose visitors keep getting errors fails the command", async t => {
+  const blame = { service: "shop_nginx", reason: "visitors of shop_nginx get errors" };
+  const release = { number: 2, state: "deployed", atMs: 0, blame, suspects: ["shop_api"] };
+  const { socket } = await fakeDaemon(t, {
+    "GET /swarmd/v1/stacks/shop": { release },
+    "GET /swarmd/v1/reports/services": [{ id: "api", name: "shop_api", condition: "working" }],
+  });
+  const { error } = await runProgram(socket, [], (program, context) => {
+    program.action(async () => void (await waitForRelease(context, "shop", 2, {})));
+  });
+  t.strictSame(error?.message.split("\n"), [
+    "Release 2 is deployed, but visitors of shop_nginx get errors.",
+    "See the logs: swarmd logs shop_api",
+    "To go back: swarmd stack rollback shop",
+  ]);
+});

@@ -151,6 +151,38 @@ t.test("errors of a fifth of few visitors name the release, which stays", async 
   t.ok(second && second.errors >= 10, JSON.stringify(second));
 });
 
+t.test("a release waits while visitors get new errors, and is blamed if they last", async t => {
+  const reason = "visitors of shop_web get errors, most at /search";
+  for (const [brokenS, blame] of [
+    [25, undefined],
+    [Infinity, { service: "shop_web", reason }],
+  ] as const) {
+    const world = await shop();
+    let visits = 0;
+    world.visitors = () => {
+      for (const path of ["/", "/search"]) world.visit(`visitor ${visits++ % 21}`, path);
+    };
+    await world.run(60);
+    world.programs.set("app:2", ({ path, ageMs }) =>
+      path === "/search" && ageMs < brokenS * 1_000 ? 500 : 200,
+    );
+    await world.deploy({ image: "app:2", startsFirst: true });
+    await world.finish();
+    t.strictSame([world.release?.state, world.release?.sites?.blame], ["deployed", blame]);
+    world.statuses.length = 0;
+    await world.run(10);
+    t.equal(world.statuses.includes(500), blame !== undefined);
+  }
+});
+
+t.test("errors that a site had before do not delay a release", async t => {
+  const world = await shop(1, "app:search");
+  world.programs.set("app:2", ({ path }) => (path === "/search" ? 500 : 200));
+  await world.deploy({ image: "app:2", startsFirst: true });
+  await world.finish();
+  t.strictSame([world.release?.state, world.release?.sites?.notes], ["deployed", []]);
+});
+
 t.test("in a canary period, errors of several clients fail the update", async t => {
   const world = await shop(1);
   await world.deploy({

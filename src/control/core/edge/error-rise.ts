@@ -71,7 +71,7 @@ export function hasRise(traffic: SeenTraffic): boolean {
  * The program's own failures since a version began, `ageMs` ago. None unless they are clearly more than the
  * site had before: `shareBefore` of its requests.
  */
-export function newFailures(
+export function addedFailures(
   traffic: SeenTraffic,
   ageMs: number,
   shareBefore: number,
@@ -82,7 +82,17 @@ export function newFailures(
   const errors = isFull || !traffic.hasClients ? traffic.errors : cappedCount(since);
   const requests = traffic.requests * (isFull ? 1 : Math.min(1, ageMs / WINDOW_MS));
   const isMore = errors >= requests * Math.max(SHARE_MIN, RISE_FACTOR * shareBefore);
-  return isMore && isEvidence(since, traffic) ? since : [];
+  return isMore ? since : [];
+}
+
+/** The added failures, if they are enough to blame the version. */
+export function newFailures(
+  traffic: SeenTraffic,
+  ageMs: number,
+  shareBefore: number,
+): readonly Failure[] {
+  const failures = addedFailures(traffic, ageMs, shareBefore);
+  return isEvidence(failures, traffic) ? failures : [];
 }
 
 /** The larger of the recent share of errors and the usual one. */
