@@ -31,13 +31,13 @@ const AUTHORITY = { addr: clientAddr(PUBLIC_NETWORK), port: 14_000 };
 export function stackOf(version: number): string {
   return `
 x-data: &data
-  image: swarmd/app:1
+  image: shop/app:1
   deploy: &deploy
     placement: { constraints: [node.hostname!=m3] }
     labels: &labels { swarmd.data: keep, swarmd.backup: "@daily", swarmd.backup.keep: "24h,2d,4w", swarmd.backup.pause: 1m }
 services:
   web:
-    image: swarmd/web:${version}
+    image: shop/web:${version}
     deploy:
       replicas: 2
       placement: { constraints: [node.hostname!=m3] }
@@ -51,7 +51,7 @@ services:
     <<: *data
     volumes: ["uploads:/data"]
   nightly:
-    image: swarmd/app:done
+    image: shop/app:done
     deploy: { labels: { swarmd.cron: "30 2 * * *", swarmd.cron.timezone: Europe/Berlin } }
 volumes: { db: {}, uploads: {} }
 `;
@@ -137,7 +137,10 @@ export class AgingShop {
     await this.#giveKey(`swarmd access add anna ${right} > anna.tar`, "On the other machine");
   }
 
-  deploy(version: number): Promise<string> {
+  /** No registry has the images, so the bucket must keep them for a restore on a new server. */
+  async deploy(version: number): Promise<string> {
+    for (const name of ["app:1", "app:done", `web:${version}`])
+      await this.#m1.docker(["tag", `swarmd/${name}`, `shop/${name}`]);
     const input = stackOf(version);
     return this.#m1.swarmd(["stack", "deploy", "--detach=false", "-c", "-", "shop"], {
       input,
