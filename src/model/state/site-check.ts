@@ -29,6 +29,8 @@ export const NO_ANSWER = 0;
 export const CLOSED = 444;
 /** The redirects never end. COMPAT(0.6): its leader takes every number above 505 for an error. */
 export const REDIRECT_LOOP = 1_000;
+/** The status is 200, but the page has a fatal error of PHP. */
+export const PHP_ERROR = 1_001;
 
 /** Frameworks give this to every visitor if they do not know the site's name. */
 export const BAD_REQUEST = 400;
@@ -65,6 +67,7 @@ export function mayBeStarting(status: number): boolean {
 export function answerText({ site }: Pick<SiteCheck, "site">, status: number): string {
   if (status === CLOSED) return `${site} closes the connection`;
   if (status === REDIRECT_LOOP) return `${site} redirects in a loop`;
+  if (status === PHP_ERROR) return `${site} shows a fatal error of PHP`;
   return `${site} ${status === NO_ANSWER ? "gives no answer" : `answers with ${status}`}`;
 }
 

@@ -1,4 +1,4 @@
-import { type IncomingHttpHeaders, request } from "node:http";
+import { type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
 import { connect as connectHttp2 } from "node:http2";
 import type { Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
@@ -7,11 +7,13 @@ import {
   CLOSED,
   isRedirect,
   NO_ANSWER,
+  PHP_ERROR,
   REDIRECT_LOOP,
   type SiteCheck,
 } from "../../model/state/site-check.ts";
 import { connectTcp } from "../../sockets/network-namespace.ts";
 import type { SiteTarget } from "../executor.ts";
+import { showsPhpError } from "./php-errors.ts";
 
 /** An address for documentation (RFC 5737), because programs give visitors from localhost more rights. */
 const CLIENT = "192.0.2.1";
@@ -25,7 +27,7 @@ interface Reply {
 
 const CLOSED_REPLY: Reply = { status: CLOSED, headers: {} };
 
-/** Resolves with the status of the answer, without reading its body. Rejects if there is none. */
+/** Resolves with the status of the answer. Rejects if there is none. */
 export function requestSite(
   { pid, address }: SiteTarget,
   check: SiteCheck,
@@ -125,14 +127,17 @@ function byHttp1(
       : socket;
   return new Promise((resolve, reject) => {
     request({ createConnection, path, headers: { ...headers, host }, insecureHTTPParser: true })
-      .on("response", answer =>
-        resolve({ status: answer.statusCode ?? NO_ANSWER, headers: answer.headers }),
-      )
+      .on("response", answer => resolve(replyOf(answer)))
       .on("error", (error: NodeJS.ErrnoException) =>
         isEstablished && error.code === "ECONNRESET" ? resolve(CLOSED_REPLY) : reject(error),
       )
       .end();
   });
+}
+
+async function replyOf(answer: IncomingMessage): Promise<Reply> {
+  const { statusCode = NO_ANSWER, headers } = answer;
+  return { status: (await showsPhpError(answer)) ? PHP_ERROR : statusCode, headers };
 }
 
 /** A gRPC server answers a plain request with 415 or 405, which shows that it works. */

@@ -4,7 +4,7 @@ import { createServer as createHttp2Server } from "node:http2";
 import { type AddressInfo, connect, createServer as createTcpServer, type Server } from "node:net";
 import t from "tap";
 import type { HostProtocol } from "../../../src/model/state/host-protocol.ts";
-import { CLOSED, REDIRECT_LOOP } from "../../../src/model/state/site-check.ts";
+import { CLOSED, PHP_ERROR, REDIRECT_LOOP } from "../../../src/model/state/site-check.ts";
 import { finalStatus } from "../../../src/worker/docker/site-request.ts";
 import { never } from "../../support/control-calls.ts";
 
@@ -54,6 +54,29 @@ t.test("a page that redirects to itself until it has set its cookies is no loop"
     answer
       .writeHead(step < 10 ? 302 : 200, { location: "/w/", "set-cookie": `step=${step}` })
       .end();
+  });
+  t.equal(await statusFrom(server), 200);
+});
+
+t.test("a fatal error that PHP prints with the status 200 is an error", async t => {
+  const message = (kind: string) => `<br />\n<b>${kind}</b>:  text in <b>/a.php</b><br />\n`;
+  for (const [body, poweredBy, status] of [
+    [message("Fatal error"), "PHP/8.2.29", PHP_ERROR],
+    [message("Warning") + message("Parse error"), "PHP/8.2.29", PHP_ERROR],
+    [`${message("Warning")}<html>`, "PHP/8.2.29", 200],
+    ["<p>How to repair a <b>Fatal error</b>:  a guide", "PHP/8.2.29", 200],
+    [message("Fatal error"), "Express", 200],
+  ] as const) {
+    const server = createServer((_, answer) => {
+      answer.writeHead(200, { "x-powered-by": poweredBy }).end(body);
+    });
+    t.equal(await statusFrom(server), status, body);
+  }
+});
+
+t.test("a page of PHP that never ends is an answer", async t => {
+  const server = createServer((_, answer) => {
+    answer.writeHead(200, { "x-powered-by": "PHP/8.2.29" }).write("x".repeat(20_000));
   });
   t.equal(await statusFrom(server), 200);
 });
