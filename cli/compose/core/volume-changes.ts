@@ -6,6 +6,7 @@ import {
   namedPaths,
   planFill,
   replacedVolumeOf,
+  SINGLE_FILE,
 } from "../../../src/model/volumes/fill-plan.ts";
 
 /** For the plan: what a fill does to a volume with this content. */
@@ -29,20 +30,24 @@ export function fillChanges(
   const written = [...plan.writes].flatMap(([path, { kind }]) =>
     kind === "directory" ? [] : path,
   );
+  const isFile = target.tree.size === 1 && target.tree.get(SINGLE_FILE)?.kind === "file";
+  const named = (paths: readonly string[]): string => (isFile ? "the file" : namedPaths(paths));
+  const advice = isFile
+    ? "With :ro, the mount needs no volume"
+    : "If that is data, list it in x-swarmd.data";
   const lists: readonly (readonly [string, readonly string[], string])[] = [
     ["adds", written.filter(path => !present.has(path)), ""],
     ["replaces", written.filter(path => present.has(path)), ""],
     [
-      "saves the old",
+      "saves the old version of",
       plan.untracked,
-      `, which git did not track, ${saved}, which grows until you remove it. ` +
-        "If that is data, list it in x-swarmd.data",
+      `, which git did not track, ${saved}, which grows until you remove it. ${advice}`,
     ],
     ["removes", plan.removals.filter(path => sent.get(path)?.kind !== "directory").reverse(), ""],
     ["keeps", plan.stale, ", which the project no longer has, and git did not track"],
     ["keeps a container's version of", plan.kept, ""],
   ];
   return lists.flatMap(([verb, paths, why]) =>
-    paths.length === 0 ? [] : `${verb} ${namedPaths(paths)}${why}`,
+    paths.length === 0 ? [] : `${verb} ${named(paths)}${why}`,
   );
 }

@@ -312,10 +312,15 @@ t.test("the plan names what happens in a volume", async t => {
   t.same(fillChanges(content, { image: "i", tree, data: [] }, "v"), [
     "adds new",
     "replaces code",
-    "saves the old code, which git did not track, in volume v.replaced, which grows until you remove it. If that is data, list it in x-swarmd.data",
+    "saves the old version of code, which git did not track, in volume v.replaced, which grows until you remove it. If that is data, list it in x-swarmd.data",
     "removes old",
     "keeps photo, which the project no longer has, and git did not track",
     "keeps a container's version of conf",
+  ]);
+  const single = { image: "i", tree: new Map([["file", file("2")]]), data: [] };
+  t.strictSame(fillChanges([{ path: "file", sent: file("1"), now: file("1") }], single, "v"), [
+    "replaces the file",
+    "saves the old version of the file, which git did not track, in volume v.replaced, which grows until you remove it. With :ro, the mount needs no volume",
   ]);
 });
 
