@@ -28,7 +28,8 @@ x-app: &app { build: ., restart: always }
 services:
   web: { <<: *app, deploy: { replicas: 2 } }
   db: { <<: *app, volumes: ["db:/data"] }
-  media: { <<: *app, volumes: ["uploads:/data"] }
+  # On a busy machine, status would have a note about the length of the pause.
+  media: { <<: *app, volumes: ["uploads:/data"], labels: { swarmd.backup.pause: 1m } }
 volumes: { db: {}, uploads: {} }
 `;
 const POSTGRES_FILE = `name: shop
