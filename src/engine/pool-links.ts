@@ -54,17 +54,23 @@ export async function dataFolderOf(volume: EngineVolume): Promise<string> {
   if (place === null) return volume.Mountpoint;
   const path = dataPathOf(place);
   if ((await orMissing(stat(path))) !== null) return path;
+  await checkMounted(place);
   const text = `the data of volume ${volume.Name} is in the node's pool, but ${path} is missing`;
   throw new SwarmError("failed_precondition", text);
 }
 
 /** Precedes the removal of a volume: the Engine refuses to remove data outside its own folders. */
 export async function removePooledData(place: PoolPlace): Promise<void> {
+  await checkMounted(place);
+  await removeTree(dirname(dataPathOf(place)));
+}
+
+/** The data of a pool that is not mounted looks as if it were gone. */
+async function checkMounted(place: PoolPlace): Promise<void> {
   const { file, mount } = poolPathsOf(dirname(place.subvolume).slice(0, -MOUNT_SUFFIX.length));
   if (!(await isMountPoint(mount)) && (await orMissing(stat(file))) !== null)
     throw new SwarmError(
       "failed_precondition",
       `the volume's data is in ${file}, which is not mounted`,
     );
-  await removeTree(dirname(dataPathOf(place)));
 }
