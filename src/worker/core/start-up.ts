@@ -1,6 +1,6 @@
 import { MS_PER_MINUTE } from "../../base/units.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
-import { declaredTcpPorts, isInRange, routedPorts } from "../../model/service/listening.ts";
+import { awaitsListening, declaredTcpPorts, isInRange, routedPorts } from "../../model/service/listening.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { targetKey } from "../../model/service/service-port.ts";
 import { hasCheck } from "../../model/service/start-order.ts";
@@ -13,6 +13,8 @@ import type { CheckStatus } from "./check-tally.ts";
 const START_UP_MAX_MS = 10 * MS_PER_MINUTE;
 const FIRST_READING_MS = 250;
 const START_UP_READING_MS = 1_000;
+/** While a declared port is closed, the pause between readings grows to this share of the task's age. */
+const CLOSED_PORT_SHARE = 1 / 30;
 const URGENT_READING_MS = 100;
 const LATE_READING_MS = 10 * MS_PER_MINUTE;
 /** A local address and port, and the state: LISTEN for TCP, unconnected for UDP (proc_net(5)). */
@@ -53,12 +55,16 @@ export function nextReadingMs(
   if (waiter === "clients" && watchedMs < CLIENT_WAIT_MS) {
     return Math.max(URGENT_READING_MS, (START_UP_READING_MS * watchedMs) / CLIENT_WAIT_MS);
   }
-  const lacksPort = declaredTcpPorts(readService(spec)).some(
+  const doubledMs = Math.max(FIRST_READING_MS, watchedMs);
+  if (waiter !== "nobody") return Math.min(doubledMs, START_UP_READING_MS);
+  const service = readService(spec);
+  const lacksPort = declaredTcpPorts(service).some(
     range => !listening.some(port => isInRange(port, range)),
   );
-  const isStarting = waiter !== "nobody" || (lacksPort && watchedMs < START_UP_MAX_MS);
-  const longestMs = isStarting ? START_UP_READING_MS : LATE_READING_MS;
-  return Math.min(Math.max(FIRST_READING_MS, watchedMs), longestMs);
+  // A command waits for the ports of a new site, but many programs never open a port that they declare.
+  if (lacksPort && awaitsListening(service) && watchedMs < START_UP_MAX_MS)
+    return Math.min(doubledMs, Math.max(START_UP_READING_MS, CLOSED_PORT_SHARE * watchedMs));
+  return Math.min(doubledMs, LATE_READING_MS);
 }
 
 /** A task is not ready while it lacks an awaited port. `listening` is null until it is known. */

@@ -92,3 +92,17 @@ t.test("listeners on loopback and connections do not count", async t => {
    6: 0200000A:0056 0300000A:9C40 01 00000000:00000000 00:00000000`;
   t.same(portsInTable("tcp", table), [80, 81, 82]);
 });
+
+t.test("a declared port that stays closed causes few readings", async t => {
+  const published = { EndpointSpec: { Ports: [{ TargetPort: 80 }] } };
+  for (const [spec, most] of [
+    [WEB.spec, 130],
+    [published, 15],
+  ] as const) {
+    const node = await startedNode();
+    await node.want({ ...WEB, spec });
+    await elapse(node.clock, 600_000);
+    const readings = node.calls("listeningPorts");
+    t.ok(readings > 5 && readings <= most, `${readings} readings`);
+  }
+});
