@@ -16,7 +16,6 @@ export const LONG_FILES = [
   "test/process/slow-plan.test.ts",
   "test/process/swarm-tools.test.ts",
   "test/process/wrong-clock.test.ts",
-  "test/unit/cli/outcome-table.test.ts",
   "test/unit/compose/histories.test.ts",
   "test/unit/compose/paths.test.ts",
   "test/unit/control/project-restore.test.ts",

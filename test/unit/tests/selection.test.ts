@@ -38,9 +38,15 @@ t.test("--all runs everything but the virtual machines, and --only whole levels"
   t.same(stepsOf(select(STAGES, ["--only", "e2e,sim"], false)?.stages), levels("sim", "e2e"));
   t.same(
     levels("sim"),
-    ["interruptions", "leak-mutant", "more-seeds", "mutants", "undo-months", "volume-pairs"].map(
-      name => `test/sim/${name}.test.ts`,
-    ),
+    [
+      "interruptions",
+      "leak-mutant",
+      "more-seeds",
+      "mutants",
+      "outcome-table",
+      "undo-months",
+      "volume-pairs",
+    ].map(name => `test/sim/${name}.test.ts`),
   );
 });
 

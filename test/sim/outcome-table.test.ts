@@ -1,6 +1,7 @@
 import t from "tap";
-import { addCommands, newContext, newProgram } from "../../../cli/program.ts";
-import { buildSimulator } from "../../sim/bundle.ts";
+import { addCommands, newContext, newProgram } from "../../cli/program.ts";
+import { NO_TIMEOUT } from "../support/eventually.ts";
+import { buildSimulator } from "./bundle.ts";
 import {
   type CellResult,
   HAZARDS,
@@ -9,8 +10,7 @@ import {
   ROWS,
   type Row,
   WITHOUT_OUTCOME,
-} from "../../sim/outcomes/table.ts";
-import { NO_TIMEOUT } from "../../support/eventually.ts";
+} from "./outcomes/table.ts";
 
 /** Each command that starts or replaces tasks meets each hazard, in the simulator. */
 
