@@ -1,6 +1,11 @@
 import { MS_PER_MINUTE } from "../../base/units.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
-import { awaitsListening, declaredTcpPorts, isInRange, routedPorts } from "../../model/service/listening.ts";
+import {
+  awaitsListening,
+  declaredTcpPorts,
+  isInRange,
+  routedPorts,
+} from "../../model/service/listening.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { targetKey } from "../../model/service/service-port.ts";
 import { hasCheck } from "../../model/service/start-order.ts";
