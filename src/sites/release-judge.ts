@@ -156,12 +156,14 @@ class Ending {
     signal: AbortSignal,
   ): Promise<ReleaseSites | null> {
     const { store, carrier, clock } = this.#deps;
+    const isFirst = this.#sinceMs === null;
     this.#sinceMs ??= clock.monoMs();
     // A site that has only become slower must not fail the release.
     const patient = before.notes?.length ? { limitMs: SLOW_ANSWER_MS } : {};
     const [all, traffic] = await Promise.all([
       askStack({ ...this.#deps, ...patient }, release.stack, signal),
-      askTraffic(store.view, carrier, signal),
+      // Hosts keep only a few failures of each client, so frequent readings would hide how long they last.
+      isFirst ? askTraffic(store.view, carrier, signal) : undefined,
     ]);
     const waitedMs = clock.monoMs() - this.#sinceMs;
     if (all === null && (before.overdue || waitedMs < SILENT_HOST_MS)) return null;
@@ -174,15 +176,19 @@ class Ending {
   }
 
   /** A front page can work while the program behind the other pages is broken. */
-  #visitorFinding(before: ReleaseSites, service: Service, all: TrafficBySite): Finding | null {
+  #visitorFinding(before: ReleaseSites, service: Service, fresh?: TrafficBySite): Finding | null {
     const { store, clock } = this.#deps;
     const { id, spec } = service;
     const shareBefore = before.errorShares[spec.Name];
-    if (shareBefore === undefined || isDisturbed(store.view, service)) return null;
-    const traffic = joinTraffic(siteKeys(store.view, spec).flatMap(site => all.get(site) ?? []));
+    if (shareBefore === undefined) return null;
+    const traffic = fresh
+      ? joinTraffic(siteKeys(store.view, spec).flatMap(site => fresh.get(site) ?? []))
+      : this.#deps.traffic.of(id);
     const ageMs = clock.nowMs() - lastStartMs(store.view, service);
+    // Hosts that are silent report no errors, which does not show that the errors have ended.
+    const isKnown = traffic !== null && traffic.requests > 0 && !isDisturbed(store.view, service);
     const errors = remembered(this.#visitors, id, () => new VisitorErrors());
-    const verdict = errors.judge({ traffic, ageMs, shareBefore }, clock.monoMs());
+    const verdict = errors.judge(isKnown ? { traffic, ageMs, shareBefore } : null, clock.monoMs());
     if (verdict === null) return null;
     const reason = `visitors of ${spec.Name} get errors, most at ${verdict.paths}`;
     return { effect: verdict.effect, service: spec.Name, reason };

@@ -2,8 +2,8 @@ import { addedFailures, failingPaths, newFailures } from "../../control/core/edg
 import type { SeenTraffic } from "../../control/core/edge/site-traffic.ts";
 import { LASTING_ERRORS_MS } from "../../model/state/site-check.ts";
 
-/** Errors that have paused for this long were those of a program's start. */
-const PAUSE_MS = 5_000;
+/** Errors that have paused for this long were those of a program's start. Hosts report every 10 s. */
+const PAUSE_MS = 15_000;
 
 /** The traffic of a site since the last task of a release has started, `ageMs` ago. */
 export interface NewTraffic {
@@ -14,26 +14,36 @@ export interface NewTraffic {
 }
 
 export interface VisitorVerdict {
-  /** `warn`: the errors last, but too few visitors get them to blame the release. */
+  /** `warn`: the errors have not ended, but there is too little evidence to blame the release. */
   readonly effect: "wait" | "warn" | "blame";
   readonly paths: string;
 }
 
 /** Follows the errors of one site's visitors. They show broken pages that swarmd does not request. */
 export class VisitorErrors {
-  #sinceMs: number | null = null;
+  #errors: { readonly sinceMs: number; readonly lastMs: number; readonly paths: string } | null =
+    null;
 
-  /** Null unless visitors get new errors now. */
-  judge({ traffic, ageMs, shareBefore }: NewTraffic, nowMs: number): VisitorVerdict | null {
-    const failures = addedFailures(traffic, ageMs, shareBefore);
-    if (!failures.some(({ agoMs }) => agoMs < PAUSE_MS)) {
-      this.#sinceMs = null;
-      return null;
-    }
-    this.#sinceMs ??= nowMs;
-    const paths = failingPaths(failures);
-    if (nowMs - this.#sinceMs < LASTING_ERRORS_MS) return { effect: "wait", paths };
-    const isProven = newFailures(traffic, ageMs, shareBefore).length > 0;
-    return { effect: isProven ? "blame" : "warn", paths };
+  /** Null unless visitors get new errors. `seen` is null while the traffic says nothing about the release. */
+  judge(seen: NewTraffic | null, nowMs: number): VisitorVerdict | null {
+    if (seen !== null) this.#note(seen, nowMs);
+    if (this.#errors === null) return null;
+    const { sinceMs, paths } = this.#errors;
+    if (nowMs - sinceMs < LASTING_ERRORS_MS) return { effect: "wait", paths };
+    return { effect: seen !== null && isProven(seen) ? "blame" : "warn", paths };
   }
+
+  #note({ traffic, ageMs, shareBefore }: NewTraffic, nowMs: number): void {
+    const failures = addedFailures(traffic, ageMs, shareBefore);
+    const { sinceMs = nowMs, lastMs: knownMs = -Infinity, paths = "" } = this.#errors ?? {};
+    const lastMs = failures.reduce((ms, { agoMs }) => Math.max(ms, nowMs - agoMs), knownMs);
+    this.#errors =
+      nowMs - lastMs < PAUSE_MS
+        ? { sinceMs, lastMs, paths: failingPaths(failures) || paths }
+        : null;
+  }
+}
+
+function isProven({ traffic, ageMs, shareBefore }: NewTraffic): boolean {
+  return newFailures(traffic, ageMs, shareBefore).length > 0;
 }

@@ -1,6 +1,8 @@
 import t from "tap";
+import { joinTraffic } from "../../../src/control/core/edge/site-traffic.ts";
 import { releasesOf } from "../../../src/model/state/releases.ts";
 import { CLOSED, NO_ANSWER, REDIRECT_LOOP } from "../../../src/model/state/site-check.ts";
+import { VisitorErrors } from "../../../src/sites/core/visitor-errors.ts";
 import { wrongVerdicts } from "../../sim/sites/good-releases.ts";
 import { SiteWorld } from "../../sim/sites/world.ts";
 import { exactly } from "../../support/exactly.ts";
@@ -153,14 +155,15 @@ t.test("errors of a fifth of few visitors name the release, which stays", async 
 
 t.test("a release waits while visitors get new errors, and is blamed if they last", async t => {
   const reason = "visitors of shop_web get errors, most at /search";
-  for (const [brokenS, blame] of [
-    [25, undefined],
-    [Infinity, { service: "shop_web", reason }],
+  for (const [brokenS, clients, blame] of [
+    [25, 21, undefined],
+    [Infinity, 21, { service: "shop_web", reason }],
+    [Infinity, 1, { service: "shop_web", reason }],
   ] as const) {
     const world = await shop();
     let visits = 0;
     world.visitors = () => {
-      for (const path of ["/", "/search"]) world.visit(`visitor ${visits++ % 21}`, path);
+      for (const path of ["/", "/", "/search"]) world.visit(`visitor ${visits++ % clients}`, path);
     };
     await world.run(60);
     world.programs.set("app:2", ({ path, ageMs }) =>
@@ -173,6 +176,15 @@ t.test("a release waits while visitors get new errors, and is blamed if they las
     await world.run(10);
     t.equal(world.statuses.includes(500), blame !== undefined);
   }
+});
+
+t.test("hosts that do not report end no errors of visitors", async t => {
+  const failures = [{ agoMs: 0, client: 1, path: "/api", isOfProxy: false }];
+  const traffic = joinTraffic([{ requests: 20, errors: 5, failures }]);
+  const errors = new VisitorErrors();
+  t.equal(errors.judge({ traffic, ageMs: 5_000, shareBefore: 0 }, 0)?.effect, "wait");
+  t.equal(errors.judge(null, 30_000)?.effect, "wait");
+  t.strictSame(errors.judge(null, 60_000), { effect: "warn", paths: "/api" });
 });
 
 t.test("errors that a site had before do not delay a release", async t => {
