@@ -169,7 +169,9 @@ class Ending {
     if (all === null && (before.overdue || waitedMs < SILENT_HOST_MS)) return null;
     const findings = (all ?? []).flatMap(({ service, answers }) => {
       const own = answers.flatMap(one => this.#findingOf(release, service, one, waitedMs) ?? []);
-      return own.length > 0 ? own : (this.#visitorFinding(before, service, traffic) ?? []);
+      // A site that is not checked may give errors on purpose.
+      if (own.length > 0 || answers.length === 0) return own;
+      return this.#visitorFinding(before, service, traffic) ?? [];
     });
     const next = withFindings(before, all === null ? [SILENT_HOST] : findings);
     return deepEqual(next, before) ? null : next;

@@ -4,6 +4,8 @@ import { LASTING_ERRORS_MS } from "../../model/state/site-check.ts";
 
 /** Errors that have paused for this long were those of a program's start. Hosts report every 10 s. */
 const PAUSE_MS = 15_000;
+/** The release ends after this time, even if hosts have stopped reporting. */
+const WAIT_MAX_MS = 2 * LASTING_ERRORS_MS;
 
 /** The traffic of a site since the last task of a release has started, `ageMs` ago. */
 export interface NewTraffic {
@@ -28,8 +30,9 @@ export class VisitorErrors {
   judge(seen: NewTraffic | null, nowMs: number): VisitorVerdict | null {
     if (seen !== null) this.#note(seen, nowMs);
     if (this.#errors === null) return null;
-    const { sinceMs, paths } = this.#errors;
-    if (nowMs - sinceMs < LASTING_ERRORS_MS) return { effect: "wait", paths };
+    const { sinceMs, lastMs, paths } = this.#errors;
+    if (lastMs - sinceMs < LASTING_ERRORS_MS)
+      return { effect: nowMs - sinceMs < WAIT_MAX_MS ? "wait" : "warn", paths };
     return { effect: seen !== null && isProven(seen) ? "blame" : "warn", paths };
   }
 

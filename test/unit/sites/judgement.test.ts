@@ -157,6 +157,7 @@ t.test("a release waits while visitors get new errors, and is blamed if they las
   const reason = "visitors of shop_web get errors, most at /search";
   for (const [brokenS, clients, blame] of [
     [25, 21, undefined],
+    [50, 21, undefined],
     [Infinity, 21, { service: "shop_web", reason }],
     [Infinity, 1, { service: "shop_web", reason }],
   ] as const) {
@@ -184,7 +185,14 @@ t.test("hosts that do not report end no errors of visitors", async t => {
   const errors = new VisitorErrors();
   t.equal(errors.judge({ traffic, ageMs: 5_000, shareBefore: 0 }, 0)?.effect, "wait");
   t.equal(errors.judge(null, 30_000)?.effect, "wait");
-  t.strictSame(errors.judge(null, 60_000), { effect: "warn", paths: "/api" });
+  t.strictSame(errors.judge(null, 120_000), { effect: "warn", paths: "/api" });
+});
+
+t.test("a site whose check is off may give its visitors errors", async t => {
+  const world = await shop(1);
+  await world.deploy({ ...BROKEN, labels: { "swarmd.host.check": "off" } });
+  await world.finish();
+  t.strictSame([world.release?.state, world.release?.sites?.notes], ["deployed", []]);
 });
 
 t.test("errors that a site had before do not delay a release", async t => {
