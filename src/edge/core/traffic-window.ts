@@ -17,11 +17,15 @@ import { BAD_REQUEST, isRedirect, isSuccessStatus } from "../../model/state/site
 import type { SampledRequest } from "./request-log.ts";
 
 const WINDOW_MS = TRAFFIC_MINUTES * MS_PER_MINUTE;
-/** One client must not push the failures of the others out. */
-const FAILURES_OF_CLIENT_MAX = 12;
-/** Nor may one burst push out the others, because only errors that last are a problem. */
+/**
+ * Only errors that last for 15 s are a problem, so one burst must not push out the earlier ones. Frequent
+ * readers end a slice every 5 s, and the history ends one more each minute.
+ */
+const SLICES_KEPT = 5;
+const OF_SLICE_MAX = FAILURES_OF_SITE_MAX / SLICES_KEPT;
+/** Nor may one client push out the failures of the others. */
 const OF_CLIENT_IN_SLICE_MAX = 4;
-const OF_SLICE_MAX = FAILURES_OF_SITE_MAX / 4;
+const FAILURES_OF_CLIENT_MAX = OF_CLIENT_IN_SLICE_MAX * SLICES_KEPT;
 /** A client that gets so many answers of 404 in one reading, and little else, is a scanner. */
 const SCANNER_MISSES = 5;
 const CLIENTS_NOTED = 2;

@@ -179,6 +179,25 @@ t.test("a release waits while visitors get new errors, and is blamed if they las
   }
 });
 
+t.test("errors stay a problem however often the proxy is read", async t => {
+  for (const clients of [1, 21]) {
+    const world = await shop(0, "app:search");
+    let visits = 0;
+    world.visitors = () => {
+      for (let n = 0; n < 100; n += 1)
+        world.visit(`visitor ${visits++ % clients}`, n % 5 === 0 ? "/search" : "/");
+    };
+    await world.run(60);
+    const counts: number[] = [];
+    // The leader reads every 10 s, and a loop of `status` in between.
+    while (counts.length < 8) {
+      await world.run(5);
+      counts.push((await world.problems()).length);
+    }
+    t.strictSame(new Set(counts), new Set([1]), `${clients} clients`);
+  }
+});
+
 t.test("hosts that do not report end no errors of visitors", async t => {
   const failures = [{ agoMs: 0, client: 1, path: "/api", isOfProxy: false }];
   const traffic = joinTraffic([{ requests: 20, errors: 5, failures }]);
