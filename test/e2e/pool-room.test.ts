@@ -6,6 +6,8 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import t from "tap";
 import { errorMessage } from "../../src/base/errors.ts";
+import { HeldCopies } from "../../src/bucket/host/held-copies.ts";
+import { backupSnapshotsIn } from "../../src/standby/host/pool.ts";
 import { PoolExit } from "../../src/standby/host/pool-exit.ts";
 import { PoolMeter } from "../../src/standby/host/pool-meter.ts";
 import { Snapshots } from "../../src/standby/host/snapshots.ts";
@@ -194,3 +196,22 @@ t.test("a backup sees a recent file as changed next time, and no other", { skip 
   t.not(old, recent);
   t.equal(await look(), old);
 });
+
+t.test(
+  "a pool that cannot be mounted fails only the backups of its own volumes",
+  { skip },
+  async t => {
+    const disk = new PoolDisk(t, 400);
+    await disk.place("db", true);
+    await disk.place("other", false);
+    await disk.reboot();
+    sh('wipefs --all --quiet "$1"', disk.paths.file);
+    const held = new HeldCopies(disk.deps.engine, async (signal, names) => {
+      const mount = await disk.deps.pool.findIfUsed(signal, names);
+      return mount === null ? [] : backupSnapshotsIn(mount);
+    });
+    t.strictSame(await held.find(["other"], NEVER), []);
+    await t.rejects(held.find(["other", "db"], NEVER), /mount/);
+    await t.rejects(held.keepSnapshots([], NEVER), /mount/);
+  },
+);

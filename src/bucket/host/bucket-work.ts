@@ -32,7 +32,7 @@ import { BackupRepository } from "../repository.ts";
 import { checkRestic, Restic } from "../restic.ts";
 import { runBefore } from "./before.ts";
 import type { NotedCopy } from "./held-copies.ts";
-import { HeldCopies } from "./held-copies.ts";
+import { HeldCopies, type ListSnapshots } from "./held-copies.ts";
 import { JointPart } from "./joint-part.ts";
 import { type PauseDeps, whilePaused } from "./pause.ts";
 import {
@@ -70,7 +70,7 @@ export interface BucketWorkDeps {
       signal: AbortSignal,
       around: AroundSnapshot,
     ): Promise<VolumeSnapshot | null>;
-    backupSnapshots(signal: AbortSignal): Promise<readonly VolumeSnapshot[]>;
+    readonly backupSnapshots: ListSnapshots;
   };
 }
 
@@ -114,7 +114,7 @@ export class BucketWork implements BucketWorker {
     this.#deps = { ...deps, engineSocket };
     this.#held = new HeldCopies(
       deps.engine,
-      async signal => deps.pool?.backupSnapshots(signal) ?? [],
+      async (signal, names) => deps.pool?.backupSnapshots(signal, names) ?? [],
     );
     this.#stages = new Stages(deps.engine);
     this.#shadowCopies = new ShadowCopies(runDir, this.#deps);

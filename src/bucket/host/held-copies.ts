@@ -39,15 +39,17 @@ export async function readCopyNote(dir: string): Promise<CopyNote | null> {
   return text === null ? null : ((jsonOf(text) as CopyNote | undefined) ?? null);
 }
 
+/** Lists the snapshots that backups have left in the pool. With `names`, only these volumes need the pool. */
+export type ListSnapshots = (
+  signal: AbortSignal,
+  names?: readonly string[],
+) => Promise<readonly VolumeSnapshot[]>;
+
 export class HeldCopies {
   readonly #engine: Engine;
-  readonly #snapshots: (signal: AbortSignal) => Promise<readonly VolumeSnapshot[]>;
+  readonly #snapshots: ListSnapshots;
 
-  /** @param snapshots - lists those that backups have left in the pool. */
-  constructor(
-    engine: Engine,
-    snapshots: (signal: AbortSignal) => Promise<readonly VolumeSnapshot[]>,
-  ) {
+  constructor(engine: Engine, snapshots: ListSnapshots) {
     this.#engine = engine;
     this.#snapshots = snapshots;
   }
@@ -70,8 +72,8 @@ export class HeldCopies {
         remove: () => removeShadowCopy(this.#engine, name),
       });
     }
-    // A snapshot replaces the shadow copy. So the backups of other volumes do not depend on the pool.
-    if (places.length < names.length) places.push(...(await this.#snapshots(signal)));
+    // A snapshot replaces the shadow copy.
+    if (places.length < names.length) places.push(...(await this.#snapshots(signal, names)));
     const all = (await Promise.all(places.map(copiesIn))).flat();
     return names.flatMap(name => all.find(one => one.name === name) ?? []);
   }

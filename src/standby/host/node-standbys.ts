@@ -189,9 +189,12 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
     return { folders, remove: () => removeSubvolume(subvolume, new AbortController().signal) };
   }
 
-  /** Those that `snapshot` has made, also before a restart. */
-  async backupSnapshots(signal: AbortSignal): Promise<readonly VolumeSnapshot[]> {
-    const mount = await this.#pool.findIfUsed(signal);
+  /** Those that `snapshot` has made, also before a restart. `names` are the volumes that matter. */
+  async backupSnapshots(
+    signal: AbortSignal,
+    names?: readonly string[],
+  ): Promise<readonly VolumeSnapshot[]> {
+    const mount = await this.#pool.findIfUsed(signal, names);
     return mount === null ? [] : backupSnapshotsIn(mount);
   }
 

@@ -108,10 +108,11 @@ export class Pool {
     return (await this.#alone.use(signal, () => this.#mount(signal)))?.mount ?? null;
   }
 
-  /** The same, but a pool without volumes may be broken. `run` reports that. */
-  findIfUsed(signal: AbortSignal): Promise<string | null> {
+  /** The same, but a pool without volumes, or without any of `names`, may be broken. `run` reports that. */
+  findIfUsed(signal: AbortSignal, names?: readonly string[]): Promise<string | null> {
     return this.find(signal).catch(async (error: unknown) => {
-      if ((await pooledVolumes(this.#deps.engine, signal)).length > 0) throw error;
+      const pooled = await pooledVolumes(this.#deps.engine, signal);
+      if (pooled.some(({ name }) => names?.includes(name) ?? true)) throw error;
       return null;
     });
   }
