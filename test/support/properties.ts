@@ -7,6 +7,8 @@ import fc from "fast-check";
 const FIRST_SEED = positiveInteger("SWARMD_SEED");
 const SEED_COUNT = positiveInteger("SWARMD_SEEDS");
 
+export type ValueOf<A> = A extends fc.Arbitrary<infer T> ? T : never;
+
 type Options<T> = Omit<fc.Parameters<T>, "seed">;
 
 /** Like `fc.assert`. The error names the seed and the smallest input that fails. */

@@ -317,9 +317,12 @@ function planStandIn(draft: ServiceDraft, key: string, away: Task, run: RunState
 
 /**
  * If both tasks were created in the same millisecond, only the spec version shows which one is older.
+ * The successor of a start-first update may be away too, and then has a stand-in of its own.
  */
 function standInFor(draft: ServiceDraft, away: Task, slot: Slot | undefined): Task | undefined {
-  return slot && heirsOf(draft, away, slot).find(other => other.specVersion >= away.specVersion);
+  if (slot === undefined) return undefined;
+  const heirs = heirsOf(draft, away, slot).filter(other => other.specVersion >= away.specVersion);
+  return heirs.find(other => !isAway(draft.view, other)) ?? heirs[0];
 }
 
 /** Drops stand-ins for a task whose node has returned. */

@@ -6,7 +6,7 @@ import { isTerminal, isWanted } from "../../../src/model/state/task-state.ts";
 import { specOfTask } from "../../../src/model/state/view.ts";
 import { checkPlan } from "../../../src/orchestrator/core/plan-check.ts";
 import { exactly } from "../../support/exactly.ts";
-import { assertProperty } from "../../support/properties.ts";
+import { assertProperty, type ValueOf } from "../../support/properties.ts";
 import { aTask } from "../../support/rows.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
 
@@ -139,9 +139,25 @@ t.test("after any history each main task has one companion beside it", async t =
   });
   const mode = { Replicated: { Replicas: 2 } };
   const alone = { image: "a:1", mode, order: "stop-first", parallelism: 1 } as const;
+  const all = (count: number) => ({
+    ...alone,
+    mode: { Replicated: { Replicas: count } },
+    parallelism: 0,
+  });
+  // The node goes down with both tasks of a start-first update.
+  const bothAway: ValueOf<typeof step>[] = [
+    { kind: "alone", wish: all(3) },
+    { kind: "alone", wish: { ...all(1), image: "a:3", order: "start-first" } },
+    { kind: "fail" },
+    { kind: "node", id: "n3", state: "down", availability: "active" },
+    { kind: "main", wish: all(0) },
+  ];
   assertProperty(property, {
     numRuns: 60,
-    examples: [[0, [{ kind: "time", ms: 1 }, { kind: "renew" }, { kind: "alone", wish: alone }]]],
+    examples: [
+      [0, [{ kind: "time", ms: 1 }, { kind: "renew" }, { kind: "alone", wish: alone }]],
+      [1671100, bothAway],
+    ],
   });
   t.end();
 });
