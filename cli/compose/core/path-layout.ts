@@ -91,7 +91,8 @@ function hasSubpaths({ view }: KnownVolume): boolean {
  */
 function isSuperseded(own: KnownVolume, outer: KnownVolume, subpath: string): boolean {
   if (mayHaveData(own)) return false;
-  if (own.mounts.length > 0) return isSurelyOccupied(outer, subpath);
+  // On an old Engine, a deployed mount stays and gets a warning, because a refusal would uncover nothing.
+  if (own.mounts.length > 0) return hasSubpaths(outer) && isSurelyOccupied(outer, subpath);
   if (isOccupied(outer, subpath) || outer.mounts.some(one => one.subpath === subpath)) return true;
   // A container that runs may write there at any moment. But code would get no updates among data.
   const isInUse = outer.mounts.some(one => one.subpath === "");

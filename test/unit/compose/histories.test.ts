@@ -13,7 +13,7 @@ import { readService } from "../../../src/model/service/read-service.ts";
 import { isAtOrBelow } from "../../../src/model/volumes/fill-plan.ts";
 import { NO_TIMEOUT } from "../../support/eventually.ts";
 import { type Container, filesIn, ProjectHost } from "../../support/project-host.ts";
-import { assertProperty } from "../../support/properties.ts";
+import { assertProperty, type ValueOf } from "../../support/properties.ts";
 
 /**
  * Histories of a project, against a model of one directory on one host. A service mounts `./PATH` at
@@ -48,7 +48,6 @@ const step = fc.oneof(
   },
 );
 
-type ValueOf<A> = A extends fc.Arbitrary<infer T> ? T : never;
 type Checkout = ValueOf<typeof checkout>;
 
 function mountsOf(spec: ServiceSpec | undefined) {
@@ -299,6 +298,17 @@ const UNMOUNTED_SUBFOLDER: Example = [
   ],
 ];
 
+/** The empty volume of `a/sub` is mounted over files that were sent to `a`, which then count as data. */
+const COVERING_SUBFOLDER: Example = [
+  "20.10.24",
+  BARE,
+  [
+    { is: "run", checkout: { ...BARE, tool: "a/sub" }, file: "b/new" },
+    { is: "up", checkout: { ...BARE, app: "a", files: ["a/sub/code"] } },
+    { is: "up", checkout: { ...BARE, app: "a/sub", web: "a", listed: "a" } },
+  ],
+];
+
 t.setTimeout(NO_TIMEOUT);
 
 t.test("no history of deployments harms data, or hides it without a word", async t => {
@@ -327,6 +337,7 @@ t.test("no history of deployments harms data, or hides it without a word", async
     ROLLED_BACK_SUBFOLDER,
     SPLIT_SUBFOLDER,
     UNMOUNTED_SUBFOLDER,
+    COVERING_SUBFOLDER,
   ];
   await t.resolves(
     assertProperty(property, { examples, numRuns: 25 + examples.length, endOnFailure: true }),
