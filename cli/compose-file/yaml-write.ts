@@ -104,8 +104,9 @@ function scalarOf(value: null | boolean | number | bigint | string, indent: stri
   return typeof value === "string" ? textOf(value, indent) : String(value);
 }
 
+/** A plain `<<` would merge its value into the mapping, and a block cannot be a key. */
 function keyOf(key: string): string {
-  return textOf(key, "");
+  return key === "<<" || key.includes("\n") ? doubleQuoted(key) : textOf(key, "");
 }
 
 /** The lines of a value that starts on its own line, at `indent`. */

@@ -637,7 +637,7 @@ t.test("a printed file can be read again", async t => {
       const text = writeYaml(printFile({ ...file, extras: { "x-a": one } }));
       t.same(readYaml(text).dict["x-a"], one);
     }),
-    { numRuns: 300 },
+    { numRuns: 300, examples: [[{ "<<": [] }], [{ "two\nlines": 1 }]] },
   );
 });
 
