@@ -14,7 +14,7 @@ const PATIENCE_MS = 5 * MS_PER_MINUTE;
 /** After a move that has failed. */
 const RETRY_MS = MS_PER_HOUR;
 
-/** Runs on the leader. It takes the volumes that no standby needs out of the pools (docs/design/pool.md). */
+/** Runs on the leader. It takes the volumes that no standby needs out of the pools. */
 export class Leftovers {
   readonly #deps: StandbyDeps;
   readonly #moves: PoolMoves;

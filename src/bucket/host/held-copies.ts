@@ -12,7 +12,7 @@ import { removeShadowCopy, shadowCopyName } from "./shadow-copies.ts";
 
 /**
  * The copy before a release cannot be made again, so its node holds it until the bucket has it. A note
- * beside the copy proves that it is whole, also after a restart (docs/design/undo.md).
+ * beside the copy proves that it is whole, also after a restart.
  */
 
 export interface CopyNote {

@@ -18,7 +18,7 @@ import { type PauseDeps, whilePaused } from "./pause.ts";
 
 /**
  * A shadow copy holds a volume at one moment, for restic to read at its own pace. It is a volume
- * itself, so it is on the same file system. docs/design/bucket.md has the reasons for each step.
+ * itself, so it is on the same file system (docs/design/bucket.md).
  */
 
 /** Its value is the name of the volume. Hosts have volumes with this label and these names. */

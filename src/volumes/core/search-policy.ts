@@ -29,7 +29,7 @@ import { lastContainer } from "../../orchestrator/core/slot-home.ts";
 import { tasksOfSlot } from "../../orchestrator/core/slot-release.ts";
 import { type Copy, type Findings, foundOn, isMissing, isReleased } from "./search-answers.ts";
 
-/** Where the search for a stateful replica differs from that for other tasks (docs/design/volumes.md). */
+/** Where the search for a stateful replica differs from that for other tasks. */
 export interface SearchPolicy {
   /** Whether the search gives the task its node. Else the scheduler reads the records. */
   readonly placesTask: boolean;

@@ -5,7 +5,7 @@ import { failureOf, recordsOf, runProgram } from "./programs.ts";
 
 /**
  * The newest time of modification in a folder. `du --time` of the Rust coreutils before 0.10 gives that
- * of the folder itself (docs/design/host-programs.md).
+ * of the folder itself.
  */
 export async function lastWriteMs(dir: string, signal: AbortSignal): Promise<number> {
   let newestS = 0;

@@ -251,7 +251,7 @@ export class Life {
     });
   }
 
-  /** Does only what `status` suggests, or what ends its problem by docs/design/notifications.md. */
+  /** Does only what `status` suggests, or what is known to end its problem. */
   async #followAdvice(): Promise<void> {
     const owner = this.#owner;
     await restoreLost(owner);

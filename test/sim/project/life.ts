@@ -155,7 +155,7 @@ class Life {
     };
   }
 
-  /** Does only what `status` suggests, or what ends its problem by docs/design/notifications.md. */
+  /** Does only what `status` suggests, or what is known to end its problem. */
   async #followAdvice(): Promise<Rest> {
     const owner = this.#owner;
     const problems = await this.#scene.problems();

@@ -4,7 +4,7 @@ import type { DataBefore, Release } from "../../../model/state/release-rows.ts";
 import { currentOf } from "../../../model/state/releases.ts";
 import type { Service } from "../../../model/state/rows.ts";
 
-/** Which saved data `rollback --data` means, if only one choice is reasonable (docs/design/undo.md). */
+/** Which saved data `rollback --data` means, if only one choice is reasonable. */
 
 /** Data that was saved before other code ran. */
 export interface SavePoint {

@@ -12,7 +12,7 @@ import {
 } from "./history.ts";
 import type { FaultKind } from "./plan.ts";
 
-/** The delays of docs/design/notifications.md, with time for a new leader. */
+/** The delays of problems and of their notifications, with time for a new leader. */
 const STATUS_DELAY_MS = 150_000;
 const MESSAGE_DELAY_MS = 210_000;
 const QUIET_MS = 30_000;
