@@ -4,7 +4,7 @@ import { databaseDirectories } from "../../model/service/database-servers.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { allDependencies } from "../../model/service/start-order.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
-import { isTerminal } from "../../model/state/task-state.ts";
+import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { homesOf, tasksMounting } from "../../model/volumes/homes.ts";
 import { volumesOfTask } from "../../model/volumes/slot-volumes.ts";
@@ -41,6 +41,19 @@ export function formerWriter(view: StateView, service: Service): FormerWriter | 
     }
   }
   return null;
+}
+
+/** Whether the service waits for its own old task through others, as when two services swap volumes. */
+export function awaitsItself(view: StateView, service: Service): boolean {
+  const seen = new Set<string>();
+  let next: Service | undefined = service;
+  while (next !== undefined && !seen.has(next.id)) {
+    seen.add(next.id);
+    const task: Task | undefined = formerWriter(view, next)?.task;
+    if (task === undefined || !isWanted(task.desiredState)) return false;
+    next = view.table("services").get(task.serviceId);
+  }
+  return next?.id === service.id;
 }
 
 /** The ids of the services that may wait for the end of this task. */

@@ -24,6 +24,7 @@ import { DirtyCheck } from "./dirty.ts";
 import { type ServiceDraft, type Slot, wantedOf } from "./draft.ts";
 import { elapsedMs } from "./elapsed.ts";
 import { FreePlaces, isUnplaced } from "./free-places.ts";
+import { awaitsItself } from "./handover.ts";
 import { removedParts } from "./held-versions.ts";
 import { isScalingDown, nextToUpdate } from "./members.ts";
 import { isUp } from "./nodes.ts";
@@ -157,7 +158,7 @@ function settleSlot(draft: ServiceDraft, check: DirtyCheck, means: UpdateMeans, 
 
 /**
  * Whether the old task stays for now. It ends when the new one runs, or when the new one needs its
- * place.
+ * place or cannot start before its end.
  */
 function mayStayBeside(
   draft: ServiceDraft,
@@ -166,6 +167,8 @@ function mayStayBeside(
   old: Task,
 ): boolean {
   if (policy.order === "stop-first" || isRunning(task)) return false;
+  const isHeld = isPrepared(task) && draft.formerWriter !== null;
+  if (isHeld && awaitsItself(draft.view, draft.service)) return false;
   const isOfUse = draft.isStateful || isRunning(old);
   if (policy.order === "prepare-first" && (isPrepared(task) || !isOfUse)) return false;
   if (!free.limited || !isUnplaced(task)) return true;

@@ -6,7 +6,7 @@ import { restarted } from "../../../src/model/service/edit-spec.ts";
 import { started, stopped } from "../../../src/model/service/stopping.ts";
 import { NO_TIMEOUT } from "../../support/eventually.ts";
 import { ProjectCluster, type ServiceForm } from "../../support/project-cluster.ts";
-import { assertProperty } from "../../support/properties.ts";
+import { assertProperty, type ValueOf } from "../../support/properties.ts";
 
 /** Whatever a release changes, it ends, and starts each replica at most once, with the new image. */
 
@@ -40,7 +40,8 @@ const release = fc.record({
     { maxLength: 2 },
   ),
 });
-type Release = typeof release extends fc.Arbitrary<infer T> ? T : never;
+type Release = ValueOf<typeof release>;
+type Volume = ValueOf<typeof volume>;
 
 function withWeb(version: 1 | 2, web: Partial<Release["services"]["web"]>): Release {
   const db = { version: 1, volume: "", replicas: 1, startsFirst: false, after: "" } as const;
@@ -49,10 +50,18 @@ function withWeb(version: 1 | 2, web: Partial<Release["services"]["web"]>): Rele
   return { services, isForced: false, afterwards: [] };
 }
 
+/** Two services that start first have these volumes. */
+function withPair(ofWeb: Volume, ofWorker: Volume): Release {
+  const { services, ...rest } = withWeb(1, { volume: ofWeb, startsFirst: true });
+  const worker = { ...services.web, volume: ofWorker, after: "" } as const;
+  return { ...rest, services: { ...services, job: { ...services.job, volume: "" }, worker } };
+}
+
 const EXAMPLES: [Release[]][] = [
   [[withWeb(1, { volume: "shop_a" }), withWeb(2, {})]],
   [[withWeb(1, {}), withWeb(2, { replicas: 2 })]],
   [[withWeb(1, {}), withWeb(2, { volume: "shop_b", startsFirst: true })]],
+  [[withPair("shop_a", "shop_b"), withPair("shop_b", "shop_a")]],
 ];
 
 function formsOf({ services }: Release): Record<string, ServiceForm> {
