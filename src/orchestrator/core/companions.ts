@@ -100,14 +100,16 @@ function withModeOf(
 ): readonly Change[] {
   const Mode = main?.spec.Mode;
   const scaledTo = main !== undefined && activeScale(main.spec) !== null ? replicasOf(main) : null;
-  const hasMode = Mode === undefined || deepEqual(spec.Mode, Mode);
-  if (hasMode && scaledTo === own) return changes;
   const isOwn = (change: Change): boolean => change.op === "patch" && change.table === "services";
   const earlier = changes.find(isOwn);
   const fields = earlier?.op === "patch" && earlier.table === "services" ? earlier.fields : {};
+  // An automatic rollback in this plan brings back an earlier mode.
+  const planned = fields.spec ?? spec;
+  const hasMode = Mode === undefined || deepEqual(planned.Mode, Mode);
+  if (hasMode && scaledTo === own) return changes;
   const next = {
     ...fields,
-    ...(!hasMode && { spec: { ...(fields.spec ?? spec), Mode } }),
+    ...(!hasMode && { spec: { ...planned, Mode } }),
     ...(scaledTo !== own && { scaledTo }),
   };
   const change: Change = { op: "patch", table: "services", id, fields: next, ifVersion };

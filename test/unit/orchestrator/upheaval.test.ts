@@ -23,7 +23,7 @@ import {
 import { DirtyCheck } from "../../../src/orchestrator/core/dirty.ts";
 import { newPlanners } from "../../../src/orchestrator/core/planners.ts";
 import { newDueTimesReader } from "../../../src/orchestrator/due-times.ts";
-import { assertProperty } from "../../support/properties.ts";
+import { assertProperty, type ValueOf } from "../../support/properties.ts";
 import { aCluster, aNetwork, aStatus } from "../../support/rows.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
 
@@ -47,7 +47,7 @@ const event = fc.oneof(
   { weight: 3, arbitrary: fc.constant("advance" as const) },
   { weight: 10, arbitrary: fc.constantFrom(...Object.values(EVENTS).flat()) },
 );
-type Event = typeof event extends fc.Arbitrary<infer E> ? E : never;
+type Event = ValueOf<typeof event>;
 
 const CLOCK_JUMP_MS = 60_000;
 
@@ -286,6 +286,19 @@ t.test("services of all kinds come to rest after any history", t => {
       if (complaints.length > 0) throw new Error(complaints.join("; "));
     },
   );
-  assertProperty(property, { numRuns: 40 });
+  // A companion rolls back to a spec from before its main service was scaled.
+  const scaled =
+    "rollback step update step drain label advance scale advance step update step step step";
+  assertProperty(property, {
+    numRuns: 41,
+    examples: [
+      [
+        364176914,
+        false,
+        ["web", "one", "agent", "db", "log", "tick"],
+        scaled.split(" ") as Event[],
+      ],
+    ],
+  });
   t.end();
 });
