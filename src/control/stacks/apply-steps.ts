@@ -71,15 +71,30 @@ function checkHandover(
     }
   }
   for (const name of left) {
-    const isNew = ({ id }: Service): boolean =>
-      old.servicesMounting(name).every(one => one.id !== id);
-    const taker = view.servicesMounting(name).find(one => awaited.has(one) && isNew(one));
+    const taker = view
+      .servicesMounting(name)
+      .find(one => awaited.has(one) && takes(old, one, name));
     if (taker === undefined) continue;
     refusePlainly(
       `it gives volume ${name} to ${taker.spec.Name} and starts after it, so each would wait for ` +
         "the other. Deploy once without that dependency, and then add it",
     );
   }
+}
+
+/** Whether the volume is new to the service. A spec that has never run, as without replicas, does not count. */
+function takes(
+  old: StateView,
+  { id, spec, previousSpec, specVersion }: Service,
+  volume: string,
+): boolean {
+  const before = old.servicesMounting(volume).find(one => one.id === id);
+  if (before === undefined) return true;
+  return (
+    before.specVersion !== specVersion &&
+    !mountedNames({ id, spec: previousSpec ?? spec }).has(volume) &&
+    !old.tasksOfService(id).some(({ status }) => status.state === "running")
+  );
 }
 
 /** A restore decides which code meets its data. */

@@ -57,11 +57,25 @@ function withPair(ofWeb: Volume, ofWorker: Volume): Release {
   return { ...rest, services: { ...services, job: { ...services.job, volume: "" }, worker } };
 }
 
+/** `web` starts after `db`. */
+function withDatabase(ofDb: Volume, replicas: 0 | 1, ofWeb: Volume): Release {
+  const { services, ...rest } = withWeb(1, { volume: ofWeb, after: "db" });
+  const db = { ...services.db, volume: ofDb, replicas };
+  return { ...rest, services: { ...services, job: { ...services.job, volume: "" }, db } };
+}
+
 const EXAMPLES: [Release[]][] = [
   [[withWeb(1, { volume: "shop_a" }), withWeb(2, {})]],
   [[withWeb(1, {}), withWeb(2, { replicas: 2 })]],
   [[withWeb(1, {}), withWeb(2, { volume: "shop_b", startsFirst: true })]],
   [[withPair("shop_a", "shop_b"), withPair("shop_b", "shop_a")]],
+  [
+    [
+      withDatabase("shop_b", 1, "shop_b"),
+      withDatabase("shop_a", 0, "shop_a"),
+      withDatabase("shop_a", 1, ""),
+    ],
+  ],
 ];
 
 function formsOf({ services }: Release): Record<string, ServiceForm> {
