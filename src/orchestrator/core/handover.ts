@@ -43,17 +43,19 @@ export function formerWriter(view: StateView, service: Service): FormerWriter | 
   return null;
 }
 
-/** Whether the service waits for its own old task through others, as when two services swap volumes. */
+/** Whether the service waits for its own old tasks through others, as when two services swap volumes. */
 export function awaitsItself(view: StateView, service: Service): boolean {
-  const seen = new Set<string>();
-  let next: Service | undefined = service;
-  while (next !== undefined && !seen.has(next.id)) {
-    seen.add(next.id);
-    const task: Task | undefined = formerWriter(view, next)?.task;
-    if (task === undefined || !isWanted(task.desiredState)) return false;
-    next = view.table("services").get(task.serviceId);
+  const awaited = new Set([service]);
+  for (const one of awaited) {
+    const task = formerWriter(view, one)?.task;
+    const writer =
+      task && isWanted(task.desiredState) && view.table("services").get(task.serviceId);
+    if (writer && writer.id === service.id) return true;
+    if (writer) awaited.add(writer);
+    for (const dependency of one.startWait ? allDependencies(view, one) : [])
+      awaited.add(dependency.service);
   }
-  return next?.id === service.id;
+  return false;
 }
 
 /** The ids of the services that may wait for the end of this task. */

@@ -167,8 +167,7 @@ function mayStayBeside(
   old: Task,
 ): boolean {
   if (policy.order === "stop-first" || isRunning(task)) return false;
-  const isHeld = isPrepared(task) && draft.formerWriter !== null;
-  if (isHeld && awaitsItself(draft.view, draft.service)) return false;
+  if (isPrepared(task) && isDeadlocked(draft)) return false;
   const isOfUse = draft.isStateful || isRunning(old);
   if (policy.order === "prepare-first" && (isPrepared(task) || !isOfUse)) return false;
   if (!free.limited || !isUnplaced(task)) return true;
@@ -177,6 +176,11 @@ function mayStayBeside(
   if (sinceMs >= NO_NODE_AFTER_MS && !free.has(home) && free.fitsInPlaceOf(old)) return false;
   draft.wakeAt(draft.nowMs + NO_NODE_AFTER_MS);
   return true;
+}
+
+/** Whether no new task can start before all old ones have ended. */
+function isDeadlocked({ formerWriter, view, service }: ServiceDraft): boolean {
+  return formerWriter !== null && awaitsItself(view, service);
 }
 
 function isRunning(task: Task): boolean {
@@ -317,7 +321,8 @@ function advance(
   }
   // Stateful replicas stop one at a time, and one of those that leave may be the canary.
   const isBlocked = draft.isStateful && isScalingDown(draft);
-  const free = isBlocked ? 0 : Math.max(0, policy.parallelism - busy);
+  const limit = progress.dirty.length > 0 && isDeadlocked(draft) ? Infinity : policy.parallelism;
+  const free = isBlocked ? 0 : Math.max(0, limit - busy);
   const isDue = (slot: Slot): boolean => !awaitsRecovery(draft, slot);
   const next = draft.isStateful
     ? nextToUpdate(draft, progress.dirty, free).filter(isDue)

@@ -50,9 +50,9 @@ function withWeb(version: 1 | 2, web: Partial<Release["services"]["web"]>): Rele
   return { services, isForced: false, afterwards: [] };
 }
 
-/** Two services that start first have these volumes. */
+/** Two services with two replicas have these volumes, and start first. */
 function withPair(ofWeb: Volume, ofWorker: Volume): Release {
-  const { services, ...rest } = withWeb(1, { volume: ofWeb, startsFirst: true });
+  const { services, ...rest } = withWeb(1, { volume: ofWeb, startsFirst: true, replicas: 2 });
   const worker = { ...services.web, volume: ofWorker, after: "" } as const;
   return { ...rest, services: { ...services, job: { ...services.job, volume: "" }, worker } };
 }
