@@ -26,6 +26,7 @@ import { tasksWithWarnings } from "./hosts.ts";
 import { start } from "./lifecycle.ts";
 import { openProject, type ProjectFlags, projectName, specNamed, statusOf } from "./open.ts";
 import { type PrepareFlags, prepare, withAuth } from "./prepare.ts";
+import { hasFilesInVolume, warnOfUnsentFiles } from "./unsent-files.ts";
 import { up } from "./up.ts";
 import { importLines } from "./up-checks.ts";
 
@@ -126,7 +127,10 @@ async function modelOf(
   return { spec, request, origin: project };
 }
 
-/** As with docker compose, the dependencies run as the file describes them now. */
+/**
+ * As with docker compose, the dependencies run as the file describes them now. An edit in a writable mount
+ * only gets a warning, because it would restart all services that share the path.
+ */
 async function startDependencies(
   context: CliContext,
   flags: ProjectFlags,
@@ -146,6 +150,11 @@ async function startDependencies(
   const unchanged = halted.filter(name => !changed.includes(name));
   if (unchanged.length > 0) await start(context, flags, unchanged, {});
   if (changed.length > 0) await up(context, flags, changed, { ...options, deps: false });
+  const all = changed.length > 0 ? (await statusOf(context, stack)).specs : specs;
+  const chosen = [...present]
+    .flatMap(name => specNamed(stack, all, name) ?? [])
+    .filter(hasFilesInVolume);
+  await warnOfUnsentFiles(context, flags, { project, all, chosen });
 }
 
 /**

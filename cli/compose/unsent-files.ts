@@ -51,7 +51,7 @@ function hasContent(spec: ServiceSpec, extent: Extent): boolean {
   );
 }
 
-function hasFilesInVolume(spec: ServiceSpec): boolean {
+export function hasFilesInVolume(spec: ServiceSpec): boolean {
   return readService(spec).mounts.some(one => one.Type !== "image" && filesOf(one) !== null);
 }
 
@@ -59,7 +59,7 @@ function hasFilesInVolume(spec: ServiceSpec): boolean {
 export async function warnOfUnsentFiles(
   context: CliContext,
   flags: ProjectFlags,
-  { project, all, chosen }: Deployed,
+  { project, all, chosen }: Pick<Deployed, "project" | "all" | "chosen">,
   extent: Extent = "files",
 ): Promise<void> {
   const users = chosen.filter(spec => hasContent(spec, extent)).map(({ Name }) => Name);

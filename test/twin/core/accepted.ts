@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import {
   addresses,
   deploys,
+  deploysFiles,
   type Evidence,
   followsRestart,
   getsEditedFiles,
@@ -148,7 +149,7 @@ const RELEASES: readonly Accepted[] = [
 const FILES: readonly Accepted[] = [
   {
     difference:
-      "An edit of a mounted file or secret reaches a service with its next `up`. Until then, `restart`, `start` and `exec` warn that the files differ.",
+      "An edit of a mounted file or secret reaches a service with its next `up`. Until then, `restart`, `start` and `exec` warn that the files differ, and so does `run` for the writable mounts of its dependencies.",
     reason: "The hosts do not have your directory.",
     covers: e => {
       const since = stepsSinceEdit(e.steps, e.source);
@@ -157,7 +158,7 @@ const FILES: readonly Accepted[] = [
         (e.kind === "file" || e.kind === "owner") &&
         e.swarmd === e.previous &&
         since.length > 0 &&
-        !since.some(one => deploys(one, e)) &&
+        !since.some(one => deploysFiles(one, e)) &&
         uses.every(one => SAYS_FILES_DIFFER.test(one.output))
       );
     },

@@ -101,11 +101,19 @@ export function deploys(step: Played, { steps, service }: Evidence): boolean {
   );
 }
 
+/** The same for the service's mounted files, which `run` may leave with a warning. */
+export function deploysFiles(step: Played, evidence: Evidence): boolean {
+  const isLeft =
+    step.command.startsWith("compose run") &&
+    step.output.includes(`warning: ${evidence.service} differs`);
+  return deploys(step, evidence) && !isLeft;
+}
+
 /** Whether this is the first step that deploys an edit of the service's mounted files. */
 export function getsEditedFiles(evidence: Evidence): boolean {
   const { step, steps } = evidence;
   return sourcesOf(evidence).some(
-    path => stepsSinceEdit(steps, path).find(one => deploys(one, evidence)) === step,
+    path => stepsSinceEdit(steps, path).find(one => deploysFiles(one, evidence)) === step,
   );
 }
 

@@ -159,6 +159,15 @@ export const DATA = [
     UP,
   ),
   history(
+    "mounted-file-of-dependency",
+    project({ db: { volumes: ["./app.conf:/m/app.conf"] }, web: after("db") }),
+    { "app.conf": "1" },
+    UP,
+    { "app.conf": "2" },
+    "compose run --rm web true",
+    UP,
+  ),
+  history(
     "mounted-file-after-stop",
     mounting("./app.conf:/m/app.conf:ro"),
     { "app.conf": "1" },
