@@ -150,8 +150,10 @@ async function startDependencies(
   const unchanged = halted.filter(name => !changed.includes(name));
   if (unchanged.length > 0) await start(context, flags, unchanged, {});
   if (changed.length > 0) await up(context, flags, changed, { ...options, deps: false });
-  const all = changed.length > 0 ? (await statusOf(context, stack)).specs : specs;
+  const { specs: all } = await statusOf(context, stack);
+  // `start` has warned about the others.
   const chosen = [...present]
+    .filter(name => !unchanged.includes(name))
     .flatMap(name => specNamed(stack, all, name) ?? [])
     .filter(hasFilesInVolume);
   await warnOfUnsentFiles(context, flags, { project, all, chosen });
