@@ -10,6 +10,7 @@ import { homesOf, tasksMounting } from "../../model/volumes/homes.ts";
 import { volumesOfTask } from "../../model/volumes/slot-volumes.ts";
 import { isKept, mountedNames, servicesOfVolumes } from "../../model/volumes/users.ts";
 import { mayRun } from "./nodes.ts";
+import { canaryPolicyOf, updatePolicyOf } from "./policy.ts";
 
 /*
  * A kept volume passes from one service to another by a rename, an edit or a rollback. The lock file of
@@ -47,15 +48,27 @@ export function formerWriter(view: StateView, service: Service): FormerWriter | 
 export function awaitsItself(view: StateView, service: Service): boolean {
   const awaited = new Set([service]);
   for (const one of awaited) {
+    // Such a service finds a cycle of volumes itself, when its update begins.
+    if (one.startWait) {
+      for (const dependency of allDependencies(view, one)) awaited.add(dependency.service);
+      continue;
+    }
     const task = formerWriter(view, one)?.task;
     const writer =
       task && isWanted(task.desiredState) && view.table("services").get(task.serviceId);
-    if (writer && writer.id === service.id) return true;
-    if (writer) awaited.add(writer);
-    for (const dependency of one.startWait ? allDependencies(view, one) : [])
-      awaited.add(dependency.service);
+    if (!writer || stopsAtOnce(view, writer)) continue;
+    if (writer.id === service.id) return true;
+    awaited.add(writer);
   }
   return false;
+}
+
+/** Whether the update of the service ends all old tasks before a new one runs. */
+function stopsAtOnce(view: StateView, service: Service): boolean {
+  const { order, parallelism } = canaryPolicyOf(service) ?? updatePolicyOf(service);
+  const wanted = view.tasksOfService(service.id).filter(task => isWanted(task.desiredState));
+  const slots = new Set(wanted.map(({ slot, nodeId }) => slot || nodeId));
+  return !service.startWait && order !== "start-first" && slots.size <= parallelism;
 }
 
 /** The ids of the services that may wait for the end of this task. */

@@ -132,3 +132,24 @@ t.test("good releases end, and start nothing twice", async t => {
     assertProperty(property, { examples: EXAMPLES, numRuns: 25, endOnFailure: true }),
   );
 });
+
+t.test("a swap of volumes stops no more replicas than it must", async t => {
+  const least = async (worker: ServiceForm): Promise<number> => {
+    const cluster = new ProjectCluster();
+    const up = (ofWeb: string, ofWorker: string, image: string) =>
+      cluster.up({
+        job: { node: "n1", isJob: true, image },
+        web: { node: "n1", volume: ofWeb, replicas: 3 },
+        worker: { node: "n1", volume: ofWorker, ...worker },
+      });
+    await up("shop_a", "shop_b", "job:1");
+    settle(cluster);
+    cluster.busy.add("job:2");
+    await up("shop_b", "shop_a", "job:2");
+    const counts: number[] = [];
+    cluster.pass(25, () => counts.push(cluster.runs().filter(one => one.startsWith("web")).length));
+    return Math.min(...counts);
+  };
+  t.equal(await least({}), 2, "the other service stops by itself");
+  t.equal(await least({ replicas: 2, after: "job:completed" }), 2, "it waits for its migration");
+});
