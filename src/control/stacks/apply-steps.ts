@@ -82,7 +82,7 @@ function checkHandover(
   }
 }
 
-/** Whether the volume is new to the service. A spec that has never run, as without replicas, does not count. */
+/** Whether the volume is new to the service. A spec that has never had a replica does not count. */
 function takes(
   old: StateView,
   { id, spec, previousSpec, specVersion }: Service,
