@@ -36,6 +36,9 @@ import { homeOf, keptHomeOf } from "./slot-home.ts";
 import { taskProblemText } from "./task-words.ts";
 import { bySettling, measure, type Progress, type SlotResult } from "./update-progress.ts";
 
+/** The time between two searches for a cycle of services that wait for each other's volumes. */
+const CYCLE_POLL_MS = 5_000;
+
 /** A start-first task that finds no node for this long waits for the place of the old task. */
 const NO_NODE_AFTER_MS = 2_000;
 
@@ -179,8 +182,11 @@ function mayStayBeside(
 }
 
 /** Whether no new task can start before all old ones have ended. */
-function isDeadlocked({ formerWriter, view, service }: ServiceDraft): boolean {
-  return formerWriter !== null && awaitsItself(view, service);
+function isDeadlocked(draft: ServiceDraft): boolean {
+  if (draft.formerWriter === null) return false;
+  // A change of any service on the way can close the cycle.
+  draft.wakeAt(draft.nowMs + CYCLE_POLL_MS);
+  return awaitsItself(draft.view, draft.service);
 }
 
 function isRunning(task: Task): boolean {

@@ -51,8 +51,8 @@ function withWeb(version: 1 | 2, web: Partial<Release["services"]["web"]>): Rele
 }
 
 /** Two services with two replicas have these volumes, and start first. */
-function withPair(ofWeb: Volume, ofWorker: Volume): Release {
-  const { services, ...rest } = withWeb(1, { volume: ofWeb, startsFirst: true, replicas: 2 });
+function withPair(ofWeb: Volume, ofWorker: Volume, version: 1 | 2 = 1): Release {
+  const { services, ...rest } = withWeb(version, { volume: ofWeb, startsFirst: true, replicas: 2 });
   const worker = { ...services.web, volume: ofWorker, after: "" } as const;
   return { ...rest, services: { ...services, job: { ...services.job, volume: "" }, worker } };
 }
@@ -69,6 +69,7 @@ const EXAMPLES: [Release[]][] = [
   [[withWeb(1, {}), withWeb(2, { replicas: 2 })]],
   [[withWeb(1, {}), withWeb(2, { volume: "shop_b", startsFirst: true })]],
   [[withPair("shop_a", "shop_b"), withPair("shop_b", "shop_a")]],
+  [[withPair("shop_a", "shop_b"), withPair("shop_b", "shop_a", 2)]],
   [
     [
       withDatabase("shop_b", 1, "shop_b"),
