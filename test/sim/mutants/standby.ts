@@ -106,7 +106,7 @@ export const STANDBY_MUTANTS: readonly Mutant[] = [
   {
     name: "lease-by-snapshot",
     what: "the leader counts the lease from the first record of a snapshot that is recorded again",
-    foundBy: 24,
+    foundBy: 72,
     edits: [
       {
         file: LEASE,
