@@ -187,6 +187,11 @@ t.test("the daily work on a compose project", { skip }, async t => {
     t.equal(await version(), "2");
   });
 
+  await t.test("a detached run that fails does not make up fail", async t => {
+    await compose("run -d --no-deps cache false");
+    t.notMatch(await compose("up --wait"), /-run-/);
+  });
+
   await t.test("with a dead host, each command does what it can and names it", async t => {
     await w1.poweroff();
     await until("w1 is down", async () => /w1 +Down/.test(await must(m1, "node", "ls")));

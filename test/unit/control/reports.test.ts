@@ -3,6 +3,7 @@ import { serviceProblems } from "../../../src/control/core/problems/services.ts"
 import type { ServiceReport } from "../../../src/model/answers/service-report.ts";
 import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { restarted, withReplicas } from "../../../src/model/service/edit-spec.ts";
+import { asOneOff } from "../../../src/model/service/one-off.ts";
 import { stopped } from "../../../src/model/service/stopping.ts";
 import type { Node } from "../../../src/model/state/rows.ts";
 import { forgetRuns } from "../../../src/model/volumes/homes.ts";
@@ -82,6 +83,16 @@ t.test("new tasks replace a version, and scaling does not", async t => {
     { replacedVersion: 0 },
   );
   t.match(await shop.edit(restarted).report(), { replacedVersion: 2 });
+});
+
+t.test("the job of compose run is not among the services of its stack", async t => {
+  const shop = new Shop();
+  await shop.up({ web: {} });
+  await shop.pass().up({}, { Services: [asOneOff(projectSpec("web-run-1"), false)] });
+  const names = async (services: string, stack: string): Promise<string[]> =>
+    (await shop.call("service.reports", { services, stack })).map(({ name }) => name);
+  t.strictSame(await names("", "shop"), ["shop_web"]);
+  t.strictSame(await names("shop_web-run-1", ""), ["shop_web-run-1"]);
 });
 
 t.test("a task that waits for the host of its data says so by a code", async t => {

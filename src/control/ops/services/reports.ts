@@ -41,7 +41,12 @@ function selected(all: readonly Service[], { services, stack }: Selection): read
   const refs = new Set(services.split(","));
   return all
     .filter(({ id, spec }) => services === "" || refs.has(id) || refs.has(spec.Name))
-    .filter(({ spec }) => stack === "" || stackOf(spec.Labels) === stack);
+    .filter(service => stack === "" || isPartOf(service, stack));
+}
+
+/** The job of `compose run` may fail or last for hours, and no release is responsible for that. */
+function isPartOf({ spec }: Service, stack: string): boolean {
+  return stackOf(spec.Labels) === stack && readService(spec).oneOff === null;
 }
 
 function reportServices(ctx: OperationContext, selection: Selection): readonly ServiceReport[] {
