@@ -54,13 +54,15 @@ t.test("tools of swarm users", { skip }, async t => {
       run("CHECKPOINT_DISABLE=1", `${CACHE}/opentofu/bin/tofu`, ...args, "-no-color");
     t.comment((await tofu("version")).trim());
     await tofu("init");
+    // The lab has imported the image, and only a pulled one has a digest of the registry.
+    await m1.docker(["rmi", "swarmd/web:1"]);
     for (const release of ["first", "second"]) {
-      const counts = release === "first" ? "4 added, 0 changed" : "0 added, 1 changed";
+      const counts = release === "first" ? "5 added, 0 changed" : "0 added, 1 changed";
       t.match(await tofu("apply", "-auto-approve", `-var=release=${release}`), counts);
       await untilAnswer(8081, `v${release}`);
       t.match(await tofu("plan", `-var=release=${release}`), "No changes.");
     }
-    t.match(await tofu("destroy", "-auto-approve", "-var=release=second"), "4 destroyed");
+    t.match(await tofu("destroy", "-auto-approve", "-var=release=second"), "5 destroyed");
     for (const kind of ["service", "network", "secret", "config"])
       t.notMatch(await must(m1, kind, "ls"), "tofu_", `no ${kind} is left`);
   });

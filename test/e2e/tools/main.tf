@@ -27,12 +27,21 @@ resource "docker_config" "settings" {
   data = base64encode("settings")
 }
 
+resource "docker_image" "web" {
+  name         = "swarmd/web:1"
+  keep_locally = true
+}
+
 resource "docker_service" "web" {
   name = "tofu_web"
 
+  # When the provider creates a service, it adds the digest and the platforms that the registry has for
+  # the image. Its next plan would remove both, so the file names the digest and ignores the platforms.
+  lifecycle { ignore_changes = [task_spec[0].placement[0].platforms] }
+
   task_spec {
     container_spec {
-      image = "swarmd/web:1"
+      image = docker_image.web.repo_digest
       env   = { APPVER = var.release }
       # It ignores SIGTERM, so the provider's wait for a container of another host could time out.
       command           = ["httpd", "-f", "-h", "/www"]
