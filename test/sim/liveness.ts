@@ -86,7 +86,10 @@ export class Liveness {
 
   /** Chooses random hosts that contain a majority of each membership that any member may use. */
   #drawCore(): readonly ManagerHost[] | null {
-    const fit = this.#cluster.managers.filter(({ state }) => state === "up" || state === "down");
+    const fit = this.#cluster.managers
+      .filter(({ state }) => state === "up" || state === "down")
+      // A host whose disk hangs has not found its damage yet, and may still refuse to start.
+      .filter(({ damaged, manager }) => !damaged || manager !== null);
     const sets = this.#voterSets();
     const core: ManagerHost[] = [];
     for (const host of this.#chance.shuffle(fit)) {
