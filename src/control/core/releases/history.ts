@@ -31,10 +31,15 @@ const FORGOTTEN_AT_ONCE = 10;
 /** Ids sort as strings. */
 const NUMBER_DIGITS = 10;
 
+/** The job of `compose run` may fail or last for hours, and no release is responsible for that. */
+export function isPartOf({ spec }: Service, stack: string): boolean {
+  return stackOf(spec.Labels) === stack && readService(spec).oneOff === null;
+}
+
 /** In order of name, without one-off jobs. */
 export function servicesOfStack(view: StateView, stack: string): readonly Service[] {
   return [...visibleServices(view)]
-    .filter(({ spec }) => stackOf(spec.Labels) === stack && readService(spec).oneOff === null)
+    .filter(service => isPartOf(service, stack))
     .sort((a, b) => (a.spec.Name < b.spec.Name ? -1 : 1));
 }
 

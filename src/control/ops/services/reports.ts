@@ -16,6 +16,7 @@ import { sees, shownText } from "../../access/sight.ts";
 import { ofAnyProject } from "../../access/subjects.ts";
 import { askerOf, type OperationContext } from "../../context.ts";
 import { visibleServices } from "../../core/lookup.ts";
+import { isPartOf } from "../../core/releases/history.ts";
 import { reportOf } from "../../core/services/report.ts";
 import { serviceStatus } from "../../core/services/status.ts";
 import { operation } from "../../operation.ts";
@@ -42,11 +43,6 @@ function selected(all: readonly Service[], { services, stack }: Selection): read
   return all
     .filter(({ id, spec }) => services === "" || refs.has(id) || refs.has(spec.Name))
     .filter(service => stack === "" || isPartOf(service, stack));
-}
-
-/** The job of `compose run` may fail or last for hours, and no release is responsible for that. */
-function isPartOf({ spec }: Service, stack: string): boolean {
-  return stackOf(spec.Labels) === stack && readService(spec).oneOff === null;
 }
 
 function reportServices(ctx: OperationContext, selection: Selection): readonly ServiceReport[] {
