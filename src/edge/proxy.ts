@@ -6,7 +6,7 @@ import { errnoOf, errorMessage, isSwarmError } from "../base/errors.ts";
 import { remembered } from "../base/lookups.ts";
 import { MS_PER_S } from "../base/units.ts";
 import type { EdgeRequest, EdgeRequestsQuestion } from "../model/node/edge-requests.ts";
-import type { SiteReport, SiteTraffic } from "../model/node/edge-traffic.ts";
+import type { SiteReport, SiteTraffic, TrafficQuestion } from "../model/node/edge-traffic.ts";
 import type { Measured } from "../model/node/figures.ts";
 import { mostSpecific } from "../model/service/host-routes.ts";
 import {
@@ -166,8 +166,10 @@ export class EdgeProxy {
     return { requests: readRequests(await this.#haproxy.log(), question) };
   }
 
-  async recentTraffic(): Promise<{ readonly sites: readonly SiteReport[] }> {
-    return { sites: await this.#meter.recent() };
+  async recentTraffic(
+    question: TrafficQuestion = {},
+  ): Promise<{ readonly sites: readonly SiteReport[] }> {
+    return { sites: await this.#meter.recent(question) };
   }
 
   /** For the history: the figures since the last call. */

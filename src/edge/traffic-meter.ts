@@ -7,20 +7,19 @@ import {
   type SiteReport,
   TRAFFIC_KEY_MAX,
   TRAFFIC_SITES_MAX,
+  type TrafficQuestion,
 } from "../model/node/edge-traffic.ts";
 import type { Values } from "../model/node/figures.ts";
 import { RequestCounter } from "./core/request-counter.ts";
 import { readSample, type SampledRequest } from "./core/request-log.ts";
 import { SiteMinute } from "./core/site-minute.ts";
 import { readOpenRequests, readTraffic } from "./core/traffic.ts";
-import { TrafficWindow } from "./core/traffic-window.ts";
+import { SLICE_MS, TrafficWindow } from "./core/traffic-window.ts";
 import { readHandover, writeHandover } from "./handover.ts";
 import type { Haproxy } from "./haproxy.ts";
 
 /** Failures in one answer, which keeps it below the limit of a message. */
 const FAILURES_MAX = 600;
-/** A reading at once after another would split a burst, and hide that requests pile up. */
-const SLICE_MS = 5_000;
 
 export interface TrafficMeterDeps {
   readonly proxy: Pick<Haproxy, "traffic" | "sample">;
@@ -51,9 +50,9 @@ export class TrafficMeter {
   }
 
   /** The sites with recent requests that fit into an answer. Those with errors come first. */
-  async recent(): Promise<readonly SiteReport[]> {
+  async recent({ isUpToNow }: TrafficQuestion = {}): Promise<readonly SiteReport[]> {
     if (!this.#hasBegun) return [];
-    await this.#update();
+    await (isUpToNow ? this.#updateToNow() : this.#update());
     const { clock } = this.#deps;
     // With the requests since the last slice, users see their own at once.
     const { grown } = this.#counter;
@@ -81,8 +80,7 @@ export class TrafficMeter {
   /** The sites with requests since the last call, the busiest first. Null before the proxy's first load. */
   async takeMinute(): Promise<readonly (readonly [string, Values])[] | null> {
     if (!this.#hasBegun) return null;
-    await this.#updating;
-    await this.#update(0);
+    await this.#updateToNow();
     const taken = [...this.#minutes].sort(
       ([, a], [, b]) => b.traffic.requests - a.traffic.requests,
     );
@@ -128,6 +126,12 @@ export class TrafficMeter {
 
   #windowOf(site: string): TrafficWindow {
     return remembered(this.#windows, site, () => new TrafficWindow());
+  }
+
+  /** An update that has begun earlier may leave its slice open, so another one follows. */
+  async #updateToNow(): Promise<void> {
+    await this.#updating;
+    await this.#update(0);
   }
 
   /** Reads the counters, and ends the slice if it has this length. */

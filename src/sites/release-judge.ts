@@ -163,7 +163,7 @@ class Ending {
     const [all, traffic] = await Promise.all([
       askStack({ ...this.#deps, ...patient }, release.stack, signal),
       // Hosts keep only a few failures of each client, so frequent readings would hide how long they last.
-      isFirst ? askTraffic(store.view, carrier, signal) : undefined,
+      isFirst ? askTraffic(store.view, carrier, signal, { isUpToNow: true }) : undefined,
     ]);
     const waitedMs = clock.monoMs() - this.#sinceMs;
     if (all === null && (before.overdue || waitedMs < SILENT_HOST_MS)) return null;

@@ -68,7 +68,7 @@ export function nodeAnswers(deps: NodeAnswersDeps): AnswerSource {
     "get-image": (question, signal) => deps.images.puller.lackOf(question, signal),
     images: (question, signal) => deps.images.store.answer(question, signal),
     "edge-requests": question => deps.edge.requests(question),
-    "edge-traffic": () => deps.edge.recentTraffic(),
+    "edge-traffic": question => deps.edge.recentTraffic(question),
     "site-answers": (question, signal) => deps.agent.siteAnswers(question, signal),
     usage: (_, signal) => deps.usage.read(signal),
     "task-metrics": deps.taskMetrics,

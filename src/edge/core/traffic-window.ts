@@ -17,6 +17,8 @@ import { BAD_REQUEST, isRedirect, isSuccessStatus } from "../../model/state/site
 import type { SampledRequest } from "./request-log.ts";
 
 const WINDOW_MS = TRAFFIC_MINUTES * MS_PER_MINUTE;
+/** A reading at once after another would split a burst, and hide that requests pile up. */
+export const SLICE_MS = 5_000;
 /**
  * Only errors that last for 15 s are a problem, so one burst must not push out the earlier ones. Frequent
  * readers end a slice every 5 s, and the history ends one more each minute.

@@ -58,6 +58,11 @@ export interface TrafficDetails {
   readonly last?: LastResponses;
 }
 
+export interface TrafficQuestion {
+  /** Without it, the failures of the last few seconds may be missing. COMPAT(0.6): such hosts ignore it. */
+  readonly isUpToNow?: boolean;
+}
+
 export type SiteReport = SiteTraffic & Partial<TrafficDetails>;
 
 export const NO_TRAFFIC: Traffic = { requests: 0, errors: 0 };

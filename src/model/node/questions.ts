@@ -31,7 +31,7 @@ import {
   type EdgeRequestsQuestion,
   olderRequests,
 } from "./edge-requests.ts";
-import { decodeTraffic, type SiteReport } from "./edge-traffic.ts";
+import { decodeTraffic, type SiteReport, type TrafficQuestion } from "./edge-traffic.ts";
 import { decodeFigures, type FiguresPage, type FiguresQuestion, type Period } from "./figures.ts";
 import { type ImageLack, readImageLack } from "./image-lack.ts";
 import { decodeIncidents, type Incident, type IncidentsPage } from "./incidents.ts";
@@ -416,7 +416,7 @@ const KINDS = {
     decode: nothing,
   }),
   /** The recent requests to each site. */
-  "edge-traffic": kind<Nothing, { readonly sites: readonly SiteReport[] }>({
+  "edge-traffic": kind<TrafficQuestion, { readonly sites: readonly SiteReport[] }>({
     timeoutMs: 1_000,
     decode: value => ({ sites: decodeTraffic(value) }),
   }),

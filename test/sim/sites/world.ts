@@ -7,7 +7,7 @@ import { randomInt } from "../../../src/base/rng.ts";
 import { askTraffic } from "../../../src/control/core/edge/site-traffic.ts";
 import { findProblems } from "../../../src/control/problems.ts";
 import type { SampledRequest } from "../../../src/edge/core/request-log.ts";
-import { TrafficWindow } from "../../../src/edge/core/traffic-window.ts";
+import { SLICE_MS, TrafficWindow } from "../../../src/edge/core/traffic-window.ts";
 import type { Problem, ProblemKind } from "../../../src/model/answers/problem.ts";
 import type { QuestionCarrier } from "../../../src/model/node/ask.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
@@ -37,6 +37,13 @@ export type Program = (request: {
   readonly slot: number;
 }) => number;
 
+interface HostProxy {
+  readonly window: TrafficWindow;
+  /** The requests of the slice that has not ended. */
+  readonly log: SampledRequest[];
+  readAtMs: number;
+}
+
 /**
  * A project with a site and its database, in virtual time. The leader's planners and judges are the real ones,
  * and so are the hosts' windows of traffic. Agents, programs and proxies are imitated.
@@ -49,7 +56,7 @@ export class SiteWorld extends ProjectCluster {
   readonly statuses: number[] = [];
   readonly #startedAtMs = new Map<string, number>();
   readonly #lostAtMs = new Map<string, number>();
-  readonly #proxies = new Map<string, { window: TrafficWindow; log: SampledRequest[] }>();
+  readonly #proxies = new Map<string, HostProxy>();
   readonly #carrier: QuestionCarrier = {
     ask: async (nodeId, question) => this.#reply(nodeId, question),
   };
@@ -157,10 +164,11 @@ export class SiteWorld extends ProjectCluster {
     return all.filter(({ kind }) => kinds.includes(kind));
   }
 
-  #proxy(nodeId: string) {
+  #proxy(nodeId: string): HostProxy {
     return remembered(this.#proxies, nodeId, () => ({
       window: new TrafficWindow(),
-      log: [] as SampledRequest[],
+      log: [],
+      readAtMs: -Infinity,
     }));
   }
 
@@ -174,11 +182,15 @@ export class SiteWorld extends ProjectCluster {
         statuses: runs ? question.checks.map(({ path }) => this.#statusOf(task, path)) : [],
       };
     }
-    const { window, log } = this.#proxy(nodeId);
-    const sample = log.splice(0);
-    const errors = sample.filter(({ failure }) => failure !== null).length;
-    window.add({ requests: sample.length, errors, sample, open: 0 }, this.clock.monoMs());
-    return { sites: [{ site: SITE, ...window.report(this.clock.monoMs()) }] };
+    const [proxy, nowMs] = [this.#proxy(nodeId), this.clock.monoMs()];
+    const isUpToNow = question.kind === "edge-traffic" && question.isUpToNow;
+    if (isUpToNow || nowMs - proxy.readAtMs >= SLICE_MS) {
+      const sample = proxy.log.splice(0);
+      const errors = sample.filter(({ failure }) => failure !== null).length;
+      proxy.window.add({ requests: sample.length, errors, sample, open: 0 }, nowMs);
+      proxy.readAtMs = nowMs;
+    }
+    return { sites: [{ site: SITE, ...proxy.window.report(nowMs) }] };
   }
 
   #serving(name: string): readonly Task[] {

@@ -243,6 +243,15 @@ t.test("requests and errors are counted for each site, and for no other name", a
   t.same(rig.processes(), firstProcesses, "no rule has needed a reload");
 });
 
+t.test("a reading up to now has a failure that has just followed another reading", async t => {
+  const [site, path] = ["count.example.com", "/status/504"];
+  await rig.proxy.recentTraffic({ isUpToNow: true });
+  await visit(`https://${site}${path}`);
+  await rig.logged(site, request => request.path === path);
+  const { sites } = await rig.proxy.recentTraffic({ isUpToNow: true });
+  t.match(sites.find(one => one.site === site)?.failures?.at(-1), { path });
+});
+
 t.test("a connection that an old process keeps gets new rules", async t => {
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   t.equal((await visit(`https://${SHOP}/`, { agent })).status, 200);

@@ -179,6 +179,25 @@ t.test("a release waits while visitors get new errors, and is blamed if they las
   }
 });
 
+t.test("errors in the last seconds of a release count, whenever hosts were last read", async t => {
+  for (let delayS = 0; delayS < 10; delayS += 1) {
+    const world = await SiteWorld.start();
+    await world.deploy({ volume: "shop_data" });
+    await world.run(20);
+    let visits = 0;
+    world.visitors = () => {
+      for (const path of ["/", "/", "/search"]) world.visit(`visitor ${visits++ % 21}`, path);
+    };
+    await world.run(60 + delayS);
+    world.programs.set("app:2", ({ path, ageMs }) =>
+      path === "/search" && ageMs >= 3_000 ? 500 : 200,
+    );
+    await world.deploy({ image: "app:2", volume: "shop_data" });
+    await world.finish();
+    t.match(world.release?.sites, { blame: { service: "shop_web" } }, `${delayS} s later`);
+  }
+});
+
 t.test("errors stay a problem however often the proxy is read", async t => {
   for (const clients of [1, 21]) {
     const world = await shop(0, "app:search");

@@ -11,6 +11,7 @@ import {
   TRAFFIC_MINUTES,
   type Traffic,
   type TrafficDetails,
+  type TrafficQuestion,
 } from "../../../model/node/edge-traffic.ts";
 import { routeKey } from "../../../model/service/options/host-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
@@ -34,11 +35,12 @@ export async function askReports(
   view: StateView,
   carrier: QuestionCarrier,
   signal: AbortSignal,
+  question: TrafficQuestion = {},
 ): Promise<ReadonlyMap<string, readonly SiteReport[]>> {
   const ids = nodesOnEdge(view)
     .filter(({ status, description }) => status.state === "ready" && description?.siteRules)
     .map(({ id }) => id);
-  const { answers } = await askAll(carrier, ids, { kind: "edge-traffic" }, signal);
+  const { answers } = await askAll(carrier, ids, { kind: "edge-traffic", ...question }, signal);
   return new Map([...answers].map(([id, { sites }]) => [id, sites]));
 }
 
@@ -46,8 +48,9 @@ export async function askTraffic(
   view: StateView,
   carrier: QuestionCarrier,
   signal: AbortSignal,
+  question: TrafficQuestion = {},
 ): Promise<TrafficBySite> {
-  const reports = [...(await askReports(view, carrier, signal)).values()].flat();
+  const reports = [...(await askReports(view, carrier, signal, question)).values()].flat();
   return new Map(
     [...groupBy(reports, ({ site }) => site)].map(([site, own]) => [site, joinTraffic(own)]),
   );
