@@ -3,7 +3,11 @@ import { deepEqual } from "../base/deep-equal.ts";
 import { remembered } from "../base/lookups.ts";
 import { isDisturbed, lastStartMs } from "../control/core/edge/disturbance.ts";
 import { knownShare } from "../control/core/edge/error-rise.ts";
-import { askTraffic, joinTraffic, type TrafficBySite } from "../control/core/edge/site-traffic.ts";
+import {
+  askLatestTraffic,
+  joinTraffic,
+  type LatestTraffic,
+} from "../control/core/edge/site-traffic.ts";
 import { servicesOfStack } from "../control/core/releases/history.ts";
 import { isWorking } from "../control/core/releases/release-planner.ts";
 import { readService } from "../model/service/read-service.ts";
@@ -144,6 +148,7 @@ class Ending {
   readonly #patience = new Map<string, Patience>();
   readonly #visitors = new Map<string, VisitorErrors>();
   #sinceMs: number | null = null;
+  #hasReadTraffic = false;
 
   constructor(deps: JudgeDeps) {
     this.#deps = deps;
@@ -155,45 +160,56 @@ class Ending {
     before: ReleaseSites,
     signal: AbortSignal,
   ): Promise<ReleaseSites | null> {
-    const { store, carrier, clock } = this.#deps;
-    const isFirst = this.#sinceMs === null;
+    const { clock } = this.#deps;
     this.#sinceMs ??= clock.monoMs();
     // A site that has only become slower must not fail the release.
     const patient = before.notes?.length ? { limitMs: SLOW_ANSWER_MS } : {};
-    const [all, traffic] = await Promise.all([
-      askStack({ ...this.#deps, ...patient }, release.stack, signal),
-      // Hosts keep only a few failures of each client, so frequent readings would hide how long they last.
-      isFirst ? askTraffic(store.view, carrier, signal, { isUpToNow: true }) : undefined,
-    ]);
+    const all = await askStack({ ...this.#deps, ...patient }, release.stack, signal);
     const waitedMs = clock.monoMs() - this.#sinceMs;
     if (all === null && (before.overdue || waitedMs < SILENT_HOST_MS)) return null;
+    const latest = all === null ? null : await this.#readTrafficOnce(signal);
     const findings = (all ?? []).flatMap(({ service, answers }) => {
       const own = answers.flatMap(one => this.#findingOf(release, service, one, waitedMs) ?? []);
       // A site that is not checked may give errors on purpose.
       if (own.length > 0 || answers.length === 0) return own;
-      return this.#visitorFinding(before, service, traffic) ?? [];
+      return this.#visitorFinding(before, service, latest) ?? [];
     });
     const next = withFindings(before, all === null ? [SILENT_HOST] : findings);
     return deepEqual(next, before) ? null : next;
   }
 
+  /** Hosts keep only a few failures of each client, so frequent readings would hide how long they last. */
+  async #readTrafficOnce(signal: AbortSignal): Promise<LatestTraffic | null> {
+    if (this.#hasReadTraffic) return null;
+    this.#hasReadTraffic = true;
+    return askLatestTraffic(this.#deps.store.view, this.#deps.carrier, signal);
+  }
+
   /** A front page can work while the program behind the other pages is broken. */
-  #visitorFinding(before: ReleaseSites, service: Service, fresh?: TrafficBySite): Finding | null {
+  #visitorFinding(
+    before: ReleaseSites,
+    service: Service,
+    latest: LatestTraffic | null,
+  ): Finding | null {
     const { store, clock } = this.#deps;
     const { id, spec } = service;
     const shareBefore = before.errorShares[spec.Name];
     if (shareBefore === undefined) return null;
-    const traffic = fresh
-      ? joinTraffic(siteKeys(store.view, spec).flatMap(site => fresh.get(site) ?? []))
+    const traffic = latest
+      ? joinTraffic(siteKeys(store.view, spec).flatMap(site => latest.bySite.get(site) ?? []))
       : this.#deps.traffic.of(id);
     const ageMs = clock.nowMs() - lastStartMs(store.view, service);
     // Hosts that are silent report no errors, which does not show that the errors have ended.
     const isKnown = traffic !== null && traffic.requests > 0 && !isDisturbed(store.view, service);
     const errors = remembered(this.#visitors, id, () => new VisitorErrors());
     const verdict = errors.judge(isKnown ? { traffic, ageMs, shareBefore } : null, clock.monoMs());
-    if (verdict === null) return null;
-    const reason = `visitors of ${spec.Name} get errors, most at ${verdict.paths}`;
-    return { effect: verdict.effect, service: spec.Name, reason };
+    if (verdict !== null) {
+      const reason = `visitors of ${spec.Name} get errors, most at ${verdict.paths}`;
+      return { effect: verdict.effect, service: spec.Name, reason };
+    }
+    if (latest === null || latest.hasAllHosts) return null;
+    const reason = `a host has not told whether visitors of ${spec.Name} get errors`;
+    return { effect: "warn", service: spec.Name, reason };
   }
 
   /** Null if the user need not know about this answer. */

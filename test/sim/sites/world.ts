@@ -54,11 +54,17 @@ export class SiteWorld extends ProjectCluster {
   /** Runs in each second. */
   visitors: () => void = () => undefined;
   readonly statuses: number[] = [];
+  /** By node id: how long a host takes to answer the leader. */
+  readonly delaysMs = new Map<string, number>();
   readonly #startedAtMs = new Map<string, number>();
   readonly #lostAtMs = new Map<string, number>();
   readonly #proxies = new Map<string, HostProxy>();
   readonly #carrier: QuestionCarrier = {
-    ask: async (nodeId, question) => this.#reply(nodeId, question),
+    ask: async (nodeId, question, timeoutMs) => {
+      if ((this.delaysMs.get(nodeId) ?? 0) > timeoutMs)
+        throw new SwarmError("deadline_exceeded", "the node has not answered");
+      return this.#reply(nodeId, question);
+    },
   };
   #leadership = new AbortController();
 

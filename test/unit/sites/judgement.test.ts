@@ -4,7 +4,7 @@ import { releasesOf } from "../../../src/model/state/releases.ts";
 import { CLOSED, NO_ANSWER, REDIRECT_LOOP } from "../../../src/model/state/site-check.ts";
 import { VisitorErrors } from "../../../src/sites/core/visitor-errors.ts";
 import { wrongVerdicts } from "../../sim/sites/good-releases.ts";
-import { SiteWorld } from "../../sim/sites/world.ts";
+import { HOSTS, SiteWorld } from "../../sim/sites/world.ts";
 import { exactly } from "../../support/exactly.ts";
 
 const BROKEN = { image: "app:500", startsFirst: true } as const;
@@ -179,23 +179,52 @@ t.test("a release waits while visitors get new errors, and is blamed if they las
   }
 });
 
+/** Deploys a version whose search breaks in the last seconds of its release. */
+async function breakingLate(delayS = 0) {
+  const world = await SiteWorld.start();
+  await world.deploy({ volume: "shop_data" });
+  await world.run(20);
+  let visits = 0;
+  world.visitors = () => {
+    for (const path of ["/", "/", "/search"]) world.visit(`visitor ${visits++ % 21}`, path);
+  };
+  await world.run(60 + delayS);
+  world.programs.set("app:2", ({ path, ageMs }) =>
+    path === "/search" && ageMs >= 3_000 ? 500 : 200,
+  );
+  await world.deploy({ image: "app:2", volume: "shop_data" });
+  return world;
+}
+
 t.test("errors in the last seconds of a release count, whenever hosts were last read", async t => {
   for (let delayS = 0; delayS < 10; delayS += 1) {
-    const world = await SiteWorld.start();
-    await world.deploy({ volume: "shop_data" });
-    await world.run(20);
-    let visits = 0;
-    world.visitors = () => {
-      for (const path of ["/", "/", "/search"]) world.visit(`visitor ${visits++ % 21}`, path);
-    };
-    await world.run(60 + delayS);
-    world.programs.set("app:2", ({ path, ageMs }) =>
-      path === "/search" && ageMs >= 3_000 ? 500 : 200,
-    );
-    await world.deploy({ image: "app:2", volume: "shop_data" });
+    const world = await breakingLate(delayS);
     await world.finish();
     t.match(world.release?.sites, { blame: { service: "shop_web" } }, `${delayS} s later`);
   }
+});
+
+t.test("hosts that are slow or away at the end of a release hide no errors", async t => {
+  for (const delayMs of [3_000, Infinity]) {
+    const world = await breakingLate();
+    await world.run(1);
+    for (const id of HOSTS) world.delaysMs.set(id, delayMs);
+    await world.run(10);
+    world.delaysMs.clear();
+    await world.finish();
+    t.match(world.release?.sites, { blame: { service: "shop_web" } }, `${delayMs} ms`);
+  }
+});
+
+t.test("a release warns if a host does not tell about its visitors", async t => {
+  const world = await shop(1);
+  world.delaysMs.set("n1", Infinity);
+  await world.deploy({ image: "app:2", startsFirst: true });
+  await world.finish();
+  t.strictSame(
+    [world.release?.state, world.release?.sites?.notes],
+    ["deployed", ["a host has not told whether visitors of shop_web get errors"]],
+  );
 });
 
 t.test("errors stay a problem however often the proxy is read", async t => {

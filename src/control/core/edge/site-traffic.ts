@@ -1,6 +1,6 @@
 import { groupBy } from "../../../base/group-by.ts";
 import type { SiteView } from "../../../model/answers/edge-view.ts";
-import { askAll, type QuestionCarrier } from "../../../model/node/ask.ts";
+import { type AllAnswers, askAll, type QuestionCarrier } from "../../../model/node/ask.ts";
 import {
   addTraffic,
   errorShare,
@@ -11,7 +11,6 @@ import {
   TRAFFIC_MINUTES,
   type Traffic,
   type TrafficDetails,
-  type TrafficQuestion,
 } from "../../../model/node/edge-traffic.ts";
 import { routeKey } from "../../../model/service/options/host-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
@@ -22,6 +21,8 @@ export type SeenTraffic = Traffic & TrafficDetails;
 /** By name and path. */
 export type TrafficBySite = ReadonlyMap<string, SeenTraffic>;
 
+const BUSY_HOST_MS = 5_000;
+
 const QUIET: SeenTraffic = {
   ...NO_TRAFFIC,
   total: NO_TRAFFIC,
@@ -30,30 +31,55 @@ const QUIET: SeenTraffic = {
   isPilingUp: false,
 };
 
-/** The reports of all hosts that answer, by node id. Only the leader can ask. */
+/** By node id. */
+type Reports = ReadonlyMap<string, readonly SiteReport[]>;
+
+/** The reports of all hosts that answer. Only the leader can ask. */
 export async function askReports(
   view: StateView,
   carrier: QuestionCarrier,
   signal: AbortSignal,
-  question: TrafficQuestion = {},
-): Promise<ReadonlyMap<string, readonly SiteReport[]>> {
-  const ids = nodesOnEdge(view)
-    .filter(({ status, description }) => status.state === "ready" && description?.siteRules)
-    .map(({ id }) => id);
-  const { answers } = await askAll(carrier, ids, { kind: "edge-traffic", ...question }, signal);
-  return new Map([...answers].map(([id, { sites }]) => [id, sites]));
+): Promise<Reports> {
+  return reportsOf(await askAll(carrier, countingHosts(view), { kind: "edge-traffic" }, signal));
 }
 
 export async function askTraffic(
   view: StateView,
   carrier: QuestionCarrier,
   signal: AbortSignal,
-  question: TrafficQuestion = {},
 ): Promise<TrafficBySite> {
-  const reports = [...(await askReports(view, carrier, signal, question)).values()].flat();
-  return new Map(
-    [...groupBy(reports, ({ site }) => site)].map(([site, own]) => [site, joinTraffic(own)]),
-  );
+  return joinBySite(await askReports(view, carrier, signal));
+}
+
+export interface LatestTraffic {
+  readonly bySite: TrafficBySite;
+  readonly hasAllHosts: boolean;
+}
+
+/** Includes the failures of the last seconds, and waits longer for hosts that a release keeps busy. */
+export async function askLatestTraffic(
+  view: StateView,
+  carrier: QuestionCarrier,
+  signal: AbortSignal,
+): Promise<LatestTraffic> {
+  const question = { kind: "edge-traffic", isUpToNow: true } as const;
+  const all = await askAll(carrier, countingHosts(view), question, signal, BUSY_HOST_MS);
+  return { bySite: joinBySite(reportsOf(all)), hasAllHosts: all.silent.size === 0 };
+}
+
+function countingHosts(view: StateView): readonly string[] {
+  return nodesOnEdge(view)
+    .filter(({ status, description }) => status.state === "ready" && description?.siteRules)
+    .map(({ id }) => id);
+}
+
+function reportsOf({ answers }: AllAnswers<"edge-traffic">): Reports {
+  return new Map([...answers].map(([id, { sites }]) => [id, sites]));
+}
+
+function joinBySite(reports: Reports): TrafficBySite {
+  const groups = groupBy([...reports.values()].flat(), ({ site }) => site);
+  return new Map([...groups].map(([site, own]) => [site, joinTraffic(own)]));
 }
 
 export function joinTraffic(parts: readonly (Traffic & Partial<TrafficDetails>)[]): SeenTraffic {
