@@ -190,12 +190,17 @@ export class ProjectHost {
     execFileSync("tar", ["-xf", "-"], { input, cwd: this.directoryOf(volume) });
   }
 
-  /** Where the host has a path of the container. Its directory is created, as `mkdir -p` would. */
-  placeOf({ mounts }: Container, path: string): string {
+  /** Where the host has a path of the container. */
+  pathOnHost({ mounts }: Container, path: string): string {
     const [mount = {}] = mounts
       .filter(({ Target = "" }) => isAtOrBelow(Target, path))
       .sort((a, b) => (b.Target?.length ?? 0) - (a.Target?.length ?? 0));
-    const place = join(this.#sourceOf(mount), path.slice(mount.Target?.length));
+    return join(this.#sourceOf(mount), path.slice(mount.Target?.length));
+  }
+
+  /** As `pathOnHost`, for writing: its directory is created, as `mkdir -p` would. */
+  placeOf(container: Container, path: string): string {
+    const place = this.pathOnHost(container, path);
     mkdirSync(dirname(place), { recursive: true });
     return place;
   }

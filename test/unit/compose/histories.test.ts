@@ -143,7 +143,7 @@ class History {
     if (mount === undefined || filesOf(mount) === null || this.#written.has(path)) return false;
     const mounts = mountsOf(spec).filter(one => one.Type === "volume");
     const place =
-      mount.Type === "image" ? "" : this.#host.placeOf({ ...container, mounts }, `/p/${path}`);
+      mount.Type === "image" ? "" : this.#host.pathOnHost({ ...container, mounts }, `/p/${path}`);
     return ![...this.#data.keys(), ...this.#listed].some(
       one => isAtOrBelow(one, place) || isAtOrBelow(one, path),
     );
@@ -309,6 +309,17 @@ const COVERING_SUBFOLDER: Example = [
   ],
 ];
 
+/** A task has its own files in `a/sub`. They leave nothing in the volume that could be taken for data. */
+const SUBFOLDER_OF_TASK: Example = [
+  "20.10.24",
+  { ...BARE, app: "a", files: ["a/code"] },
+  [
+    { is: "up", checkout: BARE },
+    { is: "run", checkout: { ...BARE, tool: "a", files: ["a/code", "a/sub/code"] }, file: "b/new" },
+    { is: "up", checkout: { ...BARE, web: "a", files: ["a/code", "a/sub/code"] } },
+  ],
+];
+
 t.setTimeout(NO_TIMEOUT);
 
 t.test("no history of deployments harms data, or hides it without a word", async t => {
@@ -338,6 +349,7 @@ t.test("no history of deployments harms data, or hides it without a word", async
     SPLIT_SUBFOLDER,
     UNMOUNTED_SUBFOLDER,
     COVERING_SUBFOLDER,
+    SUBFOLDER_OF_TASK,
   ];
   await t.resolves(
     assertProperty(property, { examples, numRuns: 25 + examples.length, endOnFailure: true }),
