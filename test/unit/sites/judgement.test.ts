@@ -1,5 +1,6 @@
 import t from "tap";
 import { joinTraffic } from "../../../src/control/core/edge/site-traffic.ts";
+import { started, stopped } from "../../../src/model/service/stopping.ts";
 import { releasesOf } from "../../../src/model/state/releases.ts";
 import { CLOSED, NO_ANSWER, REDIRECT_LOOP } from "../../../src/model/state/site-check.ts";
 import { VisitorErrors } from "../../../src/sites/core/visitor-errors.ts";
@@ -244,6 +245,36 @@ t.test("errors stay a problem however often the proxy is read", async t => {
     }
     t.strictSame(new Set(counts), new Set([1]), `${clients} clients`);
   }
+});
+
+/** Stops the project while visitors come, and starts it again. */
+async function restartedShop(stoppedS: number) {
+  const world = await shop(1);
+  for (const name of ["web", "db"]) await world.update(name, stopped);
+  await world.run(stoppedS);
+  for (const name of ["db", "web"]) await world.update(name, started);
+  await world.run(10);
+  return world;
+}
+
+t.test("errors from the time of a stop are no problem after the start", async t => {
+  for (const stoppedS of [45, 600]) {
+    const world = await restartedShop(stoppedS);
+    const texts = new Set<string>();
+    for (let seconds = 0; seconds < 400; seconds += 10) {
+      for (const { text } of await world.problems()) texts.add(text);
+      await world.run(10);
+    }
+    t.ok(world.statuses.includes(503));
+    t.strictSame([...texts], [], `${stoppedS} s`);
+  }
+});
+
+t.test("errors that go on after a start are a problem", async t => {
+  const world = await restartedShop(45);
+  world.programs.set("app:1", () => 500);
+  await world.run(20);
+  t.match(await world.problems(), exactly([{ text: /^Visitors of shop_web get errors/ }]));
 });
 
 t.test("hosts that do not report end no errors of visitors", async t => {

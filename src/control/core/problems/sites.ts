@@ -1,5 +1,6 @@
 import { groupBy } from "../../../base/group-by.ts";
 import { listed } from "../../../base/text.ts";
+import { MS_PER_MINUTE } from "../../../base/units.ts";
 import type { SiteView } from "../../../model/answers/edge-view.ts";
 import { needsAttention, type Problem } from "../../../model/answers/problem.ts";
 import {
@@ -9,6 +10,7 @@ import {
   TRAFFIC_MINUTES,
 } from "../../../model/node/edge-traffic.ts";
 import { routeKey } from "../../../model/service/options/host-names.ts";
+import { isStopped } from "../../../model/service/stopping.ts";
 import { hasCondition } from "../../../model/state/conditions.ts";
 import { releasesOf } from "../../../model/state/releases.ts";
 import type { Service } from "../../../model/state/rows.ts";
@@ -65,7 +67,10 @@ export function siteProblems(
     const seen = joinTraffic(open.map(site => trafficAt(site, traffic)));
     const ejected = service === undefined ? [] : ejectionProblems(view, service);
     const hasErrors =
-      service !== undefined && ejected.length === 0 && (isFailing(seen) || hasRise(seen));
+      service !== undefined &&
+      ejected.length === 0 &&
+      (isFailing(seen) || hasRise(seen)) &&
+      !isFromStop(view, service, seen, nowMs);
     const lockouts = service === undefined ? [] : lockoutProblems(service, open);
     const errors =
       hasErrors && lockouts.length === 0 ? [errorProblem(view, service, seen, nowMs)] : lockouts;
@@ -78,6 +83,20 @@ export function siteProblems(
     );
     return isExplained ? all.map(problem => ({ ...problem, level: "note" as const })) : all;
   });
+}
+
+/** Whether a user has just started the stopped service, and no visitor has got an error since. */
+function isFromStop(
+  view: StateView,
+  service: Service,
+  { failures }: SeenTraffic,
+  nowMs: number,
+): boolean {
+  const { previousSpec, updatedAtMs } = service;
+  if (previousSpec === null || !isStopped(previousSpec)) return false;
+  if (nowMs - updatedAtMs >= TRAFFIC_MINUTES * MS_PER_MINUTE) return false;
+  const ageMs = nowMs - lastStartMs(view, service) - SETTLING_MS;
+  return failures.length > 0 && failures.every(({ agoMs }) => agoMs >= ageMs);
 }
 
 /** The old task counts as running while it stops, although visitors already wait for the new one. */
