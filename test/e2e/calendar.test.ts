@@ -14,7 +14,7 @@ import { PEOPLE_PORT } from "../support/laptop.ts";
 import { installOnLaptop, serversUnavailable } from "../support/servers.ts";
 import { testFolder } from "../support/test-labs.ts";
 
-/** A cluster lives for 800 days, until today. Then a backup that is a year old is restored on a new server. */
+/** A cluster lives for 800 days. Then a backup that is a year old is restored on a new server. */
 
 const DAYS = 800;
 /** After two steps, everything that lasts 90 days is due for its renewal, and has not expired. */
@@ -27,7 +27,8 @@ t.setTimeout(NO_TIMEOUT);
 
 t.test("800 days", { skip }, async t => {
   const dir = testFolder("calendar-files");
-  const calendar = await Calendar.create(dir, await buildSwarmd(), DAYS);
+  // The calendar ends yesterday, so that its jump never takes the daemons ahead of their Engines.
+  const calendar = await Calendar.create(dir, await buildSwarmd(), DAYS + 1);
   // The lab would prefer that program to the one with the shifted clock.
   delete process.env["SWARMD_BIN"];
   const lab = await startLab(t, "calendar", {
