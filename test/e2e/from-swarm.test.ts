@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import t from "tap";
 import { type BareHost, BareHosts } from "../lab/bare/hosts.ts";
 import { DIGITALOCEAN } from "../lab/bare/providers.ts";
@@ -121,6 +122,10 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
     eventually(async () => (await lab.onLaptop(["curl", "-sfm", "5", url])).stdout, {
       what: url,
       ...SOON,
+    }).catch(async (error: unknown) => {
+      const state = "docker ps -a; iptables-save; nft list tables; journalctl -u docker -n 40";
+      t.comment((await onHosts(`hostname -I; ${state}`)).join("\n"));
+      throw error;
     });
   const onHosts = (script: string) =>
     Promise.all(lab.hosts.map(host => host.sh(`{ ${script}; } 2>/dev/null || :`)));
@@ -366,6 +371,9 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
   await killAt(/move container tool/, ...up, "--back");
   t.match(await succeeds(...up, "--back", "--yes"), /The swarm runs the services again/);
   await swarm.untilReplicas(SHOP_REPLICAS);
+  // Swarm mode may count a task too many for a moment, such as 3/2.
+  const isSettled = async () => isDeepStrictEqual((await objects([])).replicas, kept.replicas);
+  await eventually(isSettled, { what: "the swarm has its replicas", ...SOON });
   t.same(await objects([]), kept, "the swarm is as it was, and has the label");
   await checkData("after the return");
 
@@ -383,7 +391,7 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
     ...SOON,
   });
   const isWhole = async () =>
-    JSON.stringify((await objects(SWARMD)).replicas) === JSON.stringify(original.replicas);
+    isDeepStrictEqual((await objects(SWARMD)).replicas, original.replicas);
   await eventually(isWhole, { what: "all services run after the reboot", ...SOON });
   const ofTasks = await allContainers("label=com.docker.swarm.task.id");
   t.same(
