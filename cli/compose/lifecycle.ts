@@ -22,6 +22,7 @@ import { withVolumePerReplica } from "./core/storage.ts";
 import { restartCauses } from "./core/translate.ts";
 import { editSpec } from "./edit.ts";
 import { downLines, placedTasks, tasksWithWarnings } from "./hosts.ts";
+import { failOnMissingDependencies } from "./missing-dependencies.ts";
 import { type ProjectFlags, statusOf } from "./open.ts";
 import { settleRestore } from "./restore.ts";
 import {
@@ -174,13 +175,9 @@ export async function start(
   if (names.length > 0) refuseEmpty(stack, chosen);
   const specs = withDependencies(chosen, all);
   const before = await reportsBefore(context, { stack });
-  await changeInOrder(
-    context,
-    stack,
-    specs.filter(isStopped),
-    { verb: "Starting", edit: started },
-    all,
-  );
+  const starting = specs.filter(isStopped);
+  await changeInOrder(context, stack, starting, { verb: "Starting", edit: started }, all);
+  failOnMissingDependencies(deployed, starting);
   tellLeftOut(context, { ...deployed, chosen: specs }, "start");
   await warnOfUnsentFiles(context, project, { ...deployed, chosen: specs });
   const part = chosen.length < all.length ? shortNames(stack, chosen) : names;
@@ -269,6 +266,7 @@ export async function restart(
   const before = await reportsBefore(context, { stack });
   const edit = (spec: NamedSpec): NamedSpec => (isStopped(spec) ? started(spec) : restarted(spec));
   await changeInOrder(context, stack, specs, { verb: "Restarting", edit }, deployed.all);
+  failOnMissingDependencies(deployed, specs);
   tellLeftOut(context, deployed, "restart");
   await warnOfUnsentFiles(context, project, { ...deployed, chosen: specs });
   const afterwards =
@@ -317,10 +315,11 @@ export async function scale(
   };
   // A refusal comes before the first change.
   chosen.forEach(edit);
-  if (chosen.some(spec => isStopped(spec) && readService(edit(spec)).replicas > 0))
-    await settleRestore(context, deployed, []);
+  const starting = chosen.filter(spec => isStopped(spec) && readService(edit(spec)).replicas > 0);
+  if (starting.length > 0) await settleRestore(context, deployed, []);
   const before = await reportsBefore(context, { stack });
   await changeInOrder(context, stack, chosen, { verb: "Scaling", edit });
+  failOnMissingDependencies(deployed, starting);
   await warnOfUnsentFiles(context, project, deployed, "files and variables");
   const earlier = chosen.map(spec => `${unscoped(stack, spec.Name)}=${readService(spec).replicas}`);
   const back = composeCommand(stack, `scale ${earlier.join(" ")}`);

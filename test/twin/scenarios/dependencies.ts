@@ -18,6 +18,13 @@ export const DEPENDENCIES = [
   history("dependency-starts", AFTER_HEALTHY, `${UP} web`, `VERSION=2 ${UP}`),
   history("no-deps", project({ web: after("db"), db: {} }), `${UP} --no-deps web`),
   history(
+    "start-without-dependency",
+    project({ web: after("db"), db: {} }),
+    UP,
+    "compose down db",
+    "compose stop && compose start",
+  ),
+  history(
     "recreate-one",
     AFTER_HEALTHY,
     UP,
