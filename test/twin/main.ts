@@ -8,6 +8,7 @@ import { withSignal } from "../../src/base/async.ts";
 import { Semaphore } from "../../src/base/semaphore.ts";
 import { Lab } from "../lab/lab.ts";
 import { exitWithout } from "../lab/needs.ts";
+import { buildSwarmd } from "../support/build.ts";
 import { labUnavailable } from "../support/e2e.ts";
 import { generate } from "./core/generate.ts";
 import type { History } from "./core/history.ts";
@@ -94,6 +95,7 @@ async function report(twin: Twin, history: History, signal: AbortSignal): Promis
 }
 
 async function main(lab: Lab, histories: readonly History[], signal: AbortSignal): Promise<number> {
+  await buildSwarmd();
   await lab.up(TWIN_LAB);
   const twin = new Twin(lab);
   await twin.prepare();
