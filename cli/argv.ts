@@ -44,7 +44,7 @@ export function plainSwitches(program: Command, argv: readonly string[]): string
     const word = argv[i] ?? "";
     if (word === "--") return [...words, ...argv.slice(i)];
     if (!word.startsWith("-") || word === "-") {
-      const next = command.commands.find(one => isNamed(one, word));
+      const next = command.commands.find(child => isNamed(child, word));
       if (next === undefined && PASS_ON.has(command)) return [...words, ...argv.slice(i)];
       command = next ?? command;
       words.push(word);
@@ -72,7 +72,7 @@ function plainSwitch(command: Command, word: string): readonly string[] {
 
 /** Whether the next word is the value of this flag. */
 export function takesNext(command: Command, word: string): boolean {
-  const option = command.options.find(one => one.long === word || one.short === word);
+  const option = command.options.find(flag => flag.long === word || flag.short === word);
   return option?.required === true;
 }
 

@@ -93,8 +93,8 @@ async function volumes(context: CliContext, withNode: boolean): Promise<readonly
   const all = await context.client().own("GET /swarmd/v1/volumes", input);
   const ofFile = await fileNamesOfVolumes(context);
   return all.flatMap(({ name, hostname }) =>
-    [name, ...ofFile.filter(([, full]) => full === name).map(([own]) => own)].map(one =>
-      withNode ? `${hostname}/${one}` : one,
+    [name, ...ofFile.filter(([, full]) => full === name).map(([own]) => own)].map(word =>
+      withNode ? `${hostname}/${word}` : word,
     ),
   );
 }
@@ -122,7 +122,7 @@ interface Position {
 
 function projectOf(values: readonly (readonly [flag: string, value: string])[]): ProjectFlags {
   const all = (flag: string): readonly string[] =>
-    values.filter(([one]) => one === flag).map(([, value]) => value);
+    values.filter(([word]) => word === flag).map(([, value]) => value);
   const [name, directory] = [all("--project-name").at(-1), all("--project-directory").at(-1)];
   return {
     file: all("--file"),
@@ -148,7 +148,7 @@ function positionAt(program: Command, words: readonly string[]): Position {
         return required && (long === word || short === word);
       });
     } else {
-      const next = command.commands.find(one => isNamed(one, word));
+      const next = command.commands.find(child => isNamed(child, word));
       if (next === undefined) place += 1;
       else command = next;
     }

@@ -156,7 +156,9 @@ export function contextAt(host: string): DockerContext | null {
 
 /** The contexts that reach a cluster by ssh. */
 export function sshContextsOf(clusterId: string): DockerContext[] {
-  return allContexts().filter(one => one.clusterId === clusterId && one.host.startsWith("ssh://"));
+  return allContexts().filter(
+    context => context.clusterId === clusterId && context.host.startsWith("ssh://"),
+  );
 }
 
 export function namedContext(name: string): DockerContext {

@@ -33,7 +33,7 @@ function givenFlags(command: Command, isWanted: (name: string) => boolean): read
 }
 
 function clusterFlags(program: Command, advised: string): readonly string[] {
-  const up = program.commands.find(one => one.name() === "up");
+  const up = program.commands.find(command => command.name() === "up");
   const ofUp = up ? givenFlags(up, name => name === "context") : [];
   if (ofUp.length > 0) return ofUp;
   const keepsHost = KEEPS_HOST.includes(program.args[0] ?? "") && advised !== "swarmd up";
@@ -43,13 +43,14 @@ function clusterFlags(program: Command, advised: string): readonly string[] {
 /** Gives each command in the text the cluster, the project and the files that the user has named. */
 export function withGivenFlags(program: Command, text: string): string {
   if (text.startsWith(LOG_LINE)) return text;
-  const compose = program.commands.find(one => one.name() === "compose");
+  const compose = program.commands.find(command => command.name() === "compose");
   return text.replace(COMMAND, (short, project: string | undefined, verb: string) => {
     const start = ["swarmd", ...clusterFlags(program, short)];
     if (!short.startsWith("swarmd compose "))
       return ADVISED.includes(verb) ? [...start, verb].join(" ") : short;
     // A sentence may also speak of `swarmd compose` itself.
-    const isVerb = compose?.commands.some(one => one.name() === verb) ?? project !== undefined;
+    const isVerb =
+      compose?.commands.some(command => command.name() === verb) ?? project !== undefined;
     if (!isVerb || verb === "version") return short;
     const flags = compose ? givenFlags(compose, name => !project || name !== "projectName") : [];
     return [...start, "compose", ...(project ? ["-p", project] : []), ...flags, verb].join(" ");

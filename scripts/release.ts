@@ -38,7 +38,7 @@ function readOrder(): Order {
   });
   const asked = values.arch ?? ARCHITECTURES;
   const architectures = ARCHITECTURES.filter(known => asked.includes(known));
-  const unknown = asked.find(one => !architectures.some(known => known === one));
+  const unknown = asked.find(wanted => !architectures.some(known => known === wanted));
   if (unknown !== undefined) {
     throw new Error(`no packages for '${unknown}': use ${ARCHITECTURES.join(" or ")}`);
   }

@@ -66,7 +66,7 @@ async function followBackups(
   await follow(context, { afterwards, timeout }, async () => {
     const { backups } = await context.client().own("GET /swarmd/v1/bucket");
     for (const name of open) {
-      const backup = backups.find(one => one.name === name);
+      const backup = backups.find(other => other.name === name);
       if (backup !== undefined && way.isOpen(backup)) continue;
       open.delete(name);
       const problem = backup === undefined ? "it is no longer backed up" : way.problemOf(backup);

@@ -148,7 +148,7 @@ export class LostHost {
     const [all, live] = await Promise.all([volumesOf(this.#context), this.#liveNodes()]);
     // A new server may have the name of the lost one.
     const own = all.filter(
-      one => isOn(one, this.#ref) && !live.some(({ ID }) => ID === one.nodeId),
+      volume => isOn(volume, this.#ref) && !live.some(({ ID }) => ID === volume.nodeId),
     );
     if (own.length === 0)
       throw new CliError(`${this.#ref} is not down, so its volumes stay. To restore one, name it`);
@@ -193,10 +193,15 @@ export class LostHost {
         const text = `it has lost data lately, so choose a backup: swarmd volume restore ${name}`;
         return { volume, source: "none", text };
       }
-      const { atMs = 0, bytes = 0, isLive } = volumes.find(one => one.name === name) ?? {};
+      const { atMs = 0, bytes = 0, isLive } = volumes.find(other => other.name === name) ?? {};
       const caveat = isLive ? ", copied without a pause" : "";
       const text = `${whenText(atMs, this.#context.nowMs())}, ${formatBytes(bytes)}${caveat}`;
-      return { volume, source: "backup", text, atMs: Math.max(...volumes.map(one => one.atMs)) };
+      return {
+        volume,
+        source: "backup",
+        text,
+        atMs: Math.max(...volumes.map(other => other.atMs)),
+      };
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       return {
@@ -224,7 +229,7 @@ export class LostHost {
     context.interrupt.throwIfAborted();
     let move = await this.#openMove(name);
     // It may have come with another volume, or have failed over.
-    if (!(await this.#own()).some(one => one.name === name && isAwaited(one))) return;
+    if (!(await this.#own()).some(volume => volume.name === name && isAwaited(volume))) return;
     // COMPAT(0.5): it ignores `ifOff`. Without `force`, it refuses if a host is silent.
     const query = { force: !this.#flags.yes, ifOff: this.#flags.yes };
     if (source === "standby") {

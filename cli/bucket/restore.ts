@@ -168,7 +168,8 @@ export async function restoreAll(context: CliContext): Promise<void> {
       if ("silentHosts" in restore) context.out(offerText(restore, context.nowMs()));
       await followMoves(context, [restore]);
       services.push(...restore.services);
-      for (const one of restore.volumes) done.add(typeof one === "string" ? one : one.name);
+      for (const restored of restore.volumes)
+        done.add(typeof restored === "string" ? restored : restored.name);
     } catch (error) {
       open.push(`volume ${name} is not restored: ${faultText(error)}`);
       if (context.interrupt.aborted) break;

@@ -46,7 +46,9 @@ export async function frontSettings(
   const ProxyProtocol = flags.proxyProtocolOff ? false : flags.proxyProtocol;
   const TrustedOnly = flags.trustedOnlyOff ? false : flags.trustedOnly;
   const settings = {
-    ...(trusted !== undefined && { Trusted: trusted.split(/[\s,]+/).filter(one => one !== "") }),
+    ...(trusted !== undefined && {
+      Trusted: trusted.split(/[\s,]+/).filter(address => address !== ""),
+    }),
     ...(ProxyProtocol !== undefined && { ProxyProtocol }),
     ...(TrustedOnly !== undefined && { TrustedOnly }),
     ...(certificates !== undefined && { NoCertificates: !certificates }),

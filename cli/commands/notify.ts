@@ -17,10 +17,11 @@ interface AddFlags {
 function failureText({ failure, heartbeatFailure }: ReceiverView, nowMs: number | null): string {
   const failures = [["messages", failure] as const, ["heartbeats", heartbeatFailure] as const];
   return failures
-    .flatMap(([what, one]) => {
-      if (one === null) return [];
-      const time = nowMs === null ? "" : ` for ${humanDuration(nowMs - one.sinceMs).toLowerCase()}`;
-      return `${what} have failed${time}: ${one.message}`;
+    .flatMap(([what, failure]) => {
+      if (failure === null) return [];
+      const time =
+        nowMs === null ? "" : ` for ${humanDuration(nowMs - failure.sinceMs).toLowerCase()}`;
+      return `${what} have failed${time}: ${failure.message}`;
     })
     .join("; ");
 }
@@ -29,14 +30,18 @@ function columns(nowMs: number): readonly Column<ReceiverView>[] {
   const lastSent = ({ sentAtMs }: ReceiverView): string =>
     sentAtMs === 0 ? "" : `${humanDuration(nowMs - sentAtMs)} ago`;
   return [
-    { name: "Name", title: "NAME", of: one => one.name },
-    { name: "Host", title: "HOST", of: one => one.host },
-    { name: "Format", title: "FORMAT", of: one => (one.host === "" ? "" : one.format) },
-    { name: "Project", title: "PROJECT", of: one => one.project },
-    { name: "Heartbeat", title: "HEARTBEAT", of: one => one.heartbeatHost },
-    { name: "Open", title: "OPEN PROBLEMS", of: one => String(one.open) },
+    { name: "Name", title: "NAME", of: receiver => receiver.name },
+    { name: "Host", title: "HOST", of: receiver => receiver.host },
+    {
+      name: "Format",
+      title: "FORMAT",
+      of: receiver => (receiver.host === "" ? "" : receiver.format),
+    },
+    { name: "Project", title: "PROJECT", of: receiver => receiver.project },
+    { name: "Heartbeat", title: "HEARTBEAT", of: receiver => receiver.heartbeatHost },
+    { name: "Open", title: "OPEN PROBLEMS", of: receiver => String(receiver.open) },
     { name: "LastSent", title: "LAST SENT", of: lastSent },
-    { name: "Error", title: "ERROR", isLong: true, of: one => failureText(one, nowMs) },
+    { name: "Error", title: "ERROR", isLong: true, of: receiver => failureText(receiver, nowMs) },
   ];
 }
 

@@ -23,7 +23,8 @@ function paragraph(problem: Problem): string {
 async function status(context: CliContext, flags: { readonly json?: boolean }): Promise<void> {
   const problems = await context.client().own("GET /swarmd/v1/problems");
   const isFine = !problems.some(needsAttention);
-  if (flags.json === true) context.out(problems.map(one => `${JSON.stringify(one)}\n`).join(""));
+  if (flags.json === true)
+    context.out(problems.map(problem => `${JSON.stringify(problem)}\n`).join(""));
   else
     context.out(
       [...(isFine ? ["No problems.\n"] : []), ...byCause(problems).map(paragraph)].join("\n"),
@@ -47,16 +48,16 @@ function entry(episode: Episode): string {
   const { atMs, detail, further, meanwhile, command } = episode;
   const facts = [
     detail,
-    ...further.flatMap((one, i) => {
+    ...further.flatMap((incident, i) => {
       const isKnown = [episode, ...further.slice(0, i)].some(({ detail }) =>
-        detail.includes(one.detail),
+        detail.includes(incident.detail),
       );
       return [
-        headline(dateText(one.atMs).replace(/^\S+ /, ""), one),
-        isKnown ? "" : `  ${one.detail}`,
+        headline(dateText(incident.atMs).replace(/^\S+ /, ""), incident),
+        isKnown ? "" : `  ${incident.detail}`,
       ];
     }),
-    ...meanwhile.map(one => `Meanwhile: ${one}`),
+    ...meanwhile.map(line => `Meanwhile: ${line}`),
     command && `Logs: ${command}`,
   ];
   const lines = [
@@ -73,7 +74,8 @@ async function pastStatus(context: CliContext, flags: StatusFlags): Promise<void
   const { incidents, silent } = await context
     .client()
     .own("GET /swarmd/v1/history/incidents", { query });
-  if (flags.json === true) context.out(incidents.map(one => `${JSON.stringify(one)}\n`).join(""));
+  if (flags.json === true)
+    context.out(incidents.map(incident => `${JSON.stringify(incident)}\n`).join(""));
   else context.out(episodesOf(incidents).map(entry).join("\n") || "No incidents are recorded.\n");
   if (silent.length > 0)
     context.warn(`warning: the part of these hosts is missing: ${listed(silent)}`);

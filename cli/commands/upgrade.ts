@@ -20,11 +20,11 @@ async function targetsOf(context: CliContext, refs: readonly string[]): Promise<
     refs.map(ref => client.get<ApiNode>(`/nodes/${encodeURIComponent(ref)}`)),
   );
   const all = await client.get<ApiNode[]>("/nodes");
-  const nodes = all.filter(({ ID }) => refs.length === 0 || named.some(one => one.ID === ID));
+  const nodes = all.filter(({ ID }) => refs.length === 0 || named.some(node => node.ID === ID));
   return Promise.all(
     nodes.map(async node => {
       // Hosts from one image may have the same name.
-      const isAmbiguous = nodes.some(one => one !== node && nameOf(one) === nameOf(node));
+      const isAmbiguous = nodes.some(other => other !== node && nameOf(other) === nameOf(node));
       return { name: isAmbiguous ? node.ID : nameOf(node), ssh: await hostOf(node) };
     }),
   );

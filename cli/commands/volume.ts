@@ -81,8 +81,10 @@ async function list(
   const volumes = await context
     .client()
     .own("GET /swarmd/v1/volumes", { query: { all: flags.all } });
-  const keyOf = (one: Volume): string =>
-    flags.all ? `${one.name} ${one.hostname}` : `${one.service}.${one.slot} ${refOf(one)}`;
+  const keyOf = (volume: Volume): string =>
+    flags.all
+      ? `${volume.name} ${volume.hostname}`
+      : `${volume.service}.${volume.slot} ${refOf(volume)}`;
   const inOrder = volumes.toSorted((a, b) =>
     keyOf(a).localeCompare(keyOf(b), "en", { numeric: true }),
   );
@@ -102,11 +104,13 @@ async function list(
 async function remove(context: CliContext, refs: readonly string[]): Promise<void> {
   const client = context.client();
   await changeEach(context, refs, async ref => {
-    const listed = (await client.own("GET /swarmd/v1/volumes")).filter(one => matches(one, ref));
+    const listed = (await client.own("GET /swarmd/v1/volumes")).filter(volume =>
+      matches(volume, ref),
+    );
     const params = onlyOne(listed, ref) ?? placeIn(ref);
     if (params === null) {
       const all = await client.own("GET /swarmd/v1/volumes", { query: { all: true, name: ref } });
-      const copies = all.filter(one => matches(one, ref)).map(refOf);
+      const copies = all.filter(volume => matches(volume, ref)).map(refOf);
       if (copies.length === 0) noSuchVolume(ref);
       throw new CliError(`name volume ${ref} with its node: ${copies.join(" or ")}`);
     }

@@ -72,7 +72,7 @@ const ODD_SPACE = /[\u00a0\u2007\u202f\u3000]/;
 
 /** Names an invisible character, which may be the cause of a fault. Null if there is none. */
 function invisibleIn({ name, text }: TextFile): string | null {
-  const line = text.split(/\r\n?|\n/).findIndex(one => ODD_SPACE.test(one)) + 1;
+  const line = text.split(/\r\n?|\n/).findIndex(content => ODD_SPACE.test(content)) + 1;
   if (line === 0) return null;
   return `${name}: line ${line} has a no-break space. Replace it with a normal space`;
 }

@@ -117,7 +117,7 @@ function block(value: Printed, indent: string): string[] {
       return [`${indent}- ${first.trimStart()}`, ...rest];
     });
   }
-  if (isPairs(value)) return value.pairs.flatMap(([key, one]) => entry(key, one, indent));
+  if (isPairs(value)) return value.pairs.flatMap(([key, pair]) => entry(key, pair, indent));
   return [indent + scalarOf(value, indent)];
 }
 

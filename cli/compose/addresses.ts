@@ -39,7 +39,7 @@ export async function printAddresses(
   const state =
     siteNotes.length > 0 ? `is deployed, but ${siteNotes.join(", and ")}` : "is running";
   context.out(`${stack} ${state}${lines.length === 0 ? "" : ":"}\n${lines.sort().join("")}`);
-  for (const { ID, Spec } of services.filter(one => mayBeUndeclaredStep(one.Spec))) {
+  for (const { ID, Spec } of services.filter(service => mayBeUndeclaredStep(service.Spec))) {
     const tasks = await context
       .client()
       .get<ApiTask[]>("/tasks", { filters: JSON.stringify({ service: [ID] }) });

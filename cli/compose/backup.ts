@@ -37,8 +37,8 @@ export async function backup(
     ...flags,
     afterwards,
   });
-  for (const one of volumes)
-    if (one.failure === "") context.out(`${one.name}: ${backedUpText(one)}\n`);
+  for (const volume of volumes)
+    if (volume.failure === "") context.out(`${volume.name}: ${backedUpText(volume)}\n`);
   const failures = failureLines(volumes);
   if (failures.length > 0) throw new CliError(failures.join("\n"));
   // Each host has its own time for the copy, and only the latest one selects them all.
@@ -112,7 +112,7 @@ async function backUp(
       .own("GET /swarmd/v1/stacks/{name}/data", { params });
     if (volumes.length === 0)
       throw new CliError(`${name} has no volume that is backed up any more`);
-    const open = volumes.filter(one => !isEnough(one));
+    const open = volumes.filter(volume => !isEnough(volume));
     if (open.length === 0) {
       for (const service of oldDumps)
         context.warn(`warning: ${service} does not run, so this backup has only its previous dump`);
@@ -121,7 +121,7 @@ async function backUp(
     return new Pending(
       open.some(({ state }) => state === "waiting")
         ? `an earlier backup, a check or a move of the volumes of ${name} must end${hint}`
-        : `the backup of ${open.map(one => one.name).join(", ")} must end${hint}`,
+        : `the backup of ${open.map(volume => volume.name).join(", ")} must end${hint}`,
     );
   });
 }
@@ -214,10 +214,14 @@ export async function warnOfLostBackup(
   const params = { name };
   try {
     const data = await context.client().own("GET /swarmd/v1/stacks/{name}/data", { params });
-    const volumes = data.volumes.filter(one => !isNew(one.name));
+    const volumes = data.volumes.filter(volume => !isNew(volume.name));
 
     const isHeld = ({ unsentAtMs }: ProjectVolume): boolean => unsentAtMs !== undefined;
-    if (volumes.every(one => isHeld(one) || (one.copy?.moment === moment && one.failure === ""))) {
+    if (
+      volumes.every(
+        volume => isHeld(volume) || (volume.copy?.moment === moment && volume.failure === ""),
+      )
+    ) {
       const [failure] = failureLines(volumes);
       if (failure) context.warn(`${what} stays on its hosts until the bucket takes it: ${failure}`);
       else if (volumes.some(isHeld)) context.out(`${what} is still being uploaded\n`);
@@ -246,12 +250,12 @@ async function listBackups(context: CliContext, name: string): Promise<void> {
   const all = await context
     .client()
     .own("GET /swarmd/v1/stacks/{name}/backups", { params: { name } });
-  const rows = all.map(one => [
-    dateText(one.atMs),
-    agoText(one.atMs, context.nowMs()),
-    String(one.release || "-"),
-    formatBytes(one.bytes),
-    noteOf(one),
+  const rows = all.map(entry => [
+    dateText(entry.atMs),
+    agoText(entry.atMs, context.nowMs()),
+    String(entry.release || "-"),
+    formatBytes(entry.bytes),
+    noteOf(entry),
   ]);
   context.out(formatTable(["TIME", "AGE", "RELEASE", "SIZE", "NOTE"], rows));
 }

@@ -156,7 +156,7 @@ export class Builds {
         if (last.push(line) > LAST_LINES) last.shift();
         isShown ||= !quiet && AT_WORK.test(line);
         if (isShown)
-          for (const one of last.splice(0)) this.#context.warn(`${order.title} | ${one}`);
+          for (const held of last.splice(0)) this.#context.warn(`${order.title} | ${held}`);
       });
     }
     // The exit code tells why docker has not read its input.

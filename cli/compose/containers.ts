@@ -189,8 +189,8 @@ export async function top(
   const answers = await Promise.allSettled(
     tasks.map(({ ID }) => context.client().get<Processes>(`/containers/${ID}/top`)),
   );
-  const found = answers.map(one => (one.status === "fulfilled" ? one.value : null));
-  const titles = [...new Set(found.flatMap(one => one?.Titles ?? []))];
+  const found = answers.map(answer => (answer.status === "fulfilled" ? answer.value : null));
+  const titles = [...new Set(found.flatMap(processes => processes?.Titles ?? []))];
   const rows = tasks.flatMap(({ service, Slot, host }, i) =>
     (found[i]?.Processes ?? []).map(cells => [
       unscoped(stack, service),

@@ -184,12 +184,12 @@ export async function removeVolumes(
   const all = await listVolumes(context);
   const named = all.filter(isChosen);
   const own = named.filter(({ hasLostWrites }) => !hasLostWrites);
-  for (const { name, hostname } of named.filter(one => !own.includes(one)))
+  for (const { name, hostname } of named.filter(volume => !own.includes(volume)))
     context.warn(`${hostname}/${name} stays, because it has the last writes before a failover`);
   tellKept(
     context,
     specs,
-    all.filter(one => !own.includes(one)),
+    all.filter(volume => !own.includes(volume)),
   );
   const volumes = new Map(own.map(volume => [`${volume.hostname}/${volume.name}`, volume]));
   await changeEach(context, [...volumes.keys()], async place => {
@@ -239,7 +239,7 @@ async function downNamed(
   await removeVolumes(context, deployed.chosen, isOwn ?? (() => false));
   if (options.volumes)
     await tellKeptPaths(context, deployed, name =>
-      deployed.chosen.some(one => mountsVolume(one, name)),
+      deployed.chosen.some(spec => mountsVolume(spec, name)),
     );
 }
 
@@ -251,8 +251,8 @@ async function ownerTestOfNamed(
   names: readonly string[],
 ): Promise<(volume: VolumeView) => boolean> {
   if (deployed.project === null) return ownerTest(deployed, null);
-  const inFile = servicesInFile(deployed.project).filter(one =>
-    names.some(name => belongsTo(one, name)),
+  const inFile = servicesInFile(deployed.project).filter(service =>
+    names.some(name => belongsTo(service, name)),
   );
   const project = await openOutline(context, flags, inFile);
   const own = Object.entries(project.file.services).filter(([name]) => inFile.includes(name));

@@ -55,7 +55,7 @@ export async function packFiles(
     if (!(error instanceof LocalDataError)) throw error;
     throw new CliError(`${shown} cannot be sent to the hosts: ${error.message}`);
   }
-  const points = covered.filter(one => fills === undefined || !hasDatabaseName(one));
+  const points = covered.filter(inner => fills === undefined || !hasDatabaseName(inner));
   const packed = await imageOf({ ...source, covered: points }, content, architecture);
   const deployed = fills?.deployed ?? [];
   const isSpecial =

@@ -69,6 +69,8 @@ async function withDigest(
   const local = await new LocalDocker(env, signal).inspect(name, env);
   const digests = typeof local === "string" ? [] : (local.found.RepoDigests ?? []);
   return (
-    digests.find(one => isImageReference(one) && repositoryOf(one) === repositoryOf(name)) ?? null
+    digests.find(
+      digest => isImageReference(digest) && repositoryOf(digest) === repositoryOf(name),
+    ) ?? null
   );
 }

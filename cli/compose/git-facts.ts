@@ -34,7 +34,7 @@ export function gitFactsOf(
   failure: string | undefined,
 ): GitFacts {
   const untracked = new Map(
-    files.filter(one => !one.isTracked).map(one => [one.path, () => hashOf(root, one)]),
+    files.filter(file => !file.isTracked).map(file => [file.path, () => hashOf(root, file)]),
   );
   if (untracked.size === 0) return {};
   const isNamed = !isWithin(root, project) && hasBuildName(root);
@@ -67,7 +67,9 @@ export function refuseMissingSubmodules(
   removed: readonly string[],
 ): void {
   if (removed.length === 0 || !existsSync(path)) return;
-  const missing = missingSubmodulesIn(path).find(one => removed.some(file => isWithin(one, file)));
+  const missing = missingSubmodulesIn(path).find(submodule =>
+    removed.some(file => isWithin(submodule, file)),
+  );
   if (missing === undefined) return;
   throw new CliError(
     `the submodule ${shownBelow(shown, missing)} is not checked out, so its deployed files ` +

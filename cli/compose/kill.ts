@@ -99,7 +99,7 @@ async function stopEnded(
   const isEnding = ENDING.test(flags.signal);
   const sentMs = context.nowMs();
   const running = new Set(tasks);
-  const runs = ({ Name }: NamedSpec): boolean => [...running].some(one => one.service === Name);
+  const runs = ({ Name }: NamedSpec): boolean => [...running].some(task => task.service === Name);
   const hasTime = (spec: NamedSpec): boolean => {
     const { StopGracePeriod = SERVICE_DEFAULTS.stopGracePeriodNs } = readService(spec).container;
     return context.nowMs() - sentMs < (isEnding ? StopGracePeriod / NS_PER_MS : SURPRISE_MS);

@@ -64,7 +64,9 @@ async function changeInOrder(
   { verb, edit }: { readonly verb: string; edit(spec: NamedSpec): NamedSpec },
   all: readonly NamedSpec[] = specs,
 ): Promise<void> {
-  for (const Name of namesOf(inStages(all).flat()).filter(one => namesOf(specs).includes(one))) {
+  for (const Name of namesOf(inStages(all).flat()).filter(ordered =>
+    namesOf(specs).includes(ordered),
+  )) {
     context.interrupt.throwIfAborted();
     context.out(`${verb} ${unscoped(stack, Name)}\n`);
     await editSpec(context, Name, edit);

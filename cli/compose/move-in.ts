@@ -61,7 +61,9 @@ export async function stopWriters(
 /** Waits for the move that makes a copy the data of its volume. */
 async function untilInstalled(context: CliContext, id: string, wait: Wait): Promise<void> {
   const { to, keptAs = [] } = await follow(context, wait, async () => {
-    const move = (await context.client().own("GET /swarmd/v1/moves")).find(one => one.id === id);
+    const move = (await context.client().own("GET /swarmd/v1/moves")).find(
+      other => other.id === id,
+    );
     if (move === undefined || move.phase === "failed")
       throw new CliError(
         `${move?.message ?? "the move is no longer recorded"}\n${wait.afterwards}`,

@@ -27,7 +27,7 @@ export async function upWithoutRecreating(
   const deployed = await select(context, { stack, project }, []);
   const isAlone = flags.deps === false && named.length > 0;
   const selected = [...project.selected].filter(
-    one => !isAlone || named.some(name => belongsTo(one, name)),
+    service => !isAlone || named.some(name => belongsTo(service, name)),
   );
   const fresh = selected.filter(name => specNamed(stack, deployed.all, name) === undefined);
   const kept = servicesOf(project.file).flatMap(([name, { deploy }]) => {
@@ -47,7 +47,7 @@ export async function upWithoutRecreating(
       return isCounted && replicas !== startedReplicas;
     });
     const counts = scaled.map(({ name, replicas }) => `${name}=${replicas}`);
-    const others = services.filter(one => one.replicas > 0 && !scaled.includes(one));
+    const others = services.filter(service => service.replicas > 0 && !scaled.includes(service));
     const tasks = await placedTasks(
       context,
       stack,
@@ -64,7 +64,9 @@ export async function upWithoutRecreating(
       readService(spec).replicas > 0 &&
       !tasks.some(task => task.service === spec.Name && isReachable(task));
     const awaited = others
-      .filter(one => awaitsAll || isStopped(one.spec) || exited.includes(one) || isIdle(one.spec))
+      .filter(
+        other => awaitsAll || isStopped(other.spec) || exited.includes(other) || isIdle(other.spec),
+      )
       .map(({ name }) => name);
     if (awaited.length > 0) await start(context, projectFlags, awaited, flags);
     if (counts.length > 0) await scale(context, projectFlags, counts, flags);

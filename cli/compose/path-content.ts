@@ -72,14 +72,17 @@ export function inspectPath(
     const [own, ...below] = entries;
     if (own === undefined) return { is: "missing" };
     if (own.kind === "file") return fileFacts(root, own.bytes, purpose);
-    const content = below.filter(one => !PLACEHOLDERS.has(posix.basename(one.path)));
+    const content = below.filter(entry => !PLACEHOLDERS.has(posix.basename(entry.path)));
     const project = realpathSync.native(projectDirectory);
     // Beside the project's code, a database is a developer's. Elsewhere it may be the only copy of the data.
-    const isCode = root === project || content.some(one => one.isTracked && one.kind === "file");
+    const isCode =
+      root === project || content.some(entry => entry.isTracked && entry.kind === "file");
     if (purpose === "new" && databases.length > 0 && !isCode && gitFailure === undefined)
       throw new LocalDataError(`it has the database ${databases[0]}`);
-    const is = below.every(one => PLACEHOLDERS.has(one.path)) ? "empty directory" : "directory";
-    const files = content.filter(one => one.kind !== "directory" && !covered.includes(one.path));
+    const is = below.every(entry => PLACEHOLDERS.has(entry.path)) ? "empty directory" : "directory";
+    const files = content.filter(
+      entry => entry.kind !== "directory" && !covered.includes(entry.path),
+    );
     return {
       is,
       ...(covered.includes("") && { uid: statSync(root).uid }),

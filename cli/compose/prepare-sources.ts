@@ -123,14 +123,14 @@ export async function prepareSources(
     throw error;
   });
   await preparation.checkBases();
-  const ready = new Map(all.map(one => [one.source, one.ready]));
+  const ready = new Map(all.map(prepared => [prepared.source, prepared.ready]));
   const send = async (): Promise<ReadyImages> => {
     const sent = new Map(ready);
     const meter = new SendMeter(context, options.quiet);
     const queue = all.values();
     const work = async (): Promise<void> => {
-      for (const one of queue)
-        if (one.send !== undefined) sent.set(one.source, await one.send(meter));
+      for (const prepared of queue)
+        if (prepared.send !== undefined) sent.set(prepared.source, await prepared.send(meter));
     };
     await Promise.all(Array.from({ length: SENDS_AT_ONCE }, work)).finally(() => meter.end());
     return sent;
@@ -499,14 +499,14 @@ class Preparation {
       InUse,
       Last = [],
     } = await this.#context.client().own("POST /swarmd/v1/images/resolve", input);
-    const readyOf = (one: typeof Found): ReadyImage | null =>
-      one && {
-        image: one.Image,
-        platforms: one.Platforms,
-        volumes: one.Volumes,
-        ...(one.IsTool && { isTool: true }),
+    const readyOf = (found: typeof Found): ReadyImage | null =>
+      found && {
+        image: found.Image,
+        platforms: found.Platforms,
+        volumes: found.Volumes,
+        ...(found.IsTool && { isTool: true }),
       };
-    const last = new Map(Last.map(one => [one.Service, readyOf(one.Found)]));
+    const last = new Map(Last.map(entry => [entry.Service, readyOf(entry.Found)]));
     return {
       ready: readyOf(Found),
       last,

@@ -126,7 +126,7 @@ async function imagesToGet(
 ): Promise<readonly ImageSource[]> {
   if (skipsImages === true) return [];
   if (build === undefined)
-    return Promise.all(images.map(one => withRememberedArguments(context, project, one)));
+    return Promise.all(images.map(image => withRememberedArguments(context, project, image)));
   if (build && dryRun !== true) await rememberArguments(project, images, {});
   return images;
 }

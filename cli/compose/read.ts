@@ -53,8 +53,8 @@ interface Start {
 function commaList(text: string | undefined): readonly string[] {
   return (text ?? "")
     .split(",")
-    .map(one => one.trim())
-    .filter(one => one !== "");
+    .map(word => word.trim())
+    .filter(word => word !== "");
 }
 
 function callerVariables({ environment, cwd, warn }: ProjectDeps): Variables {
@@ -117,7 +117,7 @@ function defaultNameOf(
 ): string {
   const written = paths
     .map(path => files.readYaml(path).dict["name"])
-    .findLast(one => typeof one === "string");
+    .findLast(given => typeof given === "string");
   return normalName(fill(written ?? "")) || normalName(basename(directory));
 }
 
@@ -237,7 +237,7 @@ export async function readProject(options: ProjectOptions, deps: ProjectDeps): P
 function printed(value: unknown): Printed {
   if (Array.isArray(value)) return value.map(printed);
   if (!isDict(value)) return value as Printed;
-  return { pairs: Object.entries(value).map(([key, one]) => [key, printed(one)]) };
+  return { pairs: Object.entries(value).map(([key, item]) => [key, printed(item)]) };
 }
 
 /** The project as one compose file. */

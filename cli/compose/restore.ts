@@ -120,7 +120,7 @@ function resultLines(
   }: Partial<ProjectRestoreView> & Readonly<Record<"stopped" | "siteNotes", readonly string[]>>,
 ): readonly string[] {
   const todo = (what: string, services: readonly string[], verb: string): readonly string[] => {
-    const names = services.map(one => unscoped(name, one)).join(", ");
+    const names = services.map(service => unscoped(name, service)).join(", ");
     return names === "" ? [] : [`${what}: ${names}. To start: ${composeCommand(name, verb)}`];
   };
   const what = returnsTo ? `is back at release ${returnsTo}, with its data` : "is restored";
@@ -261,9 +261,9 @@ function planText(name: string, view: ProjectRestoreView, nowMs: number): string
   const { returnsTo, atMs, isOneMoment } = view;
   if (view.isDone)
     return `${name} has already returned to release ${returnsTo} and the data of ${dateText(atMs)}.\n`;
-  const volumes = view.volumes.map(one => {
-    const time = isOneMoment ? "" : `, of ${dateText(one.atMs)}`;
-    return `  ${one.name} on ${one.host}: ${formatBytes(one.bytes)}${time}`;
+  const volumes = view.volumes.map(volume => {
+    const time = isOneMoment ? "" : `, of ${dateText(volume.atMs)}`;
+    return `  ${volume.name} on ${volume.host}: ${formatBytes(volume.bytes)}${time}`;
   });
   const oldestMs = view.discardsSinceMs ?? atMs;
   const lines = [
@@ -292,7 +292,7 @@ function awaitRestore(
 ): Promise<RestoreProgress> {
   const afterwards = "The restore continues without this command. See: swarmd volume moves";
   return follow(context, { afterwards, timeout, quiet, everyMs: POLL_MS }, async progress => {
-    const found = (await restoresOf(context, name)).find(one => one.id === id);
+    const found = (await restoresOf(context, name)).find(other => other.id === id);
     if (found === undefined)
       throw new CliError(
         "the restore is no longer recorded, and may have succeeded: see swarmd compose history",

@@ -69,14 +69,17 @@ export class RunFiles {
     if (local.length === 0) return job;
     const { name, mounts: own, data, container } = readService(job);
     const mounts = own.filter(({ Target }) => local.every(({ target }) => target !== Target));
-    this.#targets = [...mounts.map(({ Target = "" }) => Target), ...local.map(one => one.target)];
+    this.#targets = [
+      ...mounts.map(({ Target = "" }) => Target),
+      ...local.map(mount => mount.target),
+    ];
     const { Secrets = [], Configs = [] } = container;
     this.#objectTargets = [
       ...Secrets.map(({ File }) => posix.resolve("/run/secrets", File?.Name ?? "")),
       ...Configs.map(({ File }) => posix.resolve("/", File?.Name ?? "")),
     ];
-    for (const [i, one] of local.entries())
-      mounts.push(await this.#mountOf(stack, one, `${name}-${i + 1}`));
+    for (const [i, mount] of local.entries())
+      mounts.push(await this.#mountOf(stack, mount, `${name}-${i + 1}`));
     // The cluster would not record the volumes of such a job, so nobody could export or remove them.
     const isUnrecorded = data === "disposable" && this.#writable.length > 0;
     return withMounts(isUnrecorded ? withLabel(job, DATA_LABEL, undefined) : job, mounts);
@@ -127,12 +130,12 @@ export class RunFiles {
   /** After the command. Returns whether all output is where the user expects it, and warns otherwise. */
   async fetch(nodeId: string): Promise<boolean> {
     let isInPlace = true;
-    for (const one of this.#writable) {
+    for (const writable of this.#writable) {
       try {
-        if (!(await this.#fetchOne(nodeId, one))) isInPlace = false;
-        this.#unfetched.delete(one.volume);
+        if (!(await this.#fetchOne(nodeId, writable))) isInPlace = false;
+        this.#unfetched.delete(writable.volume);
       } catch (error) {
-        this.#context.warn(`cannot fetch ${one.shown}: ${faultText(error)}`);
+        this.#context.warn(`cannot fetch ${writable.shown}: ${faultText(error)}`);
         isInPlace = false;
       }
     }
@@ -140,13 +143,13 @@ export class RunFiles {
   }
 
   /** The ended container cannot be read, because its secrets and some other mounts are gone. */
-  async #fetchOne(node: string, one: Writable): Promise<boolean> {
+  async #fetchOne(node: string, writable: Writable): Promise<boolean> {
     const { warn, client, interrupt: signal } = this.#context;
-    const { shown, target, isFile } = one;
-    const url = `/swarmd/v1/volumes/${node}/${one.volume}/archive`;
+    const { shown, target, isFile } = writable;
+    const url = `/swarmd/v1/volumes/${node}/${writable.volume}/archive`;
     const open = () => client().open("GET", url, { signal });
     const { beside, deleted } = await takeOutput(open, {
-      ...one,
+      ...writable,
       covered: below(target, [...this.#targets, ...this.#objectTargets]),
     });
     for (const [path, other] of beside)

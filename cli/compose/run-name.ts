@@ -26,7 +26,8 @@ export async function checkRunName(
   ]);
   const hasEnded = ({ ID }: ApiService): boolean =>
     tasks.some(({ ServiceID, Status }) => ServiceID === ID && isTerminal(Status.State));
-  const job = services.find(one => runNameOf(one.Spec) === name && !hasEnded(one))?.Spec.Name;
+  const job = services.find(service => runNameOf(service.Spec) === name && !hasEnded(service))?.Spec
+    .Name;
   if (job !== undefined)
     throw new CliError(
       `the name ${name} is already in use. To end that run: swarmd service rm ${job}`,

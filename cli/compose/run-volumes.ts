@@ -39,7 +39,7 @@ export function parseRunVolumes(words: readonly string[]): readonly RunVolume[] 
     }
     return { ...rest, source, target: cleanPath(target) };
   });
-  return [...new Map(volumes.map(one => [one.target, one])).values()];
+  return [...new Map(volumes.map(volume => [volume.target, volume])).values()];
 }
 
 /** Returns the project with the mounts of volumes, and the paths that must be sent. */
@@ -63,11 +63,11 @@ export async function withRunVolumes(
       continue;
     }
     const path = realPathOf(resolve(source.replace(/^~(?=\/|$)/, homedir)));
-    const around = inVolumes.find(one => isWithin(realPathOf(one.path), path));
+    const around = inVolumes.find(other => isWithin(realPathOf(other.path), path));
     if (around === undefined || around.is === "filled") {
       local.push({ path, shown: source, target, isReadOnly });
       const unseen = inVolumes.filter(
-        one => one === around || isWithin(path, realPathOf(one.path)),
+        other => other === around || isWithin(path, realPathOf(other.path)),
       );
       if (unseen.length > 0)
         context.warn(
@@ -84,11 +84,14 @@ export async function withRunVolumes(
     context.warn(`${source} is in volume ${around.volume}, so nothing is sent or fetched`);
   }
   const isReplaced = ({ target }: ServiceVolume): boolean =>
-    volumes.some(one => one.target === target);
-  const file = withServices(project.file, (one, name) =>
+    volumes.some(volume => volume.target === target);
+  const file = withServices(project.file, (definition, name) =>
     name === service
-      ? { ...one, volumes: [...(one.volumes ?? []).filter(own => !isReplaced(own)), ...added] }
-      : one,
+      ? {
+          ...definition,
+          volumes: [...(definition.volumes ?? []).filter(own => !isReplaced(own)), ...added],
+        }
+      : definition,
   );
   return { project: { ...project, localPaths, file: { ...file, volumes: declared } }, local };
 }

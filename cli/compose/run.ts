@@ -155,7 +155,7 @@ async function modelOf(
     stack,
     specs.map(({ Name }) => Name),
   );
-  const running = tasks.some(one => one.service === deployed?.Name && isReachable(one))
+  const running = tasks.some(task => task.service === deployed?.Name && isReachable(task))
     ? deployed
     : undefined;
   let project: Project;

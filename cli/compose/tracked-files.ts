@@ -73,7 +73,10 @@ function indexOf(directory: string): readonly IndexEntry[] {
   return [...stdout.matchAll(/(\d+) \w+ \d\t([^\0]*)\0/g)].flatMap(([, mode = "", path = ""]) => {
     if (mode !== SUBMODULE_MODE || !existsSync(join(directory, path, ".git")))
       return { path, mode };
-    return indexOf(join(directory, path)).map(one => ({ ...one, path: `${path}/${one.path}` }));
+    return indexOf(join(directory, path)).map(entry => ({
+      ...entry,
+      path: `${path}/${entry.path}`,
+    }));
   });
 }
 

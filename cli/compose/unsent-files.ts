@@ -35,10 +35,10 @@ function objectsOf(spec: ServiceSpec | undefined): readonly UsedObject[] {
   const { Secrets = [], Configs = [] } = readService(spec).container;
   return [
     ...Secrets.map(
-      (one): UsedObject => ({ kind: "secret", name: one.SecretName, id: one.SecretID }),
+      (secret): UsedObject => ({ kind: "secret", name: secret.SecretName, id: secret.SecretID }),
     ),
     ...Configs.map(
-      (one): UsedObject => ({ kind: "config", name: one.ConfigName, id: one.ConfigID }),
+      (config): UsedObject => ({ kind: "config", name: config.ConfigName, id: config.ConfigID }),
     ),
   ];
 }
@@ -47,12 +47,12 @@ function hasContent(spec: ServiceSpec, extent: Extent): boolean {
   return (
     extent === "files and variables" ||
     objectsOf(spec).length > 0 ||
-    readService(spec).mounts.some(one => filesOf(one) !== null)
+    readService(spec).mounts.some(mount => filesOf(mount) !== null)
   );
 }
 
 export function hasFilesInVolume(spec: ServiceSpec): boolean {
-  return readService(spec).mounts.some(one => one.Type !== "image" && filesOf(one) !== null);
+  return readService(spec).mounts.some(mount => mount.Type !== "image" && filesOf(mount) !== null);
 }
 
 export async function warnOfUnsentFiles(
@@ -170,7 +170,7 @@ async function differences(
       if (changed.includes(what) || !(await hasNewest())) parts.push(what);
     }
     for (const { kind, name } of objectsOf(present))
-      if (!objectsOf(wanted).some(one => one.kind === kind && one.name === name))
+      if (!objectsOf(wanted).some(used => used.kind === kind && used.name === name))
         parts.push(`${kind} ${name}`);
     if (withVariables && !deepEqual(readService(wanted).env, readService(present).env))
       parts.push("the variables");
@@ -184,7 +184,9 @@ async function differences(
 function differingMounts(wanted: ServiceSpec, present: ServiceSpec | undefined): string[] {
   const [own, sent] = [readService(wanted).mounts, readService(present).mounts];
   const missingFrom = (others: readonly Mount[], mounts: readonly Mount[]): readonly Mount[] =>
-    mounts.filter(one => filesOf(one) !== null && !others.map(filesOf).includes(filesOf(one)));
+    mounts.filter(
+      mount => filesOf(mount) !== null && !others.map(filesOf).includes(filesOf(mount)),
+    );
   const differing = [...missingFrom(sent, own), ...missingFrom(own, sent)];
   return [...new Set(differing.map(({ Target = "" }) => Target))];
 }

@@ -42,7 +42,7 @@ export async function importAdvice(
   { volumes, host: requiredHost, directories = [] }: DeployOutcome,
 ): Promise<readonly string[]> {
   const unimported = localData.filter(
-    ({ volume }) => volumes[volume] === "" && !directories.some(one => one.volume === volume),
+    ({ volume }) => volumes[volume] === "" && !directories.some(other => other.volume === volume),
   );
   if (unimported.length === 0) return [];
   const host =

@@ -151,7 +151,7 @@ async function prepareDraft(
   const opened = withScales(await openProject(context, projectFlags, named), flags.scale ?? []);
   const isNamed = (service: string): boolean => named.some(name => belongsTo(service, name));
   const isAlone = flags.deps === false && named.length > 0;
-  const only = flags.only ?? [...opened.selected].filter(one => !isAlone || isNamed(one));
+  const only = flags.only ?? [...opened.selected].filter(service => !isAlone || isNamed(service));
   const project = { ...opened, selected: new Set(only) };
   const { name } = project;
   await flags.onRelease?.(name, 0);
@@ -161,7 +161,7 @@ async function prepareDraft(
   readProjectAhead(context, name, () => [readPaths(context, name)]);
   const { specs: deployed, stopsInOrder = false } = await statusOf(context, name);
   const absent = [...opened.selected].filter(
-    one => !project.selected.has(one) && specNamed(name, deployed, one) === undefined,
+    service => !project.selected.has(service) && specNamed(name, deployed, service) === undefined,
   );
   // COMPAT(0.7): its leader, which does not order stops either, lets a new service wait for a missing one.
   if (absent.length > 0 && !stopsInOrder) {
@@ -176,7 +176,7 @@ async function prepareDraft(
   const prepared = await prepare(context, project, deployed, flags);
   const { serviceNames, inactive } = prepared.planned;
   const inFile = new Set([...serviceNames.values(), ...inactive]);
-  const others = names.filter(one => !inFile.has(one));
+  const others = names.filter(other => !inFile.has(other));
   const [orphans, removed] = removesOrphans(project, flags.removeOrphans)
     ? [[], others]
     : [others, []];
@@ -250,7 +250,7 @@ async function check(context: CliContext, draft: Draft, flags: UpFlags): Promise
   if (imports.length > 0) throw new CliError(imports.join("\n"));
   if (!dryRun) refuseVolumesInUse(outcome);
   refuseSecondWriter(wanted, deployed, orphans);
-  const replaced = deployed.filter(({ Name }) => wanted.some(one => one.Name === Name));
+  const replaced = deployed.filter(({ Name }) => wanted.some(spec => spec.Name === Name));
   refuseMissingPaths(planned, replaced);
   await refuseUnkeptVolumes(context, project.name, replaced, outcome.directories);
   context.waitsFor?.(null);
@@ -313,8 +313,8 @@ async function send(context: CliContext, plan: Plan, flags: UpFlags): Promise<St
 
 /** The deployed services to which `--force-recreate` applies. */
 function recreatedBy({ project, named, deployed }: Draft): readonly NamedSpec[] {
-  const names = (named.length > 0 ? named : [...project.selected]).map(one =>
-    fullName(project, one),
+  const names = (named.length > 0 ? named : [...project.selected]).map(service =>
+    fullName(project, service),
   );
   const chosen = deployed.filter(({ Name }) => names.includes(Name));
   return restartable(chosen, true);

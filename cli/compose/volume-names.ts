@@ -27,7 +27,7 @@ export function volumeNamesOf(project: Project): ReadonlyMap<string, string> {
   const paths = servicesOf(file)
     .flatMap(([, { volumes = [] }]) => volumes)
     .map(({ type, source = "" }) => (type === "bind" ? ofPath(source) : null));
-  return new Map([...named, ...paths.filter(one => one !== null)]);
+  return new Map([...named, ...paths.filter(path => path !== null)]);
 }
 
 const PATH = /^(?:\.\.?|~)(?:\/|$)/;
@@ -39,7 +39,7 @@ export function clusterVolumeName(project: Project, name: string): string | null
   // The shell's completion ends a directory with a slash, and the user may be in a subdirectory.
   const paths = [process.cwd(), project.directory].map(from => resolve(from, name));
   const shown = [...paths.map(path => shownPath(project, path) ?? ""), name];
-  return shown.map(one => names.get(one)).find(Boolean) ?? null;
+  return shown.map(word => names.get(word)).find(Boolean) ?? null;
 }
 
 /** The project of the working directory, or why there is none. */
@@ -82,7 +82,7 @@ async function nameInCluster(
     throw new CliError(`project ${project.name} does not mount ${name}. It has: ${known}`);
   }
   const service = Object.keys(project.file.services)
-    .map(one => [one, fullName(project, one)])
+    .map(own => [own, fullName(project, own)])
     .find(names => names.includes(name))?.[1];
   if (found === name || (found === null && service === undefined)) return name;
   // Also those that no service uses, which only their hosts know.

@@ -23,7 +23,9 @@ export async function wait(
   const { stack, chosen } = await openDeployed(context, project, names);
   const services = chosen.map(({ Name }) => Name);
   const read = (): Promise<readonly PlacedTask[]> => placedTasks(context, stack, services);
-  const open = new Set((await read()).flatMap(one => (isTerminal(one.Status.State) ? [] : one.ID)));
+  const open = new Set(
+    (await read()).flatMap(task => (isTerminal(task.Status.State) ? [] : task.ID)),
+  );
   if (open.size === 0)
     throw new CliError(
       `no container of ${names.join(", ")} runs. For exit codes, see: ${composeCommand(stack, "ps -a")}`,

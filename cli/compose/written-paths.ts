@@ -47,7 +47,7 @@ export async function tellWrittenPaths(
       signal: AbortSignal.timeout(PATIENCE_MS),
     });
     for (const { target, path } of writes)
-      for (const mount of mounts.filter(one => one.target === target))
+      for (const mount of mounts.filter(other => other.target === target))
         context.warn(
           `${shownBelow(mount.shown, path)} has changed in volume ${mount.volume}, not on this machine. ` +
             `To fetch it: ${fetchCommand(command, mount, path)}`,

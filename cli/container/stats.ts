@@ -110,8 +110,8 @@ function memory({ memory_stats: stats }: Stats): string {
 
 function traffic({ networks = {} }: Stats): string {
   const all = Object.values(networks);
-  const received = all.reduce((sum, one) => sum + one.rx_bytes, 0);
-  const sent = all.reduce((sum, one) => sum + one.tx_bytes, 0);
+  const received = all.reduce((sum, network) => sum + network.rx_bytes, 0);
+  const sent = all.reduce((sum, network) => sum + network.tx_bytes, 0);
   return `${size(received)} / ${size(sent)}`;
 }
 

@@ -51,7 +51,10 @@ export async function unpack(
   };
   try {
     const options = { ...KEEP_MODES, ...OWN_FILES, ...WITH_HOLES, ignore: isLink };
-    await pipeline(archive, extract(folder, { ...options, map: one => map(withRealName(one)) }));
+    await pipeline(
+      archive,
+      extract(folder, { ...options, map: headers => map(withRealName(headers)) }),
+    );
     for (const [path, link] of links) createLink(folder, path, link);
   } catch (error) {
     throw new CliError(`the copy in ${folder} is incomplete: ${errorMessage(error)}`);

@@ -81,12 +81,14 @@ function told(report: NetworkReport | null): string {
 function programmed(report: NetworkReport | null): string {
   if (report === null || report.wanted === null) return "-";
   const { wanted, programmed: is } = report;
-  const one = (what: "routes" | "locals" | "vips" | "ports" | "backends"): string => {
+  const stateOf = (what: "routes" | "locals" | "vips" | "ports" | "backends"): string => {
     const [has, should] = [is?.[what] ?? 0, wanted[what]];
     return `${has === should ? has : `${has}/${should}`} ${what}`;
   };
   const shown = wanted.ports > 0 ? (["ports"] as const) : (["vips"] as const);
-  return [...(["locals", "routes"] as const), ...shown, "backends" as const].map(one).join(", ");
+  return [...(["locals", "routes"] as const), ...shown, "backends" as const]
+    .map(stateOf)
+    .join(", ");
 }
 
 function audited({ report }: NodeOnNetwork, nowMs: number): string {

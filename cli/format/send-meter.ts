@@ -56,8 +56,11 @@ export class SendMeter {
 
   #show(): void {
     this.#dueMs = this.#context.nowMs() + DRAW_EVERY_MS;
-    const sent = this.#archives.reduce((sum, one) => sum + one.sent, 0);
-    const all = this.#archives.reduce((sum, one) => sum + Math.max(one.sent, one.expected), 0);
+    const sent = this.#archives.reduce((sum, archive) => sum + archive.sent, 0);
+    const all = this.#archives.reduce(
+      (sum, archive) => sum + Math.max(archive.sent, archive.expected),
+      0,
+    );
     const bar = "=".repeat(Math.floor((BAR_CHARS * sent) / Math.max(all, 1))).padEnd(BAR_CHARS);
     const amount = `${formatBytes(sent)} of ${formatBytes(all)}`;
     this.#progress.draw([`Sending [${bar}] ${amount}`]);

@@ -180,7 +180,9 @@ async function startSwarm(
     takeover.hosts
       .map(host => host.swarm.NodeID)
       .filter(id =>
-        labels.some(one => one[FORMER_ID_LABEL] === id && one[AVAILABILITY_LABEL] === availability),
+        labels.some(
+          label => label[FORMER_ID_LABEL] === id && label[AVAILABILITY_LABEL] === availability,
+        ),
       );
   const active = [...having("active"), ...having("pause")];
   const held = await readHeld(takeover, choices.allowEmpty);

@@ -92,7 +92,7 @@ async function settleInterrupted(engine: ApiClient): Promise<void> {
   const containers = await listContainers(engine);
   for (const original of containers) {
     const [, name] = MARKED.exec(containerName(original)) ?? [];
-    const copy = containers.find(one => containerName(one) === name);
+    const copy = containers.find(container => containerName(container) === name);
     if (copy !== undefined) await remove(engine, copy.State === "created" ? copy.Id : original.Id);
   }
 }

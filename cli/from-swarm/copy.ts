@@ -100,12 +100,12 @@ async function copyNetworks(manager: ApiClient, networks: OldSwarm["networks"]):
   const missing = networks.filter(({ Id }) => !present.some(other => other.Id === Id));
   const subnetsOf = ({ IPAM }: (typeof networks)[number]) =>
     (IPAM?.Config ?? []).map(({ Subnet }) => Subnet);
-  for (const other of present.filter(({ Id }) => !networks.some(one => one.Id === Id))) {
+  for (const other of present.filter(({ Id }) => !networks.some(network => network.Id === Id))) {
     const isInTheWay = missing.some(
-      one =>
-        one.Name === other.Name ||
-        (one.Ingress && other.Ingress) ||
-        subnetsOf(one).some(subnet => subnetsOf(other).includes(subnet)),
+      network =>
+        network.Name === other.Name ||
+        (network.Ingress && other.Ingress) ||
+        subnetsOf(network).some(subnet => subnetsOf(other).includes(subnet)),
     );
     if (isInTheWay) await replace(manager, "network", other.Id, other.Name);
   }
@@ -135,7 +135,7 @@ async function missingObjects(
   objects: readonly ApiObject[],
 ): Promise<readonly ApiObject[]> {
   const present = await manager.get<ApiObject[]>(`/${kind}s`);
-  const byName = new Map(present.map(one => [one.Spec.Name, one]));
+  const byName = new Map(present.map(object => [object.Spec.Name, object]));
   const missing: ApiObject[] = [];
   for (const object of objects) {
     const { ID, Spec } = object;

@@ -40,7 +40,7 @@ export async function returnDataLabels(
   old: Workload,
   present: Workload,
 ): Promise<void> {
-  for (const service of old.services.filter(one => !settingsOf(one).isJob)) {
+  for (const service of old.services.filter(other => !settingsOf(other).isJob)) {
     const copy = namesakeIn(present, service)?.Spec;
     if (copy === undefined || withDataLabels(service.Spec, copy) === service.Spec) continue;
     await update(takeover, service.ID, spec => withDataLabels(spec, copy));
@@ -65,11 +65,18 @@ export async function readHeld(
     const { name, replicas, isGlobal, mounts } = settingsOf(service);
     const isFree = allowEmpty.includes(name);
     const mayMove = isFree || mounts.length === 0;
-    const one = { ...hold, ...(isFree && { running: 0 }), id: service.ID, name, isGlobal, mayMove };
-    held.push(one);
+    const present = {
+      ...hold,
+      ...(isFree && { running: 0 }),
+      id: service.ID,
+      name,
+      isGlobal,
+      mayMove,
+    };
+    held.push(present);
     // An interrupted run may have stopped in the middle of a step.
     if (isStepwise(hold) && replicas > 0) await holdService(takeover, service.ID, hold);
-    if (isStepwise(hold) || replicas === 0) emptied.push(one);
+    if (isStepwise(hold) || replicas === 0) emptied.push(present);
   }
   const listed = takeover.hosts.map(host => host.swarm.NodeID);
   const mayRun = (task: ApiTask): boolean =>
@@ -89,7 +96,7 @@ export async function startHeld(
   active: readonly string[],
 ): Promise<readonly string[]> {
   // Within its nodes, the swarm gives each a task before it gives one a second.
-  for (const { id, nodes, replicas, isGlobal } of held.filter(one => !isStepwise(one))) {
+  for (const { id, nodes, replicas, isGlobal } of held.filter(other => !isStepwise(other))) {
     const count =
       nodes.length === 0 ? replicas : nodes.filter(node => active.includes(node)).length;
     if (isGlobal) await update(takeover, id, recreated);
@@ -155,13 +162,13 @@ export async function releaseHeld(
 ): Promise<readonly string[]> {
   const swarm = swarmManager(takeover);
   const absent = ({ nodes }: Held): number => nodes.filter(node => !active.includes(node)).length;
-  const waiting = held.filter(one => absent(one) > 0 && !one.mayMove);
+  const waiting = held.filter(other => absent(other) > 0 && !other.mayMove);
   const failures = waiting.map(
     ({ name }) => `${name} waits for a node with its data, which is not active`,
   );
   const started = held
-    .filter(one => !waiting.includes(one))
-    .map(one => ({ ...one, running: one.running - absent(one) }));
+    .filter(other => !waiting.includes(other))
+    .map(other => ({ ...other, running: other.running - absent(other) }));
   await untilRunning(takeover, swarm, started).catch((error: unknown) => {
     if (!(error instanceof CliError) || takeover.context.interrupt.aborted) throw error;
     failures.push(error.message);

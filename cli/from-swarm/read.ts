@@ -58,7 +58,7 @@ export async function readEngine(
 ): Promise<SeenEngine> {
   const containers = await host.engine.get<ListedContainer[]>("/containers/json", { all: true });
   const autoRemoved: string[] = [];
-  for (const { Id } of containers.filter(one => isStandaloneOn(side, one, networks))) {
+  for (const { Id } of containers.filter(container => isStandaloneOn(side, container, networks))) {
     const { HostConfig } = await host.engine.get<InspectedContainer>(`/containers/${Id}/json`);
     if (HostConfig.AutoRemove === true) autoRemoved.push(Id);
   }
@@ -71,7 +71,7 @@ async function filledAnonymousVolumes(
   containers: readonly ListedContainer[],
 ): Promise<readonly string[]> {
   const names = containers
-    .filter(one => one.State === "running" && swarmServiceOf(one) !== "")
+    .filter(container => container.State === "running" && swarmServiceOf(container) !== "")
     .flatMap(({ Mounts }) => (Mounts ?? []).map(({ Name = "" }) => Name))
     .filter(isAnonymous);
   if (names.length === 0) return [];

@@ -45,7 +45,7 @@ export async function readSecrets(
   await removeService();
   if (secrets.length === 0) return;
   const host = readerHost(takeover, old);
-  const guards = takeover.hosts.filter(one => one === host || one.engine === manager);
+  const guards = takeover.hosts.filter(other => other === host || other.engine === manager);
   const held = await Promise.all(guards.map(({ remote }) => remote.connection.hold(REMOVE_AT_END)));
   try {
     const pid = await startReader(takeover, manager, host, secrets);

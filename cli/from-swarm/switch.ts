@@ -60,7 +60,7 @@ export async function switchToSwarmd(takeover: Takeover, options: PrepareOptions
     // The last run may have ended because some of them did not start.
     const wanted = takeover.isDryRun
       ? []
-      : await countReplicas(progress.manager, one => one.isAlive);
+      : await countReplicas(progress.manager, replica => replica.isAlive);
     await withAdvice(takeover, WAY_BACK, () => awaitServices(takeover, progress.manager, wanted));
     return context.out(`swarmd runs the services already.\n${nextSteps(options)}`);
   }
@@ -78,7 +78,9 @@ export async function switchToSwarmd(takeover: Takeover, options: PrepareOptions
   const wanted = await withAdvice(takeover, CHOICE, async () => {
     await stopSwarm(takeover, prepared, seenUntil);
     // A replica that was failing has brought a failed task along.
-    const sound = await patiently(takeover, () => countReplicas(manager, one => one.isSound));
+    const sound = await patiently(takeover, () =>
+      countReplicas(manager, replica => replica.isSound),
+    );
     await startCluster(takeover, prepared);
     await patiently(takeover, () => setPhase(manager, "switched", labels));
     return sound.filter(({ id }) => old.services.some(({ ID }) => ID === id));

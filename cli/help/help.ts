@@ -22,9 +22,9 @@ export function addHelpCommand(program: Command): void {
       setOverview(program, all);
       let command: Command = program;
       for (const word of words) {
-        const next = command.commands.find(one => isNamed(one, word));
+        const next = command.commands.find(child => isNamed(child, word));
         if (next === undefined) {
-          const known = command.commands.map(one => one.name()).join(", ");
+          const known = command.commands.map(child => child.name()).join(", ");
           command.error(`error: unknown command '${word}': use ${known}`);
         }
         command = next;

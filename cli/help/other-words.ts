@@ -154,7 +154,7 @@ export function otherWord(program: Command, argv: readonly string[]): string | n
   let command = program;
   for (let i = 0; i < argv.length; i += 1) {
     const word = argv[i] ?? "";
-    const next = command.commands.find(one => isNamed(one, word));
+    const next = command.commands.find(child => isNamed(child, word));
     if (next !== undefined) {
       command = next;
       continue;

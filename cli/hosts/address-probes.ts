@@ -55,9 +55,11 @@ async function forNewCluster(
   const address =
     probes.size === 0
       ? untriedAddress(first.facts, network)
-      : own.find(one => missing(one).length === 0);
+      : own.find(candidate => missing(candidate).length === 0);
   if (address === undefined) {
-    const lines = own.map(one => `  ${targetAt(one)}: not from ${missing(one).join(", ")}\n`);
+    const lines = own.map(
+      candidate => `  ${targetAt(candidate)}: not from ${missing(candidate).join(", ")}\n`,
+    );
     throw new CliError(
       `${first.host} has no address that all other hosts reach:\n${lines.join("")}${OPEN_PORTS}, ` +
         "or remove those hosts from the list.",
@@ -85,11 +87,12 @@ export async function cutOffFrom(
   }: { readonly host: string; readonly address: string; readonly port: number },
 ): Promise<readonly string[]> {
   const target = `${address}:${port}`;
-  if (!TARGET.test(target) || !all.some(one => one.host === host && one.facts.canTry)) return [];
+  if (!TARGET.test(target) || !all.some(other => other.host === host && other.facts.canTry))
+    return [];
   const probes = await tryHost(
     fleet,
     host,
-    all.filter(one => one.host !== host),
+    all.filter(other => other.host !== host),
     [target],
     port,
   );

@@ -103,7 +103,7 @@ export function confirmPlan(
 
 async function inspect(peer: Peer, peers: readonly Peer[], ports: Ports): Promise<Inspected> {
   // The addresses come from other hosts, and root's shell reads them.
-  const others = peers.filter(one => one !== peer).map(one => one.addresses.filter(isIPv4));
+  const others = peers.filter(other => other !== peer).map(other => other.addresses.filter(isIPv4));
   try {
     const firewalls = parseFirewalls((await peer.run?.(showFirewalls(others.flat()))) ?? "");
     const commands = firewalls.flatMap(firewall =>
@@ -119,8 +119,10 @@ async function inspect(peer: Peer, peers: readonly Peer[], ports: Ports): Promis
 /** Unlike published ports, the proxy is behind the firewall. Who may reach it is the user's decision. */
 function edgeNote(all: readonly Inspected[]): string {
   const hosts = new Map<string, string[]>();
-  for (const { peer, firewalls } of all.filter(one => one.peer.isNew)) {
-    const text = block(firewalls.flatMap(one => openingCommands(one, [EVERYBODY], EDGE_PORTS)));
+  for (const { peer, firewalls } of all.filter(inspected => inspected.peer.isNew)) {
+    const text = block(
+      firewalls.flatMap(firewall => openingCommands(firewall, [EVERYBODY], EDGE_PORTS)),
+    );
     if (text !== "") hosts.set(text, [...(hosts.get(text) ?? []), peer.name]);
   }
   const note = ([text, names]: [string, string[]]): string =>

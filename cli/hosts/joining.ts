@@ -47,8 +47,8 @@ export async function joinAll(
   };
   const all = [...plan.hosts, ...plan.others];
   const managers = all.filter(({ membership }) => membership !== null && makesManager(membership));
-  for (const one of managers) await run(one);
-  await Promise.all(all.filter(one => !managers.includes(one)).map(run));
+  for (const manager of managers) await run(manager);
+  await Promise.all(all.filter(other => !managers.includes(other)).map(run));
   return cluster;
 }
 

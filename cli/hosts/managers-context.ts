@@ -32,7 +32,7 @@ export async function writeManagers(
   const used = present.startsWith("ssh://") ? await placeOfUrl(present) : "";
   const isUsable = missing.get(used)?.ManagerStatus?.Reachability === "reachable";
   const kept: string[] = [];
-  for (const url of new Set(urls.filter(one => one.startsWith("ssh://")))) {
+  for (const url of new Set(urls.filter(other => other.startsWith("ssh://")))) {
     const place = await placeOfUrl(url);
     const isNew = missing.delete(place);
     if (isNew && isUsable && place === used) kept.unshift(url);

@@ -29,7 +29,9 @@ export function nameOf({ ID, Description }: ApiNode): string {
 export async function seeCluster(manager: ApiClient): Promise<SeenCluster> {
   const { ID, Spec } = await manager.get<ApiSwarm>("/swarm");
   const nodes = await manager.get<ApiNode[]>("/nodes");
-  const [managers = "", apiAddr = ""] = [MANAGERS_LABEL, API_LABEL].map(one => Spec.Labels?.[one]);
+  const [managers = "", apiAddr = ""] = [MANAGERS_LABEL, API_LABEL].map(
+    label => Spec.Labels?.[label],
+  );
   return {
     id: ID,
     nodes: nodes.map(node => ({

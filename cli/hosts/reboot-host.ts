@@ -102,11 +102,11 @@ export async function switchToStandbys(
     const volumes = await patiently(context, () => context.client().own("GET /swarmd/v1/volumes"));
     const { name = "", standby } =
       volumes.find(
-        one =>
-          one.nodeId === node.ID &&
-          one.state === "in use" &&
-          one.standby?.hostname &&
-          !tried.has(one.name),
+        volume =>
+          volume.nodeId === node.ID &&
+          volume.state === "in use" &&
+          volume.standby?.hostname &&
+          !tried.has(volume.name),
       ) ?? {};
     if (standby === undefined) return;
     tried.add(name);

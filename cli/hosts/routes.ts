@@ -95,7 +95,8 @@ export function withOtherManager<T>(
   work: (asked: CliContext) => Promise<T>,
 ): Promise<T> {
   const other = nodes.find(
-    one => one.ID !== node.ID && isWorkingManager(one) && one.Status.State === "ready",
+    otherNode =>
+      otherNode.ID !== node.ID && isWorkingManager(otherNode) && otherNode.Status.State === "ready",
   );
   if (other === undefined) throw new CliError("no other manager works: see swarmd node ls");
   return withHost(context, other, async host => work(withClient(context, await host.client())));

@@ -160,9 +160,9 @@ async function openApiPorts(
   { manager }: Cluster,
   plan: ClusterPlan,
 ): Promise<void> {
-  for (const one of [...plan.hosts, ...plan.others]) {
-    const { host: name, nodeId, apiAddr } = one;
-    const isListed = plan.hosts.includes(one);
+  for (const member of [...plan.hosts, ...plan.others]) {
+    const { host: name, nodeId, apiAddr } = member;
+    const isListed = plan.hosts.includes(member);
     if (apiAddr === null || (isListed && !fleet.names.includes(name))) continue;
     fleet.tell(name, apiText(apiAddr));
     const open = (host: RemoteHost): Promise<void> => openApiPort(context, manager, host, apiAddr);

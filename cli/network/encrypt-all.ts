@@ -38,7 +38,8 @@ export async function tryEncryption(context: CliContext, client: ApiClient): Pro
   // A host that is down, for example, says nothing about WireGuard.
   const before = await settledReport(context, client, "Encryption is still off.", () => true);
   const known = new Set(before.findings.map(keyOf));
-  const isNew = (one: DoctorFinding): boolean => one.what === "wireguard" || !known.has(keyOf(one));
+  const isNew = (finding: DoctorFinding): boolean =>
+    finding.what === "wireguard" || !known.has(keyOf(finding));
   const passes = ({ findings }: DoctorReport): boolean => !findings.some(isNew);
   await setEncryption(client, true);
   let works = false;

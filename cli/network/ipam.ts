@@ -44,7 +44,7 @@ export function poolsOf({ subnet, gateway, ipRange, auxAddress }: IpamFlags): re
     }
   }
   const ownerOf = (what: string, text: string): string => {
-    const owner = subnet.find(one => isInside(one, text));
+    const owner = subnet.find(range => isInside(range, text));
     if (owner === undefined) throw refused(`no matching subnet for ${what} ${text}`);
     return owner;
   };

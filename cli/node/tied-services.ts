@@ -17,7 +17,8 @@ export async function servicesTiedTo(
   const node = await readNode(client, ref);
   const hostOf = ({ Description }: ApiNode) => Description?.Hostname?.toLowerCase();
   const hasJoinedAgain = (await client.get<ApiNode[]>("/nodes")).some(
-    one => one.ID !== node.ID && hostOf(one) === hostOf(node) && one.Status.State === "ready",
+    other =>
+      other.ID !== node.ID && hostOf(other) === hostOf(node) && other.Status.State === "ready",
   );
   return hasJoinedAgain ? [] : tied.filter(spec => tiedHost(spec).toLowerCase() === hostOf(node));
 }

@@ -86,7 +86,7 @@ function problemsOf(
   waits: string,
 ): readonly string[] {
   const names = new Map<string, Set<string>>();
-  for (const task of [...tasks.flatMap(([, one]) => one ?? []), ...outgoing]) {
+  for (const task of [...tasks.flatMap(([, other]) => other ?? []), ...outgoing]) {
     const err = task.Status.Err ?? "";
     if (err === "" || err === waits) continue;
     const { Slot = 0, NodeID = "" } = task;

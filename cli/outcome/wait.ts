@@ -33,7 +33,7 @@ export function awaitOutcome(
 
 /** The services and sites that decide the outcome. */
 export function causesOf({ state, services, sites }: Outcome): readonly Finding[] {
-  return [...services, ...sites].filter(one => one.state === state);
+  return [...services, ...sites].filter(finding => finding.state === state);
 }
 
 export function adviceOf(causes: readonly Pick<Finding, "advice">[]): readonly string[] {
@@ -54,15 +54,17 @@ export function progressLine(stack: string, { service, state, text }: Finding): 
 
 /** Prints a line for each service and site of a stack whose state has changed. */
 function tellProgress(progress: Progress, stack: string, outcome: Outcome): void {
-  for (const one of outcome.services)
-    if (one.code !== "removed" && one.code !== "overdue")
-      progress.tell(progressLine(stack, one), one.service);
+  for (const service of outcome.services)
+    if (service.code !== "removed" && service.code !== "overdue")
+      progress.tell(progressLine(stack, service), service.service);
   for (const { state, text } of outcome.sites) if (state === "waiting") progress.tell(text);
 }
 
 /** Names what does not work after an operation that has succeeded. */
 export function printWarnings(context: CliContext, watch: OutcomeWatch, outcome: Outcome): void {
-  const findings = [...outcome.services, ...outcome.sites].filter(one => one.state === "warning");
+  const findings = [...outcome.services, ...outcome.sites].filter(
+    finding => finding.state === "warning",
+  );
   const warnings = watch.reports.flatMap(({ warning }) => warning ?? []);
   for (const line of [...findings.map(findingText), ...warnings]) context.warn(`warning: ${line}`);
 }

@@ -25,9 +25,9 @@ export class ReleaseProgress {
       ({ service, code }) => this.#changing.has(service) && code !== "overdue",
     );
     if (this.#isLive)
-      progress.draw([...shown.map(one => progressLine(this.#stack, one)), ...sites]);
+      progress.draw([...shown.map(finding => progressLine(this.#stack, finding)), ...sites]);
     else
-      for (const one of shown.filter(({ code }) => !ON_THE_WAY.includes(code)))
-        progress.tell(progressLine(this.#stack, one), one.service);
+      for (const finding of shown.filter(({ code }) => !ON_THE_WAY.includes(code)))
+        progress.tell(progressLine(this.#stack, finding), finding.service);
   }
 }

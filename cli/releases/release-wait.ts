@@ -102,7 +102,7 @@ function pending(
   timeout: string | undefined,
 ): Pending {
   const services = outcome.services.filter(({ state }) => state === "waiting");
-  const reasons = [...services.map(one => progressLine(stack, one)), ...sites];
+  const reasons = [...services.map(service => progressLine(stack, service)), ...sites];
   const late = services.map(
     ({ service, text }) => `${service} is not ready after ${timeout}: ${text}`,
   );

@@ -84,10 +84,10 @@ export async function printHistory(
     context.client().own("GET /swarmd/v1/stacks/{name}/lost-images", { params: { name } }),
     [404, 501],
   );
-  const rows: Row[] = releases.map(one => ({
-    ...one,
-    lostImages: lost?.[one.number],
-    isCurrent: one.number === current && !outside,
+  const rows: Row[] = releases.map(release => ({
+    ...release,
+    lostImages: lost?.[release.number],
+    isCurrent: release.number === current && !outside,
   }));
   if (outside)
     rows.push({ ...outside, number: 0, origin: "outside", state: "deployed", isCurrent: true });

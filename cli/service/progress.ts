@@ -58,7 +58,7 @@ export function waitForServices(
     for (const report of watch.reports) {
       const { id, name } = report;
       const isDone = outcome.services.some(
-        one => one.service === name && one.state === "succeeded",
+        service => service.service === name && service.state === "succeeded",
       );
       if (isDone && displays.get(name)?.lastLine) continue;
       const snapshot = await readSnapshot(context.client(), id);
@@ -119,10 +119,13 @@ function show(
   const isOne = displays.length === 1;
   const sites = outcome.sites.filter(({ state }) => state === "waiting").map(findingText);
   if (context.stdoutIsTty) {
-    progress.draw([...displays.flatMap(one => picture(one, isOne, context.columns - 1)), ...sites]);
+    progress.draw([
+      ...displays.flatMap(display => picture(display, isOne, context.columns - 1)),
+      ...sites,
+    ]);
     return;
   }
-  for (const one of displays) print(progress, one, isOne ? "" : `${one.name}: `);
+  for (const display of displays) print(progress, display, isOne ? "" : `${display.name}: `);
   for (const line of sites) progress.tell(line);
 }
 

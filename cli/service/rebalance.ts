@@ -100,14 +100,14 @@ async function untilMoved(
     const moving = new Set((await planOf(client, services)).underway.map(({ taskId }) => taskId));
     const tasks = await client.get<ApiTask[]>("/tasks", query);
     const byId = new Map(tasks.map(task => [task.ID, task]));
-    for (const one of open) {
-      const old = byId.get(one.taskId);
+    for (const move of open) {
+      const old = byId.get(move.taskId);
       const isEnding =
         old?.DesiredState !== "running" && !isTerminal(old?.Status.State ?? "shutdown");
-      if (moving.has(one.taskId) || isEnding) continue;
-      open.delete(one);
-      if (old?.DesiredState === "running") stayed.push(one);
-      else progress.tell(`${nameOf(one)} has left ${one.from}`);
+      if (moving.has(move.taskId) || isEnding) continue;
+      open.delete(move);
+      if (old?.DesiredState === "running") stayed.push(move);
+      else progress.tell(`${nameOf(move)} has left ${move.from}`);
     }
     return open.size === 0 ? null : new Pending(`${[...open].map(nameOf).join(", ")} must move`);
   });

@@ -83,7 +83,9 @@ async function waitOfChange(
   const found = await Promise.all(
     services.map(ref => orNull(context.client().get<ApiService>(servicePath(ref)), [400, 404])),
   );
-  const before = await reportsBefore(context, { services: found.flatMap(one => one?.ID ?? []) });
+  const before = await reportsBefore(context, {
+    services: found.flatMap(service => service?.ID ?? []),
+  });
   const commands = services.map(ref => `swarmd service rollback ${ref}`).join("; ");
   return { ...wait, before, wayBack: `The change is applied. To undo it: ${commands}` };
 }

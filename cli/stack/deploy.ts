@@ -52,7 +52,7 @@ function fileDeps(context: CliContext, surroundings: Surroundings): StackFileDep
 }
 
 function resolveImageOf(said: string): DeployOptions["resolveImage"] {
-  const found = RESOLVE_IMAGE.find(one => one === said);
+  const found = RESOLVE_IMAGE.find(choice => choice === said);
   if (found === undefined) throw new CliError(`Invalid option ${said} for flag --resolve-image`);
   return found;
 }

@@ -131,7 +131,7 @@ export function replacedDataAdvice(moves: readonly MoveView[]): string {
   const commands = moves.flatMap(({ to, volumes, keptAs = [] }) =>
     keptAs.map(copy => {
       // The name of a copy has only the beginning of a very long name.
-      const name = volumes.find(one => copy.startsWith(`${one}.before-`)) ?? "VOLUME";
+      const name = volumes.find(volume => copy.startsWith(`${volume}.before-`)) ?? "VOLUME";
       return `swarmd volume export ${to}/${copy} | swarmd volume import ${to}/${name}`;
     }),
   );

@@ -181,8 +181,10 @@ export function taskDetails(
   const service = picture.tables.service.get(task.serviceId);
   const ago = (ms: number): string => `${humanDuration(nowMs - ms)} ago`;
   const before = [...picture.tables.task.values()]
-    .filter(one => one.serviceId === task.serviceId && one.slot === task.slot && one.id !== id)
-    .filter(one => task.slot > 0 || one.nodeId === task.nodeId)
+    .filter(
+      other => other.serviceId === task.serviceId && other.slot === task.slot && other.id !== id,
+    )
+    .filter(other => task.slot > 0 || other.nodeId === task.nodeId)
     .sort((a, b) => b.createdAtMs - a.createdAtMs);
   const lines: readonly (readonly [label: string, text: string])[] = [
     [
@@ -196,9 +198,9 @@ export function taskDetails(
     ["Created", ago(task.createdAtMs)],
     ["Container", task.containerId],
     ["Exit code", isTerminal(task.state as TaskState) ? String(task.exitCode) : ""],
-    ...before.map(one => {
-      const why = one.err === "" ? "" : `: ${one.err}`;
-      return ["Before", `${one.state} ${ago(one.sinceMs)}${why}`] as const;
+    ...before.map(earlier => {
+      const why = earlier.err === "" ? "" : `: ${earlier.err}`;
+      return ["Before", `${earlier.state} ${ago(earlier.sinceMs)}${why}`] as const;
     }),
   ];
   const labelChars = "Exit code".length + 2;
@@ -232,7 +234,10 @@ export function problemLines(problems: readonly Problem[]): readonly string[] {
 export function summary(picture: Picture): string {
   const nodes = [...picture.tables.node.values()];
   const ready = nodes.filter(node => node.state === "ready").length;
-  const running = [...serviceCounts(picture).values()].reduce((sum, one) => sum + one.running, 0);
+  const running = [...serviceCounts(picture).values()].reduce(
+    (sum, counts) => sum + counts.running,
+    0,
+  );
   const leader =
     picture.leader === ""
       ? "NO LEADER: this may be out of date"

@@ -108,7 +108,7 @@ function printOnce(context: CliContext, picture: Picture, figures: Figures, asJs
     taskTable(picture, nowMs, usage),
   ];
   const width = context.stdoutIsTty ? context.columns : Number.POSITIVE_INFINITY;
-  const parts = tables.map(one => table(one, width, null).join("\n"));
+  const parts = tables.map(part => table(part, width, null).join("\n"));
   const head = [summary(picture), ...problemLines(problems)].join("\n");
   context.out(`${[head, ...parts].join("\n\n")}\n`);
 }

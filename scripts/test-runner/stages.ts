@@ -157,7 +157,7 @@ function unitTests(): Step[] {
   for (const file of testFiles("unit")) {
     const group = groups.at(-1) ?? [];
     const fits = group.length < MAX_FILES && dirname(group[0] ?? file) === dirname(file);
-    const isLong = [file, ...group].some(one => secondsOf(one) > LONG_S);
+    const isLong = [file, ...group].some(member => secondsOf(member) > LONG_S);
     if (group.length > 0 && fits && !isLong) group.push(file);
     else groups.push([file]);
   }

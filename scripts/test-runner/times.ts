@@ -37,6 +37,6 @@ export function saveTimes(measured: Times): void {
 
 /** Returns how long steps of these lengths take in so many lanes, if nothing else runs. */
 export function expectedMinutes(seconds: readonly number[], lanes: number): number {
-  const shared = seconds.reduce((sum, one) => sum + one, 0) / lanes;
+  const shared = seconds.reduce((sum, second) => sum + second, 0) / lanes;
   return Math.ceil(Math.max(shared, ...seconds) / S_PER_MINUTE);
 }

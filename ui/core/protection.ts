@@ -15,13 +15,13 @@ export function protectionOf(
 ): Protection {
   const used = volumes.filter(({ state, data }) => state === "in use" && data !== "disposable");
   const lastOf = ({ name }: VolumeView): number =>
-    backups.find(one => one.name === name)?.last?.atMs ?? 0;
+    backups.find(backup => backup.name === name)?.last?.atMs ?? 0;
   if (used.length === 0)
     return { backedUpAtMs: null, text: "it has no data in volumes", isAtRisk: false };
   const backedUpAtMs = Math.min(...used.map(lastOf)) || null;
   const names = (some: readonly VolumeView[]): string => listed(some.map(({ name }) => name));
   const waiting = used.filter(({ standby }) => standby?.isArmed !== true);
-  const single = waiting.filter(one => lastOf(one) === 0 && !one.standby?.hostname);
+  const single = waiting.filter(volume => lastOf(volume) === 0 && !volume.standby?.hostname);
   if (single.length > 0)
     return { backedUpAtMs, text: `there is no copy of ${names(single)}`, isAtRisk: true };
   // Services do not wait for these, whatever copy there is.

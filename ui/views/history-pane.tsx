@@ -44,8 +44,8 @@ export function HistoryPane({ title, subjects, nowMs, children }: Props) {
   const { value: history, error } = useHistory(subjects, lengthMs, nowMs);
   const all = history?.series.toSorted((a, b) => rankOf(b) - rankOf(a)) ?? [];
   const incidents =
-    history?.incidents.filter(one =>
-      concerns(one, subjects.kind === "host" ? "" : (subjects.of ?? "")),
+    history?.incidents.filter(incident =>
+      concerns(incident, subjects.kind === "host" ? "" : (subjects.of ?? "")),
     ) ?? [];
   return (
     <>
@@ -99,7 +99,7 @@ export function HistoryPane({ title, subjects, nowMs, children }: Props) {
 /** A service comes before its sites, and a site with errors before a busy one. */
 function rankOf({ kind, figures }: Series): number {
   const total = (name: string): number =>
-    figures[name]?.reduce<number>((sum, one) => sum + (one ?? 0), 0) ?? 0;
+    figures[name]?.reduce<number>((sum, value) => sum + (value ?? 0), 0) ?? 0;
   return kind === "site" ? 100 * total("errors") + total("requests") : Number.MAX_SAFE_INTEGER;
 }
 
@@ -111,9 +111,10 @@ function concerns({ owner }: IncidentView, service: string): boolean {
 function Charts({ series, history }: { readonly series: Series; readonly history: History }) {
   const [period, setPeriod] = useState<Period | null>(null);
   const { kind, name, owner } = series;
-  const related = history.incidents.filter(one => concerns(one, owner));
+  const related = history.incidents.filter(incident => concerns(incident, owner));
   const marks = related.filter(
-    one => !["load", "start", "consequence"].includes(one.kind) && !isRoutineBackup(one),
+    incident =>
+      !["load", "start", "consequence"].includes(incident.kind) && !isRoutineBackup(incident),
   );
   return (
     <article class="card" aria-label={`Charts of ${name}`}>
@@ -168,7 +169,9 @@ function Selection({ series: { kind, name, owner }, period, incidents, onClose }
         </button>
       </div>
       <Incidents
-        incidents={incidents.filter(one => one.atMs <= untilMs && one.untilMs >= sinceMs)}
+        incidents={incidents.filter(
+          incident => incident.atMs <= untilMs && incident.untilMs >= sinceMs,
+        )}
       />
       {kind === "host" && (
         <Command text={`swarmd host ssh ${name} journalctl --since @${since} --until @${until}`} />
@@ -200,22 +203,24 @@ function Incidents({ incidents }: { readonly incidents: readonly IncidentView[] 
   const episodes = episodesOf(incidents).toReversed();
   return (
     <ul class="incidents">
-      {episodes.slice(0, shown).map(one => (
+      {episodes.slice(0, shown).map(episode => (
         <li
-          key={`${one.atMs} ${one.text}`}
-          class={`of-${(one.further.findLast(({ kind }) => kind !== "load") ?? one).kind}`}
+          key={`${episode.atMs} ${episode.text}`}
+          class={`of-${(episode.further.findLast(({ kind }) => kind !== "load") ?? episode).kind}`}
         >
           <small>
-            {dateTime(one.atMs)} {lengthText(one)}
+            {dateTime(episode.atMs)} {lengthText(episode)}
           </small>
           <div>
-            {[one, ...one.further].map(part => (
+            {[episode, ...episode.further].map(part => (
               <p key={`${part.atMs} ${part.text}`} title={dateTime(part.atMs)}>
-                {part.text} {part !== one && <small>{lengthText(part)}</small>}{" "}
+                {part.text} {part !== episode && <small>{lengthText(part)}</small>}{" "}
                 <bdi class="quiet">{part.detail}</bdi>
               </p>
             ))}
-            {one.meanwhile.length > 0 && <p class="quiet">Meanwhile: {one.meanwhile.join(". ")}</p>}
+            {episode.meanwhile.length > 0 && (
+              <p class="quiet">Meanwhile: {episode.meanwhile.join(". ")}</p>
+            )}
           </div>
         </li>
       ))}

@@ -34,8 +34,8 @@ export function ProjectTable({
         </thead>
         <tbody>
           {stacks.map(({ name, services }) => {
-            const own = volumes?.filter(one =>
-              services.some(({ service }) => service.name === one.service),
+            const own = volumes?.filter(volume =>
+              services.some(({ service }) => service.name === volume.service),
             );
             const { backedUpAtMs, text, isAtRisk } =
               (own && bucket && protectionOf(own, bucket.backups)) ?? {};

@@ -70,7 +70,9 @@ export function ServiceActions({ service }: { readonly service: ApiService }) {
 
 /** Names the image that returns, if it is another one. */
 function rollbackTitle(spec: ServiceSpec, previous: ServiceSpec): string {
-  const [now = "", before = ""] = [spec, previous].map(one => imageName(readService(one).image));
+  const [now = "", before = ""] = [spec, previous].map(version =>
+    imageName(readService(version).image),
+  );
   return now === before ? "Roll back" : `Roll back to ${before}`;
 }
 

@@ -35,8 +35,8 @@ export function ServiceList({ view, filter, chosen }: Props) {
           )}
           {name === "" && stacks.length > 1 && <h3>No stack</h3>}
           <ul>
-            {services.map(one => (
-              <Entry key={one.service.id} view={one} isChosen={one.service.id === chosen} />
+            {services.map(view => (
+              <Entry key={view.service.id} view={view} isChosen={view.service.id === chosen} />
             ))}
           </ul>
         </section>

@@ -229,7 +229,7 @@ interface ChangesProps {
 function Changes({ service, before, after }: ChangesProps) {
   // The words tell what a digest stands for.
   const changes = specChanges(before, after).filter(
-    one => !/@sha\d+:/.test(`${one.before} ${one.after}`),
+    change => !/@sha\d+:/.test(`${change.before} ${change.after}`),
   );
   if (changes.length === 0 && service.lastChange === undefined) return null;
   return (

@@ -35,7 +35,7 @@ export function withoutNewerForms(file: Dict, deps: ComposeSpecDeps): Dict {
   };
   const sections = Object.entries({ services: SERVICE_SHAPE, ...SECTION_SHAPES }).map(
     ([section, shape]) =>
-      changed(converted, section, all => eachOf(all, one => withValueTypes(shape, one))),
+      changed(converted, section, all => eachOf(all, item => withValueTypes(shape, item))),
   );
   return Object.assign(converted, ...sections) as Dict;
 }
@@ -48,13 +48,15 @@ const CONVERTED: Readonly<Record<string, Convert>> = {
   devices: value => eachOf(value, device),
   env_file: envFiles,
   gpus: value => (value === "all" ? [{ count: ALL }] : withCounts(value)),
-  networks: value => eachOf(value, one => (isDict(one) ? without(one, OF_ATTACHMENTS) : one)),
+  networks: value => eachOf(value, item => (isDict(item) ? without(item, OF_ATTACHMENTS) : item)),
   ports: value => (Array.isArray(value) ? value.flatMap(port) : value),
   secrets: fileModes,
   configs: fileModes,
   shm_size: value => (typeof value === "number" ? textOf(value) : value),
   volumes: value =>
-    eachOf(value, one => (isDict(one) ? { ...one, ...changed(one, "tmpfs", tmpfs) } : one)),
+    eachOf(value, mount =>
+      isDict(mount) ? { ...mount, ...changed(mount, "tmpfs", tmpfs) } : mount,
+    ),
 };
 /** `docker compose config` prints these keys for each service, even without a value. */
 const NULLABLE = ["command", "entrypoint"];
@@ -114,7 +116,7 @@ function dependencies(
 ): unknown {
   if (!isDict(value)) return value;
   checkDependsOn(key, value);
-  if (Object.values(value).some(one => dictOf(one)["restart"] === true)) {
+  if (Object.values(value).some(dependency => dictOf(dependency)["restart"] === true)) {
     warn(
       `${key}: depends_on: restart has no effect, services are not restarted with their dependencies`,
     );
@@ -124,9 +126,9 @@ function dependencies(
 
 function envFiles(value: unknown, { isMissing }: ComposeSpecDeps): unknown {
   if (!Array.isArray(value)) return value;
-  return value.flatMap((one: unknown) => {
-    if (!isDict(one) || typeof one["path"] !== "string") return [one];
-    return one["required"] === false && isMissing(one["path"]) ? [] : [one["path"]];
+  return value.flatMap((entry: unknown) => {
+    if (!isDict(entry) || typeof entry["path"] !== "string") return [entry];
+    return entry["required"] === false && isMissing(entry["path"]) ? [] : [entry["path"]];
   });
 }
 
@@ -169,11 +171,11 @@ const ALL = -1;
 
 function withCounts(requests: unknown): unknown {
   if (!Array.isArray(requests)) return requests;
-  return requests.map((one: unknown) => {
-    const count = isDict(one) ? one["count"] : undefined;
-    if (!isDict(one) || typeof count !== "string") return one;
-    if (count === "all") return { ...one, count: ALL };
-    return /^\d+$/.test(count) ? { ...one, count: Number(count) } : one;
+  return requests.map((request: unknown) => {
+    const count = isDict(request) ? request["count"] : undefined;
+    if (!isDict(request) || typeof count !== "string") return request;
+    if (count === "all") return { ...request, count: ALL };
+    return /^\d+$/.test(count) ? { ...request, count: Number(count) } : request;
   });
 }
 

@@ -125,8 +125,8 @@ function convertCredentials(
   if (config === "") return { Config: "", File: file, Registry: registry };
   const names = [config, scoped(stack, config)];
   const found = names
-    .map(name => configs.find(one => one["ConfigName"] === name))
-    .find(one => one !== undefined);
+    .map(name => configs.find(other => other["ConfigName"] === name))
+    .find(config => config !== undefined);
   if (found === undefined) {
     throw composeError(
       `invalid credential spec: spec specifies config ${config}, but no such config can be found`,

@@ -85,9 +85,9 @@ function textMap(dict: Dict): Record<string, string> {
 /** `missing` is the value of a name without a value. */
 function pairs(value: unknown, missing: "" | null): Record<string, string | null> {
   if (isDict(value)) {
-    const entries = Object.entries(value).map(([key, one]): [string, string | null] => [
+    const entries = Object.entries(value).map(([key, item]): [string, string | null] => [
       key,
-      one === null ? missing : textOf(one),
+      item === null ? missing : textOf(item),
     ]);
     return Object.fromEntries(entries);
   }
@@ -163,9 +163,9 @@ function decodeMap(kind: Kind & { is: "map" }, value: unknown, place: string): D
   const dict = Array.isArray(value)
     ? Object.fromEntries(value.map(name => [textOf(name), null]))
     : dictOf(value);
-  const entries = Object.entries(dict).map(([key, one]): [string, unknown] => [
+  const entries = Object.entries(dict).map(([key, item]): [string, unknown] => [
     key,
-    one === null ? null : decode(kind.of, one, `${place}[${key}]`),
+    item === null ? null : decode(kind.of, item, `${place}[${key}]`),
   ]);
   return Object.fromEntries(entries);
 }

@@ -22,20 +22,20 @@ const KEYS = ["condition", "required", "restart"];
 
 /** Throws if a mapping has an invalid form. */
 export function checkDependsOn(service: string, value: Dict): void {
-  for (const [name, one] of Object.entries(value)) {
+  for (const [name, entry] of Object.entries(value)) {
     const where = `services.${service}.depends_on.${name}`;
-    if (!isDict(one)) throw composeError(`${where} must be a mapping`);
-    const unknown = Object.keys(one).find(key => !KEYS.includes(key) && !key.startsWith("x-"));
+    if (!isDict(entry)) throw composeError(`${where} must be a mapping`);
+    const unknown = Object.keys(entry).find(key => !KEYS.includes(key) && !key.startsWith("x-"));
     if (unknown !== undefined) {
       throw composeError(`${where} Additional property ${unknown} is not allowed`);
     }
-    const condition = textOf(one["condition"] ?? "");
+    const condition = textOf(entry["condition"] ?? "");
     if (!CONDITION_NAMES.includes(condition)) {
       const names = CONDITION_NAMES.map(quoted).join(", ");
       throw composeError(`${where}.condition must be one of the following: ${names}`);
     }
     for (const key of ["required", "restart"]) {
-      if (!["undefined", "boolean"].includes(typeof one[key])) {
+      if (!["undefined", "boolean"].includes(typeof entry[key])) {
         throw composeError(`${where}.${key} must be a boolean`);
       }
     }
@@ -48,8 +48,8 @@ export function readDependsOn(value: unknown): readonly Dependency[] {
     const names = Array.isArray(value) ? value.map(textOf) : [];
     return names.map(name => ({ name, condition: "started", optional: false }));
   }
-  return Object.entries(value).map(([name, one]) => {
-    const said = dictOf(one);
+  return Object.entries(value).map(([name, entry]) => {
+    const said = dictOf(entry);
     const condition = CONDITIONS[textOf(said["condition"] ?? "")] ?? "started";
     return { name, condition, optional: said["required"] === false };
   });
@@ -63,9 +63,9 @@ export function longDependsOn(file: Dict, service: string): Dict {
 
 /** For the same name, the condition in the later file wins. */
 export function joinDependsOn(base: unknown, over: unknown): readonly unknown[] {
-  const nameOf = (one: unknown): unknown => dictOf(one)["name"];
+  const nameOf = (dependency: unknown): unknown => dictOf(dependency)["name"];
   const replaced = new Set(listOf(over).map(nameOf));
-  return [...listOf(base).filter(one => !replaced.has(nameOf(one))), ...listOf(over)];
+  return [...listOf(base).filter(dependency => !replaced.has(nameOf(dependency))), ...listOf(over)];
 }
 
 /** Writes the value for a file: a list of names if that is enough, else the mapping. */
@@ -76,7 +76,7 @@ export function sayDependsOn(value: unknown): readonly string[] | Dict {
   }
   return Object.fromEntries(
     dependencies.map(({ name, condition, optional }) => {
-      const said = CONDITION_NAMES.find(one => CONDITIONS[one] === condition);
+      const said = CONDITION_NAMES.find(word => CONDITIONS[word] === condition);
       return [name, { condition: said, required: !optional }];
     }),
   );

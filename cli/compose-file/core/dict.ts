@@ -24,8 +24,8 @@ export function changed(dict: Dict, key: string, change: (value: unknown) => unk
 }
 
 /** Changes all values of a mapping, or all items of a list. */
-export function eachOf(value: unknown, change: (one: unknown, key: string) => unknown): unknown {
-  if (Array.isArray(value)) return value.map((one, i) => change(one, String(i)));
+export function eachOf(value: unknown, change: (item: unknown, key: string) => unknown): unknown {
+  if (Array.isArray(value)) return value.map((item, i) => change(item, String(i)));
   return isDict(value) ? mapValues(value, change) : value;
 }
 
@@ -33,7 +33,7 @@ export function mapValues<A, B>(
   map: Readonly<Record<string, A>>,
   change: (value: A, key: string) => B,
 ): Record<string, B> {
-  return Object.fromEntries(Object.entries(map).map(([key, one]) => [key, change(one, key)]));
+  return Object.fromEntries(Object.entries(map).map(([key, item]) => [key, change(item, key)]));
 }
 
 /** The order of Go's sort.Strings: by code unit, independent of the language. */

@@ -224,11 +224,11 @@ function interpolateValue(
   }
   const isList = Array.isArray(value);
   if (!isList && !isDict(value)) return value;
-  const entries = Object.entries(value).map(([key, one]): [string, unknown] => {
+  const entries = Object.entries(value).map(([key, item]): [string, unknown] => {
     const shown = [...(place.shown === "" ? [] : [place.shown]), isList ? "[]" : key].join(".");
-    return [key, interpolateValue(one, { path: [...place.path, key], shown }, variables, faults)];
+    return [key, interpolateValue(item, { path: [...place.path, key], shown }, variables, faults)];
   });
-  return isList ? entries.map(([, one]) => one) : Object.fromEntries(entries);
+  return isList ? entries.map(([, item]) => item) : Object.fromEntries(entries);
 }
 
 /**

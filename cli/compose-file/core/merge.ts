@@ -91,7 +91,7 @@ function joinNetworks(base: Dict, over: Dict): Dict {
 
 /** Another driver replaces everything. Options are only merged if the earlier file has some. */
 function joinLogging(base: Dict, over: Dict): Dict {
-  const [held = "", wanted = ""] = [base["driver"], over["driver"]].map(one => String(one ?? ""));
+  const [held = "", wanted = ""] = [base["driver"], over["driver"]].map(name => String(name ?? ""));
   if (held !== wanted && held !== "" && wanted !== "") return over;
   const options =
     base["options"] === undefined

@@ -30,8 +30,8 @@ function withoutTags(value: unknown, path: Path, tagged: Path[]): unknown {
   }
   if (!isDict(value)) return value;
   const entries = Object.entries(value)
-    .map(([key, one]) => [key, withoutTags(one, [...path, key], tagged)] as const)
-    .filter(([, one]) => one !== undefined);
+    .map(([key, item]) => [key, withoutTags(item, [...path, key], tagged)] as const)
+    .filter(([, item]) => item !== undefined);
   return Object.fromEntries(entries);
 }
 

@@ -83,7 +83,7 @@ export function exchangesPorts<T extends ServiceChange>(ordered: readonly T[]): 
   for (const service of ordered) {
     const later = givers(service).filter(giver => !done.has(giver));
     const together = [...later, ...(service.before === undefined ? [] : nameGivers(service))];
-    if (together.length > 0) for (const one of [service, ...together]) exchanging.add(one);
+    if (together.length > 0) for (const member of [service, ...together]) exchanging.add(member);
     done.add(service);
   }
   // The set grows while it is read, until it has everything that gives to one of its services.

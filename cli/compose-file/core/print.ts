@@ -112,7 +112,7 @@ function print(kind: Kind, value: unknown): Printed {
   if (kind.is === "struct") return { pairs: pairsOf(kind, dictOf(value)) };
   if (kind.is === "list") return listOf(value).map(item => print(kind.of, item));
   if (kind.is === "map") {
-    return sorted(dictOf(value), one => (one === null ? null : print(kind.of, one)));
+    return sorted(dictOf(value), item => (item === null ? null : print(kind.of, item)));
   }
   if (kind.is === "dependencies") return plain(sayDependsOn(value));
   if (kind.is === "ports") return listOf(value).map(port => print(PORT_SHAPE, port));
@@ -140,7 +140,7 @@ export function withEscapedDollars(value: Printed): Printed {
   if (typeof value === "string") return value.replaceAll("$", "$$$$");
   if (typeof value !== "object" || value === null) return value;
   if (!("pairs" in value)) return value.map(withEscapedDollars);
-  return { pairs: value.pairs.map(([key, one]) => [key, withEscapedDollars(one)] as const) };
+  return { pairs: value.pairs.map(([key, pair]) => [key, withEscapedDollars(pair)] as const) };
 }
 
 /**

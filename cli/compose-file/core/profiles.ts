@@ -16,7 +16,7 @@ export interface ActiveServices {
 const ALL = "*";
 
 export function isActive(own: readonly string[], active: readonly string[]): boolean {
-  return own.length === 0 || active.some(one => one === ALL || own.includes(one));
+  return own.length === 0 || active.some(profile => profile === ALL || own.includes(profile));
 }
 
 function entriesOf(files: readonly Dict[], section: string): [string, Dict][] {
@@ -27,7 +27,9 @@ function entriesOf(files: readonly Dict[], section: string): [string, Dict][] {
 /** The secrets or configs that some services use. */
 function usedBy(services: readonly Dict[], section: string): ReadonlySet<string> {
   const references = services.flatMap(service => listOf(service[section]));
-  return new Set(references.map(one => textOf(isDict(one) ? one["source"] : one)));
+  return new Set(
+    references.map(reference => textOf(isDict(reference) ? reference["source"] : reference)),
+  );
 }
 
 function withoutNames(file: Dict, section: string, isLeft: (name: string) => boolean): Dict {
@@ -38,7 +40,8 @@ function withoutNames(file: Dict, section: string, isLeft: (name: string) => boo
 }
 
 function withoutProfiles(file: Dict): Dict {
-  const plain = (one: unknown): unknown => (isDict(one) ? without(one, ["profiles"]) : one);
+  const plain = (service: unknown): unknown =>
+    isDict(service) ? without(service, ["profiles"]) : service;
   return isDict(file["services"])
     ? { ...file, services: mapValues(file["services"], plain) }
     : file;

@@ -86,10 +86,10 @@ function unusedKeys(kind: Kind, value: unknown, path: string): string[] {
   const kinds = new Map(kind.fields);
   return Object.entries(dictOf(value))
     .filter(([key]) => kinds.has(key) || !key.startsWith("x-"))
-    .flatMap(([key, one]) => {
+    .flatMap(([key, item]) => {
       const own = path === "" ? key : `${path}.${key}`;
       const field = kinds.get(key);
-      return field === undefined ? [own] : unusedKeys(field, one, own);
+      return field === undefined ? [own] : unusedKeys(field, item, own);
     });
 }
 
@@ -101,7 +101,7 @@ export function silentlyUnused(file: Dict): string[] {
     ),
   );
   const others = Object.entries(SECTION_SHAPES).flatMap(([section, shape]) =>
-    Object.values(dictOf(file[section])).flatMap(one => unusedKeys(shape, one, section)),
+    Object.values(dictOf(file[section])).flatMap(entry => unusedKeys(shape, entry, section)),
   );
   const models = file["models"] === undefined ? [] : ["models"];
   return [...services, ...others, ...models];

@@ -97,8 +97,8 @@ function checkAlternatives(schema: Rule, value: unknown, place: Place): void {
   if (schema.oneOf === undefined) return;
   let valid = 0;
   let best: Outcome | null = null;
-  for (const one of schema.oneOf) {
-    const tried = alone(one, value, place.path);
+  for (const rule of schema.oneOf) {
+    const tried = alone(rule, value, place.path);
     if (tried.faults.length === 0) valid += 1;
     else if (valid === 0 && (best === null || tried.score > best.score)) best = tried;
   }
@@ -117,8 +117,8 @@ function checkArray(schema: Rule, items: readonly unknown[], place: Place): void
   if (schema.unique === true) {
     const seen = new Map<string, number>();
     items.forEach((item, j) => {
-      const text = JSON.stringify(item, (_key, one) =>
-        typeof one === "bigint" ? String(one) : one,
+      const text = JSON.stringify(item, (_key, item) =>
+        typeof item === "bigint" ? String(item) : item,
       );
       const i = seen.get(text);
       if (i !== undefined) fault(place, "other", `array items[${i},${j}] must be unique`);
@@ -166,8 +166,8 @@ function checkNumber(schema: Rule, value: number, place: Place): void {
 
 function checkAllowed(schema: Rule, value: unknown, place: Place): void {
   const { allowed } = schema;
-  if (allowed !== undefined && !allowed.some(one => one === value)) {
-    const list = allowed.map(one => JSON.stringify(one)).join(", ");
+  if (allowed !== undefined && !allowed.some(choice => choice === value)) {
+    const list = allowed.map(choice => JSON.stringify(choice)).join(", ");
     fault(place, "other", `${fieldOf(place.path)} must be one of the following: ${list}`);
   }
   place.outcome.score += 1;
@@ -201,12 +201,12 @@ function humanNames(types: readonly TypeName[]): string {
 
 /** The deepest fault wins, then one of kind "type". */
 function worst(faults: readonly Fault[]): { readonly path: Path; readonly message: string } | null {
-  const depth = (one: Fault): number => Math.max(1, one.path.join(".").split(".").length);
+  const depth = (fault: Fault): number => Math.max(1, fault.path.join(".").split(".").length);
   let at = 0;
-  faults.forEach((one, i) => {
-    const held = faults[at] ?? one;
-    const deeper = depth(one) > depth(held);
-    const typed = depth(one) === depth(held) && one.kind === "type" && held.kind !== "type";
+  faults.forEach((fault, i) => {
+    const held = faults[at] ?? fault;
+    const deeper = depth(fault) > depth(held);
+    const typed = depth(fault) === depth(held) && fault.kind === "type" && held.kind !== "type";
     if (deeper || typed) at = i;
   });
   const chosen = faults[at];
@@ -224,13 +224,13 @@ function worst(faults: readonly Fault[]): { readonly path: Path; readonly messag
  */
 function independent(faults: readonly Fault[]): readonly (readonly Fault[])[] {
   const groups: Fault[][] = [];
-  for (const one of faults) {
+  for (const fault of faults) {
     const group = groups.at(-1);
     const first = group?.[0];
     const isInside =
-      first?.kind === "one-of" && first.path.every((part, i) => part === one.path[i]);
-    if (isInside) group?.push(one);
-    else groups.push([one]);
+      first?.kind === "one-of" && first.path.every((part, i) => part === fault.path[i]);
+    if (isInside) group?.push(fault);
+    else groups.push([fault]);
   }
   return groups;
 }

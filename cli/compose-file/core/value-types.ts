@@ -29,7 +29,7 @@ function valuesOf(value: unknown, change: Convert): unknown {
 }
 
 function texts(value: unknown): unknown {
-  return valuesOf(value, one => (typeof one === "boolean" ? String(one) : one));
+  return valuesOf(value, item => (typeof item === "boolean" ? String(item) : item));
 }
 
 const CONVERTED: Readonly<Partial<Record<Leaf, Convert>>> = {
@@ -53,16 +53,16 @@ const CONVERTED: Readonly<Partial<Record<Leaf, Convert>>> = {
 
 export function withValueTypes(kind: Kind, value: unknown): unknown {
   if (kind.is === "list") {
-    return Array.isArray(value) ? value.map(one => withValueTypes(kind.of, one)) : value;
+    return Array.isArray(value) ? value.map(item => withValueTypes(kind.of, item)) : value;
   }
-  if (kind.is === "map") return valuesOf(value, one => withValueTypes(kind.of, one));
+  if (kind.is === "map") return valuesOf(value, item => withValueTypes(kind.of, item));
   if (kind.is !== "struct") return CONVERTED[kind.is]?.(value) ?? value;
   if (!isDict(value)) return value;
   const kinds = new Map(kind.fields);
-  const entries = Object.entries(value).flatMap(([key, one]): [string, unknown][] => {
+  const entries = Object.entries(value).flatMap(([key, item]): [string, unknown][] => {
     const field = kinds.get(key);
-    if (field !== undefined) return [[key, withValueTypes(field, one)]];
-    return kind.extras !== true && key.startsWith("x-") ? [] : [[key, one]];
+    if (field !== undefined) return [[key, withValueTypes(field, item)]];
+    return kind.extras !== true && key.startsWith("x-") ? [] : [[key, item]];
   });
   return Object.fromEntries(entries) satisfies Dict;
 }

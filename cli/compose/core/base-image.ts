@@ -50,7 +50,7 @@ function targetOf(dockerfile: string, { flags, environment }: Build): BaseImage 
     word.replace(VARIABLE, (_, bare, braced, other = "") => values.get(bare ?? braced) || other);
   const stages = new Map<string, BaseImage>();
   let stage: { name: string; addedLayers: number } | undefined;
-  for (const line of text.split("\n").map(one => one.trim())) {
+  for (const line of text.split("\n").map(raw => raw.trim())) {
     const [, variable, value = ""] = ARG.exec(line) ?? [];
     const [, from, alias] = FROM.exec(line) ?? [];
     if (from !== undefined) {

@@ -49,7 +49,9 @@ function serviceIn(context: unknown): string | undefined {
 
 /** The services whose images the build starts from. */
 export function baseServices(build: Dict): readonly string[] {
-  return Object.values(dictOf(build["additional_contexts"])).flatMap(one => serviceIn(one) ?? []);
+  return Object.values(dictOf(build["additional_contexts"])).flatMap(
+    context => serviceIn(context) ?? [],
+  );
 }
 
 /** A flag with its value, and the variable that it names. */
@@ -115,8 +117,8 @@ function plainFlags(build: Dict, imageOf: (service: string) => string): readonly
     ...Object.entries(VALUES).flatMap(([key, flag]) =>
       [build[key] ?? []]
         .flat()
-        .filter(one => one !== "")
-        .flatMap(one => [flag, textOf(one)]),
+        .filter(item => item !== "")
+        .flatMap(item => [flag, textOf(item)]),
     ),
     ...Object.entries(SWITCHES).flatMap(([key, flag]) =>
       booleanOf(textOf(build[key])) ? [flag] : [],
@@ -140,7 +142,7 @@ export function buildOf(
   const path = isRemoteContext(context) ? textOf(file) : absolutePath(context, textOf(file));
   const named = [
     ...sortedEntries(dictOf(build["args"])).flatMap(argument),
-    ...listOf(build["secrets"]).map((one, i) => secret(one, i, project)),
+    ...listOf(build["secrets"]).map((entry, i) => secret(entry, i, project)),
   ];
   return {
     context,

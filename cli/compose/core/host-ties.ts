@@ -54,8 +54,11 @@ function reasonOf(file: ComposeFile): (service: ComposeService) => string | null
   const services = servicesOf(file);
   // A global service with the socket sees the containers of all hosts.
   const [watcher] =
-    services.find(([, one]) => !isGlobal(one) && hostPathsOf(file, one).some(isEngineSocket)) ?? [];
-  const [listener] = services.find(([, one]) => usesHostNetwork(one) && !isGlobal(one)) ?? [];
+    services.find(
+      ([, service]) => !isGlobal(service) && hostPathsOf(file, service).some(isEngineSocket),
+    ) ?? [];
+  const [listener] =
+    services.find(([, service]) => usesHostNetwork(service) && !isGlobal(service)) ?? [];
   return service => {
     const paths = hostPathsOf(file, service);
     if (paths.length > 0) return `mounts ${[...new Set(paths)].join(", ")} of its host`;

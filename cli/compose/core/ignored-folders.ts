@@ -25,7 +25,9 @@ export function ignoredFolders(
   const isIgnored = (path: string): boolean =>
     ignored.has(path) || foldersAbove(path).some(folder => ignored.has(`${folder}/`));
   const withCode = new Set(files.filter(path => !isIgnored(path)).flatMap(foldersAbove));
-  const outermost = files.flatMap(path => foldersAbove(path).find(one => !withCode.has(one)) ?? []);
+  const outermost = files.flatMap(
+    path => foldersAbove(path).find(folder => !withCode.has(folder)) ?? [],
+  );
   return [...new Set(outermost)];
 }
 
@@ -46,15 +48,17 @@ export function withoutCode(
 ): IgnoredContent {
   const [folders, code] = [new Set<string>(), new Set<string>()];
   for (const path of untracked.keys()) {
-    const folder = ignored.find(one => isAtOrBelow(one, path));
+    const folder = ignored.find(candidate => isAtOrBelow(candidate, path));
     if (folder === undefined) continue;
-    const inside = foldersAbove(path).filter(one => isAtOrBelow(folder, one));
-    const found = [...inside, path].find(one => isCode(one) || (one !== path && hasBuildName(one)));
+    const inside = foldersAbove(path).filter(parent => isAtOrBelow(folder, parent));
+    const found = [...inside, path].find(
+      candidate => isCode(candidate) || (candidate !== path && hasBuildName(candidate)),
+    );
     if (found !== undefined) code.add(found);
     if (found === undefined || folder === "") folders.add(folder);
   }
   const held = [...folders];
-  return { folders: held, code: [...code].filter(one => isInAny(held, one)), untracked };
+  return { folders: held, code: [...code].filter(folder => isInAny(held, folder)), untracked };
 }
 
 /** The untracked files in these folders that a volume has neither got nor has. */
@@ -63,7 +67,7 @@ export function differingFiles(
   folders: readonly string[],
   content: readonly PathState[],
 ): readonly string[] {
-  const states = new Map(content.map(one => [one.path, one]));
+  const states = new Map(content.map(state => [state.path, state]));
   return [...untracked].flatMap(([path, hash]) => {
     if (!isInAny(folders, path)) return [];
     const { sent, now } = states.get(path) ?? {};

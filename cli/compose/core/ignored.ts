@@ -37,8 +37,8 @@ function ignoredKeys(service: Dict): readonly string[] {
     ...UNSUPPORTED.filter(key => service[key]),
     ...["ipc", "pid"].filter(key => isSharedNamespace(service[key])),
     ...listOf(service["security_opt"])
-      .filter(one => !isSecurityOption(one))
-      .map(one => `security_opt ${textOf(one)}`),
+      .filter(option => !isSecurityOption(option))
+      .map(option => `security_opt ${textOf(option)}`),
     ...ignoredBuildKeys(dictOf(service["build"])).map(key => `build.${key}`),
   ];
   return [...new Set(all)].sort(byText);
@@ -65,14 +65,14 @@ function withHostMounts(service: Dict, project: Project): Dict {
 /** What each `up` of these services warns of, because they may not work as they do with docker compose. */
 export function serviceWarnings({ resolved, selected }: Project): readonly string[] {
   const services = Object.entries(dictOf(resolved["services"])).map(
-    ([name, one]) => [name, dictOf(one)] as const,
+    ([name, service]) => [name, dictOf(service)] as const,
   );
   return services
     .filter(([name]) => selected.has(name))
     .flatMap(([name, service]) => {
       const { container_name: container } = service;
       const [first = name] =
-        services.find(([, one]) => container && one["container_name"] === container) ?? [];
+        services.find(([, other]) => container && other["container_name"] === container) ?? [];
       return first === name
         ? []
         : `${first} and ${name} have the same container_name, so that name leads to both`;

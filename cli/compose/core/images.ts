@@ -49,11 +49,13 @@ class ImagePlan {
     this.#project = project;
     const all = Object.entries({ ...project.unselected, ...dictOf(project.resolved["services"]) });
     this.#services = new Map(
-      all.sort(([a], [b]) => byText(a, b)).map(([name, one]) => [name, dictOf(one)]),
+      all.sort(([a], [b]) => byText(a, b)).map(([name, service]) => [name, dictOf(service)]),
     );
     const byBuild = new Map<string, string>();
     const byImage = new Map<string, string>();
-    for (const [name, service] of [...this.#services].filter(([, one]) => builds(one))) {
+    for (const [name, service] of [...this.#services].filter(([, candidate]) =>
+      builds(candidate),
+    )) {
       const key = JSON.stringify([service["build"], service["platform"]]);
       const builder = byBuild.get(key) ?? name;
       byBuild.set(key, builder);
@@ -125,7 +127,9 @@ class ImagePlan {
       throw composeError(`service ${name}: another service uses ${image} with another platform`);
     }
     const pull =
-      wanted ?? PULLS.find(one => one === pullOf(service) || one === known?.pull) ?? "missing";
+      wanted ??
+      PULLS.find(policy => policy === pullOf(service) || policy === known?.pull) ??
+      "missing";
     return { name: image, services: [], ...known, ...this.#platform(name), pull };
   }
 
@@ -144,14 +148,14 @@ class ImagePlan {
     if (trail.includes(builder)) throw composeError(`the image of ${builder} is built from itself`);
     const said = dictOf(this.#service(builder)["build"]);
     const bases = new Map(
-      baseServices(said).map(one => [one, this.#base(one, [...trail, builder])]),
+      baseServices(said).map(base => [base, this.#base(base, [...trail, builder])]),
     );
     const same = [...this.#builders].filter(
-      ([one, first]) => first === builder && builds(this.#service(one)),
+      ([service, first]) => first === builder && builds(this.#service(service)),
     );
-    const tags = [...new Set(same.flatMap(([one]) => this.#tagsOf(one)))].filter(isTag);
+    const tags = [...new Set(same.flatMap(([service]) => this.#tagsOf(service)))].filter(isTag);
     const build = {
-      ...buildOf(said, this.#project, one => bases.get(one) ?? one),
+      ...buildOf(said, this.#project, service => bases.get(service) ?? service),
       tags: tags.length > 0 ? tags : [name],
     };
     const source: ImageSource = {

@@ -23,7 +23,7 @@ export function checkedInputs(
   specs: Specs,
 ): readonly string[] {
   const { inputs, envFiles } = project;
-  const lost = earlier?.filter(one => inputs.missing.includes(one)) ?? emptied(project, specs);
+  const lost = earlier?.filter(input => inputs.missing.includes(input)) ?? emptied(project, specs);
   const file = lost.find(isFileInput);
   if (file !== undefined)
     throw composeError(

@@ -22,18 +22,18 @@ const OF_THE_ENGINE: Readonly<Record<string, Dict>> = {
 /** `service:NAME` for the service that owns the network, also through other companions. */
 function sharedMode(name: string, file: ComposeFile, project: string): string {
   const trail = new Set([name]);
-  for (const one of trail) {
-    const service = dictOf(file.services[one]);
+  for (const member of trail) {
+    const service = dictOf(file.services[member]);
     const [, container] = /^container:(.*)$/.exec(String(service["network_mode"])) ?? [];
     const main =
       container === undefined
         ? mainServiceOf(service)
         : serviceOfContainer(project, file, container);
     if (main !== null) trail.add(main);
-    else if (container === undefined) return `service:${one}`;
+    else if (container === undefined) return `service:${member}`;
     else
       throw composeError(
-        `service ${one}: network_mode: the container ${quoted(container)} is not of this project`,
+        `service ${member}: network_mode: the container ${quoted(container)} is not of this project`,
       );
   }
   throw composeError(`service ${name}: network_mode: the services share each other's network`);
@@ -70,11 +70,11 @@ function withMode(
 
 /** The other names by which containers reach a service under `docker compose`. */
 function aliasesOf(project: Project): (service: ComposeService, name: string) => readonly string[] {
-  const text = JSON.stringify(project.file.services, (_key, one) =>
-    typeof one === "bigint" ? "" : one,
+  const text = JSON.stringify(project.file.services, (_key, item) =>
+    typeof item === "bigint" ? "" : item,
   );
-  const links = servicesOf(project.file).flatMap(([, one]) =>
-    (one.links ?? []).map(link => link.split(":")),
+  const links = servicesOf(project.file).flatMap(([, service]) =>
+    (service.links ?? []).map(link => link.split(":")),
   );
   return ({ container_name: container = "", hostname = "" }, name) => {
     const numbered = containerName(project.name, name);
@@ -94,9 +94,9 @@ function withAliases(service: ComposeService, aliases: readonly string[]): Compo
   const joined = Object.keys(networks).length > 0 ? networks : { [DEFAULT_NETWORK]: null };
   return {
     ...service,
-    networks: mapValues(joined, one => ({
-      ...one,
-      aliases: [...new Set([...(one?.aliases ?? []), ...aliases])],
+    networks: mapValues(joined, attachment => ({
+      ...attachment,
+      aliases: [...new Set([...(attachment?.aliases ?? []), ...aliases])],
     })),
   };
 }

@@ -146,8 +146,10 @@ export function withProgramModes(file: ComposeFile, read: ContentReader): Compos
     PROGRAM_START.test(Buffer.from(read.bytes(path).subarray(0, 4)).toString("hex"));
   return withServices(file, service => {
     const referencesOf = (section: Section): readonly FileReference[] =>
-      (service[section] ?? []).map(one =>
-        isProgram(pathOf(file, section, one)) ? { ...one, mode: one.mode ?? PROGRAM_MODE } : one,
+      (service[section] ?? []).map(reference =>
+        isProgram(pathOf(file, section, reference))
+          ? { ...reference, mode: reference.mode ?? PROGRAM_MODE }
+          : reference,
       );
     return { ...service, secrets: referencesOf("secrets"), configs: referencesOf("configs") };
   });
@@ -162,11 +164,13 @@ export function withObjectsOf(
   const referencesOf = (section: Section): readonly FileReference[] => {
     const own = service[section] ?? [];
     const taken = [
-      ...own.map(one => targetOf(section, one)),
+      ...own.map(reference => targetOf(section, reference)),
       ...(service.volumes ?? []).map(({ target }) => target),
     ];
     const lent = (lender[section] ?? []).filter(
-      one => pathOf(file, section, one) !== undefined && !taken.includes(targetOf(section, one)),
+      reference =>
+        pathOf(file, section, reference) !== undefined &&
+        !taken.includes(targetOf(section, reference)),
     );
     return [...own, ...lent];
   };

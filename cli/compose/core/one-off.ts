@@ -47,7 +47,10 @@ export function oneOffOf(spec: ServiceSpec, run: RunSettings): ServiceSpec {
     ...(command.length > 0 && { Args: command }),
     ...(run.user && { User: run.user }),
     ...(run.workdir && { Dir: run.workdir }),
-    Env: [...(container.Env ?? []).filter(one => !replaced.has(variableName(one))), ...run.env],
+    Env: [
+      ...(container.Env ?? []).filter(variable => !replaced.has(variableName(variable))),
+      ...run.env,
+    ],
     Healthcheck: { Test: ["NONE"] },
     TTY: run.tty,
     OpenStdin: isAttached,

@@ -27,10 +27,10 @@ export function pathLabels(
     ...files?.labels,
     ...(files && { [FILES_LABEL]: files.image }),
   };
-  const old = deployed.find(one =>
+  const old = deployed.find(mount =>
     is === "kept"
-      ? one.image === null && one.subpath === subpath
-      : one.image !== null && one.image === (files?.image ?? one.image),
+      ? mount.image === null && mount.subpath === subpath
+      : mount.image !== null && mount.image === (files?.image ?? mount.image),
   )?.labels;
   // COMPAT(0.3): its mounts have none of these labels.
   const isNew = (key: string): boolean =>

@@ -58,14 +58,14 @@ function rememberedPaths({ project, mounted, memory }: LayoutFacts): ReadonlyMap
   const shown = (path: string): string =>
     `${isWithin(directory, path) ? "./" : ""}${relativePath(directory, path)}`;
   const ancestors = [...mounted.keys()].flatMap(above).map(shown);
-  const inFile = new Set([...mounted.values()].map(one => volumeOfPath(stack, one.shown)));
+  const inFile = new Set([...mounted.values()].map(path => volumeOfPath(stack, path.shown)));
   const found = [...memory.volumes].flatMap(([name, volume]) => {
     if (inFile.has(name) || !/-[0-9a-f]{6}$/.test(name)) return [];
     const nested = volume.mounts.flatMap(({ target }) =>
       [...mounted].flatMap(([path, { targets }]) =>
         targets
-          .filter(one => isWithin(one, target))
-          .map(one => shown(cleanPath(`${path}/${relativePath(one, target)}`))),
+          .filter(other => isWithin(other, target))
+          .map(mountTarget => shown(cleanPath(`${path}/${relativePath(mountTarget, target)}`))),
       ),
     );
     const candidates = [
@@ -75,10 +75,12 @@ function rememberedPaths({ project, mounted, memory }: LayoutFacts): ReadonlyMap
       ...guessedPaths(stack, name),
     ];
     return (
-      candidates.find(one => /^\.\.?(\/|$)/.test(one) && volumeOfPath(stack, one) === name) ?? []
+      candidates.find(
+        candidate => /^\.\.?(\/|$)/.test(candidate) && volumeOfPath(stack, candidate) === name,
+      ) ?? []
     );
   });
-  return new Map(found.map(one => [cleanPath(`${directory}/${one}`), one]));
+  return new Map(found.map(relative => [cleanPath(`${directory}/${relative}`), relative]));
 }
 
 function hasSubpaths({ view }: KnownVolume): boolean {
@@ -93,9 +95,10 @@ function isSuperseded(own: KnownVolume, outer: KnownVolume, subpath: string): bo
   if (mayHaveData(own)) return false;
   // On an old Engine, a deployed mount stays and gets a warning, because a refusal would uncover nothing.
   if (own.mounts.length > 0) return hasSubpaths(outer) && isSurelyOccupied(outer, subpath);
-  if (isOccupied(outer, subpath) || outer.mounts.some(one => one.subpath === subpath)) return true;
+  if (isOccupied(outer, subpath) || outer.mounts.some(mount => mount.subpath === subpath))
+    return true;
   // A container that runs may write there at any moment. But code would get no updates among data.
-  const isInUse = outer.mounts.some(one => one.subpath === "");
+  const isInUse = outer.mounts.some(mount => mount.subpath === "");
   return isInUse && hasSubpaths(outer) && (followsProject(outer) || !followsProject(own));
 }
 
@@ -135,7 +138,7 @@ class Layout {
 
   /** The places above the path, the nearest first. */
   #above(path: string): readonly Place[] {
-    return [...this.places.values()].filter(one => isWithin(one.path, path)).reverse();
+    return [...this.places.values()].filter(place => isWithin(place.path, path)).reverse();
   }
 
   #needsVolume(path: string, shown: string): boolean {
@@ -147,31 +150,35 @@ class Layout {
     const above = this.#above(path);
     // What is deployed without this volume stays so until something writes to it.
     const isLeftOut =
-      above.some(one => this.#isDeployed(one.shown)) ||
-      [...mounted].some(([other, one]) => isWithin(path, other) && this.#isSent(one.shown));
+      above.some(place => this.#isDeployed(place.shown)) ||
+      [...mounted].some(
+        ([other, otherPath]) => isWithin(path, other) && this.#isSent(otherPath.shown),
+      );
     if (writer === "profile" && (own !== undefined || !isLeftOut)) return true;
     // COMPAT(0.3): it has left volumes behind when a mount was removed or became read-only.
     const isLeft = own?.mounts.length === 0 && labelledPath(own) === "" && isLeftOut;
     if (own !== undefined && !isLeft && mayHaveData(own)) return true;
     const inVolumes = above.filter(({ home }) => home !== null);
     if (!isMounted) return inVolumes.length > 0 && (own?.mounts.length ?? 0) > 0;
-    if (inVolumes.some(one => !isWithin(one.path, project.directory))) return true;
+    if (inVolumes.some(volume => !isWithin(volume.path, project.directory))) return true;
     // `.:/app` must not tie all readers of the project's files to a host, only those of what it generates.
     const isGenerated = (): boolean => (own?.mounts.length ?? 0) > 0 || !hasContent(path);
     return (
-      inVolumes.some(one => this.#isMounted(one.path)) && !this.#isSent(shown) && isGenerated()
+      inVolumes.some(volume => this.#isMounted(volume.path)) &&
+      !this.#isSent(shown) &&
+      isGenerated()
     );
   }
 
   #homeOf(path: string, shown: string): string {
-    const parent = this.#above(path).find(one => one.home === one.path);
+    const parent = this.#above(path).find(place => place.home === place.path);
     const volume = parent && this.#volumeOf(parent.shown);
     if (parent === undefined || volume === undefined) return path;
     const { view, mounts } = volume;
     const subpath = relativePath(parent.path, path);
     const own = this.#volumeOf(shown);
     if (own !== undefined && !isSuperseded(own, volume, subpath)) return path;
-    if (mounts.some(one => one.subpath === subpath)) return parent.path;
+    if (mounts.some(mount => mount.subpath === subpath)) return parent.path;
     if (view === undefined) return path;
     // Files that were only sent can be sent again, to a volume of their own.
     const states = followsProject(volume) ? statesBelow(volume, subpath) : null;

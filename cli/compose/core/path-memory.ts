@@ -94,8 +94,11 @@ export function dataVolumeAt(
   service: string,
   target: string,
 ): string | undefined {
-  const isThere = (one: DeployedMount): boolean =>
-    one.writer?.service === service && one.target === target && !one.subpath && one.image === null;
+  const isThere = (mount: DeployedMount): boolean =>
+    mount.writer?.service === service &&
+    mount.target === target &&
+    !mount.subpath &&
+    mount.image === null;
   return [...volumes].find(([, { mounts }]) => mounts.some(isThere))?.[0];
 }
 
@@ -114,7 +117,7 @@ export function labelledPath(volume: KnownVolume): string {
 /** Whether the volume gets the project's files. One that has ever been data does not. */
 export function followsProject(volume: KnownVolume): boolean {
   const holds = factsOf(volume)?.holds;
-  if (holds === "data" || volume.mounts.some(one => one.image === null && one.subpath === ""))
+  if (holds === "data" || volume.mounts.some(mount => mount.image === null && mount.subpath === ""))
     return false;
   return holds === "files" || holds === "file" || volume.mounts.some(({ image }) => image !== null);
 }
@@ -124,8 +127,8 @@ export function followsProject(volume: KnownVolume): boolean {
  * host does not look into what it has not sent, so such an entry above the path stands for them.
  */
 export function statesBelow(volume: KnownVolume, path: string): readonly PathState[] | null {
-  const isAbout = (one: PathState): boolean =>
-    isAtOrBelow(path, one.path) || (one.sent === undefined && isAtOrBelow(one.path, path));
+  const isAbout = (state: PathState): boolean =>
+    isAtOrBelow(path, state.path) || (state.sent === undefined && isAtOrBelow(state.path, path));
   return volume.view?.content?.filter(isAbout) ?? null;
 }
 

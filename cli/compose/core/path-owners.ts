@@ -78,12 +78,12 @@ class Ranking {
     this.#staying = this.#deployed.filter(
       ({ service, user }) =>
         !inFile.includes(service) ||
-        writers.some(one => one.service === service && one.user === withoutGroup(user)),
+        writers.some(writer => writer.service === service && writer.user === withoutGroup(user)),
     );
     const claims: readonly ((writer: Writer) => boolean)[] = [
       ({ service }) => this.#stays(service) !== undefined,
       ({ service }) => this.#owners.includes(service),
-      ({ service }) => outer.some(one => factsOf(one)?.owners?.includes(service)),
+      ({ service }) => outer.some(volume => factsOf(volume)?.owners?.includes(service)),
       // A bind mount lets this user write.
       ({ user }) => user === checkoutUser,
       ({ runsOnce }) => !runsOnce,
@@ -97,12 +97,12 @@ class Ranking {
   }
 
   #stays(service: string): DeployedWriter | undefined {
-    return this.#staying.find(one => one.service === service);
+    return this.#staying.find(writer => writer.service === service);
   }
 
   /** The services from which this one takes the files. */
   outrankedBy(name: string): readonly string[] {
-    const writer = this.order.find(one => one.name === name);
+    const writer = this.order.find(other => other.name === name);
     if (writer === undefined) return [];
     const held = this.#stays(writer.service);
     return [...new Set(held ? this.#ofStaying(writer, held) : this.#ofNew(writer))].sort(byText);
@@ -111,20 +111,20 @@ class Ranking {
   /** Owners that no longer write. */
   #gone(): readonly string[] {
     const present = [...this.order, ...this.#staying].map(({ service }) => service);
-    return this.#owners.filter(one => !present.includes(one));
+    return this.#owners.filter(owner => !present.includes(owner));
   }
 
   /** Another list would restart the service, so it changes only if the old one does harm. */
   #ofStaying(writer: Writer, { outranks }: DeployedWriter): readonly string[] {
     const rivals = this.order.filter(
-      one =>
-        !isSameUser(one, writer) && this.#stays(one.service)?.outranks.includes(writer.service),
+      other =>
+        !isSameUser(other, writer) && this.#stays(other.service)?.outranks.includes(writer.service),
     );
     const gone = this.#gone();
     const isHeir =
       gone.length === this.#owners.length && this.order.find(({ user }) => user !== "") === writer;
     return [
-      ...outranks.filter(one => !rivals.some(({ service }) => service === one)),
+      ...outranks.filter(winner => !rivals.some(({ service }) => service === winner)),
       ...(isHeir ? gone : []),
     ];
   }
@@ -133,18 +133,18 @@ class Ranking {
     const place = this.order.indexOf(writer);
     // Writers with the same user change it together, also in a rollback, and any may start first.
     const others = this.order
-      .filter((one, i) => one.name !== writer.name && (i > place || isSameUser(one, writer)))
+      .filter((other, i) => other.name !== writer.name && (i > place || isSameUser(other, writer)))
       .map(({ service }) => service);
     return [...others, ...this.#gone(), ...(this.#leavesFiles(writer) ? [writer.service] : [])];
   }
 
   /** Whether only its former user needed the files. COMPAT(0.6): its nodes have not recorded that. */
   #leavesFiles({ service }: Writer): boolean {
-    const former = this.#deployed.find(one => one.service === service);
+    const former = this.#deployed.find(writer => writer.service === service);
     if (former === undefined || this.#owners.length > 0) return false;
     const user = withoutGroup(former.user);
     return this.#staying.every(
-      one => user !== "" && !isRoot(user) && withoutGroup(one.user) !== user,
+      writer => user !== "" && !isRoot(user) && withoutGroup(writer.user) !== user,
     );
   }
 }
@@ -153,8 +153,8 @@ class Ranking {
 function conflictLines(order: readonly Writer[], paths: readonly ProjectPath[]): readonly string[] {
   const named = order.filter(({ user }) => user !== "");
   return named.flatMap(({ name, user, volume, subpath }) => {
-    const owner = named.find(one => isAtOrBelow(one.subpath, subpath));
-    const path = paths.find(one => one.volume === volume && one.subpath === subpath);
+    const owner = named.find(writer => isAtOrBelow(writer.subpath, subpath));
+    const path = paths.find(other => other.volume === volume && other.subpath === subpath);
     if (owner === undefined || owner.user === user || path === undefined) return [];
     return (
       `${path.shown} has one owner, and ${owner.name} (user ${owner.user}) comes before ` +
@@ -182,12 +182,12 @@ export function withOwners(file: ComposeFile, deps: OwnerDeps): ComposeFile {
   );
   const inFile = Object.keys(file.services).map(fullName);
   const rankings = new Map<string, Ranking>();
-  for (const [volume, all] of groupBy(writers, one => one.volume)) {
-    const home = paths.find(one => one.volume === volume);
+  for (const [volume, all] of groupBy(writers, path => path.volume)) {
+    const home = paths.find(path => path.volume === volume);
     if (home === undefined) continue;
     const outer = paths
-      .filter(one => one !== home && isWithin(one.path, home.path))
-      .flatMap(one => memory.volumes.get(one.volume ?? "") ?? []);
+      .filter(path => path !== home && isWithin(path.path, home.path))
+      .flatMap(path => memory.volumes.get(path.volume ?? "") ?? []);
     const checkout = deps.inspect(project.directory, [""]);
     const checkoutUser = String("uid" in checkout ? checkout.uid : 0);
     const ranking = new Ranking(

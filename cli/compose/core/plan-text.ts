@@ -101,7 +101,7 @@ function sectionsOf(facts: PlanFacts): readonly Section[] {
     .map(({ shown }) => `${shown} does not exist, so it is an empty directory`);
   // Their lines describe an empty volume.
   const copied = notes.paths.filter(({ volume }) =>
-    outcome.directories?.some(one => one.volume === volume),
+    outcome.directories?.some(directory => directory.volume === volume),
   );
   return [
     [
@@ -195,18 +195,19 @@ function moveInLines(
 
 function orphanLines(stack: string, orphans: readonly string[]): readonly string[] {
   return orphans.map(
-    one => `${unscoped(stack, one)} is not in the file, and stays: --remove-orphans removes it`,
+    orphan =>
+      `${unscoped(stack, orphan)} is not in the file, and stays: --remove-orphans removes it`,
   );
 }
 
 function dataLines({ notes, localData }: Translation, outcome: DeployOutcome): readonly Line[] {
   const volumes = Object.entries(outcome.volumes).map(([volume, host]) => {
-    const path = notes.paths.find(one => one.volume === volume);
+    const path = notes.paths.find(note => note.volume === volume);
     const named = path === undefined ? volume : `${path.shown} is volume ${volume}`;
-    const old = outcome.directories?.find(one => one.volume === volume);
+    const old = outcome.directories?.find(directory => directory.volume === volume);
     if (old !== undefined) return `${named}: gets ${old.path} of ${old.host}`;
     const isUnsent =
-      localData.some(one => one.volume === volume) ||
+      localData.some(data => data.volume === volume) ||
       (path !== undefined && path.is !== "filled" && host !== "");
     const files =
       path !== undefined && path.is !== "kept" && !isUnsent ? ", with the project's files" : "";
@@ -227,7 +228,11 @@ function keptPathLines({ project, translation, outcome, reset }: PlanFacts): rea
     steps.some(({ name, before }) => before === null && unscoped(stack, name) === service);
   const lines = paths.flatMap(({ shown, volume, services }) => {
     const host = volumes[volume ?? ""];
-    if (!host || !services.every(isNew) || directories.some(one => one.volume === volume))
+    if (
+      !host ||
+      !services.every(isNew) ||
+      directories.some(directory => directory.volume === volume)
+    )
       return [];
     return (
       `${shown} keeps its data on ${host}, even if you have deleted it here. To delete that too: ` +
@@ -240,14 +245,14 @@ function keptPathLines({ project, translation, outcome, reset }: PlanFacts): rea
 function tieLines({ data, tied, paths }: Notes, { host }: DeployOutcome): readonly string[] {
   const byData = data
     .filter(
-      ({ service, volumes }) => volumes.length > 0 && !tied.some(one => one.service === service),
+      ({ service, volumes }) => volumes.length > 0 && !tied.some(note => note.service === service),
     )
     .map(({ service, volumes }) => {
       const filled = paths.filter(
         ({ is, volume }) => is === "filled" && volumes.includes(volume ?? ""),
       );
-      const shown = filled.map(one => one.shown).join(", ");
-      const why = volumes.every(name => filled.some(one => one.volume === name))
+      const shown = filled.map(note => note.shown).join(", ");
+      const why = volumes.every(name => filled.some(note => note.volume === name))
         ? `${shown} can be written to. If no service writes there, add :ro to each mount`
         : `data in ${volumes.join(", ")}${volumes.every(isAnonymousVolume) ? FOR_CACHES : ""}`;
       return { service, why };
@@ -262,18 +267,20 @@ function tieLines({ data, tied, paths }: Notes, { host }: DeployOutcome): readon
 /** The hosts that the project needs. New volumes go to the others if they can, so they may add none. */
 function lossLine(stack: string, { data, tied }: Notes, outcome: DeployOutcome): readonly Advice[] {
   const free = data.filter(
-    ({ service, volumes }) => volumes.length > 0 && !tied.some(one => one.service === service),
+    ({ service, volumes }) => volumes.length > 0 && !tied.some(note => note.service === service),
   );
   const homes = free.flatMap(({ volumes }) =>
     volumes.flatMap(
       name =>
-        outcome.directories?.find(one => one.volume === name)?.host ?? outcome.volumes[name] ?? [],
+        outcome.directories?.find(directory => directory.volume === name)?.host ??
+        outcome.volumes[name] ??
+        [],
     ),
   );
   const known = [...new Set([...homes, outcome.host])].filter(Boolean).sort();
   const hosts = [...known, ...(homes.includes("") ? ["the host of its new volumes"] : [])];
   if (hosts.length === 0) return [];
-  const names = free.map(one => one.service).join(", ");
+  const names = free.map(entry => entry.service).join(", ");
   const cure = `. To fail over, add the label swarmd.data=standby to ${names}`;
   const text = `${stack} cannot lose ${hosts.join(" or ")}${free.length > 0 ? cure : ""}`;
   // The topic omits the hosts, so the advice is not repeated when new volumes get one.

@@ -86,7 +86,7 @@ interface Use {
 export function mountTargets({ volumes = [], tmpfs = [] }: ComposeService): readonly string[] {
   return [
     ...volumes.map(({ target = "" }) => target),
-    ...tmpfs.map(one => one.split(":", 1)[0] ?? ""),
+    ...tmpfs.map(entry => entry.split(":", 1)[0] ?? ""),
   ];
 }
 
@@ -137,8 +137,8 @@ function usesOf(
 
 export function below(directory: string, paths: readonly string[]): readonly string[] {
   return paths
-    .filter(one => one !== directory && isWithin(directory, one))
-    .map(one => relativePath(directory, one));
+    .filter(path => path !== directory && isWithin(directory, path))
+    .map(inner => relativePath(directory, inner));
 }
 
 /** The paths below a mounted one that no service sees, because each mounts something else there. */
@@ -186,11 +186,13 @@ export function volumesToRead(project: Project, memory: PathMemory): readonly st
     !memory.sent.has(filesName(stack, shown));
   const settled = mounted
     .filter(([, { writer }]) => writer === "service")
-    .filter(([path]) => !mounted.some(([one, { shown }]) => isWithin(path, one) && isNew(shown)))
+    .filter(
+      ([path]) => !mounted.some(([inner, { shown }]) => isWithin(path, inner) && isNew(shown)),
+    )
     .map(([, { shown }]) => volumeOfPath(stack, shown));
   const listed = declaredPaths(project, "data");
   const undeclared = mounted
-    .filter(([path]) => !listed.some(one => isWithin(one, path)))
+    .filter(([path]) => !listed.some(dataPath => isWithin(dataPath, path)))
     .map(([, { shown }]) => volumeOfPath(stack, shown));
   return [...memory.volumes]
     .filter(([name, volume]) =>
@@ -235,7 +237,7 @@ class Contents {
   }
 
   #isListed(path: string): boolean {
-    return this.#listed.some(one => isWithin(one, path));
+    return this.#listed.some(dataPath => isWithin(dataPath, path));
   }
 
   /** Whether a service can write there, also through the mount of a folder above it. */
@@ -259,12 +261,12 @@ class Contents {
   #ignoredIn({ path, deployed }: ProjectPath, facts: GitFacts): IgnoredContent {
     const all =
       facts.ignoredFolders ?? deployed.flatMap(({ labels }) => pathsIn(labels, IGNORED_LABEL));
-    const declared = this.#code.filter(one => isWithin(path, one));
-    const isCode = (one: string): boolean =>
-      declared.some(code => isWithin(code, one)) || !this.#isWritable(one);
+    const declared = this.#code.filter(codePath => isWithin(path, codePath));
+    const isCode = (candidate: string): boolean =>
+      declared.some(code => isWithin(code, candidate)) || !this.#isWritable(candidate);
     const follows =
       this.#isCode(path) || (all.includes("") && (facts.isBuildOutput || isCode(path)));
-    return withoutCode(follows ? [] : all, facts, one => isCode(`${path}/${one}`));
+    return withoutCode(follows ? [] : all, facts, relative => isCode(`${path}/${relative}`));
   }
 
   /** Adds what this machine has for a path with data, if that may be code after all. */
@@ -278,7 +280,7 @@ class Contents {
       return { ...data, unreadable: facts.why };
     if (facts.is !== "directory") return data;
     if (!isSuspect && !facts.ignoredFolders?.includes("") && !facts.gitFailure) return data;
-    const ignored = withoutCode([""], facts, one => this.#isCode(`${path}/${one}`));
+    const ignored = withoutCode([""], facts, relative => this.#isCode(`${path}/${relative}`));
     return { ...data, ignored: this.#isCode(path, facts) ? { ...ignored, code: [""] } : ignored };
   }
 
@@ -302,10 +304,10 @@ class Contents {
   }
 
   #sourceOf({ path, shown }: Place, data: readonly string[]): FileSource {
-    const homes = this.#places.filter(one => one.home === one.path).map(one => one.path);
-    const parts = this.#places.filter(one => one.home === path).map(one => one.path);
-    const unseen = hidden(this.#uses.get(path) ?? []).filter(one =>
-      below(path, parts).every(part => !isAtOrBelow(one, part)),
+    const homes = this.#places.filter(place => place.home === place.path).map(place => place.path);
+    const parts = this.#places.filter(place => place.home === path).map(place => place.path);
+    const unseen = hidden(this.#uses.get(path) ?? []).filter(relative =>
+      below(path, parts).every(part => !isAtOrBelow(relative, part)),
     );
     const covered = [...new Set([...below(path, homes), ...data, ...unseen])].sort(byText);
     return { name: filesName(this.#project.name, shown), path, shown, covered };
@@ -327,7 +329,7 @@ class Contents {
   #part(parent: ProjectPath, own: Pick<ProjectPath, "path" | "shown" | "services">): ProjectPath {
     const subpath = relativePath(parent.path, own.path);
     const part = { ...parent, ...own, subpath, localData: null, unreadable: undefined };
-    const isData = dataPathsOf(parent.labels).some(one => isAtOrBelow(one, subpath));
+    const isData = dataPathsOf(parent.labels).some(path => isAtOrBelow(path, subpath));
     if (parent.is === "filled" && !isData && parent.services.length > 0) return part;
     const data = this.#data({
       ...part,
@@ -359,11 +361,11 @@ class Contents {
       known !== undefined &&
       !statesBelow(known, relativePath(path, part))?.some(({ sent }) => sent !== undefined) &&
       (wasData(shown) || this.#isDataFile(part) || !isSendable(part));
-    const parts = this.#places.filter(one => one.home === path && one.path !== path);
+    const parts = this.#places.filter(place => place.home === path && place.path !== path);
     const ofMounts = (known?.mounts ?? []).flatMap(({ image, subpath, labels }) =>
       image === null ? [subpath] : dataPathsOf(labels),
     );
-    const now = below(path, [...this.#listed, ...parts.filter(isData).map(one => one.path)]);
+    const now = below(path, [...this.#listed, ...parts.filter(isData).map(place => place.path)]);
     return [...new Set([...now, ...ofMounts, ...(factsOf(known)?.data ?? [])])].sort(byText);
   }
 

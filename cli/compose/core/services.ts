@@ -14,7 +14,7 @@ export function withServices(
 ): ComposeFile {
   return {
     ...file,
-    services: mapValues(file.services, (one, name) => change(serviceOf(one), name)),
+    services: mapValues(file.services, (written, name) => change(serviceOf(written), name)),
   };
 }
 

@@ -20,8 +20,8 @@ function thingsOf(project: Project): ReadonlyMap<string, string> {
   const { file, resolved, inputs, envFiles } = project;
   const files = [...envFiles, ...inputs.supplied.filter(isFileInput).map(path => path.slice(2))];
   const objects = ["volume", "network", "secret", "config"].flatMap(kind =>
-    Object.entries(dictOf(resolved[`${kind}s`])).flatMap(([key, one]) => {
-      const { name, external, file: path, driver_opts: options } = dictOf(one);
+    Object.entries(dictOf(resolved[`${kind}s`])).flatMap(([key, object]) => {
+      const { name, external, file: path, driver_opts: options } = dictOf(object);
       const { device } = dictOf(options);
       if (name || (external && String(external) !== "false"))
         return `${kind} ${textOf(name || key)}`;

@@ -63,11 +63,11 @@ function pathMount(path: ProjectPath, mount: ServiceVolume, deps: StorageDeps): 
 /** A written path is a volume of its own. Services that mount a directory above it must see that too. */
 function nestedMounts(service: ComposeService, { paths }: ProjectPaths): readonly ServiceVolume[] {
   const targets = mountTargets(service);
-  const written = [...paths.values()].filter(one => one.volume !== null && one.subpath === "");
+  const written = [...paths.values()].filter(path => path.volume !== null && path.subpath === "");
   return (service.volumes ?? []).flatMap(mount => {
     const { type, source = "", target = "" } = mount;
     if (type !== "bind" || !paths.has(source)) return [];
-    const deeper = targets.filter(one => one !== target && isWithin(target, one));
+    const deeper = targets.filter(other => other !== target && isWithin(target, other));
     return written
       .filter(({ path }) => path !== source && isWithin(source, path))
       .map(({ path }) => ({
@@ -75,7 +75,7 @@ function nestedMounts(service: ComposeService, { paths }: ProjectPaths): readonl
         source: path,
         target: cleanPath(`${target}/${relativePath(source, path)}`),
       }))
-      .filter(nested => !deeper.some(one => isWithin(one, nested.target)));
+      .filter(nested => !deeper.some(mountTarget => isWithin(mountTarget, nested.target)));
   });
 }
 
@@ -93,7 +93,9 @@ function inherited(
   const volume = type === "volume" && source === "" ? deps.deployedVolume(name, target) : undefined;
   const project = deps.project.name;
   if (volume === undefined || isAnonymousVolume(volume) || volume.includes("{{")) return mount;
-  const key = Object.keys(file.volumes).find(one => volumeName(project, file, one) === volume);
+  const key = Object.keys(file.volumes).find(
+    candidate => volumeName(project, file, candidate) === volume,
+  );
   // An external volume must not become one that `down -v` removes.
   if (key === undefined && !volume.startsWith(scoped(project, ""))) return mount;
   deps.differ(
@@ -147,9 +149,10 @@ function lenders(
 
 function withLentObjects(name: string, file: ComposeFile, project: Project): ComposeService {
   const chain = new Set([name]);
-  for (const one of chain) for (const [lender] of lenders(one, file, project)) chain.add(lender);
+  for (const member of chain)
+    for (const [lender] of lenders(member, file, project)) chain.add(lender);
   return [...chain]
-    .map(one => serviceOf(dictOf(file.services[one])))
+    .map(member => serviceOf(dictOf(file.services[member])))
     .reduce((service, lender) => withObjectsOf(file, service, lender));
 }
 
@@ -184,7 +187,7 @@ export function withStorage(planned: ProjectPaths, deps: StorageDeps): ComposeFi
     const taken = new Set(mountTargets({ ...service, volumes: own }));
     const all = [...own];
     for (const { target } of ofImage)
-      if (!taken.has(target) && !lent.some(one => one.target === target))
+      if (!taken.has(target) && !lent.some(mount => mount.target === target))
         ofImages.add(`${name} ${target}`);
     for (const mount of [...lent.reverse(), ...ofImage]) {
       if (!taken.has(mount.target ?? "")) all.push(mount);
@@ -205,7 +208,7 @@ export function withStorage(planned: ProjectPaths, deps: StorageDeps): ComposeFi
       local.length > 0 && local.every(({ target }) => ofImages.has(`${name} ${target}`));
     if (!runsToEnd || !isFree || DATA_LABEL in labels) return whole;
     // Such a job often runs only the client of a database's image.
-    for (const { target = "" } of local.filter(one => !isDatabaseDirectory(one.target ?? "")))
+    for (const { target = "" } of local.filter(mount => !isDatabaseDirectory(mount.target ?? "")))
       deps.differ(
         `job ${name}: the image's volume ${target} is not kept. To keep it, list it in volumes`,
       );

@@ -74,7 +74,7 @@ export function restartCauses(project: Project): ReadonlyMap<string, readonly st
   return new Map(
     [...project.selected].flatMap(name => {
       const causes = Object.entries(dictOf(dictOf(services[name])["depends_on"]))
-        .filter(([, one]) => String(dictOf(one)["restart"]) === "true")
+        .filter(([, dependency]) => String(dictOf(dependency)["restart"]) === "true")
         .map(([other]) => fullName(project, other));
       return causes.length === 0 ? [] : [[fullName(project, name), causes]];
     }),
@@ -101,8 +101,8 @@ function selectedPaths({ selected }: Project, { paths }: ProjectPaths): readonly
   const all = [...paths.values()];
   const mounted = all.filter(({ services }) => services.some(name => selected.has(name)));
   const isNested = ({ path, volume }: ProjectPath): boolean =>
-    volume !== null && mounted.some(one => isWithin(one.path, path));
-  return all.filter(one => mounted.includes(one) || isNested(one));
+    volume !== null && mounted.some(other => isWithin(other.path, path));
+  return all.filter(path => mounted.includes(path) || isNested(path));
 }
 
 /** Where a service does not see what another one writes. */
@@ -112,7 +112,7 @@ function unsharedPaths(
   stack: string,
 ): readonly string[] {
   return paths.flatMap(({ path, shown, volume, services }) => {
-    const writer = paths.find(one => one.volume !== null && isWithin(one.path, path));
+    const writer = paths.find(other => other.volume !== null && isWithin(other.path, path));
     if (volume === null && writer !== undefined) {
       return (
         `${shown} is sent read-only, so ${services.join(", ")} will not see ` +
@@ -129,13 +129,13 @@ function unsharedPaths(
 /** New volumes inside a path that a service mounts which this deployment leaves as it is. */
 function unseenVolumes(project: Project, planned: ProjectPaths): readonly string[] {
   const selected = selectedPaths(project, planned);
-  const isRenewed = (one: ProjectPath): boolean => one.is === "filled" && selected.includes(one);
-  const others = [...planned.paths.values()].filter(one => !isRenewed(one));
+  const isRenewed = (path: ProjectPath): boolean => path.is === "filled" && selected.includes(path);
+  const others = [...planned.paths.values()].filter(path => !isRenewed(path));
   return selected
     .filter(({ volume, deployed }) => volume !== null && deployed.length === 0)
     .flatMap(({ path, shown }) =>
       others
-        .filter(one => one.path !== path && isWithin(one.path, path))
+        .filter(other => other.path !== path && isWithin(other.path, path))
         .flatMap(({ services }) => services.filter(name => !project.selected.has(name)))
         .map(
           name => `${shown} becomes a volume, which ${name} sees after its next swarmd compose up`,
@@ -149,7 +149,10 @@ function withInnerNames(file: ComposeFile, project: string, differ: Differ): Com
     const main = mainServiceOf(service);
     return {
       ...service,
-      depends_on: (service.depends_on ?? []).map(one => ({ ...one, name: inner(one.name) })),
+      depends_on: (service.depends_on ?? []).map(dependency => ({
+        ...dependency,
+        name: inner(dependency.name),
+      })),
       ...(main === null ? {} : { network_mode: `service:${inner(main)}` }),
     };
   };
@@ -195,11 +198,11 @@ function volumesOf(
 function dataNotes(project: string, file: ComposeFile): Notes["data"] {
   const all = servicesOf(file)
     .filter(([, { deploy }]) => saysKeep(deploy?.labels))
-    .map(([service, one]) => {
-      const names = localVolumes(file, one).map(({ source = "" }) =>
+    .map(([service, definition]) => {
+      const names = localVolumes(file, definition).map(({ source = "" }) =>
         volumeName(project, file, source),
       );
-      const hasStandby = one.deploy?.labels?.[DATA_LABEL] === STANDBY_VALUE;
+      const hasStandby = definition.deploy?.labels?.[DATA_LABEL] === STANDBY_VALUE;
       return { service, volumes: [...new Set(names)], hasStandby };
     });
   // Services that share a volume fail over together.
@@ -209,7 +212,7 @@ function dataNotes(project: string, file: ComposeFile): Notes["data"] {
       if (other.volumes.some(name => isIn(volumes, name))) following.add(other);
   }
   return all
-    .filter(one => !following.has(one))
+    .filter(entry => !following.has(entry))
     .map(({ service, volumes }) => ({ service, volumes }));
 }
 
@@ -271,7 +274,10 @@ export function translate(
   const networks = planNetworks(stack, withInnerNames(file, stack, differ));
   // With --no-deps, a selected service still starts after others that are not.
   const named = withInnerNames(
-    withServices(withProgramModes(whole, read), (one, name) => ({ ...one, image: sourceOf(name) })),
+    withServices(withProgramModes(whole, read), (service, name) => ({
+      ...service,
+      image: sourceOf(name),
+    })),
     stack,
     () => undefined,
   );
@@ -286,7 +292,10 @@ export function translate(
       .map(({ placeholderSpec }) => withImage(placeholderSpec, readyOf))
       .filter(spec => deployed.has(String(spec["Name"]))),
     Exposed: Object.fromEntries(
-      servicesOf(file).map(([name, one]) => [fullName(project, name), exposedTcpPorts(one).join()]),
+      servicesOf(file).map(([name, service]) => [
+        fullName(project, name),
+        exposedTcpPorts(service).join(),
+      ]),
     ),
     ...(restarts.length > 0 && { RestartsWith: Object.fromEntries(restarts) }),
     ContainerNames: Object.fromEntries(

@@ -47,7 +47,8 @@ export function checkUnsent(
 ): { readonly warnings: readonly string[]; readonly withheld: readonly WithheldFiles[] } {
   const unsent = paths.flatMap(path => {
     // A subfolder that follows shares the source of its volume.
-    if (path.source !== null && paths.find(one => one.source === path.source) !== path) return [];
+    if (path.source !== null && paths.find(other => other.source === path.source) !== path)
+      return [];
     refuseWithoutGit(path, ready);
     const [{ ignored }, volume] = [path, volumes.get(path.volume ?? "")];
     if (ignored === undefined || volume?.view === undefined) return [];
@@ -111,7 +112,7 @@ function unsentIn(
       `It cannot be compared with its volume, and counts as data if it exists there. ${advice}`,
     );
   const others = [...ignored.code, ...(path.source?.fills?.data ?? [])];
-  const own = states.filter(one => !isInAny(others, one.path));
+  const own = states.filter(state => !isInAny(others, state.path));
   if (holds === "files" && (states.length === 0 || hasAlwaysFollowed(untrackedOf(own))))
     return null;
   const isData = own.some(isWritten) || (holds === "data" && states.length === 0);
@@ -168,7 +169,7 @@ function coveredFiles(
     const above = labelledPath(outer);
     const isCovering = ({ shown, deployed }: ProjectPath): boolean => {
       const subpath = outer.view?.occupied?.find(
-        one => cleanPath(`${above}/${one}`) === cleanPath(shown),
+        relative => cleanPath(`${above}/${relative}`) === cleanPath(shown),
       );
       const hasFiles = deployed.length > 0 ? isSurelyOccupied : isOccupied;
       return subpath !== undefined && hasFiles(outer, subpath);

@@ -59,8 +59,11 @@ function isShared(
   return (
     image !== null &&
     servicesOf(file).some(
-      ([other, one]) =>
-        other !== name && isLongRunning(one) && deps.builtImage(other) === image && mountsIt(one),
+      ([other, otherService]) =>
+        other !== name &&
+        isLongRunning(otherService) &&
+        deps.builtImage(other) === image &&
+        mountsIt(otherService),
     )
   );
 }
@@ -77,7 +80,9 @@ function whyOnlyOneTask(
   if (mainServiceOf(service) !== null) return "shares the network of another service";
   if (ports.some(({ mode }) => mode === "host")) return "publishes a port on its host";
   if (
-    Object.values(networks).some(one => one?.ipv4_address || one?.ipv6_address || one?.mac_address)
+    Object.values(networks).some(
+      attachment => attachment?.ipv4_address || attachment?.ipv6_address || attachment?.mac_address,
+    )
   ) {
     return "has a fixed address";
   }
@@ -122,9 +127,11 @@ export function withUpdateOrders(
     let { order } = update ?? {};
     if (order === undefined) {
       // A new task brings new tasks of its companions.
-      const companions = servicesOf(file).filter(([, one]) => mainServiceOf(one) === name);
+      const companions = servicesOf(file).filter(([, other]) => mainServiceOf(other) === name);
       const [writer] =
-        companions.find(([, one]) => one.volumes?.some(({ read_only }) => !read_only)) ?? [];
+        companions.find(([, companion]) =>
+          companion.volumes?.some(({ read_only }) => !read_only),
+        ) ?? [];
       const why =
         whyOnlyOneTask(name, service, file, deps) ??
         (writer === undefined ? null : `runs with ${writer}, which has data`);

@@ -30,7 +30,7 @@ export function staticFrontLines(file: ComposeFile): readonly string[] {
     const checksFront = HOST_LABEL in labels && !(HOST_CHECK_LABEL in labels);
     const hasPages = volumes.some(({ target = "" }) => isDocumentRoot(target));
     if (!checksFront || !hasPages || depends_on.length === 0) return [];
-    const others = depends_on.map(one => one.name).join(", ");
+    const others = depends_on.map(dependency => dependency.name).join(", ");
     return (
       `a release is judged by the front page of ${name}, which may work without ${others}. ` +
       `To judge by another path, give ${name} a label such as ${HOST_CHECK_LABEL}=/api/health`

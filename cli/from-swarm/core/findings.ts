@@ -208,7 +208,7 @@ export function findingsOfStandalone(
       if (autoRemoved.includes(container.Id))
         return blocker(`${what} was started with --rm`, remedy);
       const local = networks.find(
-        one => one.Driver !== "overlay" && isStandaloneOn(side, container, [one]),
+        network => network.Driver !== "overlay" && isStandaloneOn(side, container, [network]),
       );
       if (local !== undefined) {
         return blocker(
@@ -236,7 +236,7 @@ function ofSocket({ old, engines, choices }: Survey): readonly Finding[] {
     .filter(({ mounts }) => mounts.some(({ Source }) => isDockerSocket(Source)));
   const containers = engines
     .flatMap(engine => engine.containers)
-    .filter(one => isStandaloneOn("swarm", one, old.networks))
+    .filter(container => isStandaloneOn("swarm", container, old.networks))
     .filter(({ Mounts }) => Mounts?.some(({ Source }) => isDockerSocket(Source)));
   const names = [...services.map(({ name }) => name), ...containers.map(containerName)];
   if (names.length === 0) return [];

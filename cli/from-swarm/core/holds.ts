@@ -42,7 +42,7 @@ export function withHold(spec: ServiceSpec, hold: TakeoverHold | null): ServiceS
     constraint => !before?.pins.includes(constraint),
   );
   const Constraints = [...own, ...(hold?.pins ?? [])];
-  const isPinned = [before, hold].some(one => one?.pins.length);
+  const isPinned = [before, hold].some(other => other?.pins.length);
   const next = {
     ...spec,
     Labels: hold === null ? labels : { ...labels, [HOLD_LABEL]: JSON.stringify(hold) },
@@ -152,7 +152,9 @@ function homesOf(
 ): readonly Pick<Replica, "slot" | "nodeId">[] | null {
   const settings = settingsOf(service);
   const names = localMounts(settings, null).map(({ Source }) => Source);
-  const copies = volumes.filter(one => names.includes(one.name) || one.service === settings.name);
+  const copies = volumes.filter(
+    volume => names.includes(volume.name) || volume.service === settings.name,
+  );
   if (copies.length === 0) return null;
   const used = copies.filter(({ state }) => state === "in use");
   const isOnly = ({ name }: VolumeView): boolean =>

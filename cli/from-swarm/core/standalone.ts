@@ -74,8 +74,8 @@ export function containerCopy(
 ): ContainerCopy {
   const { Id, Config, HostConfig, NetworkSettings } = container;
   const endpoints = Object.entries(NetworkSettings.Networks).map(([key, endpoint]) => {
-    const overlay = networks.find(one =>
-      [...namesOn("swarm", one), ...namesOn("swarmd", one)].includes(key),
+    const overlay = networks.find(network =>
+      [...namesOn("swarm", network), ...namesOn("swarmd", network)].includes(key),
     );
     const { Aliases, IPAMConfig, Links, DriverOpts } = endpoint;
     const own = Aliases?.filter(alias => alias !== Id.slice(0, SHORT_ID_CHARS)) ?? [];

@@ -55,7 +55,9 @@ export function findingsOfReturn(
 function ofPorts(service: ApiService, old: Workload): readonly Finding[] {
   const keysOf = ({ Endpoint }: ApiService): string[] =>
     (Endpoint?.Ports ?? []).flatMap(port => publishedKey(port) ?? []);
-  const other = old.services.find(one => keysOf(one).some(key => keysOf(service).includes(key)));
+  const other = old.services.find(otherService =>
+    keysOf(otherService).some(key => keysOf(service).includes(key)),
+  );
   if (other === undefined) return [];
   const { Name } = service.Spec;
   const text = `service ${Name} publishes a port that the swarm's ${other.Spec.Name} needs`;

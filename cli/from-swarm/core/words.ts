@@ -24,11 +24,11 @@ export function summary({ nodes, services, networks, secrets, configs }: OldSwar
 export function volumeRows(engines: readonly SeenEngine[]): readonly (readonly string[])[] {
   const rows = engines.flatMap(({ hostname, containers }) =>
     containers
-      .filter(one => one.State === "running" && swarmServiceOf(one) !== "")
-      .flatMap(one =>
-        (one.Mounts ?? [])
+      .filter(container => container.State === "running" && swarmServiceOf(container) !== "")
+      .flatMap(container =>
+        (container.Mounts ?? [])
           .filter(({ Type, Name = "" }) => Type === "volume" && !isAnonymous(Name))
-          .map(({ Name }) => `${Name} ${hostname} ${swarmServiceOf(one)}`),
+          .map(({ Name }) => `${Name} ${hostname} ${swarmServiceOf(container)}`),
       ),
   );
   return [...new Set(rows)].sort().map(row => row.split(" "));

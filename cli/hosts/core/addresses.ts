@@ -69,7 +69,7 @@ export function joiningAddress(
   network: string | null,
 ): string | null {
   if (probe === undefined) return network === null ? "" : untriedAddress(facts, network);
-  const source = targets.map(target => probe.get(target)).find(one => one !== undefined);
+  const source = targets.map(target => probe.get(target)).find(answer => answer !== undefined);
   if (source === undefined) return null;
   return network === null || isWithin(source, network) ? source : untriedAddress(facts, network);
 }

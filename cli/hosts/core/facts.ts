@@ -110,26 +110,26 @@ export function parseFacts(text: string, nowMs: number): HostFacts {
     const name = line.slice(0, at);
     values.set(name, [...(values.get(name) ?? []), line.slice(at + 1).trim()]);
   }
-  const one = (name: string): string => values.get(name)?.[0] ?? "";
+  const factOf = (name: string): string => values.get(name)?.[0] ?? "";
   const has = (name: string): boolean => values.get("has")?.includes(name) === true;
   return {
-    name: one("name"),
-    system: one("system") || one("kernel"),
-    kernel: one("kernel"),
-    machine: one("machine"),
+    name: factOf("name"),
+    system: factOf("system") || factOf("kernel"),
+    kernel: factOf("kernel"),
+    machine: factOf("machine"),
     hasSystemd: has("systemd"),
     hasApt: has("apt"),
     canTry: has("probe"),
-    clockAheadMs: Number(one("seconds")) * MS_PER_S - nowMs,
-    freeBytes: Number(one("freeKib")) * KIB,
-    memoryBytes: Number(one("memoryKib")) * KIB,
+    clockAheadMs: Number(factOf("seconds")) * MS_PER_S - nowMs,
+    freeBytes: Number(factOf("freeKib")) * KIB,
+    memoryBytes: Number(factOf("memoryKib")) * KIB,
     addresses: (values.get("address") ?? []).flatMap(parseAddress),
-    route: one("route"),
-    engine: engineFacts(one("engine"), parseObject(one("engineInfo"))),
+    route: factOf("route"),
+    engine: engineFacts(factOf("engine"), parseObject(factOf("engineInfo"))),
     swarmd: {
-      build: one("build"),
-      apiAddr: one("apiAddr").replace(/["']|\s*#.*/g, ""),
-      ...swarmdFacts(one("swarmd"), parseObject(one("swarmdInfo"))),
+      build: factOf("build"),
+      apiAddr: factOf("apiAddr").replace(/["']|\s*#.*/g, ""),
+      ...swarmdFacts(factOf("swarmd"), parseObject(factOf("swarmdInfo"))),
     },
   };
 }

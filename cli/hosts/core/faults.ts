@@ -35,13 +35,13 @@ export function hostFault(
 
 /** The same host, listed by two of its names. */
 function twinFault(facts: HostFacts, all: readonly SeenHost[]): HostFault | null {
-  const addressesOf = (one: HostFacts): string =>
-    ownAddresses(one.addresses)
+  const addressesOf = (facts: HostFacts): string =>
+    ownAddresses(facts.addresses)
       .map(({ address }) => address)
       .sort()
       .join(" ");
   const own = addressesOf(facts);
-  const first = all.find(one => addressesOf(one.facts) === own);
+  const first = all.find(host => addressesOf(host.facts) === own);
   if (own === "" || first === undefined || first.facts === facts) return null;
   return { cause: `it is the same host as ${first.host}`, cure: "name each host once" };
 }
@@ -121,7 +121,7 @@ function diskFault({ engine, swarmd, freeBytes }: HostFacts): HostFault | null {
 
 /** The clocks of all hosts and of this machine have one vote each. */
 function clockFault(facts: HostFacts, all: readonly SeenHost[]): HostFault | null {
-  const votes = [0, ...all.map(one => one.facts.clockAheadMs)].sort((a, b) => a - b);
+  const votes = [0, ...all.map(host => host.facts.clockAheadMs)].sort((a, b) => a - b);
   const errorMs = facts.clockAheadMs - (votes[Math.floor((votes.length - 1) / 2)] ?? 0);
   if (Math.abs(errorMs) <= MAX_CLOCK_ERROR_MS) return null;
   const minutes = Math.round(Math.abs(errorMs) / MS_PER_MINUTE);

@@ -64,7 +64,7 @@ export function sortOut(
     const fault = hostFault(facts, seen, cluster, network);
     return fault === null ? [] : [{ host, ...fault }];
   });
-  return { usable: seen.filter(({ host }) => !faults.some(one => one.host === host)), faults };
+  return { usable: seen.filter(({ host }) => !faults.some(fault => fault.host === host)), faults };
 }
 
 /**
@@ -170,7 +170,7 @@ export function upgradeOrder(
 ): string[] {
   const rankOf = (name: string): number => {
     const id = seen.find(({ host }) => host === name)?.facts.swarmd.nodeId;
-    const node = cluster.nodes.find(one => one.id === id);
+    const node = cluster.nodes.find(other => other.id === id);
     if (node?.isLeader === true) return 2;
     return node?.role === "manager" ? 1 : 0;
   };

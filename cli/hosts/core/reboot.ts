@@ -47,7 +47,7 @@ export function nextToReboot<T extends RebootNode>(nodes: readonly T[]): T | und
 
 /** Why the node must not reboot now; null if it may. */
 export function rebootRefusal(node: RebootNode, all: readonly RebootNode[]): string | null {
-  const other = all.find(one => one.id !== node.id && turnOf(one) !== null);
+  const other = all.find(otherNode => otherNode.id !== node.id && turnOf(otherNode) !== null);
   if (other !== undefined && turnOf(node) === null) {
     return `the reboot of ${other.name} is not complete: run swarmd host reboot ${other.name} first`;
   }

@@ -10,7 +10,7 @@ import type { ClusterPlan } from "./plan.ts";
 /** The hosts that join at a public address. Without one in the plan, the daemon chooses that of its route. */
 export function publicJoiners({ hosts }: ClusterPlan, seen: readonly SeenHost[]): string[] {
   return seen.flatMap(({ host, facts }) => {
-    const step = hosts.find(one => one.host === host)?.membership;
+    const step = hosts.find(plan => plan.host === host)?.membership;
     if (step?.kind !== "join") return [];
     return isPrivate(step.address || untriedAddress(facts, null)) ? [] : host;
   });

@@ -37,7 +37,7 @@ function hostText({ programs, membership, isUpgraded, apiAddr }: HostPlan): stri
 /** A row for each host: its address, its system, and what will happen there. */
 export function planRows(plan: ClusterPlan, seen: readonly SeenHost[]): string[][] {
   const listed = seen.map(({ host, facts }) => {
-    const own = plan.hosts.find(one => one.host === host);
+    const own = plan.hosts.find(other => other.host === host);
     return [host, facts.system, own === undefined ? "skipped" : hostText(own) || "nothing to do"];
   });
   return [...listed, ...plan.others.map(other => [other.host, "(not listed)", hostText(other)])];

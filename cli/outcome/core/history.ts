@@ -34,7 +34,7 @@ export function withObservation(
 ): History {
   const { services, sites, atMs } = seen;
   // Programs crash while their database starts.
-  const starting = services.filter(one => one.condition === "starting" && !one.isJob);
+  const starting = services.filter(service => service.condition === "starting" && !service.isJob);
   const ofServices = services.map((last): [string, ServiceHistory] => {
     const known = history.services.get(last.id);
     const fresh = { first: last, last, sinceMs: atMs, excusedCrashMs: last.loopedAtMs ?? 0 };

@@ -42,7 +42,7 @@ export function outcomeOf(operation: Operation, seen: Observation, history: Hist
   const removed = (changesSpecs ? seen.removed : []).map(
     (service): Finding => ({ state: "superseded", code: "removed", service, text: "" }),
   );
-  const present = [...history.services.values()].map(one => judgeService(operation, seen, one));
+  const present = [...history.services.values()].map(other => judgeService(operation, seen, other));
   const services = [...removed, ...present];
   if (operation.onlyStarts && haveStarted(seen, services))
     return { state: "succeeded", code: "started", services, sites: [] };
@@ -50,7 +50,7 @@ export function outcomeOf(operation: Operation, seen: Observation, history: Hist
   if (early !== undefined) return { state: early.state, code: early.code, services, sites: [] };
   if (operation.before.sites !== undefined && seen.sites === undefined)
     return { state: "waiting", code: "sites-unchecked", services, sites: [] };
-  const isExpected = seen.services.some(one => isDownOnPurpose(operation, one));
+  const isExpected = seen.services.some(service => isDownOnPurpose(operation, service));
   const sites = (seen.sites ?? []).flatMap((report): Finding | [] => {
     const { state = "unknown", isOfVisitors } = history.sites.get(report.site) ?? {};
     const { command } = CONSEQUENCES[state];
@@ -71,7 +71,9 @@ type Decision = Pick<Outcome, "state" | "code">;
 /** After a rollback or another deployment, the containers that run are not those of the operation. */
 function haveStarted({ release, services }: Observation, findings: readonly Finding[]): boolean {
   if (release && release.state !== "deploying" && release.state !== "deployed") return false;
-  const started = services.filter(one => one.hasStarted || hasAllTasks(one)).map(one => one.name);
+  const started = services
+    .filter(service => service.hasStarted || hasAllTasks(service))
+    .map(report => report.name);
   return findings.every(
     ({ state, code, service }) =>
       state === "warning" || (started.includes(service) && !NOT_STARTED.includes(code)),
@@ -83,10 +85,10 @@ function decisive(findings: readonly Finding[]): Decision | undefined {
   // A host that is down does not keep the command from finishing its work on the others.
   const isBusy = findings.some(({ state }) => state === "waiting");
   const due = findings.filter(
-    one => !(isBusy && one.state === "failed" && OF_HOSTS.includes(one.code)),
+    finding => !(isBusy && finding.state === "failed" && OF_HOSTS.includes(finding.code)),
   );
   for (const state of ["superseded", "failed", "waiting"] as const) {
-    const found = due.find(one => one.state === state);
+    const found = due.find(finding => finding.state === state);
     if (found !== undefined) return { state, code: found.code };
   }
   return undefined;
@@ -118,7 +120,7 @@ function judgeRelease(
 }
 
 function reportBefore({ before }: Operation, { id }: ServiceReport): ServiceReport | undefined {
-  return before.services.find(one => one.id === id);
+  return before.services.find(service => service.id === id);
 }
 
 function judgeService(operation: Operation, seen: Observation, history: ServiceHistory): Finding {
@@ -165,7 +167,7 @@ function judgeCondition(
   if (
     !changesSpecs &&
     mayBeConsequence &&
-    seen.services.some(one => isDownOnPurpose(operation, one))
+    seen.services.some(service => isDownOnPurpose(operation, service))
   )
     return { state: "warning", code };
   if (code === "crash-loop" && last.loopedAtMs === excusedCrashMs)

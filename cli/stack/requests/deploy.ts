@@ -120,7 +120,7 @@ class Deployment {
   async plan(file: ComposeFile): Promise<DeployOutcome> {
     const { networks, secrets, configs, services } = await this.#checked(file);
     const specs = new Map(services.map(({ name, placeholderSpec }) => [name, placeholderSpec]));
-    const held = new Map((await this.#held(specs)).map(one => [one.Spec.Name, one]));
+    const held = new Map((await this.#held(specs)).map(service => [service.Spec.Name, service]));
     const Services: ApiObject[] = [];
     for (const spec of specs.values()) {
       Services.push((await this.#withImage(spec, held.get(String(spec["Name"])))).ready);
@@ -397,7 +397,7 @@ class Deployment {
     const open = new Set(present.flatMap(spec => portsByReach(readService(spec)).open));
     for (const { name, after } of changes) {
       const next = readService(after);
-      for (const port of portsByReach(next).limited.filter(one => open.has(one))) {
+      for (const port of portsByReach(next).limited.filter(number => open.has(number))) {
         const addresses = addressesAt(next.publishAddresses, port).join(", ");
         this.#deps.warn(
           `service ${name}: port ${port} will be published only on ${addresses}. Until now it was ` +

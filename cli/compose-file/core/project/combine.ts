@@ -58,7 +58,7 @@ function readPart(path: string, scope: Scope, deps: CombineDeps): Part {
   const { own, tagged } = splitTags(origin.dict);
   const filled = interpolate(own, scope.variables, faults);
   faults.check();
-  const dict = withLongForms(filled, one => deps.absolute(scope.directory, one), faults);
+  const dict = withLongForms(filled, relative => deps.absolute(scope.directory, relative), faults);
   faults.check();
   return { path, origin, dict, tagged };
 }
@@ -134,7 +134,7 @@ function withFile(base: Combined, path: string, scope: Scope, deps: CombineDeps)
   );
   faults.check();
   const dict = { ...without(part.dict, ["include", "version"]), ...services };
-  const earlier = imports.reduce((all, one) => over(all, one), base);
+  const earlier = imports.reduce((all, imported) => over(all, imported), base);
   return over(earlier, { dict, origins: [...origins, part.origin] }, part.tagged);
 }
 
@@ -142,7 +142,9 @@ function withFile(base: Combined, path: string, scope: Scope, deps: CombineDeps)
 function settled(service: unknown, { directory, variables }: Scope): unknown {
   if (!isDict(service)) return service;
   const inherit = (values: unknown): unknown =>
-    isDict(values) ? eachOf(values, (one, name) => one ?? variables.lookUp(name) ?? null) : values;
+    isDict(values)
+      ? eachOf(values, (given, name) => given ?? variables.lookUp(name) ?? null)
+      : values;
   const build = (said: unknown): unknown =>
     isDict(said) ? { context: directory, ...said, ...changed(said, "args", inherit) } : said;
   return {
@@ -155,6 +157,6 @@ function settled(service: unknown, { directory, variables }: Scope): unknown {
 /** Throws invalid_argument with the file and the line of each fault. */
 export function combineFiles(paths: readonly string[], scope: Scope, deps: CombineDeps): Combined {
   const { dict, origins } = paths.reduce((all, path) => withFile(all, path, scope, deps), NOTHING);
-  const services = changed(dict, "services", all => eachOf(all, one => settled(one, scope)));
+  const services = changed(dict, "services", all => eachOf(all, item => settled(item, scope)));
   return { dict: { ...dict, ...services }, origins };
 }

@@ -33,7 +33,8 @@ function withFiles(files: readonly unknown[], own: unknown, deps: CompleteDeps):
     const file = deps.readText(path);
     if (format === "") readDotenv(file, values, { ...deps.variables, lookUp });
     else if (format === "raw") {
-      for (const one of parseEnvFile(file.name, file.text, lookUp)) values.set(one.name, one.value);
+      for (const line of parseEnvFile(file.name, file.text, lookUp))
+        values.set(line.name, line.value);
     } else throw composeError(`unknown format ${quoted(textOf(format))}: only raw is supported`);
   }
   return { ...Object.fromEntries(values), ...own };
@@ -70,7 +71,9 @@ export function completeService(name: string, service: Dict, deps: CompleteDeps)
       ? {}
       : deps.faults.attempt(["services", name, key], () => work(service[key]), {});
   const split = (key: string): Dict =>
-    attempt(key, () => changed(service, key, one => words(one, `service ${name}: ${key}`, deps)));
+    attempt(key, () =>
+      changed(service, key, command => words(command, `service ${name}: ${key}`, deps)),
+    );
   return {
     ...without(service, ["env_file", "label_file"]),
     ...attempt("env_file", files => ({

@@ -14,14 +14,14 @@ export function firstOfRange(port: unknown): string | null {
 
 function dependency(value: unknown): unknown {
   if (!isDict(value)) return value;
-  const required = changed(value, "required", one => booleanOf(textOf(one)) ?? one);
+  const required = changed(value, "required", item => booleanOf(textOf(item)) ?? item);
   return { ...without(value, ["restart"]), ...required };
 }
 
 function loadable(service: unknown): unknown {
   if (!isDict(service)) return service;
-  const port = (one: unknown): unknown =>
-    firstOfRange(one) === null ? one : { ...dictOf(one), published: firstOfRange(one) };
+  const port = (entry: unknown): unknown =>
+    firstOfRange(entry) === null ? entry : { ...dictOf(entry), published: firstOfRange(entry) };
   return {
     ...without(service, READ_LATER),
     ...changed(service, "ports", ports => eachOf(ports, port)),
@@ -41,7 +41,7 @@ function checkLaterKeys(resolved: Dict, faults: Faults): void {
   }
   const { "x-swarmd": own = {} } = resolved;
   const isPaths = (value: unknown): boolean =>
-    Array.isArray(value) && listOf(value).every(one => typeof one === "string");
+    Array.isArray(value) && listOf(value).every(item => typeof item === "string");
   const [wrongKey] =
     Object.entries(dictOf(own)).find(
       ([key, value]) => !["data", "code"].includes(key) || !isPaths(value),

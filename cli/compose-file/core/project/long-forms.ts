@@ -19,8 +19,8 @@ type Converters = Readonly<Record<string, Convert>>;
 
 function converted(value: unknown, converters: Converters, absolute: Absolute): unknown {
   if (!isDict(value)) return value;
-  return mapValues(value, (one, key) =>
-    Object.hasOwn(converters, key) && one !== null ? converters[key]?.(one, absolute) : one,
+  return mapValues(value, (item, key) =>
+    Object.hasOwn(converters, key) && item !== null ? converters[key]?.(item, absolute) : item,
   );
 }
 
@@ -29,7 +29,7 @@ function struct(converters: Converters): Convert {
 }
 
 function each(convert: Convert): Convert {
-  return (value, absolute) => eachOf(value, one => convert(one, absolute));
+  return (value, absolute) => eachOf(value, item => convert(item, absolute));
 }
 
 /** A string is short for a mapping with this key. */
@@ -56,11 +56,11 @@ const context: Convert = (value, absolute) =>
 /** NAME=VALUE items become a mapping. A name alone has the value null. */
 function pairs(value: unknown): unknown {
   if (!Array.isArray(value)) {
-    return eachOf(value, one => (typeof one === "object" ? one : textOf(one)));
+    return eachOf(value, item => (typeof item === "object" ? item : textOf(item)));
   }
-  if (value.some(one => typeof one === "object")) return value;
-  const entries = value.map(one => {
-    const [name = "", text = null] = textOf(one).split(/=(.*)/s);
+  if (value.some(item => typeof item === "object")) return value;
+  const entries = value.map(item => {
+    const [name = "", text = null] = textOf(item).split(/=(.*)/s);
     return [name, text] as const;
   });
   return Object.fromEntries(entries.filter(([name]) => name !== ""));
@@ -69,7 +69,7 @@ function pairs(value: unknown): unknown {
 /** A list of names becomes a mapping. */
 function names(entry: unknown): Convert {
   return value =>
-    Array.isArray(value) && value.every(one => typeof one === "string")
+    Array.isArray(value) && value.every(item => typeof item === "string")
       ? Object.fromEntries(value.map(name => [name, entry]))
       : value;
 }
@@ -98,9 +98,10 @@ function shortMount(text: string): Dict {
 const mount: Convert = (value, absolute) => {
   const long = typeof value === "string" ? shortMount(value) : value;
   if (!isDict(long)) return long;
-  const source = long["type"] === "bind" ? changed(long, "source", one => path(one, absolute)) : {};
-  const target = changed(long, "target", one =>
-    typeof one === "string" ? one.replaceAll(/\/+/g, "/").replace(/(.)\/\.?$/, "$1") : one,
+  const source =
+    long["type"] === "bind" ? changed(long, "source", item => path(item, absolute)) : {};
+  const target = changed(long, "target", item =>
+    typeof item === "string" ? item.replaceAll(/\/+/g, "/").replace(/(.)\/\.?$/, "$1") : item,
   );
   return { ...long, ...source, ...target };
 };

@@ -61,7 +61,7 @@ const OBJECT_DEPTH = 2;
 
 function isOtherDriver(base: Dict, over: Dict): boolean {
   return (
-    [base, over].every(one => one["driver"] !== undefined) && base["driver"] !== over["driver"]
+    [base, over].every(side => side["driver"] !== undefined) && base["driver"] !== over["driver"]
   );
 }
 
@@ -77,7 +77,10 @@ function joined(base: unknown, over: unknown, path: Path): unknown {
   if (!isDict(base) || !isDict(over)) return over;
   if (place === "logging" && isOtherDriver(base, over)) return over;
   const held = new Map(Object.entries(base));
-  return { ...base, ...mapValues(over, (one, key) => joined(held.get(key), one, [...path, key])) };
+  return {
+    ...base,
+    ...mapValues(over, (item, key) => joined(held.get(key), item, [...path, key])),
+  };
 }
 
 function lastWins(items: readonly unknown[], keyOf: KeyOf): readonly unknown[] {

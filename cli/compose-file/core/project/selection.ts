@@ -12,7 +12,7 @@ export function impliedDependencies(service: Dict): readonly string[] {
 
 function needs(service: Dict, services: Dict): readonly string[] {
   const containers = [service["network_mode"], ...listOf(service["volumes_from"])].flatMap(
-    one => /^container:([^:]*)/.exec(textOf(one))?.[1] ?? [],
+    entry => /^container:([^:]*)/.exec(textOf(entry))?.[1] ?? [],
   );
   const owners = Object.keys(services).filter(name =>
     containers.includes(textOf(dictOf(services[name])["container_name"])),
