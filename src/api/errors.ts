@@ -5,7 +5,10 @@ import { withoutPins } from "../model/service/options/cluster-image.ts";
 export interface HttpError {
   readonly status: number;
   readonly message: string;
-  /** As in `answer-notes.ts`. */
+  /**
+   * A code for the kind of refusal, which is sent in a header for swarmd's own clients
+   * (`answer-notes.ts`).
+   */
   readonly refusal?: string;
 }
 

@@ -36,13 +36,13 @@ export interface ApiDeps extends LocalNode {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly loopHealth?: () => LoopHealth;
-  /** Why remote users cannot connect to this manager; empty if they can. */
-  readonly portProblem: () => string;
+  /** Why remote users cannot connect to this manager; null if they can. */
+  readonly portProblem: () => string | null;
   /** swarmd's own version. */
   readonly productVersion: string;
 }
 
-/** Gets the body of a request, to find the name of a new object for the log. */
+/** Gets the body of a request, so that the audit log can name the object that it creates. */
 export interface BodyReader {
   read(body: unknown): void;
 }
@@ -53,7 +53,7 @@ export interface OperationRunner<Ops extends OperationTable> {
 
 type RequestPart = "request" | "response" | "params" | "query" | "caller" | "note" | "signal";
 
-/** One request and its answer. */
+/** One HTTP request and its answer. Every route handler gets an `Exchange` as its only argument. */
 export class Exchange {
   readonly deps: ApiDeps;
   readonly request: IncomingMessage;
@@ -64,7 +64,7 @@ export class Exchange {
   /** The newest version of the API that this daemon offers. */
   readonly newestVersion: ApiVersion;
   readonly caller: Caller;
-  /** Null if the request gets no line in the log. */
+  /** Gets the request's body for the audit log. Null if the request is not logged. */
   readonly note: BodyReader | null;
   /** Aborts when the client closes the connection. */
   readonly signal: AbortSignal;
@@ -92,7 +92,10 @@ export class Exchange {
     return this.caller.person;
   }
 
-  /** Returns the cluster. If this node cannot answer for it, throws Docker's error. */
+  /**
+   * Returns a client that runs control operations as the caller. Throws Docker's error unless this node
+   * is a working manager.
+   */
   control(): ControlClient {
     return managerOf(this.deps).control.as(this.caller.key);
   }
@@ -105,24 +108,31 @@ export class Exchange {
     return this.of<CoreOperations>().run(op, args);
   }
 
-  /** Runs the operations of a table for the caller. Their warnings become headers of the answer. */
+  /**
+   * Like `run`, for another table of operations, such as a feature's: `exchange.of<Ops>().run(…)`. The
+   * operations' warnings become headers of the answer.
+   */
   of<Ops extends OperationTable>(): OperationRunner<Ops> {
     // The daemon's client knows the operations of every feature whose routes it serves.
     const client: unknown = this.control();
     const warn = (text: string): void => {
-      // A text of a node may have a lone surrogate, which cannot be encoded.
-      const whole = Buffer.from(shortened(text, WARNING_CHARS_MAX)).toString();
+      // A warning from a node may contain a lone surrogate, on which `encodeURIComponent` throws.
+      const wellFormed = Buffer.from(shortened(text, WARNING_CHARS_MAX)).toString();
       if (!this.response.headersSent)
-        this.response.appendHeader(WARNING_HEADER, encodeURIComponent(whole));
+        this.response.appendHeader(WARNING_HEADER, encodeURIComponent(wellFormed));
     };
     return { run: (op, args) => (client as ControlClient<Ops>).call(op, args, this.signal, warn) };
   }
 
+  /** Like `control`, but returns null unless this node is a working manager. */
   controlOrNull(): ControlClient | null {
     return this.deps.manager()?.control.as(this.caller.key) ?? null;
   }
 
-  /** The caller if access rules apply. Null for admins and users of the socket. */
+  /**
+   * The caller if they are a limited user: a remote user who is not an admin of the whole cluster. Null
+   * for admins and users of the socket, to whom no access rules apply.
+   */
   get limited(): Person | null {
     return isLimited(this.person) ? this.person : null;
   }

@@ -9,6 +9,11 @@ import type { TunnelTarget } from "../model/node/tunnel.ts";
 import type { BucketAccess } from "../model/state/bucket-rows.ts";
 import type { AccessEntry, Availability, SwarmSpec } from "../model/state/rows.ts";
 
+/**
+ * The interfaces through which the API uses the rest of the daemon. They are "ports" in the architectural
+ * sense, not network ports.
+ */
+
 export type LocalNodeState = "inactive" | "pending" | "active" | "error" | "locked";
 
 /** This node's role in a cluster, as in `docker info`. */
@@ -19,8 +24,8 @@ export interface LocalNodeInfo {
   /** Advertised address, without a port. */
   readonly nodeAddr: string;
   /**
-   * Whether the certificate is a manager's. `control()` may still be null while the node joins the
-   * group.
+   * Whether the node's certificate is a manager's. `LocalNode.manager()` may still be null while the node
+   * joins the Raft group.
    */
   readonly isManager: boolean;
   /** The reason for the state `error`, or a present fault; empty if there is none. */
@@ -47,7 +52,10 @@ export interface InitRequest {
   readonly autoLockManagers: boolean;
   readonly availability: Availability;
   readonly spec: SwarmSpec;
-  /** The id of the Docker swarm that the cluster takes over, with that id. The Engine may be in it. */
+  /**
+   * For a takeover: the id of the Docker swarm, which becomes the cluster's id. The Engine may still be
+   * in that swarm.
+   */
   readonly fromSwarm?: string;
 }
 

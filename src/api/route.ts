@@ -9,6 +9,11 @@ import type { Exchange, Handler } from "./exchange.ts";
 import type { Route } from "./http/router.ts";
 
 /**
+ * Declares routes. `ownRoute` declares a route that Docker does not have, with typed parameters, body and
+ * result. `operationRoute` is the short form for a route that only runs one control operation.
+ */
+
+/**
  * Who may send a request. Admins of the cluster and users of the socket may send all.
  *
  * - `operations`: the access rules of the operations that the route runs decide.

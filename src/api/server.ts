@@ -20,7 +20,7 @@ import {
 } from "../model/api/version.ts";
 import { parseHostPort } from "../rpc/address.ts";
 import { callerOf } from "./access/caller.ts";
-import { PeoplePort } from "./access/port.ts";
+import { RemoteUserPort } from "./access/port.ts";
 import { noteAnswer, type RequestNote, RequestNotes } from "./audit/request-notes.ts";
 import { EngineProxy, refuseRaw } from "./engine/proxy.ts";
 import { RemoteContainers } from "./engine/remote-containers.ts";
@@ -74,14 +74,20 @@ export interface ApiServerDeps extends LocalNode {
 }
 
 /**
- * Serves the Docker Engine API on swarmd's socket. It answers requests about the cluster, and passes
- * all others to the local Engine.
+ * Serves the Docker Engine API. It answers requests about the cluster, and passes all others to the local
+ * Engine. Clients reach it in three ways:
+ * - the main unix socket;
+ * - the cluster socket, whose container lists show the tasks of all hosts (`routes/all-hosts.ts`);
+ * - the TLS port for remote users (`access/port.ts`).
+ *
+ * A request "leaves HTTP" if its connection becomes a raw byte stream, as for `docker attach` and `docker
+ * exec`. Such a connection is "joined": piped to an Engine in both directions.
  */
 export class ApiServer {
   readonly #options: ApiServerOptions;
   readonly #deps: ApiDeps;
   readonly #remote: RemoteContainers;
-  readonly #notes: RequestNotes;
+  readonly #audit: RequestNotes;
   readonly #router: Router<Handler>;
   readonly #known: KnownRequests;
   readonly #allHostsRouter = new Router<Handler>(ALL_HOSTS_ROUTES);
@@ -91,9 +97,9 @@ export class ApiServer {
   /** Parses HTTP. It does not listen: the listeners pass their connections to it. */
   readonly #server: http.Server;
   readonly #listeners: net.Server[] = [];
-  readonly #files: FileLimit;
+  readonly #fileLimit: FileLimit;
   readonly #tasks = new TaskGroup();
-  #port: PeoplePort | null = null;
+  #port: RemoteUserPort | null = null;
   /** Connections that left HTTP (attach, exec). */
   readonly #joined = new Set<Duplex>();
   /** Open HTTP connections, by socket. */
@@ -101,7 +107,7 @@ export class ApiServer {
 
   constructor(options: ApiServerOptions, deps: ApiServerDeps) {
     this.#options = options;
-    this.#files = new FileLimit(options.maxOpenFiles ?? Number.POSITIVE_INFINITY, deps);
+    this.#fileLimit = new FileLimit(options.maxOpenFiles ?? Number.POSITIVE_INFINITY, deps);
     this.#agent = new http.Agent({
       keepAlive: true,
       maxSockets: MAX_ENGINE_SOCKETS,
@@ -115,12 +121,12 @@ export class ApiServer {
       engine: client,
       networks: new SharedNetworks(client),
       proxy: new EngineProxy(engine, { logger: deps.logger }),
-      portProblem: () => this.#port?.problem ?? "",
+      portProblem: () => this.#port?.problem ?? null,
     };
     this.#remote = new RemoteContainers(this.#deps);
     this.#router = new Router<Handler>(deps.routes);
     this.#known = new KnownRequests(deps.routes);
-    this.#notes = new RequestNotes({ ...deps, known: this.#known });
+    this.#audit = new RequestNotes({ ...deps, known: this.#known });
     // Builds and image loads may take any time. JSON bodies have their own limit.
     this.#server = http.createServer({
       requestTimeout: 0,
@@ -132,14 +138,14 @@ export class ApiServer {
       this.#connections.get(request.socket)?.serving(request, response);
       void this.#serve(request, response);
     });
-    this.#sortConnections();
+    this.#interceptConnections();
     this.#server.on("clientError", (_error, socket) => {
       if (socket.writable) socket.end("HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n");
     });
   }
 
   /** `Connection` examines each connection first and passes HTTP requests on to Node. */
-  #sortConnections(): void {
+  #interceptConnections(): void {
     const listeners = this.#server.listeners("connection");
     this.#server.removeAllListeners("connection");
     const deps = {
@@ -174,7 +180,7 @@ export class ApiServer {
     await this.#openClusterSocket();
     if (apiAddr === "") return;
     const serve = (socket: net.Socket): void => this.#accept(socket);
-    const port = new PeoplePort(parseHostPort(apiAddr), { ...this.#deps, serve });
+    const port = new RemoteUserPort(parseHostPort(apiAddr), { ...this.#deps, serve });
     this.#port = port;
     this.#tasks.start("people", signal => port.run(signal));
   }
@@ -200,7 +206,7 @@ export class ApiServer {
   }
 
   #accept(socket: net.Socket): void {
-    if (this.#files.admits(socket)) this.#server.emit("connection", socket);
+    if (this.#fileLimit.admits(socket)) this.#server.emit("connection", socket);
   }
 
   /** Stops listening and ends every connection. */
@@ -209,13 +215,13 @@ export class ApiServer {
       listener => new Promise<void>(resolve => listener.close(() => resolve())),
     );
     for (const socket of [...this.#joined, ...this.#connections.keys()]) socket.destroy();
-    this.#files.close();
+    this.#fileLimit.close();
     this.#agent.destroy();
     await Promise.all([...closed, this.#tasks.close()]);
   }
 
   async #serve(request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
-    const note = this.#notes.begin(request.socket, request.method ?? "", request.url ?? "/");
+    const note = this.#audit.begin(request.socket, request.method ?? "", request.url ?? "/");
     if (note !== null) noteAnswer(response, note);
     try {
       await this.#answer(request, response, note);
@@ -226,15 +232,16 @@ export class ApiServer {
 
   /** Connects a client that leaves HTTP (attach, exec) with the Engine of the container. */
   async #join(socket: net.Socket, start: Buffer): Promise<void> {
-    const gone = new AbortController();
-    const onClose = (): void => gone.abort(new SwarmError("canceled", "the client disconnected"));
+    const disconnected = new AbortController();
+    const onClose = (): void =>
+      disconnected.abort(new SwarmError("canceled", "the client disconnected"));
     socket.on("close", onClose).on("error", onClose);
     const [method = "", url = ""] = start.toString("latin1", 0, start.indexOf("\r\n")).split(" ");
-    const note = this.#notes.begin(socket, method, url);
+    const note = this.#audit.begin(socket, method, url);
     try {
-      const caller = await callerOf(socket, this.#deps, gone.signal);
+      const caller = await callerOf(socket, this.#deps, disconnected.signal);
       checkRequest(this.#known, caller.person, method, url);
-      const joined = await this.#remote.join(socket, start, caller, gone.signal);
+      const joined = await this.#remote.join(socket, start, caller, disconnected.signal);
       note?.answered(PASSED_ON);
       socket.off("close", onClose).off("error", onClose);
       this.#joined.add(joined);
@@ -262,7 +269,8 @@ export class ApiServer {
     const ofAllHosts = this.#forAllHosts.has(socket)
       ? this.#allHostsRouter.match(method, path)
       : null;
-    // The socket for all hosts changes no container, wherever that is.
+    // The cluster socket refuses changes of containers, so these must not be routed to another node
+    // first.
     const isRefused = ofAllHosts !== null && method !== "GET";
     if (!isRefused && (await this.#remote.answer(request, response, caller, signal))) return;
     const match = ofAllHosts ?? this.#router.match(method, path);

@@ -2,7 +2,10 @@ import { SERVICE_SPEC_SHAPE } from "../model/api/api-shapes.ts";
 import { fieldShape, type Shape } from "../model/api/shape.ts";
 import { type ApiVersion, atLeast } from "../model/api/version.ts";
 
-/** Fields up to this API version are always removed for older clients, whatever `newest` is. */
+/**
+ * A field that was added in API 1.41 or earlier is always removed for older clients, whatever `newest`
+ * is.
+ */
 const ALWAYS_GATED = 41;
 
 /**
@@ -11,22 +14,22 @@ const ALWAYS_GATED = 41;
  * version that this daemon offers, stay, because no client could request them otherwise.
  */
 export function specOfVersion(spec: object, version: ApiVersion, newest: ApiVersion): object {
-  const isForeign = ({ since = 0 }: Shape): boolean =>
+  const isTooNew = ({ since = 0 }: Shape): boolean =>
     !atLeast(version, since) && (since <= ALWAYS_GATED || atLeast(newest, since));
-  return withoutFields(SERVICE_SPEC_SHAPE, spec, isForeign);
+  return withoutFields(SERVICE_SPEC_SHAPE, spec, isTooNew);
 }
 
-function withoutFields(shape: Shape, value: object, isForeign: (field: Shape) => boolean): object {
-  const inner = (field: Shape | undefined, item: unknown): unknown =>
+function withoutFields(shape: Shape, value: object, isTooNew: (field: Shape) => boolean): object {
+  const filterItem = (field: Shape | undefined, item: unknown): unknown =>
     field !== undefined && typeof item === "object" && item !== null
-      ? withoutFields(field, item, isForeign)
+      ? withoutFields(field, item, isTooNew)
       : item;
   if (Array.isArray(value)) {
-    return shape.kind === "list" ? value.map(item => inner(shape.item, item)) : value;
+    return shape.kind === "list" ? value.map(item => filterItem(shape.item, item)) : value;
   }
   const kept = Object.entries(value).flatMap(([name, item]) => {
     const field = fieldShape(shape, name);
-    return field !== undefined && isForeign(field) ? [] : [[name, inner(field, item)] as const];
+    return field !== undefined && isTooNew(field) ? [] : [[name, filterItem(field, item)] as const];
   });
   return Object.fromEntries(kept);
 }

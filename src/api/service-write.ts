@@ -34,10 +34,11 @@ export async function writeService(
   present: ServiceSpec | null,
   write: (args: WriteArgs) => Promise<Written>,
 ): Promise<readonly string[]> {
-  const { spec, warnings } = await pinImage(exchange, sent, readService(present ?? {}).image);
+  const presentImage = readService(present ?? {}).image || null;
+  const { spec, warnings } = await pinImage(exchange, sent, presentImage);
   await checkImages(exchange, spec, present ?? {}, registryAuth(exchange));
   await checkDigests(exchange, spec);
-  const unused = warningsOf(sent);
+  const unused = unusedFieldWarnings(sent);
   const fallbackName = randomName(exchange.deps.rng);
   const written = await write({ spec, fallbackName, registryAuth: registryAuth(exchange) });
   const newTasks = present === null ? [] : ingressNote(present, spec);
@@ -53,7 +54,7 @@ export async function readServiceSpec(exchange: Exchange): Promise<object> {
 }
 
 /** Returns a warning for each field that has no effect. */
-function warningsOf(spec: object): readonly string[] {
+function unusedFieldWarnings(spec: object): readonly string[] {
   return unusedFields(SERVICE_SPEC_SHAPE, spec).map(
     path => `${path} is not supported and has no effect`,
   );
@@ -72,7 +73,8 @@ async function copiesOf({ deps, signal }: Exchange, accepted: object): Promise<r
 }
 
 /**
- * Says that a service gets new tasks with its first host name, unless it publishes a port.
+ * Warns that adding the first host name replaces the tasks of a service, because they must join the
+ * ingress network. A service that publishes a port is on that network already.
  *
  * @param accepted - a spec that the cluster has accepted.
  */

@@ -18,6 +18,11 @@ import { normalizeSwarmSpec, validateSwarmSpec } from "../model/validation/clust
 import { decodeJson } from "../model/validation/decode.ts";
 import type { InitRequest, JoinRequest } from "./ports.ts";
 
+/**
+ * Reads the bodies of `POST /swarm/init` and `POST /swarm/join` in two steps, as Docker does: `decode…`
+ * checks the JSON types, and `read…` checks the values and fills in defaults.
+ */
+
 const MIN_DATA_PATH_PORT = 1_024;
 const MAX_DATA_PATH_PORT = 49_151;
 const MAX_SUBNET_SIZE = 32;

@@ -8,15 +8,23 @@ import type { LocalNode } from "../ports.ts";
 
 /** Who sends a request. */
 export interface Caller {
-  /** Null: a user of the socket, who may do everything. */
+  /**
+   * The remote user, who has a client certificate. Null for a user of the unix socket, who may do
+   * everything.
+   */
   readonly person: Person | null;
-  /** The id of the person's entry (`AccessEntry`); null for a user of the socket. */
+  /**
+   * The digest of the remote user's public key, which is the id of their `AccessEntry`. Null for a user
+   * of the unix socket.
+   */
   readonly key: string | null;
 }
 
 const SOCKET_USER: Caller = { person: null, key: null };
 
-/** The id of the entry for the client's key. Throws unauthenticated without a certificate. */
+/**
+ * The digest of the public key in the client's certificate. Throws unauthenticated without a certificate.
+ */
 export function peerKey(socket: TLSSocket): string {
   const certificate = socket.getPeerX509Certificate();
   if (certificate !== undefined) return keyDigest(certificate.publicKey);

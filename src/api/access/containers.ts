@@ -10,7 +10,7 @@ import { onlyAdmins } from "./refusals.ts";
  * Checks the body of an exec request, and returns the body to pass on. Throws permission_denied for
  * `docker exec --privileged`, which gives host privileges. The Engine ignores the case of field names.
  */
-export function plainExec(person: Person, body: Buffer): Buffer {
+export function checkedExecBody(person: Person, body: Buffer): Buffer {
   const asked = fieldsOf(parseJson(body.toString("utf8")));
   const isPrivileged = Object.entries(asked).some(
     ([name, value]) => name.toLowerCase() === "privileged" && value !== false,

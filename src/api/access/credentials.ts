@@ -13,15 +13,15 @@ import type { ApiCredentials, ApiCredentialsSource } from "../ports.ts";
 const LIFE_MS = 60 * MS_PER_DAY;
 const RENEW_AFTER_MS = 20 * MS_PER_DAY;
 /** The certificate's names come from these tables. */
-const NAMES_IN: ReadonlySet<string> = new Set(["cluster", "members", "nodes"]);
+const NAME_TABLES: ReadonlySet<string> = new Set(["cluster", "members", "nodes"]);
 
 /** What the certificate depends on: the root that signs it, and the names in it. */
-interface Basis {
+interface CertificateInputs {
   readonly root: Cluster["rootCa"];
   readonly names: readonly string[];
 }
 
-interface Issued extends Basis {
+interface Issued extends CertificateInputs {
   readonly atMs: number;
   readonly credentials: ApiCredentials;
 }
@@ -34,7 +34,7 @@ export class OwnApiCredentials implements ApiCredentialsSource {
   readonly #deps: { readonly clock: Clock; readonly rng: Rng };
   readonly #listeners = new Set<() => void>();
   #view: StateView | null = null;
-  #stops: readonly (() => void)[] = [];
+  #unsubscribers: readonly (() => void)[] = [];
   #issued: Issued | null = null;
 
   constructor(deps: { readonly clock: Clock; readonly rng: Rng }) {
@@ -43,18 +43,18 @@ export class OwnApiCredentials implements ApiCredentialsSource {
 
   /** Follows the state of a manager. `store` is null while this node is not a manager. */
   follow(store: StateStore | null): void {
-    for (const stop of this.#stops) stop();
+    for (const unsubscribe of this.#unsubscribers) unsubscribe();
     this.#view = store?.view ?? null;
-    this.#stops =
+    this.#unsubscribers =
       store === null
         ? []
-        : [store.onCommit(commit => this.#onCommit(commit)), store.onRestore(() => this.#tell())];
-    this.#tell();
+        : [store.onCommit(commit => this.#onCommit(commit)), store.onRestore(() => this.#notify())];
+    this.#notify();
   }
 
   current(): ApiCredentials | null {
-    const basis = this.#basis();
-    if (basis === null) {
+    const inputs = this.#inputs();
+    if (inputs === null) {
       this.#issued = null;
       return null;
     }
@@ -62,11 +62,11 @@ export class OwnApiCredentials implements ApiCredentialsSource {
     const nowMs = clock.nowMs();
     const issued = this.#issued;
     const isOld = issued === null || Math.abs(nowMs - issued.atMs) > RENEW_AFTER_MS;
-    if (!isOld && isSame(issued, basis)) return issued.credentials;
-    const { root, names } = basis;
+    if (!isOld && isSame(issued, inputs)) return issued.credentials;
+    const { root, names } = inputs;
     const request = { names, nowMs, expiresAtMs: nowMs + LIFE_MS };
     const credentials = { ...signServer(request, root, rng), caPem: root.certPem };
-    this.#issued = { ...basis, atMs: nowMs, credentials };
+    this.#issued = { ...inputs, atMs: nowMs, credentials };
     return credentials;
   }
 
@@ -80,25 +80,25 @@ export class OwnApiCredentials implements ApiCredentialsSource {
   }
 
   #onCommit({ events }: Commit): void {
-    const isAccess = events.some(({ table }) => table === "access");
-    const mayDiffer = events.some(({ table }) => NAMES_IN.has(table));
-    if (isAccess || (mayDiffer && !isSame(this.#issued, this.#basis()))) this.#tell();
+    const hasAccessChanged = events.some(({ table }) => table === "access");
+    const mayDiffer = events.some(({ table }) => NAME_TABLES.has(table));
+    if (hasAccessChanged || (mayDiffer && !isSame(this.#issued, this.#inputs()))) this.#notify();
   }
 
-  /** The current root and names. Null while no remote user has access. */
-  #basis(): Basis | null {
+  /** The current root and names. Null on a worker, and while no remote user has access. */
+  #inputs(): CertificateInputs | null {
     if (this.#view === null) return null;
     const [cluster] = this.#view.table("cluster").all();
     const root = cluster?.accessRoot ?? null;
     return root === null ? null : { root, names: apiNames(this.#view) };
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const listener of [...this.#listeners]) listener();
   }
 }
 
-function isSame(a: Basis | null, b: Basis | null): boolean {
+function isSame(a: CertificateInputs | null, b: CertificateInputs | null): boolean {
   if (a === null || b === null) return a === b;
   return a.root.certPem === b.root.certPem && deepEqual(a.names, b.names);
 }

@@ -11,13 +11,17 @@ import type { FeedLine } from "../../state/feed/core/picture.ts";
 /** The fields of the feed that contain messages, which may name services. */
 const REASON_FIELDS: ReadonlySet<string> = new Set(["message", "err", "waits"]);
 
-/** Filters the feed down to the lines that a person may see. It must get the feed from the beginning. */
-export class OwnFeed {
+/**
+ * Filters the feed of `GET /swarmd/v1/watch` down to the lines that one remote user may see. It must get
+ * the feed from the beginning, because whether a task is visible depends on the earlier line of its
+ * service.
+ */
+export class UserFeedFilter {
   readonly #person: Person;
   /** Ids of the objects that the person sees, and of removed services. */
-  readonly #seen = new Set<string>();
+  readonly #visibleIds = new Set<string>();
   /** The names of services that the person may not see. */
-  readonly #hidden = new Set<string>();
+  readonly #hiddenServiceNames = new Set<string>();
 
   constructor(person: Person) {
     this.#person = person;
@@ -26,22 +30,22 @@ export class OwnFeed {
   /** Returns the lines to show. `text` must consist of whole lines. */
   select(text: string): string {
     const lines = text.split("\n").filter(line => line !== "");
-    return lines.flatMap(line => this.#shown(JSON.parse(line) as FeedLine) ?? []).join("");
+    return lines.flatMap(line => this.#filterLine(JSON.parse(line) as FeedLine) ?? []).join("");
   }
 
-  #shown(line: FeedLine): string | null {
-    if (line.kind === "reset") this.#seen.clear();
+  #filterLine(line: FeedLine): string | null {
+    if (line.kind === "reset") this.#visibleIds.clear();
     if (line.kind === "gone") {
-      if (!this.#seen.has(line.id)) return null;
+      if (!this.#visibleIds.has(line.id)) return null;
       // Keep the id of a removed service, because its tasks are removed later.
-      if (line.type !== "service") this.#seen.delete(line.id);
+      if (line.type !== "service") this.#visibleIds.delete(line.id);
     }
     if (line.kind === "put") {
       if (!this.#sees(line)) {
-        if (line.type === "service") this.#hidden.add(line.object.name);
+        if (line.type === "service") this.#hiddenServiceNames.add(line.object.name);
         return null;
       }
-      this.#seen.add(line.object.id);
+      this.#visibleIds.add(line.object.id);
       if (line.type === "node" && roleInCluster(this.#person) === null) {
         return this.#textOf({ ...line, object: withNameOnly(line.object) });
       }
@@ -51,7 +55,7 @@ export class OwnFeed {
 
   /** Serializes a line, and removes the names of hidden services from its messages. */
   #textOf(line: FeedLine): string {
-    const isService = (name: string): boolean => this.#hidden.has(name);
+    const isService = (name: string): boolean => this.#hiddenServiceNames.has(name);
     const shown = JSON.stringify(line, (field, value: unknown) =>
       typeof value === "string" && REASON_FIELDS.has(field)
         ? hideServices(this.#person, value, isService)
@@ -66,15 +70,15 @@ export class OwnFeed {
         return true;
       case "task":
         // Services come before their tasks.
-        return this.#seen.has(line.object.serviceId);
+        return this.#visibleIds.has(line.object.serviceId);
       case "network":
-        return this.#owns(line.object.name) || isSharedNetwork(line.object);
+        return this.#hasRoleOn(line.object.name) || isSharedNetwork(line.object);
       default:
-        return this.#owns(line.object.name);
+        return this.#hasRoleOn(line.object.name);
     }
   }
 
-  #owns(name: string): boolean {
+  #hasRoleOn(name: string): boolean {
     return roleOn(this.#person, name) !== null;
   }
 }

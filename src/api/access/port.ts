@@ -28,25 +28,25 @@ const RETRY_MS = 2_000;
  */
 const PROBE_AFTER_MS = 60_000;
 /** A refused client has this time to read the reason. */
-const FAREWELL_MS = 5_000;
+const READ_REFUSAL_MS = 5_000;
 /** Connections close this long after a revocation, so that users who revoke their own key get the answer. */
-const ANSWER_MS = 500;
+const CLOSE_DELAY_MS = 500;
 const UNAUTHENTICATED = 401;
 
 const NO_CERTIFICATE =
   "this port requires a client certificate: an admin can create one with `swarmd access add`";
 
-const FOREIGN =
+const FOREIGN_CERTIFICATE =
   "this certificate was not issued by this cluster: an admin can create one with `swarmd access add`";
 
-interface Open {
+interface OpenConnection {
   readonly socket: Socket;
   readonly key: string;
   /** The person's rights at the last check. */
   rights: readonly Right[];
 }
 
-export interface PeoplePortDeps extends Pick<LocalNode, "manager" | "credentials"> {
+export interface RemoteUserPortDeps extends Pick<LocalNode, "manager" | "credentials"> {
   /** Serves the API to a person, whose certificate is valid. */
   readonly serve: (socket: TLSSocket) => void;
   readonly clock: Clock;
@@ -58,23 +58,24 @@ export interface PeoplePortDeps extends Pick<LocalNode, "manager" | "credentials
  * access. Each request is authenticated separately (`callerOf`). This class also closes connections that
  * are still open after their user has lost access.
  */
-export class PeoplePort {
+export class RemoteUserPort {
   readonly #addr: HostPort;
-  readonly #deps: PeoplePortDeps;
+  readonly #deps: RemoteUserPortDeps;
   #listener: TlsListener | null = null;
-  #shown: ApiCredentials | null = null;
-  #swap: (credentials: Credentials) => void = () => undefined;
-  readonly #open = new Set<Open>();
-  readonly #notedAtMs = new Map<string, number>();
-  #problem = "";
+  /** The credentials that the listener uses now. */
+  #served: ApiCredentials | null = null;
+  #replaceCertificate: (credentials: Credentials) => void = () => undefined;
+  readonly #open = new Set<OpenConnection>();
+  readonly #useRecordedAtMs = new Map<string, number>();
+  #problem: string | null = null;
 
-  constructor(addr: HostPort, deps: PeoplePortDeps) {
+  constructor(addr: HostPort, deps: RemoteUserPortDeps) {
     this.#addr = addr;
     this.#deps = deps;
   }
 
-  /** Why the port cannot be opened. Empty if it is open or not needed. */
-  get problem(): string {
+  /** Why the port cannot be opened. Null if it is open or not needed. */
+  get problem(): string | null {
     return this.#problem;
   }
 
@@ -86,11 +87,13 @@ export class PeoplePort {
     try {
       while (!signal.aborted) {
         changed = newDeferred();
-        await this.#follow(signal).catch((error: unknown) => this.#fail(errorMessage(error)));
+        await this.#matchCredentials(signal).catch((error: unknown) =>
+          this.#fail(errorMessage(error)),
+        );
         this.#recheck(signal);
         const waiting = new LinkedController(signal);
-        const pauseMs = this.#problem === "" ? SWEEP_MS : RETRY_MS;
-        const slept = sleep(clock, pauseMs, waiting.signal).catch(() => undefined);
+        const delayMs = this.#problem === null ? SWEEP_MS : RETRY_MS;
+        const slept = sleep(clock, delayMs, waiting.signal).catch(() => undefined);
         await firstOf([changed.promise, slept]);
         waiting.abort();
       }
@@ -101,16 +104,16 @@ export class PeoplePort {
   }
 
   /** Opens or closes the port, or replaces its certificate, to match the current credentials. */
-  async #follow(signal: AbortSignal): Promise<void> {
-    const before = this.#shown;
+  async #matchCredentials(signal: AbortSignal): Promise<void> {
+    const before = this.#served;
     const credentials = this.#deps.credentials.current();
     if (credentials === null) void this.#close(signal);
     else {
-      this.#shown = credentials;
+      this.#served = credentials;
       if (this.#listener === null) await this.#listen(credentials);
-      else if (credentials !== before) this.#swap(credentials);
+      else if (credentials !== before) this.#replaceCertificate(credentials);
     }
-    this.#problem = "";
+    this.#problem = null;
   }
 
   async #listen(credentials: ApiCredentials): Promise<void> {
@@ -122,7 +125,7 @@ export class PeoplePort {
         credentials: {
           current: () => credentials,
           onChange: swap => {
-            this.#swap = swap;
+            this.#replaceCertificate = swap;
             return () => undefined;
           },
         },
@@ -147,16 +150,16 @@ export class PeoplePort {
   /** Stops listening, and closes the connections after a short delay. No delay if the signal has aborted. */
   async #close(signal: AbortSignal): Promise<void> {
     const listener = this.#listener;
-    this.#shown = null;
+    this.#served = null;
     this.#listener = null;
     if (listener === null) return;
     listener.stop();
-    await this.#answered(signal);
+    await this.#waitForLastAnswers(signal);
     listener.destroyAll();
   }
 
-  async #answered(signal: AbortSignal): Promise<void> {
-    await sleep(this.#deps.clock, ANSWER_MS, signal).catch(() => undefined);
+  async #waitForLastAnswers(signal: AbortSignal): Promise<void> {
+    await sleep(this.#deps.clock, CLOSE_DELAY_MS, signal).catch(() => undefined);
   }
 
   #onConnection(socket: TLSSocket): boolean {
@@ -179,14 +182,14 @@ export class PeoplePort {
     socket.allowHalfOpen = true;
     socket.setKeepAlive(true, PROBE_AFTER_MS);
     this.#deps.serve(socket);
-    this.#noteUse(key);
+    this.#recordUse(key);
     return true;
   }
 
   /** Why the certificate of this key is not accepted. `code` is OpenSSL's. */
   #reasonFor(key: string, code: string): string {
     const entry = this.#deps.credentials.entryOf(key);
-    if (entry === null) return FOREIGN;
+    if (entry === null) return FOREIGN_CERTIFICATE;
     const { name, expiresAtMs } = entry;
     if (code !== "CERT_HAS_EXPIRED") {
       return `the certificate of ${name} cannot be used (${code}): is this manager's clock correct?`;
@@ -201,7 +204,7 @@ export class PeoplePort {
   #refuse(socket: TLSSocket, reason: string): void {
     const timer = this.#deps.clock.setTimer(
       "api-farewell",
-      FAREWELL_MS,
+      READ_REFUSAL_MS,
       () => void socket.destroy(),
     );
     socket.once("close", () => timer.cancel());
@@ -214,9 +217,9 @@ export class PeoplePort {
    */
   #recheck(signal: AbortSignal): void {
     for (const [key, connections] of groupBy(this.#open, open => open.key)) {
-      this.#noteUse(key);
+      this.#recordUse(key);
       this.#recheckKey(key, connections, signal).catch(async (error: unknown) => {
-        await this.#answered(signal);
+        await this.#waitForLastAnswers(signal);
         const reason = errorMessage(error);
         this.#deps.logger.info("closed connections of a user", { reason });
         for (const { socket } of connections) socket.destroy();
@@ -224,7 +227,11 @@ export class PeoplePort {
     }
   }
 
-  async #recheckKey(key: string, connections: readonly Open[], signal: AbortSignal): Promise<void> {
+  async #recheckKey(
+    key: string,
+    connections: readonly OpenConnection[],
+    signal: AbortSignal,
+  ): Promise<void> {
     const control = this.#deps.manager()?.control.as(key);
     const { rights } = (await control?.call("access.self", {}, signal)) ?? { rights: [] };
     const keeps = (right: Right): boolean => rights.some(other => deepEqual(other, right));
@@ -234,18 +241,19 @@ export class PeoplePort {
     }
   }
 
-  #noteUse(key: string): void {
+  /** Stores when a key was last used, at most once per `USE_STEP_MS`. */
+  #recordUse(key: string): void {
     const { manager, clock, logger } = this.#deps;
     const nowMs = clock.monoMs();
-    const notedAtMs = this.#notedAtMs.get(key) ?? Number.NEGATIVE_INFINITY;
-    if (nowMs - notedAtMs < USE_STEP_MS) return;
-    this.#notedAtMs.set(key, nowMs);
+    const recordedAtMs = this.#useRecordedAtMs.get(key) ?? Number.NEGATIVE_INFINITY;
+    if (nowMs - recordedAtMs < USE_STEP_MS) return;
+    this.#useRecordedAtMs.set(key, nowMs);
     const { signal } = new AbortController();
     manager()
       ?.control.as(null)
       .call("access.used", { key }, signal)
       .catch((error: unknown) => {
-        this.#notedAtMs.delete(key);
+        this.#useRecordedAtMs.delete(key);
         logger.debug("cannot record the last use of a key", { error: errorMessage(error) });
       });
   }

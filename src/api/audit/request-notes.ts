@@ -14,7 +14,7 @@ const REPEAT_MS = 10 * 60_000;
 const MAX_REMEMBERED = 1_000;
 const REFUSALS: ReadonlySet<number> = new Set([401, 403]);
 /** The status that is logged if the client disconnects before the answer. */
-const LEFT = 499;
+const CLIENT_CLOSED = 499;
 
 export interface RequestNotesDeps extends Pick<LocalNode, "lifecycle" | "manager"> {
   readonly requests: Pick<AuditStore, "add">;
@@ -22,7 +22,7 @@ export interface RequestNotesDeps extends Pick<LocalNode, "lifecycle" | "manager
   readonly clock: Clock;
 }
 
-/** A request that may get a line in the log. */
+/** A pending entry of the audit log, for a request that has not been answered yet. */
 export interface RequestNote extends BodyReader {
   /** Writes the line. Only the first call counts. */
   answered(status: number): void;
@@ -34,14 +34,17 @@ export interface RequestNote extends BodyReader {
  */
 export class RequestNotes {
   readonly #deps: RequestNotesDeps;
-  /** When each read or refusal got its last line. */
-  readonly #written = new Map<string, number>();
+  /** When each distinct read or refusal was last logged. */
+  readonly #lastLoggedAtMs = new Map<string, number>();
 
   constructor(deps: RequestNotesDeps) {
     this.#deps = deps;
   }
 
-  /** Call this before the request is carried out. Returns null if it certainly gets no line. */
+  /**
+   * Call this before the request is carried out. Returns null if the request is not logged, whatever its
+   * answer.
+   */
   begin(socket: Socket, method: string, url: string): RequestNote | null {
     const [pathname = "", search = ""] = url.split("?", 2);
     const { path } = splitVersion(pathname, FALLBACK_API_VERSION);
@@ -52,24 +55,25 @@ export class RequestNotes {
     if (!mayBeRefused && !route.isLogged) return null;
     const { requests, lifecycle } = this.#deps;
     const wasManager = lifecycle.state().isManager;
-    const found = this.#nameOf(route, path);
-    let given = new URLSearchParams(search).get("name") ?? "";
+    const lookedUpName = this.#nameOf(route, path);
+    let newObjectName = new URLSearchParams(search).get("name") ?? "";
     let isAnswered = false;
     const write = async (status: number): Promise<void> => {
-      const object = route.ref === "" ? given : await found;
+      const object = route.ref === null ? newObjectName : await lookedUpName;
       const line = { ...client, method, route: route.route, object, status };
       if (!this.#isRepeated(line)) requests.add(line);
     };
     return {
       read: body => {
-        given ||= boundedText(fieldsOf(body)["Name"]);
+        newObjectName ||= boundedText(fieldsOf(body)["Name"]);
       },
       answered: status => {
         if (isAnswered) return;
         isAnswered = true;
-        // A node that joins or leaves is a manager only after or before the request.
-        const isOurs = wasManager || lifecycle.state().isManager;
-        if (isOurs && (route.isLogged || REFUSALS.has(status))) void write(status);
+        // Only managers log. Check both times: a node is a manager only after a join, or only before a
+        // leave.
+        const isOnManager = wasManager || lifecycle.state().isManager;
+        if (isOnManager && (route.isLogged || REFUSALS.has(status))) void write(status);
       },
     };
   }
@@ -77,22 +81,28 @@ export class RequestNotes {
   /** Looks up the object's name for the log. This runs before the request, which may remove the object. */
   async #nameOf({ ref, isLogged }: LoggedRoute, path: string): Promise<string> {
     const control = this.#deps.manager()?.control.as(null) ?? null;
-    if (ref === "" || !isLogged || control === null) return ref;
+    if (ref === null) return "";
+    if (!isLogged || control === null) return ref;
     const [, kind = ""] = path.split("/");
     const { signal } = new AbortController();
     return control.call("object.name", { kind, ref }, signal).catch(() => ref);
   }
 
+  /**
+   * Whether an identical read or failed request was logged within `REPEAT_MS`. If not, remembers this
+   * one.
+   */
   #isRepeated(line: RequestLine): boolean {
     if (line.method !== "GET" && line.status < 400) return false;
     const nowMs = this.#deps.clock.monoMs();
     const key = JSON.stringify(line);
-    const lastMs = this.#written.get(key) ?? Number.NEGATIVE_INFINITY;
+    const lastMs = this.#lastLoggedAtMs.get(key) ?? Number.NEGATIVE_INFINITY;
     if (nowMs - lastMs < REPEAT_MS) return true;
-    this.#written.delete(key);
-    this.#written.set(key, nowMs);
-    const [oldest] = this.#written.keys();
-    if (this.#written.size > MAX_REMEMBERED && oldest !== undefined) this.#written.delete(oldest);
+    this.#lastLoggedAtMs.delete(key);
+    this.#lastLoggedAtMs.set(key, nowMs);
+    const [oldest] = this.#lastLoggedAtMs.keys();
+    if (this.#lastLoggedAtMs.size > MAX_REMEMBERED && oldest !== undefined)
+      this.#lastLoggedAtMs.delete(oldest);
     return false;
   }
 }
@@ -111,5 +121,5 @@ export function noteAnswer(response: ServerResponse, note: RequestNote): void {
     note.answered(status);
     return writeHead(status, ...rest);
   };
-  response.once("close", () => note.answered(LEFT));
+  response.once("close", () => note.answered(CLIENT_CLOSED));
 }

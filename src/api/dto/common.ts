@@ -15,7 +15,10 @@ export function metaDto(row: RowMeta): object {
   };
 }
 
-/** An object with this field; without it if the value is empty. */
+/**
+ * Returns `{ [name]: value }` for spreading into an answer, or `{}` if the value is empty, like Go's
+ * `omitempty`.
+ */
 export function optional<T>(name: string, value: T | undefined | null | "" | 0 | false): object {
   if (value === undefined || value === null || value === "" || value === 0 || value === false) {
     return {};

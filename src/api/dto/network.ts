@@ -70,11 +70,11 @@ export function networkDto(
   const { network } = view;
   const { spec } = network;
   const labels = spec.Labels ?? {};
-  const isHere = (detail.local ?? null) !== null;
+  const isUsedHere = (detail.local ?? null) !== null;
   const containers = fieldsOf(detail.local?.["Containers"]);
   // If no task of this node is on the network, Docker shows the stored object, in which missing
   // labels are null.
-  const isListed = isHere || Object.keys(labels).length > 0 || spec.Ingress === true;
+  const showsLabels = isUsedHere || Object.keys(labels).length > 0 || spec.Ingress === true;
   return {
     Name: spec.Name,
     Id: network.id,
@@ -95,8 +95,8 @@ export function networkDto(
     ConfigOnly: false,
     Containers: detail.local?.["Containers"] ?? null,
     Options: options(network),
-    Labels: isListed ? labels : null,
-    ...(isHere ? optional("Peers", view.peers.map(peerDto)) : {}),
+    Labels: showsLabels ? labels : null,
+    ...(isUsedHere ? optional("Peers", view.peers.map(peerDto)) : {}),
     ...(detail.verbose === true ? optional("Services", servicesDto(view, containers)) : {}),
   };
 }

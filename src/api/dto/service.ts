@@ -17,14 +17,15 @@ import type { Service, UpdateStatus } from "../../model/state/rows.ts";
 import { dockerText, updateText } from "../../model/state/update-text.ts";
 import { metaDto, optional, timeText } from "./common.ts";
 
-/** Docker's `Service`. */
+/** Docker's `Service`. `showsPin` also shows the digest and the platforms of a cluster image. */
 export function serviceDto(
   view: ServiceView,
   options: { readonly insertDefaults?: boolean; readonly showsPin?: boolean } = {},
 ): object {
   const { service, status } = view;
   const update = waitingUpdate(service) ?? service.updateStatus;
-  // Docker's clients wait until as many tasks run as the spec says.
+  // Show the actual replica count, even if the stored spec has another: Docker's clients wait until as
+  // many tasks run as the spec says.
   const replicas = replicasOf(service);
   const isScaled = replicas !== readService(service.spec).replicas;
   const present = isScaled ? withReplicas(service.spec, replicas) : service.spec;

@@ -12,7 +12,8 @@ export function taskDto(view: TaskView): object {
   const { task, spec, siteProblem = "" } = view;
   const err = [taskError(task), siteProblem].filter(text => text !== "").join("; ");
   return {
-    // Clients sort by this time, and a task from swarm mode ran before its row was created.
+    // A task that was taken over from swarm mode ran before its row was created. Clients sort by
+    // `CreatedAt`, so show the earlier time.
     ...metaDto({
       ...task,
       createdAtMs: Math.min(task.createdAtMs, task.runningSinceMs || task.createdAtMs),

@@ -16,8 +16,8 @@ const CONTAINERS_MAX = 100_000;
 export interface HostContainers {
   readonly node: Node;
   readonly containers: readonly Readonly<Record<string, unknown>>[];
-  /** Why the host has not answered; empty if it has. */
-  readonly problem: string;
+  /** Why the host has not answered; null if it has. */
+  readonly problem: string | null;
 }
 
 /** Asks all hosts at once. Throws invalid_argument if an Engine refuses the query. */
@@ -29,11 +29,11 @@ export function containersOfHosts(
   const { deps, version, signal } = exchange;
   const { tunnels } = managerOf(deps);
   const url = `/v${formatApiVersion(version)}${CONTAINER_LIST_PATH}?${new URLSearchParams(query)}`;
-  const ask = async ({ id, status }: Node, inTime: AbortSignal) => {
+  const ask = async ({ id, status }: Node, deadline: AbortSignal) => {
     if (status.state === "down") throw new SwarmError("unavailable", "it is down");
-    const stream = await tunnels.open(id, { kind: "engine" }, inTime);
+    const stream = await tunnels.open(id, { kind: "engine" }, deadline);
     const answer = await askEngine({ createConnection: () => stream }, "GET", url, {
-      signal: inTime,
+      signal: deadline,
     });
     const text = hideOwnMarks(answer.body.toString("utf8"));
     if (answer.status === 200) return containersIn(text);
@@ -42,10 +42,14 @@ export function containersOfHosts(
   return Promise.all(
     nodes.map(async node => {
       try {
-        const containers = await withDeadline(deps.clock, "the list", TIMEOUT_MS, signal, inTime =>
-          ask(node, inTime),
+        const containers = await withDeadline(
+          deps.clock,
+          "the list",
+          TIMEOUT_MS,
+          signal,
+          deadline => ask(node, deadline),
         );
-        return { node, containers, problem: "" };
+        return { node, containers, problem: null };
       } catch (error) {
         signal.throwIfAborted();
         if (isSwarmError(error, "invalid_argument")) throw error;

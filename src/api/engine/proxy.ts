@@ -90,7 +90,7 @@ export class EngineProxy {
     upstream.on("response", answer => {
       // From here on, the pipeline closes both sides together.
       response.off("close", abort);
-      response.writeHead(answer.statusCode ?? 502, answer.statusMessage, passedOn(answer));
+      response.writeHead(answer.statusCode ?? 502, answer.statusMessage, endToEndHeaders(answer));
       // Clients of a stream wait for the headers before its first byte.
       response.flushHeaders();
       pipeline(answer, response, error => {
@@ -150,8 +150,8 @@ export class EngineProxy {
  * its last bytes are written.
  */
 function closeWritten(stream: Duplex): void {
-  const isOnItsWay = stream.writableEnded && !stream.writableFinished;
-  if (isOnItsWay) stream.once("finish", () => stream.destroy());
+  const isFlushing = stream.writableEnded && !stream.writableFinished;
+  if (isFlushing) stream.once("finish", () => stream.destroy());
   else stream.destroy();
 }
 
@@ -174,7 +174,7 @@ function grouped(list: HeaderList): http.OutgoingHttpHeaders {
   return headers;
 }
 
-function passedOn(message: http.IncomingMessage): http.OutgoingHttpHeaders {
+function endToEndHeaders(message: http.IncomingMessage): http.OutgoingHttpHeaders {
   const list = headerList(message.rawHeaders);
   return grouped(list.filter(([name]) => !HOP_BY_HOP.has(name.toLowerCase())));
 }
@@ -183,7 +183,7 @@ function forwardedHeaders(
   request: http.IncomingMessage,
   body: Buffer | undefined,
 ): http.OutgoingHttpHeaders {
-  const headers = passedOn(request);
+  const headers = endToEndHeaders(request);
   if (body === undefined) return headers;
   for (const name of Object.keys(headers)) {
     if (name.toLowerCase() === "content-length") delete headers[name];

@@ -13,7 +13,7 @@ import { type ReachableRequest, reachableRequest } from "../../model/node/contai
 import { joinStreams } from "../../rpc/tunnel/stream.ts";
 import { CLUSTER_LABEL } from "../../worker/core/container-config.ts";
 import type { Caller } from "../access/caller.ts";
-import { plainExec, withoutVariables } from "../access/containers.ts";
+import { checkedExecBody, withoutVariables } from "../access/containers.ts";
 import { onlyAdmins } from "../access/refusals.ts";
 import { parseJson, readBody } from "../http/json-body.ts";
 import { decodeSegment } from "../http/router.ts";
@@ -33,7 +33,7 @@ export interface RemoteContainersDeps extends Pick<LocalNode, "lifecycle" | "man
 
 /** The path of `swarmd forward`, with task and port. */
 const PORT_REQUEST = /^\/swarmd\/v1\/tasks\/([^/?]+)\/ports\/(\d{1,5})$/;
-const SWITCHED = [
+const SWITCHING_PROTOCOLS = [
   "HTTP/1.1 101 Switching Protocols",
   "Connection: Upgrade",
   "Upgrade: tcp",
@@ -41,30 +41,32 @@ const SWITCHED = [
 ].join("\r\n");
 
 /** A request with its answer, and who sent it. */
-interface AskedBy {
+interface CallerRequest {
   readonly request: http.IncomingMessage;
   readonly response: http.ServerResponse;
   readonly caller: Caller;
 }
 
 /** The destination of a request that the local Engine cannot answer. */
-interface Place {
+interface Destination {
   readonly nodeId: string;
   /** Method, and path with query, for the other Engine. */
   readonly method: string;
   readonly url: string;
-  readonly action: string;
+  /** The last part of a container's path, such as `json` or `logs`. Null for an exec instance. */
+  readonly action: string | null;
   readonly containerId: string;
   /** Whether the values of environment variables must be removed from the answer, for lower roles. */
   readonly hidesValues: boolean;
 }
 
-/** The container of a request, or of a command in it. */
+/** The container that a request names, directly or through an exec instance. */
 type Found = Pick<TaskContainer, "serviceId" | "nodeId" | "containerId" | "hidesValues">;
 
 /**
- * Finds containers of tasks on other nodes for clients of a manager's socket. Containers that the
- * local Engine does not know are looked up in the cluster.
+ * Routes requests about the container of a task to the node that runs it, so that `docker exec`, `logs`
+ * or `cp` work on any manager. `ApiServer` offers it each request first. It looks the container up in the
+ * cluster's state, and reaches that node's Engine through a tunnel.
  */
 export class RemoteContainers {
   readonly #deps: RemoteContainersDeps;
@@ -84,17 +86,20 @@ export class RemoteContainers {
     signal: AbortSignal,
   ): Promise<boolean> {
     const asked = { method: request.method ?? "", url: request.url ?? "" };
-    const place = await this.#placeOf(asked, caller, signal);
-    if (place === null || this.#isHere(place, caller)) {
-      await this.#prepareHere(place ?? asked, signal);
-      request.url = (place ?? asked).url;
+    const destination = await this.#destinationOf(asked, caller, signal);
+    if (destination === null || this.#isHere(destination, caller)) {
+      await this.#prepareHere(destination ?? asked, signal);
+      request.url = (destination ?? asked).url;
       return false;
     }
-    const isRead = place.action === "exec" || (place.action === "json" && place.method === "GET");
-    if (isRead) await this.#ask(place, { request, response, caller }, signal);
+    const needsEditing =
+      destination.action === "exec" ||
+      (destination.action === "json" && destination.method === "GET");
+    if (needsEditing)
+      await this.#forwardAndEdit(destination, { request, response, caller }, signal);
     else {
-      const upstream = await this.#upstream(place, signal);
-      request.url = place.url;
+      const upstream = await this.#upstream(destination, signal);
+      request.url = destination.url;
       await this.#deps.proxy.forward(request, response, undefined, upstream);
     }
     return true;
@@ -118,19 +123,19 @@ export class RemoteContainers {
       const target = { ref: port[1] ?? "", port: Number(port[2]) };
       return this.#joinPort(socket, target, caller, signal);
     }
-    const place = await this.#placeOf({ method, url }, caller, signal);
-    if (place === null) {
+    const destination = await this.#destinationOf({ method, url }, caller, signal);
+    if (destination === null) {
       if (isLimited(caller.person)) throw onlyAdmins(caller.person, `${method} ${url}`);
       await this.#prepareHere({ method, url }, signal);
       return proxy.join(socket, start);
     }
-    const own = Buffer.from(`${method} ${place.url} HTTP/1.1`, "latin1");
-    const renamed = Buffer.concat([own, start.subarray(line.length)]);
-    if (this.#isHere(place, caller)) {
-      await this.#prepareHere(place, signal);
+    const requestLine = Buffer.from(`${method} ${destination.url} HTTP/1.1`, "latin1");
+    const renamed = Buffer.concat([requestLine, start.subarray(line.length)]);
+    if (this.#isHere(destination, caller)) {
+      await this.#prepareHere(destination, signal);
       return proxy.join(socket, renamed);
     }
-    const stream = await this.#open(place, signal);
+    const stream = await this.#open(destination, signal);
     stream.write(renamed);
     let isAnswered = false;
     stream.once("data", () => {
@@ -139,16 +144,22 @@ export class RemoteContainers {
     joinStreams(socket, stream, () => {
       if (isAnswered) socket.destroy();
       else if (!socket.writableEnded) {
-        const error = lost(place.nodeId, stream.errored ?? new Error("it was closed unexpectedly"));
+        const error = connectionLost(
+          destination.nodeId,
+          stream.errored ?? new Error("it was closed unexpectedly"),
+        );
         refuseRaw(socket, error, this.#deps.clock);
       }
     });
     return stream;
   }
 
-  /** Does for the local Engine what another node does at the end of its tunnel. */
+  /**
+   * Prepares the container of a stopped task for `docker cp`. For a request through a tunnel, the node at
+   * its end does this.
+   */
   async #prepareHere(
-    { method, url }: Pick<Place, "method" | "url">,
+    { method, url }: Pick<Destination, "method" | "url">,
     signal: AbortSignal,
   ): Promise<void> {
     const [pathname = "", ...query] = url.split("?");
@@ -170,48 +181,57 @@ export class RemoteContainers {
     if (found === null) throw new SwarmError("not_found", `no task has a container ${name}`);
     const { nodeId, containerId } = found;
     const stream = await tunnels.open(nodeId, { kind: "port", containerId, port }, signal);
-    socket.write(SWITCHED);
+    socket.write(SWITCHING_PROTOCOLS);
     joinStreams(socket, stream);
     return stream;
   }
 
   /** Passes on a request with a short answer, which is read whole so that it can be edited. */
-  async #ask(
-    place: Place,
-    { request, response, caller }: AskedBy,
+  async #forwardAndEdit(
+    destination: Destination,
+    { request, response, caller }: CallerRequest,
     signal: AbortSignal,
   ): Promise<void> {
-    const sent = place.method === "POST" ? await readBody(request, this.#deps.clock) : undefined;
-    const body = sent && isLimited(caller.person) ? plainExec(caller.person, sent) : sent;
-    const upstream = await this.#upstream(place, signal);
+    const sent =
+      destination.method === "POST" ? await readBody(request, this.#deps.clock) : undefined;
+    const body = sent && isLimited(caller.person) ? checkedExecBody(caller.person, sent) : sent;
+    const upstream = await this.#upstream(destination, signal);
     const headers = {
       "Content-Type": "application/json",
       ...(body !== undefined && { "Content-Length": body.length }),
     };
-    const answer = await askEngine(upstream.via, place.method, place.url, {
+    const answer = await askEngine(upstream.via, destination.method, destination.url, {
       headers,
       signal,
       ...(body !== undefined && { body }),
     }).catch((error: unknown) => {
       throw upstream.down(error);
     });
-    const said = hideOwnMarks(answer.body.toString("utf8"));
-    const text = place.hidesValues && answer.status === 200 ? withoutVariables(said) : said;
-    const isBegun = place.action === "exec" && answer.status === 201;
-    const bytes = Buffer.from(isBegun ? withExecId(text, place) : text);
+    const engineText = hideOwnMarks(answer.body.toString("utf8"));
+    const text =
+      destination.hidesValues && answer.status === 200 ? withoutVariables(engineText) : engineText;
+    const isExecCreated = destination.action === "exec" && answer.status === 201;
+    const bytes = Buffer.from(isExecCreated ? withExecId(text, destination) : text);
     const type = answer.headers["content-type"] ?? "application/json";
     response.writeHead(answer.status, { "Content-Type": type, "Content-Length": bytes.length });
     response.end(bytes);
   }
 
-  async #upstream(place: Pick<Place, "nodeId">, signal: AbortSignal): Promise<Upstream> {
-    const stream = await this.#open(place, signal);
-    return { via: { createConnection: () => stream }, down: error => lost(place.nodeId, error) };
+  async #upstream(
+    destination: Pick<Destination, "nodeId">,
+    signal: AbortSignal,
+  ): Promise<Upstream> {
+    const stream = await this.#open(destination, signal);
+    return {
+      via: { createConnection: () => stream },
+      down: error => connectionLost(destination.nodeId, error),
+    };
   }
 
-  async #open({ nodeId }: Pick<Place, "nodeId">, signal: AbortSignal): Promise<Duplex> {
+  async #open({ nodeId }: Pick<Destination, "nodeId">, signal: AbortSignal): Promise<Duplex> {
     const tunnels = this.#deps.manager()?.tunnels;
-    if (tunnels === undefined) throw lost(nodeId, new Error("this node is no longer a manager"));
+    if (tunnels === undefined)
+      throw connectionLost(nodeId, new Error("this node is no longer a manager"));
     return tunnels.open(nodeId, { kind: "engine" }, signal);
   }
 
@@ -219,7 +239,7 @@ export class RemoteContainers {
    * Whether the request goes directly to the local Engine. Requests of remote users always use a tunnel,
    * which allows only one request, and only about the container of a task.
    */
-  #isHere({ nodeId }: Place, { person }: Caller): boolean {
+  #isHere({ nodeId }: Destination, { person }: Caller): boolean {
     return person === null && nodeId === this.#deps.lifecycle.state().nodeId;
   }
 
@@ -227,36 +247,38 @@ export class RemoteContainers {
    * Finds the node and the container of a request. Returns null if the local Engine must answer, even if
    * only to report that the container does not exist.
    */
-  async #placeOf(
-    { method, url }: Pick<Place, "method" | "url">,
+  async #destinationOf(
+    { method, url }: Pick<Destination, "method" | "url">,
     caller: Caller,
     signal: AbortSignal,
-  ): Promise<Place | null> {
+  ): Promise<Destination | null> {
     const [pathname = "", ...query] = url.split("?");
     const { path } = splitVersion(pathname, FALLBACK_API_VERSION);
     const asked = reachableRequest(method, path);
     if (asked === null) return null;
     const isExec = asked.kind === "exec";
-    const found = await (isExec
-      ? this.#findByExec(asked, caller, signal)
-      : isLimited(caller.person)
-        ? this.#findOwn(asked, caller, signal)
-        : this.#find(asked, caller, signal));
+    const found = await this.#find(asked, caller, signal);
     if (found === null) return null;
     if (awaitsRemoval(asked, query.join("?")))
       await this.#checkServiceExists(found, caller, signal);
     const version = pathname.slice(0, pathname.length - path.length);
     const object = isExec ? `exec/${asked.ref.slice(ID_CHARS)}` : `containers/${found.containerId}`;
-    const place = `/${object}/${asked.action}`;
+    const objectPath = `/${object}/${asked.action}`;
     const search = query.length === 0 ? "" : `?${query.join("?")}`;
     return {
       method,
       nodeId: found.nodeId,
-      url: `${version}${place}${search}`,
-      action: isExec ? "" : asked.action,
+      url: `${version}${objectPath}${search}`,
+      action: isExec ? null : asked.action,
       containerId: found.containerId,
       hidesValues: found.hidesValues === true,
     };
+  }
+
+  #find(asked: ReachableRequest, caller: Caller, signal: AbortSignal): Promise<Found | null> {
+    if (asked.kind === "exec") return this.#findByExec(asked, caller, signal);
+    if (isLimited(caller.person)) return this.#findForLimitedUser(asked, caller, signal);
+    return this.#findForAdmin(asked, caller, signal);
   }
 
   /**
@@ -283,7 +305,7 @@ export class RemoteContainers {
    * Finds a container for a user with limited rights. Only the cluster is asked, and never the local
    * Engine, which also has containers of other projects.
    */
-  async #findOwn(
+  async #findForLimitedUser(
     { ref, action, role }: ReachableRequest,
     { key }: Caller,
     signal: AbortSignal,
@@ -301,15 +323,18 @@ export class RemoteContainers {
     throw new SwarmError("not_found", `No such container: ${name}`);
   }
 
-  /** Returns the container of a command, or null if only the local Engine can know the command. */
+  /**
+   * Returns the container of an exec instance, or null if only the local Engine can know the instance.
+   * The ids that swarmd hands out begin with the id of the container (`withExecId`).
+   */
   async #findByExec(
     { ref, role }: ReachableRequest,
     { key, person }: Caller,
     signal: AbortSignal,
   ): Promise<Found | null> {
-    const isOurs = ref.length > ID_CHARS;
+    const hasContainerPrefix = ref.length > ID_CHARS;
     const asked = { ref: ref.slice(0, ID_CHARS), role };
-    const control = isOurs ? this.#deps.manager()?.control.as(key) : null;
+    const control = hasContainerPrefix ? this.#deps.manager()?.control.as(key) : null;
     const found = (await control?.call("task.container", asked, signal)) ?? null;
     if (!isLimited(person)) return found;
     if (found !== null && (await this.#hasExec(found, ref.slice(ID_CHARS), signal))) return found;
@@ -334,7 +359,11 @@ export class RemoteContainers {
     return status === 200 && fieldsOf(parseJson(body.toString()))["ContainerID"] === containerId;
   }
 
-  async #find(
+  /**
+   * Finds a container for an admin or a user of the socket. Returns null if the local Engine must answer,
+   * for example because the name also fits a local container.
+   */
+  async #findForAdmin(
     { ref, action }: ReachableRequest,
     { person }: Caller,
     signal: AbortSignal,
@@ -367,8 +396,8 @@ export class RemoteContainers {
     const isHere = found.nodeId === lifecycle.state().nodeId;
     if (isHere && found.containerId.startsWith(name)) return person === null ? null : found;
     // A full name or id is unique, so the local Engine, which may be down, need not be asked.
-    const isCertain = found.name === name || found.containerId === name;
-    if (!isCertain && (await isKnownHere(isNameOf(found.name, name)))) return null;
+    const isExactMatch = found.name === name || found.containerId === name;
+    if (!isExactMatch && (await isKnownHere(isNameOf(found.name, name)))) return null;
     return found;
   }
 }
@@ -410,12 +439,12 @@ function isGenericInspect(action: string, name: string): boolean {
  * Prefixes the id of a new exec instance with the container's id, so that every manager can find it.
  * Clients open a connection for each request, and a host name can lead them to different managers.
  */
-function withExecId(created: string, { containerId }: Place): string {
+function withExecId(created: string, { containerId }: Destination): string {
   const answer = fieldsOf(parseJson(created));
   return JSON.stringify({ ...answer, Id: `${containerId}${answer["Id"]}` });
 }
 
-function lost(nodeId: string, cause: unknown): SwarmError {
+function connectionLost(nodeId: string, cause: unknown): SwarmError {
   const text = `lost the connection to node ${nodeId}: ${errorMessage(cause)}`;
   return new SwarmError("unavailable", text, {}, cause);
 }

@@ -9,9 +9,9 @@ import {
 import { parseJson } from "../http/json-body.ts";
 
 /**
- * While something on this node uses a network of the cluster, it also exists on the local Engine,
- * as a network of swarmd's plugin with another id. Clients of this socket see only the cluster's
- * network.
+ * A "shared" network is an overlay network of the cluster. While something on this node uses it, it also
+ * exists on the local Engine, as a network of swarmd's plugin with another id. API clients must see only
+ * the cluster's network, so this file translates between the two.
  */
 
 const OWN_LABELS = /^swarmd\./;
@@ -19,13 +19,10 @@ const ENGINE_ID = /"NetworkID":"([0-9a-f]{64})"/g;
 /** Far more than the number of networks on one Engine. */
 const MAX_KNOWN_IDS = 10_000;
 
-/**
- * The cluster's id of a network in the Engine's description; empty if the network belongs to the
- * Engine.
- */
-export function sharedIdOf(local: Fields): string {
+/** The cluster's id of a network in the Engine's description. Null if the network belongs to the Engine. */
+export function clusterNetworkIdOf(local: Fields): string | null {
   const id = fieldsOf(local["Labels"])[NETWORK_ID_LABEL];
-  return typeof id === "string" ? id : "";
+  return typeof id === "string" && id !== "" ? id : null;
 }
 
 /**
@@ -40,9 +37,9 @@ export function isShown(local: Fields): boolean {
  * Makes the Engine's description of a cluster network look like an overlay network with the cluster's id.
  * Networks of the Engine itself stay unchanged.
  */
-export function dressNetwork(local: Fields): Fields {
-  const id = sharedIdOf(local);
-  if (id === "") return local;
+export function asClusterNetwork(local: Fields): Fields {
+  const id = clusterNetworkIdOf(local);
+  if (id === null) return local;
   const labels = fieldsOf(local["Labels"]);
   const name = String(local["Name"]);
   const suffix = qualifiedName("", id);
@@ -63,10 +60,10 @@ export function dressNetwork(local: Fields): Fields {
 export class SharedNetworks {
   readonly #engine: EngineClient;
   /**
-   * The cluster's id by the Engine's id, also for removed networks. It is empty for networks of the
-   * Engine itself.
+   * Maps the Engine's id of a network to the cluster's id, or to null for a network of the Engine itself.
+   * Removed networks stay in it.
    */
-  readonly #known = new Map<string, string>();
+  readonly #clusterIds = new Map<string, string | null>();
 
   constructor(engine: EngineClient) {
     this.#engine = engine;
@@ -104,7 +101,7 @@ export class SharedNetworks {
   async engineRef(ref: string, signal: AbortSignal): Promise<string> {
     const all = await this.#read(signal);
     if (ref === "" || all.some(local => local["Name"] === ref)) return ref;
-    const [found, ...others] = all.filter(local => sharedIdOf(local).startsWith(ref));
+    const [found, ...others] = all.filter(local => clusterNetworkIdOf(local)?.startsWith(ref));
     return found === undefined || others.length > 0 ? ref : String(found["Id"]);
   }
 
@@ -112,23 +109,23 @@ export class SharedNetworks {
   async isOwn(ref: string, signal: AbortSignal): Promise<boolean> {
     const all = await this.#read(signal);
     return all.some(
-      local => sharedIdOf(local) === "" && [local["Name"], local["Id"]].includes(ref),
+      local => clusterNetworkIdOf(local) === null && [local["Name"], local["Id"]].includes(ref),
     );
   }
 
   async #find(id: string, signal: AbortSignal): Promise<Fields | null> {
     const all = await this.#read(signal);
-    return all.find(local => sharedIdOf(local) === id) ?? null;
+    return all.find(local => clusterNetworkIdOf(local) === id) ?? null;
   }
 
   /** Replaces the Engine's ids with the cluster's in an answer about containers. */
   async inClusterIds(json: string, signal: AbortSignal): Promise<string> {
     const ids = new Set([...json.matchAll(ENGINE_ID)].map(([, id = ""]) => id));
     if (ids.size === 0) return json;
-    if ([...ids].some(id => !this.#known.has(id))) await this.#read(signal);
+    if ([...ids].some(id => !this.#clusterIds.has(id))) await this.#read(signal);
     return json.replace(ENGINE_ID, (text, id: string) => {
-      const shared = this.#known.get(id) ?? "";
-      return shared === "" ? text : `"NetworkID":"${shared}"`;
+      const clusterId = this.#clusterIds.get(id) ?? null;
+      return clusterId === null ? text : `"NetworkID":"${clusterId}"`;
     });
   }
 
@@ -138,11 +135,11 @@ export class SharedNetworks {
     const event = parseJson(line) as Fields;
     const actor = fieldsOf(event["Actor"]);
     const engineId = String(actor["ID"] ?? "");
-    if (!this.#known.has(engineId)) await this.#read(signal);
-    const shared = this.#known.get(engineId) ?? "";
-    if (shared === "") return line;
+    if (!this.#clusterIds.has(engineId)) await this.#read(signal);
+    const clusterId = this.#clusterIds.get(engineId) ?? null;
+    if (clusterId === null) return line;
     return line
-      .replaceAll(`"${engineId}"`, `"${shared}"`)
+      .replaceAll(`"${engineId}"`, `"${clusterId}"`)
       .replace(/"type":"[^"]*"/, '"type":"overlay"');
   }
 
@@ -153,8 +150,9 @@ export class SharedNetworks {
     const list = answer.status === 200 ? parseJson(answer.body.toString("utf8")) : null;
     if (!Array.isArray(list)) return [];
     // Removed networks are kept, because containers and earlier events still refer to them.
-    if (this.#known.size + list.length > MAX_KNOWN_IDS) this.#known.clear();
-    for (const local of list as Fields[]) this.#known.set(String(local["Id"]), sharedIdOf(local));
+    if (this.#clusterIds.size + list.length > MAX_KNOWN_IDS) this.#clusterIds.clear();
+    for (const local of list as Fields[])
+      this.#clusterIds.set(String(local["Id"]), clusterNetworkIdOf(local));
     return (list as Fields[]).filter(isShown);
   }
 }

@@ -4,14 +4,14 @@ import type { Clock, Timer } from "../../base/clock.ts";
 import { ENDLESS, RequestFrame } from "./request-frame.ts";
 
 /**
- * For these requests, the client's connection is connected directly with the Engine:
- * - Requests that leave HTTP after the head of the answer. Since API 1.24, clients announce this
- *   with `Connection: Upgrade`. Older ones do not.
- * - Images and archives, which are too large to read without a reason.
+ * The requests that are "joined": the client's connection is piped to the Engine, bypassing Node's HTTP
+ * server. There are two kinds:
+ * - Requests whose connection becomes a raw stream after the head of the answer, such as attach and exec.
+ *   Since API 1.24, clients announce this with `Connection: Upgrade`. Older ones do not.
+ * - Transfers of images and archives, which are large and need no parsing.
  *
- * Node's HTTP server cannot release a connection that leaves HTTP without an upgrade, and its
- * versions treat the body of an upgrade differently. So the head of every request is read here
- * first.
+ * Node's HTTP server cannot release a connection without an upgrade, and its versions treat the body of
+ * an upgrade differently. So the head of every request is read here first.
  */
 const JOINED = [
   /^POST containers\/[^/]+\/attach$/,
@@ -25,7 +25,8 @@ const JOINED = [
   /^POST swarmd\/v1\/tasks\/[^/]+\/ports\/\d+$/,
 ];
 /**
- * The list for the unix socket. On the port for remote users, a route checks the names in a loaded archive.
+ * The joined requests of the unix socket, which include `docker load`. For remote users it is not joined,
+ * because a route must check the image names in the archive.
  */
 const JOINED_UNCHECKED = [...JOINED, /^POST images\/load$/];
 /**
@@ -52,8 +53,8 @@ export interface ConnectionOptions {
   /** Time for a complete head, counted from the connection or the head's first byte. */
   readonly headTimeoutMs: number;
   /**
-   * Time for the rest of a body that nobody reads, after the answer. Also time for the answer after
-   * the client's last request: it may wait for the answer, or be gone.
+   * How long to wait in two cases: for the rest of an unread body after the answer was sent, and for the
+   * answer after the client has closed its sending side.
    */
   readonly lingerMs: number;
   /** Whether the client is a remote user, whose rights may be limited. */
@@ -82,11 +83,11 @@ export class Connection {
   readonly #options: ConnectionOptions;
   readonly #deps: ConnectionDeps;
   /** The server's own listeners for data. Empty before its first request. */
-  #readers: readonly DataListener[] = [];
+  #serverDataListeners: readonly DataListener[] = [];
   /** The server's own listeners for the end of the client's data. */
-  #enders: readonly (() => void)[] = [];
+  #serverEndListeners: readonly (() => void)[] = [];
   /** The beginning of an incomplete head. */
-  #seen: Buffer = Buffer.alloc(0);
+  #partialHead: Buffer = Buffer.alloc(0);
   #timer: Timer | null;
   /** The request that the server is answering. */
   #current: Pick<RequestFrame, "ended" | "take"> | null = null;
@@ -122,17 +123,18 @@ export class Connection {
       this.#pass(this.#current, chunk);
       return;
     }
-    this.#seen = this.#seen.length === 0 ? chunk : Buffer.concat([this.#seen, chunk]);
-    const verdict = judge(this.#seen, this.#options.isPerson ? JOINED : JOINED_UNCHECKED);
+    this.#partialHead =
+      this.#partialHead.length === 0 ? chunk : Buffer.concat([this.#partialHead, chunk]);
+    const verdict = classify(this.#partialHead, this.#options.isPerson ? JOINED : JOINED_UNCHECKED);
     if (verdict === "wait") {
       this.#timer ??= this.#startTimer();
       return;
     }
     this.#stopTimer();
-    const seen = this.#seen;
-    this.#seen = Buffer.alloc(0);
-    if (verdict === "http") this.#serve(seen);
-    else this.#join(verdict === "http2" ? seen : closing(seen));
+    const bytes = this.#partialHead;
+    this.#partialHead = Buffer.alloc(0);
+    if (verdict === "http") this.#serve(bytes);
+    else this.#join(verdict === "http2" ? bytes : withConnectionClose(bytes));
   };
 
   readonly #onLost = (): void => void this.#socket.destroy();
@@ -141,22 +143,22 @@ export class Connection {
    * Handles the end of the client's data. Programs such as socat close their sending side right after
    * their last request, and still read the answer. Any other client has disconnected.
    */
-  readonly #onHalf = (): void => {
+  readonly #onHalfClose = (): void => {
     const response = this.#response;
     const isLast = response?.shouldKeepAlive === false && this.#current?.ended === true;
     if (response === null || !isLast || response.headersSent) {
-      this.#end();
+      this.#signalEnd();
       return;
     }
     const { clock } = this.#deps;
-    const timer = clock.setTimer("api-linger", this.#options.lingerMs, () => this.#end());
+    const timer = clock.setTimer("api-linger", this.#options.lingerMs, () => this.#signalEnd());
     response.once("close", () => timer.cancel());
   };
 
-  #end(): void {
-    const enders = this.#enders;
-    this.#enders = [];
-    for (const ender of enders) ender.call(this.#socket);
+  #signalEnd(): void {
+    const listeners = this.#serverEndListeners;
+    this.#serverEndListeners = [];
+    for (const listener of listeners) listener.call(this.#socket);
   }
 
   readonly #stopTimer = (): void => {
@@ -167,7 +169,7 @@ export class Connection {
   #startTimer(): Timer {
     const { headTimeoutMs } = this.#options;
     return this.#deps.clock.setTimer("api-head", headTimeoutMs, () => {
-      if (this.#seen.length > 0) this.#socket.write(TOO_SLOW);
+      if (this.#partialHead.length > 0) this.#socket.write(TOO_SLOW);
       this.#socket.destroySoon();
     });
   }
@@ -180,11 +182,11 @@ export class Connection {
     this.#deps.join(this.#socket, start);
   }
 
-  #serve(seen: Buffer): void {
-    const request = withoutUpgrade(seen);
+  #serve(bytes: Buffer): void {
+    const request = withoutUpgrade(bytes);
     const current = frameOf(request);
     this.#current = current;
-    if (this.#readers.length === 0) this.#open();
+    if (this.#serverDataListeners.length === 0) this.#handToServer();
     this.#pass(current, request);
   }
 
@@ -203,34 +205,38 @@ export class Connection {
    * Gives the socket to the server, and takes away its listeners for data and its end. This class
    * then calls them with the data of each request.
    */
-  #open(): void {
+  #handToServer(): void {
     const socket = this.#socket;
     socket.off("data", this.#onData).off("end", this.#onLost).off("error", this.#onLost);
     const before = new Set(socket.listeners("end"));
     this.#deps.serve(socket);
-    this.#readers = socket.listeners("data") as DataListener[];
+    this.#serverDataListeners = socket.listeners("data") as DataListener[];
     socket.removeAllListeners("data");
-    this.#enders = socket
+    this.#serverEndListeners = socket
       .listeners("end")
       .filter(listener => !before.has(listener)) as (() => void)[];
-    for (const ender of this.#enders) socket.off("end", ender);
-    socket.on("data", this.#onData).on("end", this.#onHalf);
+    for (const listener of this.#serverEndListeners) socket.off("end", listener);
+    socket.on("data", this.#onData).on("end", this.#onHalfClose);
   }
 
   #pass(current: Pick<RequestFrame, "take">, chunk: Buffer): void {
     const taken = current.take(chunk);
-    if (taken < chunk.length) this.#keep(chunk.subarray(taken));
+    if (taken < chunk.length) this.#bufferAhead(chunk.subarray(taken));
     if (taken === 0) return;
     const own = chunk.subarray(0, taken);
-    for (const reader of this.#readers) reader.call(this.#socket, own);
+    for (const reader of this.#serverDataListeners) reader.call(this.#socket, own);
   }
 
-  #keep(chunk: Buffer): void {
+  #bufferAhead(chunk: Buffer): void {
     this.#ahead.push(chunk);
     this.#aheadBytes += chunk.length;
     if (this.#aheadBytes > MAX_AHEAD_BYTES) this.#socket.pause();
   }
 
+  /**
+   * Waits for the rest of a body that the handler has not read. Closes the connection if that takes too
+   * long.
+   */
   #linger(request: IncomingMessage): void {
     const { clock } = this.#deps;
     const end = (): void => void this.#socket.destroy();
@@ -252,10 +258,10 @@ const TOO_SLOW = [
 /**
  * Decides from the bytes so far who gets the request. Data that is not HTTP goes to the server to be refused.
  */
-function judge(seen: Buffer, joined: readonly RegExp[]): "http" | "http2" | "join" | "wait" {
-  const text = seen.toString("latin1");
+function classify(bytes: Buffer, joined: readonly RegExp[]): "http" | "http2" | "join" | "wait" {
+  const text = bytes.toString("latin1");
   const method = text.slice(0, MAX_METHOD_CHARS);
-  if (!/^[A-Z]*(?: |$)/.test(method) || seen.length > MAX_HEAD_BYTES) return "http";
+  if (!/^[A-Z]*(?: |$)/.test(method) || bytes.length > MAX_HEAD_BYTES) return "http";
   if (text.startsWith(HTTP2_PREFACE)) return "http2";
   const lineEnd = text.indexOf(LINE_END);
   if (lineEnd < 0) return text.includes("\n") ? "http" : "wait";
@@ -267,32 +273,32 @@ function judge(seen: Buffer, joined: readonly RegExp[]): "http" | "http2" | "joi
 }
 
 /** Tracks where the request ends. Data that is not HTTP lasts until the connection closes. */
-function frameOf(seen: Buffer): Pick<RequestFrame, "ended" | "take"> {
-  const end = seen.indexOf(HEAD_END);
+function frameOf(bytes: Buffer): Pick<RequestFrame, "ended" | "take"> {
+  const end = bytes.indexOf(HEAD_END);
   if (end < 0) return ENDLESS;
-  return new RequestFrame(seen.toString("latin1", 0, end), end + HEAD_END.length);
+  return new RequestFrame(bytes.toString("latin1", 0, end), end + HEAD_END.length);
 }
 
 /**
  * Some clients offer HTTP/2 with their first request. A server declines by ignoring the offer (RFC
  * 9110, 7.8), so it is removed.
  */
-function withoutUpgrade(seen: Buffer): Buffer {
-  return withHead(seen, lines => lines.filter(line => !UPGRADES.test(line)));
+function withoutUpgrade(bytes: Buffer): Buffer {
+  return withHead(bytes, lines => lines.filter(line => !UPGRADES.test(line)));
 }
 
 /** Adds `Connection: close`. Otherwise the client would send its next request directly to the Engine. */
-function closing(seen: Buffer): Buffer {
-  return withHead(seen, lines => {
+function withConnectionClose(bytes: Buffer): Buffer {
+  return withHead(bytes, lines => {
     const kept = lines.filter(line => !HOP_HEADERS.test(line));
     const upgrade = lines.some(line => UPGRADES.test(line)) ? "Upgrade, " : "";
     return [...kept, `Connection: ${upgrade}close`];
   });
 }
 
-function withHead(seen: Buffer, change: (lines: string[]) => string[]): Buffer {
-  const end = seen.indexOf(HEAD_END);
-  if (end < 0) return seen;
-  const head = change(seen.toString("latin1", 0, end).split(LINE_END)).join(LINE_END);
-  return Buffer.concat([Buffer.from(head, "latin1"), seen.subarray(end)]);
+function withHead(bytes: Buffer, change: (lines: string[]) => string[]): Buffer {
+  const end = bytes.indexOf(HEAD_END);
+  if (end < 0) return bytes;
+  const head = change(bytes.toString("latin1", 0, end).split(LINE_END)).join(LINE_END);
+  return Buffer.concat([Buffer.from(head, "latin1"), bytes.subarray(end)]);
 }

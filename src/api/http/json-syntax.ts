@@ -35,7 +35,7 @@ class Scanner {
     try {
       this.#value();
       this.#space();
-      if (this.#at < this.#text.length) throw this.#wrong(AFTER_TOP_LEVEL);
+      if (this.#at < this.#text.length) throw this.#unexpected(AFTER_TOP_LEVEL);
       return null;
     } catch (error) {
       if (error instanceof Problem) return error.text;
@@ -49,7 +49,7 @@ class Scanner {
     return char;
   }
 
-  #wrong(where: string): Problem {
+  #unexpected(where: string): Problem {
     return new Problem(`invalid character ${quoted(this.#peek())} ${where}`);
   }
 
@@ -75,14 +75,14 @@ class Scanner {
 
   #word(char: string): void {
     const literal = ["true", "false", "null"].find(word => word.startsWith(char));
-    if (literal === undefined) throw this.#wrong(BEGIN_VALUE);
+    if (literal === undefined) throw this.#unexpected(BEGIN_VALUE);
     this.#literal(literal);
   }
 
   #literal(word: string): void {
     for (const expected of word) {
       if (this.#peek() !== expected) {
-        throw this.#wrong(`in literal ${word} (expecting ${quoted(expected)})`);
+        throw this.#unexpected(`in literal ${word} (expecting ${quoted(expected)})`);
       }
       this.#at += 1;
     }
@@ -97,13 +97,13 @@ class Scanner {
     }
     for (;;) {
       this.#space();
-      if (this.#peek() !== '"') throw this.#wrong(BEGIN_KEY);
+      if (this.#peek() !== '"') throw this.#unexpected(BEGIN_KEY);
       this.#string();
       this.#space();
-      if (this.#peek() !== ":") throw this.#wrong("after object key");
+      if (this.#peek() !== ":") throw this.#unexpected("after object key");
       this.#at += 1;
       this.#value();
-      if (!this.#goesOn("}", "after object key:value pair")) return;
+      if (!this.#hasNextItem("}", "after object key:value pair")) return;
     }
   }
 
@@ -115,14 +115,14 @@ class Scanner {
       return;
     }
     do this.#value();
-    while (this.#goesOn("]", "after array element"));
+    while (this.#hasNextItem("]", "after array element"));
   }
 
   /** Skips a comma or the end of the list. Returns whether the list continues. */
-  #goesOn(end: string, where: string): boolean {
+  #hasNextItem(end: string, where: string): boolean {
     this.#space();
     const char = this.#peek();
-    if (char !== "," && char !== end) throw this.#wrong(where);
+    if (char !== "," && char !== end) throw this.#unexpected(where);
     this.#at += 1;
     return char === ",";
   }
@@ -132,7 +132,7 @@ class Scanner {
     for (;;) {
       this.#skip(PLAIN_CHARACTERS);
       const char = this.#peek();
-      if (char.charCodeAt(0) < CONTROL_END) throw this.#wrong("in string literal");
+      if (char.charCodeAt(0) < CONTROL_END) throw this.#unexpected("in string literal");
       this.#at += 1;
       if (char === '"') return;
       if (char === "\\") this.#escape();
@@ -141,10 +141,10 @@ class Scanner {
 
   #escape(): void {
     const char = this.#peek();
-    if (char !== "u" && !ESCAPES.includes(char)) throw this.#wrong("in string escape code");
+    if (char !== "u" && !ESCAPES.includes(char)) throw this.#unexpected("in string escape code");
     this.#at += 1;
     for (let i = 0; char === "u" && i < HEX_DIGITS; i++) {
-      if (!HEX.test(this.#peek())) throw this.#wrong("in \\u hexadecimal character escape");
+      if (!HEX.test(this.#peek())) throw this.#unexpected("in \\u hexadecimal character escape");
       this.#at += 1;
     }
   }
@@ -164,7 +164,7 @@ class Scanner {
   }
 
   #digits(where: string): void {
-    if (!DIGIT.test(this.#peek())) throw this.#wrong(where);
+    if (!DIGIT.test(this.#peek())) throw this.#unexpected(where);
     this.#skip(DIGITS);
   }
 }

@@ -10,7 +10,7 @@ const LIMITS: ReadonlyMap<string, string> = new Map([
 /** A quote inside a string follows a backslash, so this finds only the values of fields. */
 const LONG_NUMBER = /(\w":)(-?\d{19,20})(?=[,}])/g;
 
-/** The JSON of an answer. */
+/** Like `JSON.stringify`, but writes the 64-bit limits exactly, such as 9223372036854775807. */
 export function jsonText(value: unknown): string {
   const text = String(JSON.stringify(value));
   if (![...LIMITS.keys()].some(number => text.includes(number))) return text;

@@ -73,7 +73,7 @@ const MAX_FILTERS = 64;
 /** The limit of values per filter, because each object is compared with each value. */
 const MAX_VALUES = 1_000;
 /** For most lists, Docker answers invalid filters with status 500. */
-const ODDLY_INTERNAL = { http: 500 } as const;
+const STATUS_500 = { http: 500 } as const;
 
 /**
  * Reads filters in both forms that Docker's clients send: `{"name":["a"]}` and
@@ -105,27 +105,27 @@ function readFilters(raw: string, strict: boolean): object {
   }
   if (parsed === null) return {};
   if (typeof parsed === "object" && !Array.isArray(parsed)) return parsed;
-  throw malformed(unfit(parsed, "map[string]map[string]bool"), strict);
+  throw malformed(unmarshalProblem(parsed, "map[string]map[string]bool"), strict);
 }
 
 function valuesIn(values: unknown, strict: boolean): readonly string[] {
   if (Array.isArray(values) && values.every(value => typeof value === "string")) return values;
   if (values === null) return [];
   if (typeof values !== "object" || Array.isArray(values)) {
-    throw malformed(unfit(values, "map[string]bool"), strict);
+    throw malformed(unmarshalProblem(values, "map[string]bool"), strict);
   }
   for (const value of Object.values(values)) {
-    if (typeof value !== "boolean") throw malformed(unfit(value, "bool"), strict);
+    if (typeof value !== "boolean") throw malformed(unmarshalProblem(value, "bool"), strict);
   }
   return Object.keys(values);
 }
 
-function unfit(value: unknown, type: string): string {
+function unmarshalProblem(value: unknown, type: string): string {
   return `json: cannot unmarshal ${jsonKind(value)} into Go value of type ${type}`;
 }
 
 function malformed(text: string, strict: boolean): SwarmError {
-  return new SwarmError("invalid_argument", text, strict ? {} : ODDLY_INTERNAL);
+  return new SwarmError("invalid_argument", text, strict ? {} : STATUS_500);
 }
 
 /** The URL with other values for these parameters. */

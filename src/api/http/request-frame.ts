@@ -41,9 +41,9 @@ export class RequestFrame {
 
 function bodyOf(head: string): Body {
   const headerCount = head.match(BODY_HEADERS)?.length ?? 0;
-  if (headerCount === 0) return new PlainBody(0);
+  if (headerCount === 0) return new FixedLengthBody(0);
   const [length] = [...head.matchAll(CONTENT_LENGTH)];
-  if (headerCount === 1 && length !== undefined) return new PlainBody(Number(length[1]));
+  if (headerCount === 1 && length !== undefined) return new FixedLengthBody(Number(length[1]));
   if (headerCount === 1 && head.match(CHUNKED) !== null) return new ChunkedBody();
   return ENDLESS;
 }
@@ -51,7 +51,7 @@ function bodyOf(head: string): Body {
 /** A body that never ends. Used for a head that the server refuses, or that asks to leave HTTP. */
 export const ENDLESS: Body = { ended: false, take: chunk => chunk.length };
 
-class PlainBody implements Body {
+class FixedLengthBody implements Body {
   #left: number;
 
   constructor(bytes: number) {
@@ -71,10 +71,13 @@ class PlainBody implements Body {
 
 type State = "size" | "extension" | "trailer" | "ended" | "broken";
 
+/**
+ * Finds the end of a body with `Transfer-Encoding: chunked`. After invalid framing, the body never ends.
+ */
 class ChunkedBody implements Body {
   #state: State = "size";
   #digits = "";
-  /** Remaining bytes of a chunk and its line end. */
+  /** Remaining bytes of the current chunk and its line end. */
   #left = 0;
   #lineLength = 0;
 

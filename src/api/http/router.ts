@@ -22,14 +22,14 @@ export class Router<Handler> {
   /** The routes by method and number of segments. */
   readonly #routes = new Map<string, Compiled<Handler>[]>();
   /** Routes with a parameter for several segments, by method. */
-  readonly #open = new Map<string, Compiled<Handler>[]>();
+  readonly #multiSegmentRoutes = new Map<string, Compiled<Handler>[]>();
 
   constructor(routes: readonly Route<Handler>[]) {
     for (const { method, pattern, handler } of routes) {
       const segments = pattern.split("/").slice(1);
-      const isOpen = segments.some(isOpenParam);
-      const [table, key] = isOpen
-        ? [this.#open, method]
+      const isMultiSegment = segments.some(isMultiSegmentParam);
+      const [table, key] = isMultiSegment
+        ? [this.#multiSegmentRoutes, method]
         : [this.#routes, `${method} ${segments.length}`];
       const list = table.get(key) ?? [];
       list.push({ segments, handler });
@@ -41,8 +41,8 @@ export class Router<Handler> {
   /** Returns null if there is no such route. */
   match(method: string, path: string): { handler: Handler; params: Params } | null {
     const segments = path.split("/").slice(1);
-    const closed = this.#routes.get(`${method} ${segments.length}`) ?? [];
-    for (const route of [...closed, ...(this.#open.get(method) ?? [])]) {
+    const sameLength = this.#routes.get(`${method} ${segments.length}`) ?? [];
+    for (const route of [...sameLength, ...(this.#multiSegmentRoutes.get(method) ?? [])]) {
       const params = bind(route.segments, joined(route.segments, segments));
       if (params !== null) return { handler: route.handler, params };
     }
@@ -51,15 +51,18 @@ export class Router<Handler> {
 }
 
 const isParam = (segment: string): boolean => segment.startsWith("{");
-const isOpenParam = (segment: string): boolean => segment.endsWith("...}");
+const isMultiSegmentParam = (segment: string): boolean => segment.endsWith("...}");
 
 function countParams(segments: readonly string[]): number {
   return segments.filter(isParam).length;
 }
 
-/** Joins the segments that belong to a parameter for several of them. */
+/**
+ * Joins the segments that a `{name...}` parameter covers: for `/images/{name...}/json`, the path
+ * `/images/a/b/json` gives `["images", "a/b", "json"]`.
+ */
 function joined(pattern: readonly string[], segments: readonly string[]): readonly string[] {
-  const at = pattern.findIndex(isOpenParam);
+  const at = pattern.findIndex(isMultiSegmentParam);
   const count = segments.length - pattern.length + 1;
   if (at < 0 || count < 1) return segments;
   const name = segments.slice(at, at + count).join("/");
@@ -76,7 +79,7 @@ function bind(pattern: readonly string[], segments: readonly string[]): Params |
       continue;
     }
     if (given === "") return null;
-    params[expected.slice(1, isOpenParam(expected) ? -4 : -1)] = decodeSegment(given);
+    params[expected.slice(1, isMultiSegmentParam(expected) ? -4 : -1)] = decodeSegment(given);
   }
   return params;
 }

@@ -8,6 +8,11 @@ import { askOnlyRegistry } from "./distribution.ts";
 import { resolveImage } from "./resolve.ts";
 import { checkDigest, checkPush } from "./rights.ts";
 
+/**
+ * `swarmd image push` need not send layers that the manager has already. It first asks for a "base": an
+ * image of the manager that begins with the same layers. Then it sends only the remaining layers.
+ */
+
 const IMAGE_ID = /^sha256:[0-9a-f]{64}$/;
 
 export interface BaseAnswer {
@@ -18,16 +23,16 @@ export interface BaseAnswer {
 /**
  * Finds the image that saves the caller from sending the most layers.
  *
- * @param pull - an image with its digest, which the manager pulls first if it can. Empty: none.
+ * @param pull - an image with its digest, which the manager pulls first if it can. Null for none.
  */
 export async function findBase(
   exchange: Exchange,
   layers: readonly string[],
-  pull: string,
+  pull: string | null,
 ): Promise<BaseAnswer> {
-  if (pull !== "" && !isOfDigest(pull))
+  if (pull !== null && !isReferenceWithDigest(pull))
     throw new SwarmError("invalid_argument", "Pull must be an image with its digest");
-  const isPulled = pull !== "" && (await resolveImage(exchange, pull)).Found !== null;
+  const isPulled = pull !== null && (await resolveImage(exchange, pull)).Found !== null;
   const { deps, limited, signal } = exchange;
   const best = await managerOf(deps).images.bestBase(
     layers,
@@ -40,7 +45,7 @@ export async function findBase(
 
 /** Throws unless the caller may use the layers of this image, which may belong to another project. */
 export async function checkBase(exchange: Exchange, base: string): Promise<void> {
-  if (!isOfDigest(base) && !IMAGE_ID.test(base))
+  if (!isReferenceWithDigest(base) && !IMAGE_ID.test(base))
     throw new SwarmError("invalid_argument", "base must be an image with its digest, or an id");
   const { limited } = exchange;
   if (limited === null) return;
@@ -53,6 +58,6 @@ export async function checkBase(exchange: Exchange, base: string): Promise<void>
   throw new SwarmError("permission_denied", text);
 }
 
-function isOfDigest(image: string): boolean {
+function isReferenceWithDigest(image: string): boolean {
   return isPinned(image) && isImageReference(image);
 }

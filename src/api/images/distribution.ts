@@ -12,7 +12,16 @@ import { parseImageReference } from "../../model/text/reference.ts";
 import type { Exchange } from "../exchange.ts";
 import { parseJson } from "../http/json-body.ts";
 
-/** For a registry that accepts connections and stays silent. Otherwise the Engine times out sooner. */
+/**
+ * Looks up the digest of an image. If no registry has the image, this manager can "offer" the copy in its
+ * own Engine, which the other nodes then fetch from the managers. Such an image is called a cluster
+ * image. To "pin" an image is to add its digest to its name.
+ */
+
+/**
+ * The time-out for a registry that accepts connections but never answers. In other cases the Engine gives
+ * up sooner.
+ */
 const REGISTRY_TIMEOUT_MS = 30_000;
 
 /**
@@ -85,8 +94,11 @@ export interface PinnedImage {
   readonly platforms: readonly PlatformSpec[];
 }
 
-/** Null if the image has no tag to look up, or if nobody has it. */
-export async function pinned(exchange: Exchange, image: string): Promise<PinnedImage | null> {
+/**
+ * Pins an image. Returns null if its name has a digest or is invalid, or if neither its registry nor this
+ * manager has it.
+ */
+export async function lookUpDigest(exchange: Exchange, image: string): Promise<PinnedImage | null> {
   const name = nameWithTag(image);
   if (name === null) return null;
   const { status, body } = await askRegistry(exchange, image);
@@ -100,12 +112,15 @@ export async function pinned(exchange: Exchange, image: string): Promise<PinnedI
 /**
  * Pins an image that only this manager has, or returns null. Asks the registry only if the manager has it.
  */
-export async function ownImage(exchange: Exchange, image: string): Promise<PinnedImage | null> {
+export async function lookUpClusterImage(
+  exchange: Exchange,
+  image: string,
+): Promise<PinnedImage | null> {
   const name = nameWithTag(image);
   const offers = exchange.deps.manager()?.images;
   if (name === null || !mayOffer(exchange, name)) return null;
   if (!(await offers?.mayOffer(name, exchange.signal))) return null;
-  const found = await pinned(exchange, image);
+  const found = await lookUpDigest(exchange, image);
   return found !== null && isClusterImage(found.image) ? found : null;
 }
 

@@ -4,7 +4,7 @@ import { atLeast } from "../../model/api/version.ts";
 import { givenName, isClusterImage } from "../../model/service/options/cluster-image.ts";
 import { noDigestText } from "../../model/text/reference.ts";
 import type { Exchange } from "../exchange.ts";
-import { nameWithTag, ownImage, pinned } from "./distribution.ts";
+import { lookUpClusterImage, lookUpDigest, nameWithTag } from "./distribution.ts";
 
 /** Since this version of the API, clients look up the digest themselves. */
 const CLIENTS_ASK_SINCE = 30;
@@ -13,10 +13,11 @@ const CLIENTS_ASK_SINCE = 30;
 const CLI_SKIPS_LOOK_UP_SINCE = 29;
 
 /**
- * Whether the manager must look up digests for this client's updates. The client is then shown the
- * digests of all images, so that a name without a digest means that the user has typed it.
+ * Whether the client is a docker CLI that does not look up digests for updates, so that the manager must.
+ * Such a client is shown the digests of all images. So if it sends a name without a digest, the user has
+ * typed that name.
  */
-export function needsLookUp({ request }: Exchange): boolean {
+export function skipsDigestLookUp({ request }: Exchange): boolean {
   const [, major] = /^Docker-Client\/v?(\d+)\./.exec(request.headers["user-agent"] ?? "") ?? [];
   return Number(major) >= CLI_SKIPS_LOOK_UP_SINCE;
 }
@@ -28,33 +29,36 @@ export interface PinnedSpec {
 }
 
 /**
- * For old clients, replaces the image's tag with its present digest in the registry, so that all
- * nodes run the same image (moby daemon/cluster/services.go). If the registry does not answer,
- * keeps the tag and adds a warning.
+ * Replaces the image's tag with its present digest, so that all nodes run the same image (moby
+ * daemon/cluster/services.go). Most clients do that themselves, so there are three cases:
+ * - Any image is pinned for a client before API 1.30, and if the user gave a pinned service a new image
+ *   with a CLI that skips the look-up. If the look-up fails, the tag stays, with a warning.
+ * - Only an image that no registry has is pinned if that CLI updates a service without a digest, and with
+ *   `ownImage=true`, which swarmd's own commands send.
+ * - Otherwise the spec stays as it is.
  *
- * With `ownImage=true`, which swarmd's own commands send, this only concerns images that no registry
- * has. These also get their platform.
- *
- * @param present - the image that the service has before an update; empty for a new service.
+ * @param present - the image that the service has before an update; null for a new service.
  */
 export async function pinImage(
   exchange: Exchange,
   spec: object,
-  present: string,
+  present: string | null,
 ): Promise<PinnedSpec> {
   const given = fieldsOf(spec);
   const image = rawImage(given);
-  const isTyped = present !== "" && image !== present && needsLookUp(exchange);
+  const isTypedByUser = present !== null && image !== present && skipsDigestLookUp(exchange);
   // A service without a digest may be meant to have none, as with --no-resolve-image.
-  const asksItself =
-    atLeast(exchange.version, CLIENTS_ASK_SINCE) && !(isTyped && present.includes("@"));
-  const isOwnWanted = isTyped || exchange.query.get("ownImage") === "true";
+  const replacesPinned = isTypedByUser && present.includes("@");
+  const pinsAnyImage = !atLeast(exchange.version, CLIENTS_ASK_SINCE) || replacesPinned;
+  const pinsClusterImage = isTypedByUser || exchange.query.get("ownImage") === "true";
+  if (!pinsAnyImage && !pinsClusterImage) return { spec, warnings: [] };
   // The cluster refuses an invalid name a moment later, with Docker's text.
-  if ((asksItself && !isOwnWanted) || nameWithTag(image) === null) return { spec, warnings: [] };
-  const found = await (asksItself ? ownImage : pinned)(exchange, image);
-  if (found === null) return { spec, warnings: asksItself ? [] : [noDigestText(image)] };
+  if (nameWithTag(image) === null) return { spec, warnings: [] };
+  const lookUp = pinsAnyImage ? lookUpDigest : lookUpClusterImage;
+  const found = await lookUp(exchange, image);
+  if (found === null) return { spec, warnings: pinsAnyImage ? [noDigestText(image)] : [] };
   const withDigest = withRawImage(given, found.image);
-  if (!isClusterImage(found.image) && !isTyped) return { spec: withDigest, warnings: [] };
+  if (!isClusterImage(found.image) && !isTypedByUser) return { spec: withDigest, warnings: [] };
   // Send an unchanged image without its digest. It then keeps its stored platforms, so nothing restarts.
   if (found.image === present && isClusterImage(present))
     return { spec: withRawImage(given, givenName(present)), warnings: [] };

@@ -27,6 +27,12 @@ import {
   registryAuth,
 } from "./distribution.ts";
 
+/**
+ * Answers `POST /swarmd/v1/images/resolve`, with which swarmd's commands learn the digest, platforms and
+ * volumes of an image before they deploy it. A "cluster image" is in no registry: the managers store it,
+ * and the other nodes fetch it from them.
+ */
+
 export interface ImageResolution {
   /** Null if the hosts cannot get the image. */
   readonly Found: {
@@ -84,8 +90,8 @@ function inspect({ deps, signal }: Exchange, image: string): Promise<ImageAnswer
  */
 async function findOnHosts(exchange: Exchange, image: string): Promise<ImageResolution> {
   const Reason = "the pull policy is never";
-  const own = await findOnManager(exchange, image, Reason);
-  if (own.Found !== null || exchange.limited !== null) return own;
+  const onManager = await findOnManager(exchange, image, Reason);
+  if (onManager.Found !== null || exchange.limited !== null) return onManager;
   const name = nameWithTag(image);
   const pulled = name === null ? null : await inspect(exchange, name);
   if (pulled !== null) {
@@ -96,7 +102,7 @@ async function findOnHosts(exchange: Exchange, image: string): Promise<ImageReso
     );
   }
   const { volumes: Volumes } = await exchange.run("image.volumes", { image });
-  return Volumes === null ? own : { Found: { Image: image, Platforms: [], Volumes }, Reason };
+  return Volumes === null ? onManager : { Found: { Image: image, Platforms: [], Volumes }, Reason };
 }
 
 async function findOnManager(
@@ -110,8 +116,8 @@ async function findOnManager(
     Service,
     Found: resolutionOf(other, "").Found,
   }));
-  const own = resolutionOf(await offerByTag(exchange, image), reason);
-  return Last.length === 0 ? own : { ...own, Last };
+  const onManager = resolutionOf(await offerByTag(exchange, image), reason);
+  return Last.length === 0 ? onManager : { ...onManager, Last };
 }
 
 async function find(exchange: Exchange, image: string): Promise<ImageResolution> {
@@ -119,9 +125,9 @@ async function find(exchange: Exchange, image: string): Promise<ImageResolution>
   const { signal } = exchange;
   if (isClusterImage(image)) {
     if (!mayOffer(exchange, givenName(image))) return resolutionOf(null, "");
-    const isOwn = exchange.limited === null || (await images.isGenuine(image, signal));
+    const mayUse = exchange.limited === null || (await images.isGenuine(image, signal));
     const [offered, used] = await Promise.all([
-      isOwn ? images.offerContent(image, signal) : null,
+      mayUse ? images.offerContent(image, signal) : null,
       images.inUse(givenName(image), signal),
     ]);
     return {

@@ -13,6 +13,11 @@ import { managerOf } from "../node-state.ts";
 import { askOnlyRegistry, askRegistry, mayOffer } from "./distribution.ts";
 
 /**
+ * Checks which images a limited user may run or push. A limited user is a remote user who is not an admin
+ * of the whole cluster.
+ */
+
+/**
  * Refuses a limited user's service unless the registry lets that user pull its images. A node runs its
  * local copy of an image even if the registry refuses it, so another project's private image would
  * otherwise start without credentials. Images that the service has in `present` are accepted.
@@ -30,13 +35,18 @@ export async function checkImages(
   const { limited } = exchange;
   // A user without `deploy` is refused by the cluster anyway.
   if (limited === null || !isAtLeast(roleAnywhere(limited), "deploy")) return;
-  const had = new Set(imagesOf(readService(present)).map(repositoryOf));
-  const shared = siblings
+  const presentRepositories = new Set(imagesOf(readService(present)).map(repositoryOf));
+  const siblingImages = siblings
     .filter(({ Name = "" }) => isAtLeast(roleOn(limited, Name), "deploy"))
     .flatMap(spec => imagesOf(readService(spec)));
   for (const image of imagesOf(readService(normalizeServiceSpec(sent)))) {
     // The leader decides about images that no registry has.
-    if (isClusterImage(image) || had.has(repositoryOf(image)) || shared.includes(image)) continue;
+    if (
+      isClusterImage(image) ||
+      presentRepositories.has(repositoryOf(image)) ||
+      siblingImages.includes(image)
+    )
+      continue;
     const { status } = await askRegistry(exchange, image, auth);
     if (status === 200) continue;
     throw new SwarmError(

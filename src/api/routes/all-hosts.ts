@@ -11,11 +11,16 @@ import { passWithClusterIds } from "./containers.ts";
 import { infoOf } from "./system.ts";
 
 /**
- * Requests that the cluster socket answers for the tasks of all hosts. It answers other requests like the
- * main socket. Only local users can reach it, so these routes need no access rules.
+ * The routes of the cluster socket, a second unix socket on which `docker ps` and `docker info` show the
+ * tasks of all hosts. It refuses changes of containers, and answers other requests like the main socket.
+ * Only local users can reach it, so these routes need no access rules. A host is "silent" if it does not
+ * answer.
  */
 
-/** The label that names a container's host. Clients no longer show names such as `host/container`. */
+/**
+ * The label that names a container's host. It is not part of the name, because current Docker clients do
+ * not show names such as `host/container`.
+ */
 const HOST_LABEL = "swarmd.node";
 /** Added to the node id in a silent host's row, so that `docker inspect NODE_ID` still finds the node. */
 const SILENT_SUFFIX = "-unknown";
@@ -73,7 +78,7 @@ async function inspect(exchange: Exchange): Promise<void> {
 }
 
 /** The creation times of the containers in `before` or `since`. Only one Engine knows each of them. */
-async function timesOf(
+async function creationTimesOf(
   exchange: Exchange,
   nodes: readonly Node[],
   refs: readonly string[] = [],
@@ -96,8 +101,8 @@ async function list(exchange: Exchange): Promise<void> {
   if (isTask !== undefined && !isTask.includes("true")) return exchange.reply(200, []);
   const limit = query.get("limit") === "-1" ? 0 : countParam(0)(query, "limit");
   const nodes = await allNodes(exchange);
-  const beforeS = Math.min(...(await timesOf(exchange, nodes, before)));
-  const sinceS = Math.max(...(await timesOf(exchange, nodes, since)));
+  const beforeS = Math.min(...(await creationTimesOf(exchange, nodes, before)));
+  const sinceS = Math.max(...(await creationTimesOf(exchange, nodes, since)));
   const isAsked = (node: Node): boolean =>
     named?.some(name => name === node.id || name === hostnameOf(node)) ?? true;
   const hosts = await containersOfHosts(exchange, nodes.filter(isAsked), {
@@ -109,32 +114,32 @@ async function list(exchange: Exchange): Promise<void> {
     .flatMap(withHost)
     .filter(container => createdOf(container) < beforeS && createdOf(container) > sinceS)
     .sort((a, b) => createdOf(b) - createdOf(a));
-  const silent = hosts.filter(({ problem }) => problem !== "").map(silentRow);
+  const silent = hosts.filter(({ problem }) => problem !== null).map(silentRow);
   exchange.reply(200, [...newestFirst.slice(0, limit || undefined), ...silent]);
 }
 
 async function info(exchange: Exchange): Promise<void> {
   const nodes = await allNodes(exchange);
-  const own = await infoOf(exchange);
-  if (own === null) return;
+  const localInfo = await infoOf(exchange);
+  if (localInfo === null) return;
   const hosts = await containersOfHosts(exchange, nodes, { all: "1" });
-  const answering = hosts.filter(({ problem }) => problem === "");
+  const answering = hosts.filter(({ problem }) => problem === null);
   const all = answering.flatMap(({ containers }) => containers);
   const count = (state: string): number => all.filter(({ State }) => State === state).length;
   const total = (field: "nanoCpus" | "memoryBytes"): number =>
     answering.reduce((sum, { node }) => sum + (node.description?.resources[field] ?? 0), 0);
   const silent = hosts
-    .filter(({ problem }) => problem !== "")
+    .filter(({ problem }) => problem !== null)
     .map(({ node, problem }) => `WARNING: no answer from node ${hostnameOf(node)}: ${problem}`);
   exchange.reply(200, {
-    ...own,
+    ...localInfo,
     Containers: all.length,
     ContainersRunning: count("running"),
     ContainersPaused: count("paused"),
     ContainersStopped: all.length - count("running") - count("paused"),
     NCPU: Math.round(total("nanoCpus") / NANO),
     MemTotal: total("memoryBytes"),
-    Warnings: [...(Array.isArray(own["Warnings"]) ? own["Warnings"] : []), ...silent],
+    Warnings: [...(Array.isArray(localInfo["Warnings"]) ? localInfo["Warnings"] : []), ...silent],
   });
 }
 

@@ -17,6 +17,12 @@ import { removeRunByName } from "./remove-run.ts";
 import { startServiceByName } from "./start-by-name.ts";
 import { refuseUnreachedTask } from "./task-changes.ts";
 
+/**
+ * The container routes that swarmd adjusts before the local Engine gets them. They translate the ids of
+ * the cluster's networks, create such a network on the Engine when a container needs it, and protect the
+ * containers of tasks.
+ */
+
 /** A container may take long to start. Its client decides how long it waits. */
 const START_TIMEOUT_MS = 600_000;
 const LIST_TIMEOUT_MS = 120_000;
@@ -31,7 +37,7 @@ const NO_NETWORK = /\bnetwork ([^" ]+) not found"/;
 /** Networks of these kinds never belong to the cluster. */
 const NOT_SHARED: ReadonlySet<string> = new Set(["default", "bridge", "host", "none", "container"]);
 
-function pass(exchange: Exchange, answer: EngineAnswer, body: string): void {
+function replyAsEngine(exchange: Exchange, answer: EngineAnswer, body: string): void {
   const { response } = exchange;
   const type = answer.headers["content-type"];
   const bytes = Buffer.from(body);
@@ -42,18 +48,19 @@ function pass(exchange: Exchange, answer: EngineAnswer, body: string): void {
   response.end(bytes);
 }
 
+/** Passes a read to the Engine, and replaces the Engine's network ids in the answer with the cluster's. */
 export async function passWithClusterIds(exchange: Exchange): Promise<void> {
-  await passSeen(exchange, text => text);
+  await passFiltered(exchange, text => text);
 }
 
 /** Sends the request to the Engine. Answers with the result of `select`, with the cluster's ids. */
-async function passSeen(exchange: Exchange, select: (json: string) => string): Promise<void> {
+async function passFiltered(exchange: Exchange, select: (json: string) => string): Promise<void> {
   const { request, deps, signal } = exchange;
   const options = { signal, timeoutMs: LIST_TIMEOUT_MS };
   const answer = await deps.engine.request("GET", request.url ?? "", options);
   const raw = answer.body.toString("utf8");
   const text = hideOwnMarks(answer.status === 200 ? select(raw) : raw);
-  pass(exchange, answer, await deps.networks.inClusterIds(text, signal));
+  replyAsEngine(exchange, answer, await deps.networks.inClusterIds(text, signal));
 }
 
 /**
@@ -77,20 +84,20 @@ async function list(exchange: Exchange): Promise<void> {
     url = withFilter(url, "is-task", null);
   }
   const limit = Number(query.get("limit") ?? 0);
-  const isOthers = !isTask.includes("true") && isTask.includes("false");
+  const excludesTasks = !isTask.includes("true") && isTask.includes("false");
   const isShown = (labels: Fields): boolean =>
-    !(isOthers && Object.hasOwn(labels, TASK_LABEL)) &&
-    (limited === null || isOwn(limited, labels));
-  const isSelected = isOthers || limited !== null;
+    !(excludesTasks && Object.hasOwn(labels, TASK_LABEL)) &&
+    (limited === null || isVisibleTo(limited, labels));
+  const filtersHere = excludesTasks || limited !== null;
   // The limit is applied later, because the Engine would also count the containers that are left out. A
   // limit includes stopped containers.
-  if (isSelected && limit > 0) url = withParams(url, { limit: "0", all: "1" });
+  if (filtersHere && limit > 0) url = withParams(url, { limit: "0", all: "1" });
   request.url = url;
-  await passSeen(exchange, json => (isSelected ? selected(json, isShown, limit) : json));
+  await passFiltered(exchange, json => (filtersHere ? selected(json, isShown, limit) : json));
 }
 
 /** Whether the container is of a task whose service the person may see. */
-function isOwn(person: Person, labels: Fields): boolean {
+function isVisibleTo(person: Person, labels: Fields): boolean {
   const service = labels[SERVICE_LABEL];
   return typeof service === "string" && roleOn(person, service) !== null;
 }
@@ -108,7 +115,8 @@ async function remove(exchange: Exchange): Promise<void> {
   await exchange.passToEngine();
 }
 
-function changing(verb: "stop" | "pause" | "unpause") {
+/** A route that goes to the Engine, unless it names a task's container that is on another host. */
+function guardedRoute(verb: "stop" | "pause" | "unpause") {
   const handler = async (exchange: Exchange): Promise<void> => {
     await refuseUnreachedTask(exchange, verb);
     await exchange.passToEngine();
@@ -126,7 +134,7 @@ async function restart(exchange: Exchange): Promise<void> {
   await start(exchange);
 }
 
-async function startAny(exchange: Exchange): Promise<void> {
+async function startServiceOrContainer(exchange: Exchange): Promise<void> {
   if (await startServiceByName(exchange)) exchange.response.writeHead(204).end();
   else await start(exchange);
 }
@@ -144,9 +152,13 @@ async function start(exchange: Exchange): Promise<void> {
       headers: { "Content-Length": 0 },
     });
     const text = answer.body.toString("utf8");
-    const missing = answer.status === 404 ? (NO_NETWORK.exec(text)?.[1] ?? "") : "";
-    if (attached.has(missing) || (await attachClusterNetwork(exchange, missing)) === null) {
-      return pass(exchange, answer, text);
+    const missing = answer.status === 404 ? (NO_NETWORK.exec(text)?.[1] ?? null) : null;
+    if (
+      missing === null ||
+      attached.has(missing) ||
+      (await attachClusterNetwork(exchange, missing)) === null
+    ) {
+      return replyAsEngine(exchange, answer, text);
     }
     attached.add(missing);
   }
@@ -201,33 +213,40 @@ async function create(exchange: Exchange): Promise<void> {
   await exchange.passToEngine(await withNameserver(exchange, raw, body));
 }
 
+/**
+ * Attaches the cluster networks that a new container names. Returns the request's body with the Engine's
+ * names for them, and with the first one's gateway as the DNS server unless the user chose one.
+ */
 async function withNameserver(exchange: Exchange, raw: Buffer, body: Fields): Promise<Buffer> {
   const host = fieldsOf(body["HostConfig"]);
   const networking = fieldsOf(body["NetworkingConfig"]);
   const endpoints = fieldsOf(networking["EndpointsConfig"]);
   const mode = String(host["NetworkMode"] ?? "");
-  const names = new Map<string, string>();
-  let gateway = "";
+  const engineNames = new Map<string, string>();
+  let gateway: string | null = null;
   let hostOptions: readonly string[] = [];
   for (const ref of new Set([mode, ...Object.keys(endpoints)])) {
     const attached = await attachClusterNetwork(exchange, ref).catch(deferRefusal);
     if (attached === null) continue;
-    gateway ||= attached.gateway;
+    gateway ??= attached.gateway || null;
     hostOptions = attached.hostOptions;
     const name = await exchange.deps.networks.engineName(attached.id, exchange.signal);
-    if (name !== null && name !== ref) names.set(ref, name);
+    if (name !== null && name !== ref) engineNames.set(ref, name);
   }
-  const own = host["Dns"];
-  const hasDns = gateway === "" || (Array.isArray(own) && own.length > 0);
-  if (hasDns && names.size === 0) return raw;
-  const renamed = Object.entries(endpoints).map(([ref, value]) => [names.get(ref) ?? ref, value]);
+  const askedDns = host["Dns"];
+  const keepsDns = gateway === null || (Array.isArray(askedDns) && askedDns.length > 0);
+  if (keepsDns && engineNames.size === 0) return raw;
+  const renamed = Object.entries(endpoints).map(([ref, value]) => [
+    engineNames.get(ref) ?? ref,
+    value,
+  ]);
   return Buffer.from(
     JSON.stringify({
       ...body,
       HostConfig: {
         ...host,
-        ...(mode === "" ? {} : { NetworkMode: names.get(mode) ?? mode }),
-        ...(hasDns ? {} : { Dns: [gateway], ...resolverOptions(host, hostOptions) }),
+        ...(mode === "" ? {} : { NetworkMode: engineNames.get(mode) ?? mode }),
+        ...(keepsDns ? {} : { Dns: [gateway], ...resolverOptions(host, hostOptions) }),
       },
       ...(renamed.length === 0
         ? {}
@@ -259,7 +278,7 @@ async function connect(exchange: Exchange): Promise<void> {
   if (typeof container === "string" && container !== "") {
     const path = `/containers/${encodeURIComponent(container)}/json`;
     const found = await deps.engine.request("GET", path, { signal });
-    if (found.status === 404) return pass(exchange, found, found.body.toString("utf8"));
+    if (found.status === 404) return replyAsEngine(exchange, found, found.body.toString("utf8"));
   }
   const attached = await attachClusterNetwork(exchange, exchange.param("ref"));
   await forwardTo(exchange, attached?.id ?? exchange.param("ref"), body);
@@ -292,11 +311,16 @@ export const CONTAINER_ROUTES = [
     handler: passWithClusterIds,
   },
   { method: "POST", pattern: "/containers/create", access: "admin", handler: create },
-  { method: "POST", pattern: "/containers/{ref}/start", access: "admin", handler: startAny },
+  {
+    method: "POST",
+    pattern: "/containers/{ref}/start",
+    access: "admin",
+    handler: startServiceOrContainer,
+  },
   { method: "POST", pattern: "/containers/{ref}/restart", access: "admin", handler: restart },
-  changing("stop"),
-  changing("pause"),
-  changing("unpause"),
+  guardedRoute("stop"),
+  guardedRoute("pause"),
+  guardedRoute("unpause"),
   { method: "DELETE", pattern: "/containers/{ref}", access: "admin", handler: remove },
   { method: "POST", pattern: "/networks/{ref}/connect", access: "admin", handler: connect },
   { method: "POST", pattern: "/networks/{ref}/disconnect", access: "admin", handler: disconnect },

@@ -38,7 +38,7 @@ async function events(exchange: Exchange): Promise<void> {
   const { events, clock } = exchange.deps;
   const filters = filtersParam(exchange.query);
   await addEngineIds(exchange, valuesOf(filters, "network"));
-  const feed = mayMatch(filters) ? ownEvents(exchange, events) : NO_FEED;
+  const feed = mayMatch(filters) ? visibleEvents(exchange, events) : NO_FEED;
   const range = {
     sinceMs: timeParam(exchange.query, "since"),
     untilMs: timeParam(exchange.query, "until"),
@@ -49,14 +49,14 @@ async function events(exchange: Exchange): Promise<void> {
 }
 
 /** The events that the person who asks may see. */
-function ownEvents({ limited }: Exchange, feed: SwarmEventFeed): SwarmEventFeed {
+function visibleEvents({ limited }: Exchange, feed: SwarmEventFeed): SwarmEventFeed {
   if (limited === null) return feed;
-  const isOwn = (event: SwarmEvent): boolean => seesEvent(limited, event);
+  const isVisible = (event: SwarmEvent): boolean => seesEvent(limited, event);
   return {
-    recent: () => feed.recent().filter(isOwn),
+    recent: () => feed.recent().filter(isVisible),
     subscribe: listener =>
       feed.subscribe(event => {
-        if (isOwn(event)) listener(event);
+        if (isVisible(event)) listener(event);
       }),
   };
 }
@@ -91,8 +91,8 @@ const SWARM_TYPES = ["node", "service", "secret", "config", "network", "backup"]
 function mayMatch(filters: Filters): boolean {
   const types = valuesOf(filters, "type");
   const scopes = valuesOf(filters, "scope");
-  const isSwarms = types.length === 0 || types.some(type => SWARM_TYPES.includes(type));
-  return isSwarms && (scopes.length === 0 || scopes.includes("swarm"));
+  const wantsSwarmType = types.length === 0 || types.some(type => SWARM_TYPES.includes(type));
+  return wantsSwarmType && (scopes.length === 0 || scopes.includes("swarm"));
 }
 
 /**
@@ -104,19 +104,19 @@ function matches(event: SwarmEvent, filters: Filters): boolean {
     const wanted = valuesOf(filters, name);
     return wanted.length === 0 || wanted.includes(value);
   };
-  const isObject = (...texts: readonly string[]): boolean => {
+  const namesObject = (...texts: readonly string[]): boolean => {
     const wanted = valuesOf(filters, event.type);
     return wanted.length === 0 || wanted.some(part => texts.some(text => text.startsWith(part)));
   };
   const { name = "" } = event.attributes;
-  const named = SWARM_TYPES.every(
+  const namesNoOtherType = SWARM_TYPES.every(
     type => valuesOf(filters, type).length === 0 || type === event.type,
   );
   return (
-    named &&
+    namesNoOtherType &&
     is("type", event.type) &&
     is("event", event.action) &&
-    isObject(name, event.id) &&
+    namesObject(name, event.id) &&
     ["container", "image", "volume", "plugin", "daemon"].every(
       type => valuesOf(filters, type).length === 0,
     ) &&
@@ -174,8 +174,8 @@ async function engineLines(exchange: Exchange, url: string): Promise<readonly Li
 }
 
 /** The events of the cluster and the Engine in order of time. */
-function merged(own: readonly Line[], local: readonly Line[]): string {
-  const lines = [...local, ...own].sort((a, b) => a.timeMs - b.timeMs);
+function merged(clusterLines: readonly Line[], local: readonly Line[]): string {
+  const lines = [...local, ...clusterLines].sort((a, b) => a.timeMs - b.timeMs);
   return lines.map(line => `${line.text}\n`).join("");
 }
 
@@ -202,11 +202,14 @@ function engineLine(text: string): Line {
   return { timeMs: Number(BigInt(nano) / 1_000_000n), text };
 }
 
-/** The Engine's new events are read from this time before the end of its past ones. */
+/**
+ * The Engine's live stream starts this long before the end of its past events, so that none is missed.
+ * Duplicates are dropped.
+ */
 const OVERLAP_MS = 1_000;
 
 /** The Engine's past events, and the URL that returns the following ones. */
-interface Begun {
+interface EngineHistory {
   readonly local: readonly Line[];
   readonly url: string;
 }
@@ -215,7 +218,10 @@ interface Begun {
  * Reads the Engine's past events in a separate request. The Engine's stream begins with them too, but
  * does not mark where they end, so they could not be merged with the cluster's in order of time.
  */
-async function begin(exchange: Exchange, { sinceMs }: Range): Promise<Begun | null> {
+async function readEngineHistory(
+  exchange: Exchange,
+  { sinceMs }: Range,
+): Promise<EngineHistory | null> {
   const url = exchange.request.url ?? "";
   const nowMs = exchange.deps.clock.nowMs();
   if (sinceMs === null || sinceMs >= nowMs) return { local: [], url };
@@ -229,6 +235,7 @@ function secondsText(epochMs: number): string {
   return (epochMs / MS_PER_S).toFixed(3);
 }
 
+/** Sends the past events, and then streams new ones until the client or the Engine ends the stream. */
 async function follow(
   exchange: Exchange,
   feed: SwarmEventFeed,
@@ -246,14 +253,14 @@ async function follow(
   const stop = feed.subscribe(event => {
     if (matches(event, filters)) push(lineOf(event).text);
   });
-  const own = recentLines(feed, filters, range);
+  const clusterLines = recentLines(feed, filters, range);
   let reading: Promise<void> | null = null;
   try {
-    const begun = await begin(exchange, range);
-    if (begun === null) return;
-    const sent = new Set(begun.local.map(({ text }) => text));
+    const history = await readEngineHistory(exchange, range);
+    if (history === null) return;
+    const sent = new Set(history.local.map(({ text }) => text));
     reading = deps.engine
-      .lines(begun.url, ended.signal, async line => {
+      .lines(history.url, ended.signal, async line => {
         if (!seesLine(exchange, line)) return;
         const text = await deps.networks.eventLine(hideOwnMarks(line), ended.signal);
         if (!sent.has(text)) push(text);
@@ -261,7 +268,7 @@ async function follow(
       .then(end, (error: unknown) => queue.close(error));
     response.writeHead(200, { "Content-Type": "application/json" });
     response.flushHeaders();
-    const past = merged(own, begun.local);
+    const past = merged(clusterLines, history.local);
     if (past !== "" && !(await writeChunk(response, past))) return;
     for await (const line of queue) {
       if (!(await writeChunk(response, `${line}\n`))) break;

@@ -22,7 +22,7 @@ import { registryAuth } from "../images/distribution.ts";
 import { type ApiRoute, ownRoute, required } from "../route.ts";
 
 const TASK = struct("task", { Slot: UINT32, NodeID: STRING, State: STRING, Continues: BOOL });
-const ENDS = ["complete", "failed", "shutdown"] as const;
+const END_STATES = ["complete", "failed", "shutdown"] as const;
 
 function checkedId(id: string): string {
   if (isId(id)) return id;
@@ -32,10 +32,13 @@ function checkedId(id: string): string {
   );
 }
 
+/**
+ * Converts a task of the old swarm to an ended task. If it `Continues`, an id for its successor is added.
+ */
 function pastTask({ deps }: Exchange, task: TypeOf<typeof TASK>): PastTask {
-  const state = ENDS.find(end => end === task.State);
+  const state = END_STATES.find(end => end === task.State);
   if (state === undefined) {
-    throw new SwarmError("invalid_argument", `State must be one of ${ENDS.join(", ")}`);
+    throw new SwarmError("invalid_argument", `State must be one of ${END_STATES.join(", ")}`);
   }
   return {
     id: deps.ids.newId(),

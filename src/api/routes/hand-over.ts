@@ -1,5 +1,6 @@
 import { type ApiRoute, operationRoute } from "../route.ts";
 
+/** Routes of swarmd that help to move the tasks off a node before it is drained or rebooted. */
 export const HAND_OVER_ROUTES = [
   operationRoute({
     method: "GET",

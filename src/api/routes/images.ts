@@ -38,6 +38,7 @@ async function load(exchange: Exchange): Promise<void> {
   await loadChecked(exchange, []);
 }
 
+/** Loads an archive that lacks its first `skip` layers. They are taken from the image `base`. */
 async function loadLayers(exchange: Exchange): Promise<void> {
   const { query, deps, signal } = exchange;
   const [base, skip] = [query.get("base") ?? "", Number(query.get("skip"))];
@@ -51,11 +52,13 @@ async function checkName(exchange: Exchange, name: string): Promise<void> {
   if (exchange.limited !== null) await checkPush(exchange, exchange.limited, name);
 }
 
+/** Loads the request's archive, and checks that the caller may push each image name in it. */
 async function loadChecked(exchange: Exchange, known: KnownLayers): Promise<void> {
   const archive = new CheckedArchive(exchange.request, name => checkName(exchange, name), known);
   await loadDurably(exchange, archive, known.length);
 }
 
+/** Loads an archive into this manager's Engine, and answers only when the image is on disk. */
 async function loadDurably(exchange: Exchange, archive: EngineBody, skip: number): Promise<void> {
   const { query, response, deps, signal } = exchange;
   const { images } = managerOf(deps);
@@ -90,7 +93,7 @@ export const IMAGE_ROUTES = [
     access: "deploy",
     isLogged: false,
     body: struct("BaseQuestion", { Layers: list(STRING), Pull: STRING }),
-    answer: ({ body }, exchange) => findBase(exchange, body.Layers ?? [], body.Pull ?? ""),
+    answer: ({ body }, exchange) => findBase(exchange, body.Layers ?? [], body.Pull || null),
     help:
       "Returns the image of this manager that has the most first `Layers`. It first pulls the image " +
       "`Pull`, if it can. Accepts `X-Registry-Auth`.",

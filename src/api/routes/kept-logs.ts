@@ -1,6 +1,7 @@
 import { countParam } from "../http/query.ts";
 import { type ApiRoute, operationRoute } from "../route.ts";
 
+/** Routes of swarmd for the logs that nodes keep after they have removed the container of a task. */
 export const KEPT_LOG_ROUTES = [
   operationRoute({
     method: "GET",

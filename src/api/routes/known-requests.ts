@@ -3,11 +3,13 @@ import { Router } from "../http/router.ts";
 import type { RequestRule, RouteTraits } from "../route.ts";
 import { ENGINE_ROUTES } from "./engine-routes.ts";
 
+/** What the audit log needs to know about a request. */
 export interface LoggedRoute {
+  /** The route's pattern, such as `/services/{ref}`, or the path if no route matches. */
   readonly route: string;
-  /** The name or the id of the object. Empty: none. */
-  readonly ref: string;
-  /** Whether requests get a line even if they are accepted. */
+  /** The name or the id of the object in the path. Null if the path has none. */
+  readonly ref: string | null;
+  /** Whether accepted requests are logged. Refused requests of remote users always are. */
   readonly isLogged: boolean;
 }
 
@@ -17,7 +19,10 @@ function routerOf(routes: readonly RouteTraits[]): Router<RouteTraits> {
   return new Router(routes.map(route => ({ ...route, handler: route })));
 }
 
-/** Finds the traits of requests to swarmd and to the Engine. Paths are without version and query. */
+/**
+ * Looks up the access rule of a request, and whether it goes to the audit log. It knows the routes of
+ * swarmd and those of the Engine. Paths are without version and query.
+ */
 export class KnownRequests {
   readonly #all: Router<RouteTraits>;
   readonly #loggedReads: Router<RouteTraits>;
@@ -40,10 +45,10 @@ export class KnownRequests {
 
   logged(method: string, path: string): LoggedRoute {
     const match = ifValid(() => this.#all.match(method, path));
-    const { ref, name = "" } = match?.params ?? {};
+    const { ref, name } = match?.params ?? {};
     return {
       route: match?.handler.pattern ?? path,
-      ref: ref ?? name,
+      ref: ref ?? name ?? null,
       isLogged: match?.handler.isLogged ?? !isRead(method),
     };
   }

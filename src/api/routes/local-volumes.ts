@@ -8,7 +8,10 @@ import type { ApiRoute } from "../route.ts";
  * back up an empty directory, and `docker volume rm -f` would remove nothing. Both would succeed.
  */
 
-/** Returns the host that has a kept volume which the local Engine lacks. Only managers know it. */
+/**
+ * Returns the name of the host on which the cluster knows this volume, if the local Engine lacks it.
+ * Otherwise, and on a worker, returns null.
+ */
 async function otherHostOf(exchange: Exchange, name: string): Promise<string | null> {
   const { deps, signal } = exchange;
   const { nodeId } = deps.lifecycle.state();
@@ -20,13 +23,14 @@ async function otherHostOf(exchange: Exchange, name: string): Promise<string | n
   return local.status === 404 ? host : null;
 }
 
-/** The sources of a container's mounts. The Engine reports those that are invalid. */
+/** The sources of a container's mounts. Invalid mounts are skipped, because the Engine reports them. */
 function mountSources({ Binds, Mounts }: Fields): readonly string[] {
   const binds = [Binds].flat().map(bind => typeof bind === "string" && bind.split(":")[0]);
   const mounts = [Mounts].flat().map(mount => fieldsOf(mount)["Source"]);
   return [...binds, ...mounts].filter(source => typeof source === "string");
 }
 
+/** Refuses a new container that mounts a volume of another host, because it would get an empty one. */
 export async function refuseEmptyVolumes(exchange: Exchange, hostConfig: Fields): Promise<void> {
   for (const name of mountSources(hostConfig)) {
     const host = await otherHostOf(exchange, name);

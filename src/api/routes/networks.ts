@@ -7,20 +7,32 @@ import type { Fields } from "../../model/api/untrusted.ts";
 import { refusal as modelRefusal, oddlyInternal } from "../../model/api/validate-errors.ts";
 import { predefinedName, shownTarget } from "../../model/state/predefined-networks.ts";
 import { ipv4Field, networkDto } from "../dto/network.ts";
-import { dressNetwork, isShown, sharedIdOf, withFilter } from "../engine/shared-networks.ts";
+import {
+  asClusterNetwork,
+  clusterNetworkIdOf,
+  isShown,
+  withFilter,
+} from "../engine/shared-networks.ts";
 import type { Exchange } from "../exchange.ts";
 import { parseJson, readBody } from "../http/json-body.ts";
 import { filtersParam, strictBoolParam } from "../http/query.ts";
 import { NODE_STATE_TEXT, noManager } from "../node-state.ts";
 import type { ApiRoute } from "../route.ts";
 
+/**
+ * The routes of `docker network`. They combine two kinds of networks: the cluster's overlay networks
+ * ("shared"), which the managers store, and the local Engine's own networks, such as bridges. The Engine
+ * also has a copy of each shared network that this node uses (`engine/shared-networks.ts`).
+ */
+
 async function list(exchange: Exchange): Promise<void> {
-  if (exchange.limited !== null) return listForPeople(exchange);
-  const known = await clusterNetworks(exchange);
-  const { status, local } = await localNetworks(exchange, known === null).catch(
+  if (exchange.limited !== null) return listForLimitedUser(exchange);
+  const clusterViews = await clusterNetworks(exchange);
+  const { status, local } = await localNetworks(exchange, clusterViews === null).catch(
     (error: unknown) => {
       // `docker stack deploy` and other commands of the cluster only need the cluster's networks.
-      if (known !== null && isSwarmError(error, "unavailable")) return { status: 200, local: [] };
+      if (clusterViews !== null && isSwarmError(error, "unavailable"))
+        return { status: 200, local: [] };
       throw error;
     },
   );
@@ -29,27 +41,27 @@ async function list(exchange: Exchange): Promise<void> {
     return;
   }
   const present = (local as Fields[]).filter(isShown);
-  if (known === null) {
+  if (clusterViews === null) {
     const wanted = exchange.query.has("filters") ? filtersParam(exchange.query) : {};
     exchange.reply(
       200,
-      present.map(dressNetwork).filter(network => isWanted(network, wanted)),
+      present.map(asClusterNetwork).filter(network => isWanted(network, wanted)),
     );
     return;
   }
   const filters = filtersParam(exchange.query);
-  const shared = known.filter(view => matches(view, filters));
+  const shared = clusterViews.filter(view => matches(view, filters));
   // The Engine also lists networks of the cluster that its containers use, and removed ones for a
   // moment.
-  const own = present.filter(network => sharedIdOf(network) === "");
+  const own = present.filter(network => clusterNetworkIdOf(network) === null);
   exchange.reply(200, [...shared.map(view => networkDto(view, exchange.version)), ...own]);
 }
 
 /** The list for limited users, which omits the Engine's own networks. */
-async function listForPeople(exchange: Exchange): Promise<void> {
-  const known = await exchange.run("network.list", {});
+async function listForLimitedUser(exchange: Exchange): Promise<void> {
+  const clusterViews = await exchange.run("network.list", {});
   const filters = filtersParam(exchange.query);
-  const shown = known.filter(view => matches(view, filters));
+  const shown = clusterViews.filter(view => matches(view, filters));
   exchange.reply(
     200,
     shown.map(view => networkDto(view, exchange.version)),
@@ -70,12 +82,12 @@ async function clusterNetworks(exchange: Exchange): Promise<readonly NetworkView
 const ENGINE_SPECIFIC_FILTERS = ["driver", "scope", "id"];
 
 /**
- * Returns the Engine's list. `isAll` says that the cluster's networks are known only from this list. Then
+ * Returns the Engine's list. `isOnlySource` says that the cluster's networks are known only from this list. Then
  * the filters in `ENGINE_SPECIFIC_FILTERS` are dropped from the request, and the caller applies them.
  */
 async function localNetworks(
   exchange: Exchange,
-  isAll: boolean,
+  isOnlySource: boolean,
 ): Promise<{ readonly status: number; readonly local: unknown }> {
   const { engine } = exchange.deps;
   const url = exchange.request.url ?? "/networks";
@@ -86,7 +98,7 @@ async function localNetworks(
   const first = await ask(url);
   const raw = exchange.query.get("filters") ?? "";
   if (
-    !isAll ||
+    !isOnlySource ||
     first.status !== 200 ||
     !ENGINE_SPECIFIC_FILTERS.some(name => raw.includes(`"${name}"`))
   ) {
@@ -95,6 +107,7 @@ async function localNetworks(
   return ask(ENGINE_SPECIFIC_FILTERS.reduce((path, name) => withFilter(path, name, null), url));
 }
 
+/** Applies `ENGINE_SPECIFIC_FILTERS` to a network from the Engine's list. */
 function isWanted(network: Fields, filters: Filters): boolean {
   const is = (name: string, value: unknown): boolean => {
     const values = valuesOf(filters, name);
@@ -122,7 +135,7 @@ function matches(view: NetworkView, filters: Filters): boolean {
     oneOf("driver", "overlay") &&
     oneOf("scope", "swarm") &&
     oneOf("type", "custom") &&
-    // For Docker, no container of an Engine is on a network of the cluster.
+    // In Docker, a network of the cluster always counts as dangling, because it lists no containers.
     !valuesOf(filters, "dangling").some(value => value === "false" || value === "0")
   );
 }
@@ -143,8 +156,8 @@ async function find(
   } catch (error) {
     if (isSwarmError(error, "not_found")) return null;
     // Without a leader, the Engine's own networks can still be used.
-    const isAway = isSwarmError(error, "unavailable");
-    if (isAway && (await exchange.deps.networks.isOwn(ref, exchange.signal))) return null;
+    const isLeaderless = isSwarmError(error, "unavailable");
+    if (isLeaderless && (await exchange.deps.networks.isOwn(ref, exchange.signal))) return null;
     throw error;
   }
 }
@@ -154,13 +167,17 @@ function isExact(view: NetworkView, ref: string): boolean {
   return view.network.id === ref || view.network.spec.Name === ref;
 }
 
+/**
+ * Finds a network in this order: a shared network by its exact name or id, a predefined network such as
+ * `host`, a network of the Engine, and a shared network by a prefix of its id.
+ */
 async function inspect(exchange: Exchange): Promise<void> {
   const ref = exchange.param("ref");
   const scope = exchange.query.get("scope") ?? "";
   const verbose = strictBoolParam(exchange.query, "verbose");
   const control = exchange.controlOrNull();
-  const isShown = scope === "" || scope === "swarm";
-  const shared = control === null || !isShown ? null : await find(control, exchange);
+  const mayBeShared = scope === "" || scope === "swarm";
+  const shared = control === null || !mayBeShared ? null : await find(control, exchange);
   if (shared !== null && (scope === "swarm" || isExact(shared, ref))) {
     exchange.reply(200, await describe(exchange, shared, verbose));
     return;
@@ -183,19 +200,19 @@ async function inspect(exchange: Exchange): Promise<void> {
   });
   const local = parseJson(answer.body.toString("utf8"));
   if (answer.status === 200) {
-    const id = sharedIdOf(local as Fields);
+    const id = clusterNetworkIdOf(local as Fields);
     // A removed network is still on the Engine for a moment.
-    if (control !== null && id !== "" && (await find(control, exchange, id)) === null) {
+    if (control !== null && id !== null && (await find(control, exchange, id)) === null) {
       throw new SwarmError("not_found", `network ${ref} not found`);
     }
-    return exchange.reply(200, dressNetwork(local as Fields));
+    return exchange.reply(200, asClusterNetwork(local as Fields));
   }
   if (answer.status !== 404) return exchange.reply(answer.status, local);
   if (shared !== null) return exchange.reply(200, await describe(exchange, shared, verbose));
   // On a worker, the client may have the cluster's id.
   const found = scope === "local" ? null : await networks.describe(ref, exchange.signal);
   if (found === null) exchange.reply(404, local);
-  else exchange.reply(200, dressNetwork(found));
+  else exchange.reply(200, asClusterNetwork(found));
 }
 
 /** Describes a network, with the containers of this node that the Engine reports. */
@@ -263,6 +280,7 @@ async function create(exchange: Exchange): Promise<void> {
   await exchange.passToEngine(raw);
 }
 
+/** Docker's error for creating a shared network on a node that is not a working manager. */
 function refusal(exchange: Exchange): SwarmError {
   const state = exchange.deps.lifecycle.state();
   if (state.localNodeState === "inactive") return oddlyInternal(NODE_STATE_TEXT.inactive);
@@ -313,7 +331,7 @@ async function removeShared(exchange: Exchange, control: ControlClient, id: stri
  * counts as used.
  */
 const GATEWAY_BRIDGE = "docker_gwbridge";
-/** The filters of a prune that the Engine's list of networks supports too. */
+/** The filters of a prune that the Engine's list of networks supports too, which `pruneOneByOne` needs. */
 const LISTED_FILTERS: ReadonlySet<string> = new Set(["label", "dangling"]);
 
 /** Removes unused networks of the cluster, then those of the Engine. */
@@ -321,8 +339,10 @@ async function prune(exchange: Exchange): Promise<void> {
   if (exchange.deps.lifecycle.state().localNodeState === "inactive") return exchange.passToEngine();
   const filters = filtersParam(exchange.query);
   const control = exchange.controlOrNull();
-  const isListed = Object.keys(filters).every(name => LISTED_FILTERS.has(name));
-  const local = isListed ? await pruneOwn(exchange, filters) : await pruneAsAsked(exchange);
+  const canListUnused = Object.keys(filters).every(name => LISTED_FILTERS.has(name));
+  const local = canListUnused
+    ? await pruneOneByOne(exchange, filters)
+    : await pruneByEngine(exchange);
   if (local === null) return;
   const shared = control === null ? [] : await pruneShared(exchange, control);
   const deleted = [...new Set([...shared, ...local])];
@@ -333,7 +353,7 @@ async function prune(exchange: Exchange): Promise<void> {
  * Lets the Engine prune, for filters that only the Engine supports. If the Engine refuses, this sends its
  * error to the client and returns null.
  */
-async function pruneAsAsked(exchange: Exchange): Promise<readonly string[] | null> {
+async function pruneByEngine(exchange: Exchange): Promise<readonly string[] | null> {
   const { engine } = exchange.deps;
   const answer = await engine.request("POST", exchange.request.url ?? "", {
     signal: exchange.signal,
@@ -351,7 +371,7 @@ async function pruneAsAsked(exchange: Exchange): Promise<readonly string[] | nul
  * Removes unused networks of the Engine one by one. The Engine's own command would also remove the
  * gateway bridge and the cluster's networks.
  */
-async function pruneOwn(exchange: Exchange, filters: Filters): Promise<readonly string[]> {
+async function pruneOneByOne(exchange: Exchange, filters: Filters): Promise<readonly string[]> {
   const { engine } = exchange.deps;
   const { signal } = exchange;
   const unused = { dangling: ["true"], type: ["custom"], label: valuesOf(filters, "label") };
@@ -364,7 +384,11 @@ async function pruneOwn(exchange: Exchange, filters: Filters): Promise<readonly 
   for (const local of Array.isArray(list) ? (list as Fields[]) : []) {
     const name = String(local["Name"]);
     // A network that only holds a configuration is never in use, and the Engine keeps it.
-    if (name === GATEWAY_BRIDGE || sharedIdOf(local) !== "" || local["ConfigOnly"] === true)
+    if (
+      name === GATEWAY_BRIDGE ||
+      clusterNetworkIdOf(local) !== null ||
+      local["ConfigOnly"] === true
+    )
       continue;
     const path = await engine.versioned(`/networks/${String(local["Id"])}`);
     // Networks that are used or already removed are left out.

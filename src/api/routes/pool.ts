@@ -2,7 +2,7 @@ import { STRINGS, struct } from "../../model/api/shape.ts";
 import { textParam } from "../http/query.ts";
 import { type ApiRoute, operationRoute } from "../route.ts";
 
-/** Routes of swarmd about how many tasks services have, and where. */
+/** Routes of swarmd for autoscaling, and for rebalancing tasks between nodes. */
 export const POOL_ROUTES = [
   operationRoute({
     method: "GET",

@@ -9,9 +9,9 @@ const POLL_MS = 200;
 const STOP_MS = 120_000;
 
 /**
- * `docker rm NAME` after `compose run -d --name NAME` removes the job. It waits for the container to stop,
- * because the next line of a script may start a server on the same data. Returns false if the request is
- * for the Engine.
+ * Handles `docker rm NAME` for a container from `compose run -d --name NAME`, which is the task of a job,
+ * by removing that job. It waits for the container to stop, because the next line of a script may start a
+ * server on the same data. Returns false if the request is for the Engine.
  */
 export async function removeRunByName(exchange: Exchange): Promise<boolean> {
   const ref = exchange.param("ref");

@@ -13,7 +13,7 @@ import {
   textParam,
   versionParam,
 } from "../http/query.ts";
-import { needsLookUp } from "../images/image-digest.ts";
+import { skipsDigestLookUp } from "../images/image-digest.ts";
 import { type ApiRoute, operationRoute, ownRoute, required } from "../route.ts";
 import { readServiceSpec, writeService } from "../service-write.ts";
 
@@ -24,7 +24,7 @@ async function listServices(exchange: Exchange): Promise<void> {
   const control = exchange.control();
   const services = await control.call("service.list", { filters, status }, exchange.signal);
   // Show digests to `docker stack deploy`, which updates what it lists. `service ls` asks for the status.
-  const showsPin = !status && needsLookUp(exchange);
+  const showsPin = !status && skipsDigestLookUp(exchange);
   await replyList(exchange.response, services, service => serviceDto(service, { showsPin }));
 }
 
@@ -33,7 +33,7 @@ async function inspect(exchange: Exchange): Promise<void> {
   const insertDefaults = strictBoolParam(exchange.query, "insertDefaults");
   const service = await exchange.run("service.get", { ref });
   // Show digests to an update, but not to `docker service inspect`, which asks for the defaults.
-  const showsPin = !insertDefaults && needsLookUp(exchange);
+  const showsPin = !insertDefaults && skipsDigestLookUp(exchange);
   exchange.reply(200, serviceDto({ service, status: null }, { insertDefaults, showsPin }));
 }
 

@@ -12,8 +12,9 @@ const POLL_MS = 200;
 const START_MS = 120_000;
 
 /**
- * `docker start NAME` after `compose create` or `stop`. Only the cluster starts a task's container, so
- * this starts the service, and waits for a process. Returns false if the request is for the Engine.
+ * Handles `docker start NAME` for a service that `compose create` or `compose stop` has left stopped.
+ * Only the cluster starts a task's container, so this starts the service, and waits until a new task has
+ * a process. Returns false if the request is for the Engine.
  */
 export async function startServiceByName(exchange: Exchange): Promise<boolean> {
   const ref = exchange.param("ref");
@@ -21,20 +22,23 @@ export async function startServiceByName(exchange: Exchange): Promise<boolean> {
   const found = await exchange.controlOrNull()?.call("service.startable", { ref }, signal);
   if (!found || (await isUsersContainer(deps.engine, ref, signal))) return false;
   const { id, version, spec, specVersion } = await exchange.run("service.get", { ref: found.id });
-  const plain = { fallbackName: "", registryAuth: "", registryAuthFrom: "", rollback: "" };
-  await exchange.run("service.update", { ...plain, ref: id, version, spec: started(spec) });
-  const see = `See ${composeCommand(stackOf(spec.Labels), "ps -a")}`;
+  const defaults = { fallbackName: "", registryAuth: "", registryAuthFrom: "", rollback: "" };
+  await exchange.run("service.update", { ...defaults, ref: id, version, spec: started(spec) });
+  const hint = `See ${composeCommand(stackOf(spec.Labels), "ps -a")}`;
   for (const untilMs = deps.clock.monoMs() + START_MS; deps.clock.monoMs() < untilMs; ) {
     const all = await exchange.run("task.list", { filters: { service: [id] } });
     const states = all.flatMap(({ task }) => (task.specVersion > specVersion ? task.status : []));
     if (states.some(({ pid, state }) => pid > 0 || state === "complete")) return true;
     const failed = states.find(({ state }) => isTerminal(state));
     if (failed !== undefined)
-      throw new SwarmError("failed_precondition", `${spec.Name} has failed: ${failed.err}. ${see}`);
+      throw new SwarmError(
+        "failed_precondition",
+        `${spec.Name} has failed: ${failed.err}. ${hint}`,
+      );
     await sleep(deps.clock, POLL_MS, signal);
   }
   throw new SwarmError(
     "deadline_exceeded",
-    `${spec.Name} is started, but does not run yet. ${see}`,
+    `${spec.Name} is started, but does not run yet. ${hint}`,
   );
 }

@@ -33,13 +33,15 @@ async function init(exchange: Exchange): Promise<void> {
   const nodeId = await lifecycle.init(request, exchange.signal);
   if (keepsState) {
     const sent = normalizeSwarmSpec(body["Spec"]);
-    await applyToForced(exchange, sent, request.autoLockManagers).catch((error: unknown) => {
-      throw new SwarmError(
-        isSwarmError(error) ? error.code : "internal",
-        `the new cluster runs, but without the requested settings: ${errorMessage(error)}. ` +
-          "Set them with `swarmd update`",
-      );
-    });
+    await applySettingsAfterForce(exchange, sent, request.autoLockManagers).catch(
+      (error: unknown) => {
+        throw new SwarmError(
+          isSwarmError(error) ? error.code : "internal",
+          `the new cluster runs, but without the requested settings: ${errorMessage(error)}. ` +
+            "Set them with `swarmd update`",
+        );
+      },
+    );
   }
   exchange.reply(200, nodeId);
 }
@@ -48,22 +50,26 @@ async function init(exchange: Exchange): Promise<void> {
 const FORCED_UPDATE_TRIES = 5;
 
 /**
- * Applies the requested settings to a forced cluster, which starts with the old cluster's spec (moby
+ * Applies the requested settings after `--force-new-cluster`, which keeps the old cluster's spec (moby
  * initClusterSpec). Unlike in swarm mode, a request without autolock does not turn autolock off.
  */
-async function applyToForced(
+async function applySettingsAfterForce(
   exchange: Exchange,
   sent: SentSwarmSpec,
   locks: boolean,
 ): Promise<void> {
-  const keys = { rotateWorkerToken: false, rotateManagerToken: false, rotateUnlockKey: false };
+  const noRotations = {
+    rotateWorkerToken: false,
+    rotateManagerToken: false,
+    rotateUnlockKey: false,
+  };
   const EncryptionConfig = locks ? { AutoLockManagers: true } : {};
   for (let tries = 1; ; tries += 1) {
     const { version, spec: present } = await exchange.run("swarm.get", {});
     const spec = mergeSwarmSpec(present, { ...sent, EncryptionConfig });
     if (sameSpec(SWARM_SPEC_SHAPE, spec, present)) return;
     try {
-      await exchange.run("swarm.update", { version, spec, ...keys });
+      await exchange.run("swarm.update", { version, spec, ...noRotations });
       return;
     } catch (error) {
       if (!isSwarmError(error, "out_of_sequence") || tries === FORCED_UPDATE_TRIES) throw error;

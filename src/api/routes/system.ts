@@ -14,7 +14,10 @@ import { swarmHeader } from "../node-state.ts";
 import type { LocalNodeInfo } from "../ports.ts";
 import { type ApiRoute, ownRoute } from "../route.ts";
 
-/** The time-out for the Engine. `node ls` waits for it, and users need that most while an Engine hangs. */
+/**
+ * The time-out for the Engine. `docker node ls` calls `/info`, and must still work while the Engine
+ * hangs.
+ */
 const ENGINE_WAIT_MS = 15_000;
 
 async function ping(exchange: Exchange): Promise<void> {
@@ -35,7 +38,10 @@ async function ping(exchange: Exchange): Promise<void> {
   response.end(head ? undefined : "OK");
 }
 
-/** Returns the Engine's answer as an object. Other answers are passed on unchanged. */
+/**
+ * Returns the Engine's answer as an object. If the Engine refuses, this sends its error to the client and
+ * returns null.
+ */
 async function engineObject(exchange: Exchange, path: string): Promise<Fields | null> {
   const { engine } = exchange.deps;
   const versioned = `/v${formatApiVersion(exchange.version)}${path}`;
@@ -95,12 +101,12 @@ export async function infoOf(exchange: Exchange): Promise<Fields | null> {
     }
   }
   const swarm = swarmInfoDto(local, control !== null, cluster, error);
-  const own = engineInfo["Warnings"];
+  const engineWarnings = engineInfo["Warnings"];
   const problem = portProblem();
   const warnings = [
-    ...(Array.isArray(own) ? own : []),
+    ...(Array.isArray(engineWarnings) ? engineWarnings : []),
     ...swarmWarnings(local, cluster),
-    ...(problem === "" ? [] : [`WARNING: remote users cannot connect: ${problem}`]),
+    ...(problem === null ? [] : [`WARNING: remote users cannot connect: ${problem}`]),
   ];
   const all = warnings.length > 0 ? { Warnings: warnings } : {};
   return { ...engineInfo, ...all, Swarm: swarm };

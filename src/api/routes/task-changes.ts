@@ -20,9 +20,9 @@ type Verb = keyof typeof COMPOSE_WORDS;
 const SHORT_ID_CHARS = 12;
 
 /**
- * Refuses a change of a task's container that the local Engine would not find. Its answer would be "No such
- * container", which `docker rm -f` takes for success. Or it would change a container that the replica has
- * left behind here.
+ * Refuses a command such as `docker stop` for a task's container that the local Engine does not have. The
+ * Engine would answer "No such container", which `docker rm -f` takes for success. Or it would change an
+ * old container of the same name that the replica has left on this host.
  */
 export async function refuseUnreachedTask(exchange: Exchange, verb: Verb): Promise<void> {
   const ref = exchange.param("ref");

@@ -1,5 +1,5 @@
 import { SwarmError } from "../../base/errors.ts";
-import { OwnFeed } from "../access/own-feed.ts";
+import { UserFeedFilter } from "../access/own-feed.ts";
 import type { Exchange } from "../exchange.ts";
 import { writeChunk } from "../http/stream.ts";
 import { managerOf } from "../node-state.ts";
@@ -16,13 +16,13 @@ async function watch(exchange: Exchange): Promise<void> {
     throw new SwarmError("invalid_argument", `invalid since "${since}": use the index of a line`);
   }
   const cluster = query.get("cluster") ?? "";
-  const own = exchange.limited === null ? null : new OwnFeed(exchange.limited);
+  const filter = exchange.limited === null ? null : new UserFeedFilter(exchange.limited);
   // A limited user always gets the whole state first, because the filter must know whose tasks change.
-  const from = since === "" || own !== null ? null : Number(since);
+  const from = since === "" || filter !== null ? null : Number(since);
   const lines = feed.open(from, signal, cluster);
   response.writeHead(200, { "Content-Type": "application/x-ndjson" });
   for await (const text of lines) {
-    if (!(await writeChunk(response, own?.select(text) ?? text))) break;
+    if (!(await writeChunk(response, filter?.select(text) ?? text))) break;
   }
   response.end();
 }

@@ -1,5 +1,5 @@
 import t from "tap";
-import { OwnFeed } from "../../../src/api/access/own-feed.ts";
+import { UserFeedFilter } from "../../../src/api/access/own-feed.ts";
 import { seesEngineEvent, seesEvent } from "../../../src/api/access/sight.ts";
 import type { Person, Role } from "../../../src/model/access/person.ts";
 import { snapshotOf } from "../../../src/state/feed/core/changes.ts";
@@ -149,7 +149,7 @@ t.test("the feed shows a project's people only the project", async t => {
   fillProjects(rig);
   const lines = [...snapshotOf(rig.store.view)].map(line => `${JSON.stringify(line)}\n`);
   const shown = (person: Person): readonly string[] => {
-    const feed = new OwnFeed(person);
+    const feed = new UserFeedFilter(person);
     const text = feed.select(lines.join(""));
     const gone = (id: string): string => `${JSON.stringify({ kind: "gone", type: "task", id })}\n`;
     t.equal(feed.select(gone("shop-task") + gone("blog-task")), gone("shop-task"));
@@ -164,7 +164,10 @@ t.test("the feed shows a project's people only the project", async t => {
   const status = aStatus("failed", { err: taken });
   rig.store.put({ op: "patch", table: "tasks", id: "shop-task", fields: { status } });
   const all = [...snapshotOf(rig.store.view)].map(line => `${JSON.stringify(line)}\n`).join("");
-  t.match(new OwnFeed(somebody("view", "shop")).select(all), /in use by service '\(hidden\)'/);
+  t.match(
+    new UserFeedFilter(somebody("view", "shop")).select(all),
+    /in use by service '\(hidden\)'/,
+  );
 });
 
 t.test("events show a project's people only the project", async t => {

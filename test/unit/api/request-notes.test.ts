@@ -14,7 +14,7 @@ const known = new KnownRequests(API_ROUTES);
 t.test("changes, shells, logs and secrets get a line, and other reads none", async t => {
   const logged = (method: string, path: string): string => {
     const { route, ref, isLogged } = known.logged(method, path);
-    return isLogged ? `${route} ${ref}` : "";
+    return isLogged ? `${route} ${ref ?? ""}` : "";
   };
   t.equal(logged("POST", "/services/web/update"), "/services/{ref}/update web");
   t.equal(logged("POST", "/containers/web.1/exec"), "/containers/{ref}/exec web.1");
