@@ -11,7 +11,6 @@ import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import { firstOf } from "../base/first-of.ts";
 import type { Logger } from "../base/logger.ts";
 import { PRODUCT_VERSION } from "../base/version.ts";
-import { SwarmEventRelay } from "../control/event-relay.ts";
 import { EngineClient } from "../engine/engine-client.ts";
 import { parseHttpAddress } from "../metrics/core/address.ts";
 import { MetricsServer } from "../metrics/server.ts";
@@ -35,6 +34,7 @@ import { lockDataDir } from "./disk/data-dir.ts";
 import { ensureDataFormat } from "./disk/data-format.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import { DaemonMetrics } from "./metrics.ts";
+import { SwarmEventRelay } from "./node/event-relay.ts";
 import { API_ROUTES } from "./routes.ts";
 import { RunningSettings } from "./running-settings.ts";
 

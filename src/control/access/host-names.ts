@@ -1,14 +1,8 @@
 import type { Person, Role } from "../../model/access/person.ts";
 import { isAtLeast, roleOn } from "../../model/access/projects.ts";
 import { mostSpecific, routesAt } from "../../model/service/host-routes.ts";
-import {
-  type HostRoute,
-  hostName,
-  routeKey,
-  siteName,
-} from "../../model/service/options/host-names.ts";
+import { type HostRoute, routeKey } from "../../model/service/options/host-names.ts";
 import { readService } from "../../model/service/read-service.ts";
-import { wildcardOf } from "../../model/state/edge.ts";
 import { visibleServices } from "../core/lookup.ts";
 import type { Asked } from "./powers.ts";
 import { hostInUse, hostOutside } from "./refusals.ts";
@@ -23,7 +17,7 @@ interface UsedRoute extends HostRoute {
   readonly isOwn: boolean;
 }
 
-function usedRoutes({ view, person }: Asked, least: Role): readonly UsedRoute[] {
+export function usedRoutes({ view, person }: Asked, least: Role): readonly UsedRoute[] {
   return [...visibleServices(view)].flatMap(({ spec }) => {
     const { name, hostRoutes, traefikRoutes } = readService(spec);
     const isOwn = isAtLeast(roleOn(person, name), least);
@@ -33,11 +27,11 @@ function usedRoutes({ view, person }: Asked, least: Role): readonly UsedRoute[] 
 }
 
 /** Whether the project is one part of the host name, such as `shop` in `shop.example.com`. */
-function suits(project: string, host: string): boolean {
+export function suits(project: string, host: string): boolean {
   return project === "" || host.split(".").includes(project.toLowerCase());
 }
 
-function suitsPerson({ rights }: Person, host: string, least: Role): boolean {
+export function suitsPerson({ rights }: Person, host: string, least: Role): boolean {
   return rights.some(({ role, project }) => isAtLeast(role, least) && suits(project, host));
 }
 
@@ -58,44 +52,6 @@ export function checkRoutes(asked: Asked, keys: readonly string[], least: Role):
     if (!suitsPerson(asked.person, host, least)) throw hostOutside(asked.person, key);
     if (atHost.some(({ isOwn }) => !isOwn)) throw hostInUse(host);
   }
-}
-
-/** Refuses to import a certificate that would also serve other projects. The name may begin with `*.`. */
-export function checkImport<Args extends { readonly name: string }>(
-  asked: Asked,
-  args: Args,
-): Args {
-  const { person } = asked;
-  const name = args.name.toLowerCase().replace(/\.$/, "");
-  if (!suitsPerson(person, name, "deploy")) throw hostOutside(person, args.name);
-  const isCovered = ({ host }: HostRoute): boolean => name === host || name === wildcardOf(host);
-  const covered = usedRoutes(asked, "deploy").filter(isCovered);
-  const isContested =
-    covered.length === 0 && otherProjects(person).some(other => suits(other, name));
-  if (isContested || covered.some(({ isOwn }) => !isOwn)) throw hostInUse(args.name);
-  return args;
-}
-
-/** Lets users with a service at the name order its certificate, unless that replaces a shared import. */
-export function checkRetry<Args extends { readonly name: string }>(asked: Asked, args: Args): Args {
-  const host = hostName(args.name) ?? args.name;
-  const atHost = usedRoutes(asked, "deploy").filter(route => route.host === host);
-  if (!atHost.some(({ isOwn }) => isOwn)) return checkImport(asked, args);
-  const isStored = asked.view.table("certificates").get(host)?.imported === true;
-  if (isStored && atHost.some(({ isOwn }) => !isOwn)) throw hostInUse(args.name);
-  return args;
-}
-
-/** Refuses maintenance for a name that others use too, because it closes all services of the name. */
-export function checkMaintenance<Args extends { readonly name: string }>(
-  asked: Asked,
-  args: Args,
-): Args {
-  const host = siteName(args.name) ?? args.name;
-  const atHost = routesAt(usedRoutes(asked, "deploy"), host);
-  if (!atHost.some(({ isOwn }) => isOwn)) checkImport(asked, args);
-  if (atHost.some(({ isOwn }) => !isOwn)) throw hostInUse(args.name);
-  return args;
 }
 
 /** Whether the name is a site of others, or suits only their projects. */

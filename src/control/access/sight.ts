@@ -1,6 +1,5 @@
 import { hideServices, isAtLeast, roleInCluster, roleOn } from "../../model/access/projects.ts";
 import type { EndpointStatus, NetworkStatus } from "../../model/answers/data-path-status.ts";
-import type { EdgeView } from "../../model/answers/edge-view.ts";
 import type { ServicePlan } from "../../model/answers/service-plan.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
 import type { ClusterUsage } from "../../model/node/usage.ts";
@@ -76,16 +75,6 @@ export function shownContainer(asked: Asked, found: TaskContainer): TaskContaine
   const powers = task === null ? [] : powersOfTask(view, task);
   const role = roleWith(powers, roleOn(person, task?.serviceName ?? ""));
   return isAtLeast(role, "deploy") ? found : { ...found, hidesValues: true };
-}
-
-export function shownEdge(asked: Asked, edge: EdgeView): EdgeView {
-  return {
-    ...edge,
-    sites: edge.sites
-      .filter(({ service }) => sees(asked, service))
-      .map(site => ({ ...site, problem: shownText(asked, site.problem) })),
-    traefikNote: shownText(asked, edge.traefikNote),
-  };
 }
 
 export function shownPlan(asked: Asked, plan: ServicePlan): ServicePlan {

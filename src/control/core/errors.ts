@@ -1,4 +1,4 @@
-import { type ErrorCode, isSwarmError, SwarmError } from "../../base/errors.ts";
+import { type ErrorCode, SwarmError } from "../../base/errors.ts";
 import type { Refusal } from "../../model/api/answer-notes.ts";
 
 /** gRPC code names as Docker prints them. Codes that are missing here print as "Unknown". */
@@ -56,15 +56,4 @@ export function refuse(text: string): never {
 /** Like `refuse`, without Docker's prefix. */
 export function refusePlainly(text: string): never {
   throw new SwarmError("failed_precondition", text);
-}
-
-/** Runs `work`, and prefixes its error with `what`, the object of the request that is refused. */
-export async function concerning<T>(what: string, work: () => T | Promise<T>): Promise<T> {
-  try {
-    return await work();
-  } catch (error) {
-    if (!isSwarmError(error) || error.code === "out_of_sequence") throw error;
-    const code = error.code === "not_found" ? "failed_precondition" : error.code;
-    throw new SwarmError(code, `${what}: ${error.message}`, {}, error);
-  }
 }

@@ -12,7 +12,6 @@ import {
 } from "../../base/errors.ts";
 import { firstOf } from "../../base/first-of.ts";
 import type { Rng } from "../../base/rng.ts";
-import type { SwarmEventRelay } from "../../control/event-relay.ts";
 import type { Delivery } from "../../features/status/notify/quorum-watch.ts";
 import { isNodeRemoved } from "../../model/node/removed-node.ts";
 import type { NodeRole } from "../../model/state/rows.ts";
@@ -33,6 +32,7 @@ import {
   hearsWholeGroup,
   untilRetired,
 } from "../group/ask-group.ts";
+import type { SwarmEventRelay } from "./event-relay.ts";
 import type { Manager, ManagerDeps } from "./manager.ts";
 
 const CATCH_UP_POLL_MS = 20;

@@ -1,6 +1,6 @@
 import t from "tap";
-import { SwarmEventRelay } from "../../../src/control/event-relay.ts";
 import { SwarmEventLog } from "../../../src/control/swarm-events.ts";
+import { SwarmEventRelay } from "../../../src/daemon/node/event-relay.ts";
 import { snapshotOf } from "../../../src/state/feed/core/changes.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aNode, aService, createService } from "../../support/rows.ts";

@@ -6,10 +6,10 @@ import { AuditLog } from "../../../src/api/audit/audit-log.ts";
 import { type Deferred, newDeferred } from "../../../src/base/async.ts";
 import type { Clock } from "../../../src/base/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
-import { SwarmEventRelay } from "../../../src/control/event-relay.ts";
 import { type DaemonConfig, SETTINGS } from "../../../src/daemon/config.ts";
 import type { NodeState } from "../../../src/daemon/disk/node-state.ts";
 import { Lifecycle } from "../../../src/daemon/lifecycle.ts";
+import { SwarmEventRelay } from "../../../src/daemon/node/event-relay.ts";
 // A node loads this when it becomes a manager. Translating it then would use up its time-outs.
 import "../../../src/daemon/node/manager.ts";
 import { AddressWatch } from "../../../src/daemon/membership/address-watch.ts";

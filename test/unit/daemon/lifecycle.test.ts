@@ -8,11 +8,11 @@ import type { InitRequest } from "../../../src/api/ports.ts";
 import { newDeferred } from "../../../src/base/async.ts";
 import type { Clock } from "../../../src/base/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
-import { SwarmEventRelay } from "../../../src/control/event-relay.ts";
 import { nodeRemoval } from "../../../src/control/ops/nodes/nodes.ts";
 import { type DaemonConfig, SETTINGS } from "../../../src/daemon/config.ts";
 import { NodeStateFile } from "../../../src/daemon/disk/node-state.ts";
 import { Lifecycle } from "../../../src/daemon/lifecycle.ts";
+import { SwarmEventRelay } from "../../../src/daemon/node/event-relay.ts";
 // A node loads this when it becomes a manager. Translating it then would use up its time-outs.
 import "../../../src/daemon/node/manager.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";

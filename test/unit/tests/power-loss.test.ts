@@ -6,9 +6,9 @@ import { OwnApiCredentials } from "../../../src/api/access/credentials.ts";
 import { AuditLog } from "../../../src/api/audit/audit-log.ts";
 import type { InitRequest } from "../../../src/api/ports.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
-import { SwarmEventRelay } from "../../../src/control/event-relay.ts";
 import { type DaemonConfig, SETTINGS } from "../../../src/daemon/config.ts";
 import { Lifecycle } from "../../../src/daemon/lifecycle.ts";
+import { SwarmEventRelay } from "../../../src/daemon/node/event-relay.ts";
 // A node loads this when it becomes a manager. Translating it then would use up its time-outs.
 import "../../../src/daemon/node/manager.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";

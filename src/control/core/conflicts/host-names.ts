@@ -1,9 +1,8 @@
-import type { SwarmError } from "../../../base/errors.ts";
 import type { ServiceSpec } from "../../../model/api/service-spec.ts";
-import { HostRoutes, routesAt } from "../../../model/service/host-routes.ts";
-import { type HostRoute, routeKey, siteName } from "../../../model/service/options/host-names.ts";
+import { HostRoutes } from "../../../model/service/host-routes.ts";
+import { routeKey } from "../../../model/service/options/host-names.ts";
 import { readService } from "../../../model/service/read-service.ts";
-import { EDGE_ID, wildcardOf } from "../../../model/state/edge.ts";
+import { EDGE_ID } from "../../../model/state/edge.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { rpcError } from "../errors.ts";
@@ -52,29 +51,4 @@ function checkRoom(view: StateView, spec: ServiceSpec, present: ServiceSpec): vo
     `a cluster has at most ${CLUSTER_NAMES_MAX} host names, and this one would have ${count + more}. ` +
     "Remove some, or use a wildcard such as *.example.com";
   throw rpcError("invalid_argument", text);
-}
-
-export function noHostName(name: string): SwarmError {
-  return rpcError("not_found", `no service has the host name ${name}: see \`swarmd edge ls\``);
-}
-
-/** The routes that get the requests to a name, each with its service. */
-export function routesOfName(
-  view: StateView,
-  name: string,
-): readonly (HostRoute & { readonly service: Service })[] {
-  const routes = new HostRoutes(view);
-  const host = siteName(name) ?? "";
-  const services = new Set(
-    [host, wildcardOf(host)].flatMap(hostName => view.servicesNaming(hostName)),
-  );
-  const all = [...services].flatMap(service =>
-    routes.served(service.spec).map(route => ({ ...route, service })),
-  );
-  return routesAt(all, host);
-}
-
-/** The services that get the requests to a name, each for some of its paths. */
-export function servicesAt(view: StateView, name: string): readonly Service[] {
-  return [...new Set(routesOfName(view, name).map(({ service }) => service))];
 }

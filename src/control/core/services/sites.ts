@@ -1,15 +1,9 @@
-import type { EdgeNodeView, EdgeView, SiteView } from "../../../model/answers/edge-view.ts";
+import type { EdgeNodeView, SiteView } from "../../../model/answers/edge-view.ts";
 import { LISTENING_MAX } from "../../../model/node/node-report.ts";
 import { readConstraints, testOf } from "../../../model/service/constraint.ts";
-import {
-  type EdgeRoute,
-  HostRoutes,
-  publishedBypass,
-  whyNoTraefik,
-} from "../../../model/service/host-routes.ts";
+import { type EdgeRoute, HostRoutes, publishedBypass } from "../../../model/service/host-routes.ts";
 import { isGuarded } from "../../../model/service/options/host-guard.ts";
 import { type HostRoute, routeKey } from "../../../model/service/options/host-names.ts";
-import { readService } from "../../../model/service/read-service.ts";
 import { usersProblem } from "../../../model/service/site-users.ts";
 import { EDGE_ID, frontOf, isWildcard, servedCertificate } from "../../../model/state/edge.ts";
 import {
@@ -37,31 +31,13 @@ const PORT_CHECK_MS = 15_000;
 /** Users are warned this long before a certificate expires that swarmd does not renew. */
 const WARNING_MS = 14 * 24 * 60 * 60_000;
 
-export function edgeView(view: StateView, nowMs: number): EdgeView {
-  const edge = view.table("edge").get(EDGE_ID);
-  return {
-    isOn: edge !== undefined,
-    authority: edge?.authority ?? "",
-    email: edge?.email ?? "",
-    constraints: edge?.constraints ?? [],
-    front: frontOf(view),
-    sites: new Sites(view, nowMs).all(),
-    nodes: edgeNodes(view),
-    traefikNote: hasTraefikLabels(view) ? whyNoTraefik(view) : "",
-  };
-}
-
-function hasTraefikLabels(view: StateView): boolean {
-  return [...visibleServices(view)].some(({ spec }) => readService(spec).traefikRoutes.length > 0);
-}
-
 export function nodesOnEdge(view: StateView): readonly Node[] {
   const edge = view.table("edge").get(EDGE_ID);
   if (edge === undefined) return [];
   return [...view.table("nodes").all()].filter(testOf(readConstraints(edge.constraints)));
 }
 
-function edgeNodes(view: StateView): readonly EdgeNodeView[] {
+export function edgeNodes(view: StateView): readonly EdgeNodeView[] {
   return nodesOnEdge(view).map(node => {
     const { edge: ownProblem } = node.description ?? {};
     const isDown = node.status.state !== "ready";

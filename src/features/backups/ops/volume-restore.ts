@@ -1,5 +1,4 @@
 import { ADMINS } from "../../../control/access/subjects.ts";
-import { ofVolume, ofVolumeGroup } from "../../../control/access/volumes.ts";
 import type { OperationContext } from "../../../control/context.ts";
 import { submitInParts } from "../../../control/context.ts";
 import { refuse } from "../../../control/core/errors.ts";
@@ -22,6 +21,7 @@ import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { resticRepository } from "../../../recovery/repositories.ts";
 import type { Permit } from "../../volumes/core/guard.ts";
 import { MoveTargets, spaceShortage } from "../../volumes/core/move-plan.ts";
+import { ofVolume, ofVolumeGroup } from "../../volumes/ops/access.ts";
 import { permitOf, withVolumesLocked } from "../../volumes/ops/permits.ts";
 import { checkHostsAreOff } from "../../volumes/ops/silent-hosts.ts";
 import {

@@ -1,13 +1,13 @@
 import { SwarmError } from "../../../base/errors.ts";
-import { checkMaintenance } from "../../../control/access/host-names.ts";
 import { ofAnyProject } from "../../../control/access/subjects.ts";
 import type { OperationContext } from "../../../control/context.ts";
-import { noHostName, routesOfName } from "../../../control/core/conflicts/host-names.ts";
 import { operation } from "../../../control/operation.ts";
 import type { None } from "../../../control/views.ts";
 import { siteName } from "../../../model/service/options/host-names.ts";
 import type { Change } from "../../../model/state/change.ts";
 import { PAGE_BYTES_MAX } from "../../../model/state/edge.ts";
+import { noHostName, routesOfName } from "../core/name-lookup.ts";
+import { checkMaintenance } from "./access.ts";
 
 interface SetMaintenanceArgs {
   readonly name: string;

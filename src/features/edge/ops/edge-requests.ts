@@ -1,11 +1,6 @@
 import { sees } from "../../../control/access/sight.ts";
 import { ofAnyProject } from "../../../control/access/subjects.ts";
 import { askNodes, type OperationContext } from "../../../control/context.ts";
-import {
-  noHostName,
-  routesOfName,
-  servicesAt,
-} from "../../../control/core/conflicts/host-names.ts";
 import { rpcError } from "../../../control/core/errors.ts";
 import { nodeHostname } from "../../../control/core/lookup.ts";
 import { operation } from "../../../control/operation.ts";
@@ -14,6 +9,7 @@ import { HostRoutes, mostSpecific } from "../../../model/service/host-routes.ts"
 import { hostName, routeKey } from "../../../model/service/options/host-names.ts";
 import { isWildcard } from "../../../model/state/edge.ts";
 import type { StateView } from "../../../model/state/view.ts";
+import { noHostName, routesOfName, servicesAt } from "../core/name-lookup.ts";
 
 interface ReadEdgeRequestsArgs {
   readonly name: string;

@@ -3,7 +3,6 @@ import { errorMessage, isSwarmError, SwarmError } from "../../../base/errors.ts"
 import { ADMINS } from "../../../control/access/subjects.ts";
 import type { OperationContext } from "../../../control/context.ts";
 import { checkEdgePorts } from "../../../control/core/conflicts/cluster-ports.ts";
-import { edgeView } from "../../../control/core/services/sites.ts";
 import { operation } from "../../../control/operation.ts";
 import type { EdgeView, StartedEdge } from "../../../model/answers/edge-view.ts";
 import { badRequest } from "../../../model/api/validate-errors.ts";
@@ -21,6 +20,7 @@ import { networkText } from "../../../model/text/address-list.ts";
 import { networkContains, parseCidr, parseIp } from "../../../model/text/ip.ts";
 import { AccountKey } from "../acme/account.ts";
 import { PublicTrust } from "../acme/public-trust.ts";
+import { edgeView } from "../core/edge-view.ts";
 import { readCertificate } from "./edge.ts";
 
 /** The timeout of `edge.on`, which is long because it registers an account at the certificate authority. */

@@ -1,11 +1,8 @@
 import { X509Certificate } from "node:crypto";
 import { errorMessage, SwarmError } from "../../../base/errors.ts";
-import { checkImport, checkRetry } from "../../../control/access/host-names.ts";
-import { shownEdge } from "../../../control/access/sight.ts";
 import { ofAnyProject } from "../../../control/access/subjects.ts";
 import type { OperationContext } from "../../../control/context.ts";
 import { rpcError } from "../../../control/core/errors.ts";
-import { edgeView } from "../../../control/core/services/sites.ts";
 import { operation } from "../../../control/operation.ts";
 import type { None } from "../../../control/views.ts";
 import type { EdgeView } from "../../../model/answers/edge-view.ts";
@@ -15,7 +12,9 @@ import { frontOf, isWildcard } from "../../../model/state/edge.ts";
 import { validityOf } from "../../../pki/certificate.ts";
 import { loadCaKey } from "../../../pki/keys.ts";
 import { splitChain } from "../acme/public-trust.ts";
+import { edgeView } from "../core/edge-view.ts";
 import { askTraffic, withTraffic } from "../core/site-traffic.ts";
+import { checkImport, checkRetry, shownEdge } from "./access.ts";
 
 /** The tolerance for a certificate's start time, because its issuer's clock may be ahead. */
 const CLOCK_ERROR_MS = 10 * 60_000;

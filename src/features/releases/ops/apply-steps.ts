@@ -2,7 +2,7 @@ import { SwarmError } from "../../../base/errors.ts";
 import type { IdSource } from "../../../base/ids.ts";
 import type { OperationContext } from "../../../control/context.ts";
 import { checkConflicts, locksOf } from "../../../control/core/conflicts/conflicts.ts";
-import { concerning, refusePlainly } from "../../../control/core/errors.ts";
+import { refusePlainly } from "../../../control/core/errors.ts";
 import type { Lock } from "../../../control/core/locks.ts";
 import { checkCompanions } from "../../../control/core/services/companions.ts";
 import { dryRunContext } from "../../../control/dry-run.ts";
@@ -16,6 +16,7 @@ import { failedInitOf, failedInitText } from "../../../model/volumes/failed-init
 import { holdOnProject, holdText } from "../../../model/volumes/holds.ts";
 import { whyRestoring } from "../../../model/volumes/project-restores.ts";
 import { isKept, mountedNames } from "../../../model/volumes/users.ts";
+import { concerning } from "../core/concerning.ts";
 import { isUpdate, type Step, stepChanges } from "../core/steps.ts";
 
 /** The checks and locks that deployments, rollbacks and restores share. */

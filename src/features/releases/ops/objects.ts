@@ -1,7 +1,6 @@
 import type { IdSource } from "../../../base/ids.ts";
 import { checkOperation } from "../../../control/access/rules.ts";
 import type { OperationContext } from "../../../control/context.ts";
-import { concerning } from "../../../control/core/errors.ts";
 import { objectNamed } from "../../../control/core/services/versions.ts";
 import type { Operation } from "../../../control/operation.ts";
 import { NETWORK_OPERATIONS } from "../../../control/ops/networks/networks.ts";
@@ -10,6 +9,7 @@ import type { StackRequest } from "../../../model/answers/stack-request.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { withObjectIds } from "../../../model/service/edit-spec.ts";
 import type { StateView } from "../../../model/state/view.ts";
+import { concerning } from "../core/concerning.ts";
 
 /** Runs a part of a deployment, with the same access check as if it were a separate request. */
 async function run<Args, Result>(

@@ -1,7 +1,6 @@
 import type { Asked } from "../../../control/access/powers.ts";
 import { sees, shownSpec, shownText } from "../../../control/access/sight.ts";
 import { ofTask, type Subject } from "../../../control/access/subjects.ts";
-import { ofVolume } from "../../../control/access/volumes.ts";
 import { againIfStale, type OperationContext } from "../../../control/context.ts";
 import { servicesOfStack } from "../../../control/core/lookup.ts";
 import { operation } from "../../../control/operation.ts";
@@ -28,6 +27,7 @@ import { managerWithout, STOP_ORDER_FEATURE } from "../../../model/validation/st
 import { DirtyCheck } from "../../../orchestrator/core/dirty.ts";
 import { oldDumpsOf } from "../../backups/core/project-record.ts";
 import { volumesOfProject } from "../../backups/core/projects.ts";
+import { ofVolume } from "../../volumes/ops/access.ts";
 import { removedSpecs } from "../core/down.ts";
 import { appendRelease, changesBetween, outsideChanges } from "../core/history.ts";
 import { hasFailedSiteCheck, overdueOf, releaseProgressOf } from "../core/progress.ts";

@@ -1,5 +1,4 @@
 import { CLUSTER } from "../../../control/access/subjects.ts";
-import { ofVolume, ofVolumeGroup } from "../../../control/access/volumes.ts";
 import { againIfStale, askerOf, type OperationContext } from "../../../control/context.ts";
 import { refuse, rpcError } from "../../../control/core/errors.ts";
 import { findNode, nodeHostname } from "../../../control/core/lookup.ts";
@@ -36,6 +35,7 @@ import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { givenUp } from "../../../orchestrator/core/slot-release.ts";
 import { fenced, type Permit } from "../core/guard.ts";
 import { splitWarnings } from "../core/warnings.ts";
+import { ofVolume, ofVolumeGroup } from "./access.ts";
 import { permitOf, withVolumesLocked } from "./permits.ts";
 import { checkHostsAreOff } from "./silent-hosts.ts";
 import { checkManagers, offerOf } from "./volume-moves.ts";

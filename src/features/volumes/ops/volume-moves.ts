@@ -1,7 +1,6 @@
 import { isIn } from "../../../base/lookups.ts";
 import { NS_PER_MS } from "../../../base/units.ts";
 import { ADMINS, ofAnyProject } from "../../../control/access/subjects.ts";
-import { ofVolumeGroup, shownMoves } from "../../../control/access/volumes.ts";
 import { againIfStale, type OperationContext } from "../../../control/context.ts";
 import { refuse, rpcError } from "../../../control/core/errors.ts";
 import { findNode, nodeHostname } from "../../../control/core/lookup.ts";
@@ -32,6 +31,7 @@ import {
   movingWith,
   rsyncAdvice,
 } from "../core/move-plan.ts";
+import { ofVolumeGroup, shownMoves } from "./access.ts";
 import { withVolumesLocked } from "./permits.ts";
 import { answered, readyNodes, reportOf, reportsOf } from "./volume-reports.ts";
 

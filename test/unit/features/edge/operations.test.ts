@@ -1,5 +1,5 @@
 import t from "tap";
-import { edgeView } from "../../../../src/control/core/services/sites.ts";
+import { edgeView } from "../../../../src/features/edge/core/edge-view.ts";
 import { exposition } from "../../../../src/metrics/core/exposition.ts";
 import { siteFamily } from "../../../../src/metrics/core/state-families.ts";
 import { readNodeDescription } from "../../../../src/model/node/node-report.ts";

@@ -1,6 +1,6 @@
 import t from "tap";
-import { edgeView } from "../../../../src/control/core/services/sites.ts";
 import { EdgeSites } from "../../../../src/dispatcher/core/edge-sites.ts";
+import { edgeView } from "../../../../src/features/edge/core/edge-view.ts";
 import { hexPrefixes } from "../../../../src/features/edge/core/maps.ts";
 import { planOrders } from "../../../../src/features/edge/core/orders.ts";
 import { askTraffic, withTraffic } from "../../../../src/features/edge/core/site-traffic.ts";

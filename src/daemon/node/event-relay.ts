@@ -1,4 +1,4 @@
-import type { SwarmEvent, SwarmEventFeed } from "./swarm-events.ts";
+import type { SwarmEvent, SwarmEventFeed } from "../../control/swarm-events.ts";
 
 /**
  * Relays the cluster's events for the life of the daemon. Subscribers stay while the node is demoted and

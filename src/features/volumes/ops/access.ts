@@ -1,8 +1,8 @@
-import type { MoveOffer, VolumeDetails } from "../../model/answers/slot-views.ts";
-import { groupOf, usersOf } from "../../model/volumes/users.ts";
-import { type Asked, powersIn } from "./powers.ts";
-import { sees, shownText } from "./sight.ts";
-import type { Subject } from "./subjects.ts";
+import { type Asked, powersIn } from "../../../control/access/powers.ts";
+import { sees, shownText } from "../../../control/access/sight.ts";
+import type { Subject } from "../../../control/access/subjects.ts";
+import type { MoveOffer, VolumeDetails } from "../../../model/answers/slot-views.ts";
+import { groupOf, usersOf } from "../../../model/volumes/users.ts";
 
 /** The subjects of a volume: the services that mount it or last did so, or else the volume's own name. */
 export function ofVolume({ view }: Asked, { name }: { readonly name: string }): readonly Subject[] {
