@@ -77,17 +77,17 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
     signal: AbortSignal,
     warn?: Warn,
   ): Promise<ResultOf<Ops[K]>> {
-    const { kind, timeoutMs: ownMs } = this.#deps.service.declared(op);
+    const { kind, timeoutMs: declaredTimeoutMs } = this.#deps.service.declared(op);
     const { service, clock } = this.#deps;
-    if (kind === "local") return service.run(op, args, this.#from(signal, warn));
-    const timeoutMs = ownMs ?? (kind === "write" ? WRITE_TIMEOUT_MS : READ_TIMEOUT_MS);
+    if (kind === "local") return service.run(op, args, this.#origin(signal, warn));
+    const timeoutMs = declaredTimeoutMs ?? (kind === "write" ? WRITE_TIMEOUT_MS : READ_TIMEOUT_MS);
     const deadline = startDeadline(clock, `control ${op}`, timeoutMs, signal);
     try {
       const isCurrent = kind === "read" && (await this.#barrier(deadline));
       if (!isCurrent) return await this.#atLeader(op, args, deadline, warn);
-      return await service.run(op, args, this.#from(deadline.signal, warn));
+      return await service.run(op, args, this.#origin(deadline.signal, warn));
     } catch (error) {
-      const isSlow = deadline.expired && ownMs !== undefined && this.#leader() !== null;
+      const isSlow = deadline.expired && declaredTimeoutMs !== undefined && this.#leader() !== null;
       if (isSlow && isSwarmError(error, "deadline_exceeded")) throw error;
       throw this.#explain(error, deadline, signal);
     } finally {
@@ -116,13 +116,13 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
     return this.#ended.signal.aborted;
   }
 
-  #from(signal: AbortSignal, warn?: Warn): RequestOrigin {
+  #origin(signal: AbortSignal, warn?: Warn): RequestOrigin {
     return { key: this.#key, nodeId: this.#nodeId, signal, warn };
   }
 
   /** Throws failed_precondition if the leader would carry out a person's request without a check. */
-  #mustAskWho({ nodeId }: PeerInfo): void {
-    if (this.#key === null || this.#deps.service.asksWho(nodeId)) return;
+  #requireAccessChecks({ nodeId }: PeerInfo): void {
+    if (this.#key === null || this.#deps.service.checksAccess(nodeId)) return;
     throw new SwarmError(
       "failed_precondition",
       `the leader ${nodeId} runs an older swarmd, which only serves users of its socket: upgrade it`,
@@ -143,10 +143,10 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
         }
         return;
       } catch (error) {
-        const mayGoOn = request.options.follow
+        const mayResume = request.options.follow
           ? isLeaderLost(error)
           : progress.isEmpty && isSwarmError(error, "not_leader");
-        if (signal.aborted || !mayGoOn) throw error;
+        if (signal.aborted || !mayResume) throw error;
         const nowMs = clock.monoMs();
         if (nowMs - openedAtMs >= LEADER_WAIT_MS) failingSinceMs = nowMs;
         if (this.#closed || nowMs - failingSinceMs >= LEADER_WAIT_MS) throw error;
@@ -172,10 +172,10 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
       deadline.done();
     }
     if (leader === "self") {
-      yield* service.logs(request, this.#from(signal));
+      yield* service.logs(request, this.#origin(signal));
       return;
     }
-    this.#mustAskWho(leader);
+    this.#requireAccessChecks(leader);
     const ended = new LinkedController(signal);
     const lost = new SwarmError("not_leader", "the leader was lost while logs were being read");
     this.#untilReplaced(leader, LOG_POLL_MS, ended.signal).then(
@@ -184,7 +184,7 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
       () => undefined,
     );
     try {
-      yield* transport.logs(leader, request, this.#from(ended.signal));
+      yield* transport.logs(leader, request, this.#origin(ended.signal));
       if (ended.signal.reason === lost) throw lost;
     } catch (error) {
       throw ended.signal.reason === lost ? lost : error;
@@ -205,8 +205,8 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
         await raft.readBarrier(deadline.signal);
         return true;
       } catch (error) {
-        const passing = isSwarmError(error, "unavailable") || isSwarmError(error, "not_leader");
-        if (!passing || this.#closed || deadline.signal.aborted) throw error;
+        const isTransient = isSwarmError(error, "unavailable") || isSwarmError(error, "not_leader");
+        if (!isTransient || this.#closed || deadline.signal.aborted) throw error;
         await sleep(clock, LEADER_POLL_MS, deadline.signal);
       }
     }
@@ -221,12 +221,12 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
     const { clock, logger } = this.#deps;
     const { kind } = this.#deps.service.declared(op);
     const repeatable = this.#isRepeatable(op);
-    // Only the time without any leader is limited. A slow leader is not "no leader".
+    // This limits only the time without a leader. The deadline limits the wait for a slow leader.
     let giveUpAtMs = clock.monoMs() + LEADER_WAIT_MS;
-    let uncertain = false;
+    let mayHaveWritten = false;
     let leadersLost = 0;
-    const inDoubt = (error: unknown): unknown =>
-      uncertain && !isFinal(error) ? unknownOutcome(error) : error;
+    const errorForCaller = (error: unknown): unknown =>
+      mayHaveWritten && !isFinal(error) ? unknownOutcome(error) : error;
     for (;;) {
       let sent = false;
       let askedAtMs = Number.POSITIVE_INFINITY;
@@ -234,24 +234,25 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
         const leader = await this.#waitForLeader(deadline, giveUpAtMs);
         askedAtMs = clock.monoMs();
         sent = kind === "write";
-        return await this.#send(leader, op, args, this.#from(deadline.signal, warn));
+        return await this.#send(leader, op, args, this.#origin(deadline.signal, warn));
       } catch (error) {
         const unknown = isSwarmError(error, "unknown_outcome");
         // This manager's own disk is full, so it will not learn of another leader.
         if (unknown && this.#leader() === "self" && isDiskFull(error)) throw error;
-        uncertain ||= sent && (unknown || deadline.expired);
-        const over = this.#closed || (clock.monoMs() >= giveUpAtMs && !unknown);
-        if (over || deadline.signal.aborted || !mayRetry(error, repeatable)) throw inDoubt(error);
+        mayHaveWritten ||= sent && (unknown || deadline.expired);
+        const mustGiveUp = this.#closed || (clock.monoMs() >= giveUpAtMs && !unknown);
+        if (mustGiveUp || deadline.signal.aborted || !mayRetry(error, repeatable))
+          throw errorForCaller(error);
         if (unknown) giveUpAtMs = clock.monoMs() + LEADER_WAIT_MS;
         // A leader that has stalled learns only afterwards that it was replaced.
-        const stoodStill = clock.monoMs() - askedAtMs >= LOST_LEADER_MS;
-        if (unknown || (stoodStill && isSwarmError(error, "not_leader"))) leadersLost += 1;
-        if (leadersLost === LEADERS_LOST_MAX) throw costsLeaders(uncertain, error);
+        const wasSlow = clock.monoMs() - askedAtMs >= LOST_LEADER_MS;
+        if (unknown || (wasSlow && isSwarmError(error, "not_leader"))) leadersLost += 1;
+        if (leadersLost === LEADERS_LOST_MAX) throw tooManyLeadersLost(mayHaveWritten, error);
       }
       logger.debug("retrying the operation with the next leader", { op });
       // If the deadline passes here, the outcome of an earlier try is still unknown.
       await sleep(clock, LEADER_POLL_MS, deadline.signal).catch((error: unknown) => {
-        throw inDoubt(error);
+        throw errorForCaller(error);
       });
     }
   }
@@ -269,7 +270,7 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
   ): Promise<ResultOf<Ops[K]>> {
     if (leader === "self") return this.#deps.service.runAsLeader(op, args, from);
     const { nodeId: caller, key, signal, warn } = from;
-    this.#mustAskWho(leader);
+    this.#requireAccessChecks(leader);
     const { timeoutMs } = this.#deps.service.declared(op);
     const request = {
       op,
@@ -282,7 +283,7 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
     const ask = (until: AbortSignal): Promise<string> =>
       this.#deps.transport.call(leader, request, until);
     const json = await (this.#isRepeatable(op)
-      ? this.#whileLeading(leader, ask, signal)
+      ? this.#unlessLeaderReplaced(leader, ask, signal)
       : ask(signal));
     return JSON.parse(json) as ResultOf<Ops[K]>;
   }
@@ -291,7 +292,7 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
    * Runs `ask`, and gives up as soon as the leader is replaced. A host that has lost power never answers,
    * and its connection stays open for a long time.
    */
-  async #whileLeading<T>(
+  async #unlessLeaderReplaced<T>(
     leader: PeerInfo,
     ask: (signal: AbortSignal) => Promise<T>,
     signal: AbortSignal,
@@ -378,11 +379,11 @@ const UNKNOWN_OUTCOME_TEXT =
   "The leader was lost before it answered, so it is not known whether the change was made. Check " +
   "before you retry.";
 
-function costsLeaders(uncertain: boolean, cause: unknown): SwarmError {
+function tooManyLeadersLost(mayHaveWritten: boolean, cause: unknown): SwarmError {
   const text =
     "Two leaders in a row were lost during this request, so it is not sent to another one. The " +
     "managers may be overloaded: try again later. If the request is large, make it smaller.";
-  if (!uncertain) return new SwarmError("unavailable", text, {}, cause);
+  if (!mayHaveWritten) return new SwarmError("unavailable", text, {}, cause);
   return new SwarmError("unknown_outcome", `${text} ${UNKNOWN_OUTCOME_TEXT}`, {}, cause);
 }
 

@@ -34,7 +34,7 @@ export interface OperationContext {
   readonly serviceChecks: readonly ServiceCheck[];
   readonly warn: Warn;
   readonly signal: AbortSignal;
-  /** Null while this manager does not lead. */
+  /** Sends requests to nodes. Null while this manager does not lead. */
   readonly asker: NodeAsker | null;
   /** Yields to the event loop if this operation has used its time slice. Rejects after an abort. */
   pause(): Promise<void>;

@@ -8,7 +8,7 @@ import type { ManagerInfo } from "./views.ts";
 /** A disk write that has taken this long counts as hung. */
 const HUNG_WRITE_MS = 20_000;
 
-/** The managers: the members in the state, and what Raft knows about them. */
+/** Lists the managers, by combining the member rows of the state with Raft's status. */
 export class MembershipView implements MembershipPort {
   readonly #raft: RaftNode;
   readonly #store: StateStore;

@@ -9,6 +9,7 @@ import { refusePlainly } from "./core/errors.ts";
 /** What to do if a node does not answer. Rollbacks and drains continue: that node may be their reason. */
 type IfSilent = "refuse" | "continue";
 
+/** Asks nodes to pull the images that a change needs, and returns which are still missing. */
 export function prepareImages(
   ctx: Pick<OperationContext, "view" | "signal"> & { readonly asker: QuestionCarrier | null },
   needs: readonly ImageNeed[],

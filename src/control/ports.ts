@@ -9,6 +9,8 @@ import type { Cluster, NextRoot, NodeRole } from "../model/state/rows.ts";
 import type { PeerInfo } from "../raft/ports.ts";
 import type { ManagerInfo } from "./views.ts";
 
+/** The interfaces through which control reaches other parts of the daemon. src/daemon supplies them. */
+
 /** Who sends a request to the cluster. */
 export interface RequestOrigin {
   /** The id of the person's entry (`AccessEntry`); null for a user of the socket. */

@@ -18,18 +18,19 @@ export interface SentSpec {
 }
 
 /**
- * Checks in Docker's order: form, networks, the service to update, rules. The caller checks references.
- * `ref` is empty for a new service.
+ * Normalizes and validates the spec that a client has sent. Errors come in Docker's order: form, networks,
+ * the service to update, rules. `ref` names that service, and is null for a new one. The caller checks the
+ * references to secrets and configs.
  */
 export function readSpec(
   view: StateView,
   { spec: input, fallbackName }: SentSpec,
-  ref = "",
+  ref: string | null = null,
 ): NamedSpec {
   const given = normalizeServiceSpec(input);
   const named = given.Name === "" ? { ...given, Name: fallbackName } : given;
   const sent = withMainService(view, resolveNetworks(view, named), input);
-  const present = ref === "" ? undefined : findService(view, ref).spec;
+  const present = ref === null ? undefined : findService(view, ref).spec;
   const spec = present === undefined ? sent : withStoredContent(sent, present);
   validateServiceSpec(spec, present);
   checkDueTimes(view, spec);

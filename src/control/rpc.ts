@@ -99,7 +99,7 @@ export class RpcLeaderTransport implements LeaderTransport {
       for (const text of warnings) request.warn?.(text);
       return resultJson;
     } catch (error) {
-      throw asFate(error);
+      throw withUnknownOutcome(error);
     }
   }
 
@@ -124,7 +124,7 @@ export class RpcLeaderTransport implements LeaderTransport {
 }
 
 /** Turns a time-out into `unknown_outcome`, because the leader may have carried out the call. */
-function asFate(error: unknown): SwarmError {
+function withUnknownOutcome(error: unknown): SwarmError {
   const known = toSwarmError(error, "unknown_outcome");
   if (known.code !== "deadline_exceeded") return known;
   return new SwarmError("unknown_outcome", known.message, known.details, error);

@@ -110,7 +110,7 @@ export class ControlService<Ops extends OperationTable> {
   }
 
   /** Whether that manager checks who sends a request. An older manager would obey everybody. */
-  asksWho(nodeId: string): boolean {
+  checksAccess(nodeId: string): boolean {
     return knowsFeature(this.#deps.store.view.table("nodes").get(nodeId), ACCESS_FEATURE);
   }
 

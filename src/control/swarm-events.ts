@@ -58,10 +58,12 @@ export class SwarmEventLog implements SwarmEventFeed {
 
   #onCommit(commit: Commit): void {
     for (const change of commit.events) {
-      const made = toEvent(change, this.#store.view, commit.nowMs);
-      if (made === null) continue;
+      const plainEvent = toEvent(change, this.#store.view, commit.nowMs);
+      if (plainEvent === null) continue;
       const { by } = commit;
-      const event = by ? { ...made, attributes: { ...made.attributes, by } } : made;
+      const event = by
+        ? { ...plainEvent, attributes: { ...plainEvent.attributes, by } }
+        : plainEvent;
       this.#recent.push(event);
       if (this.#recent.length > MAX_KEPT_EVENTS) this.#recent.shift();
       for (const listener of this.#listeners) listener(event);
@@ -71,7 +73,7 @@ export class SwarmEventLog implements SwarmEventFeed {
 
 type Attributes = Record<string, string>;
 
-interface Described<Row> {
+interface EventSource<Row> {
   readonly type: SwarmEvent["type"];
   readonly name: (row: Row) => string;
   /** Attributes of an update; null if no visible field has changed. */
@@ -81,7 +83,7 @@ interface Described<Row> {
 }
 
 function describe<Row extends { readonly id: string }>(
-  kind: Described<Row>,
+  kind: EventSource<Row>,
   before: Row | null,
   after: Row | null,
   timeMs: number,
@@ -131,8 +133,9 @@ function backupEvent(
   const service = usersOf(view, id)[0]?.service.spec.Name;
   const attributes = { name: id, ...(service && { service }) };
   const event = { type: "backup", id, timeMs } as const;
-  const failed = failure?.atMs !== before.failure?.atMs && failure?.message;
-  const error = failed || (check?.atMs !== before.check?.atMs && check?.problem);
+  const isNewFailure = failure?.atMs !== before.failure?.atMs;
+  const isNewCheck = check?.atMs !== before.check?.atMs;
+  const error = (isNewFailure && failure?.message) || (isNewCheck && check?.problem);
   if (error) return { ...event, action: "fail", attributes: { ...attributes, error } };
   return last?.atMs === before.last?.atMs ? null : { ...event, action: "create", attributes };
 }
@@ -148,7 +151,7 @@ const nodeName = (node: Node): string => node.spec.Name || hostnameOf(node) || n
  * Describes node events. A demotion changes the role only once the node has left the Raft group
  * (SwarmKit's `Node.Role`). Docker's `leader` and `reachability` are omitted: stored nodes lack them.
  */
-function nodesIn(view: StateView): Described<Node> {
+function nodesIn(view: StateView): EventSource<Node> {
   return {
     type: "node",
     name: nodeName,
@@ -197,7 +200,7 @@ function runText({ schedule: before }: Service, { schedule: after }: Service): A
   return skipped !== null && skipped.dueMs !== before?.skipped?.dueMs ? { run: "skipped" } : {};
 }
 
-const SERVICE: Described<Service> = {
+const SERVICE: EventSource<Service> = {
   type: "service",
   name: service => service.spec.Name,
   gone: service => service.pendingDelete,
@@ -210,10 +213,10 @@ const SERVICE: Described<Service> = {
         : difference("updatestate", before.updateStatus?.state ?? "", after.updateStatus.state)),
       ...runText(before, after),
     };
-    const isOther =
+    const hasOtherChange =
       before.specVersion !== after.specVersion ||
       JSON.stringify(before.endpoint) !== JSON.stringify(after.endpoint);
-    return isOther || Object.keys(attributes).length > 0 ? dropEmpty(attributes) : null;
+    return hasOtherChange || Object.keys(attributes).length > 0 ? dropEmpty(attributes) : null;
   },
 };
 
@@ -222,22 +225,22 @@ function dropEmpty(attributes: Attributes): Attributes {
   return Object.fromEntries(Object.entries(attributes).filter(([, value]) => value !== ""));
 }
 
-const always = (): Attributes => ({});
+const noAttributes = (): Attributes => ({});
 
-const SECRET: Described<Secret> = {
+const SECRET: EventSource<Secret> = {
   type: "secret",
   name: secret => secret.spec.Name,
-  changes: always,
+  changes: noAttributes,
 };
 
-const CONFIG: Described<Config> = {
+const CONFIG: EventSource<Config> = {
   type: "config",
   name: config => config.spec.Name,
-  changes: always,
+  changes: noAttributes,
 };
 
-const NETWORK: Described<Network> = {
+const NETWORK: EventSource<Network> = {
   type: "network",
   name: network => network.spec.Name,
-  changes: always,
+  changes: noAttributes,
 };

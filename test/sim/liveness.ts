@@ -170,7 +170,7 @@ export class Liveness {
       const first = main === null ? service : view.serviceByName(main);
       if (first?.startWait) {
         // It may wait for a service that gets no ports.
-        if (waitText(view, first, 0) === "") return `${first.spec.Name} waits for nothing`;
+        if (waitText(view, first, 0) === null) return `${first.spec.Name} waits for nothing`;
         continue;
       }
       const hasTasks = !service.pendingDelete && (main === null || view.serviceByName(main));

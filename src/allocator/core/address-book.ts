@@ -106,8 +106,8 @@ export class AddressBook implements PlannerCache {
     return { ok: true, value: given };
   }
 
-  /** Why a service cannot have the address that its label requests. Empty if it can. */
-  objection(view: StateView, serviceId: string, fixed: FixedAddress): string {
+  /** Why a service cannot have the address that its label requests. Null if it can. */
+  whyUnavailable(view: StateView, serviceId: string, fixed: FixedAddress): string | null {
     const { networkId, family, address, isVip } = fixed;
     const network = view.table("networks").get(networkId);
     if (network === undefined) return waitReason("noNetwork", { network: networkId });
@@ -117,7 +117,7 @@ export class AddressBook implements PlannerCache {
     const isOwn = isVip ? owner === serviceId : serviceOf(view, owner) === serviceId;
     const isBusy = owner !== "" && !isLeaving(view, owner);
     if (isBusy && !isOwn) return refusal(view, network, address, owner);
-    if (keptFor === "" || keptFor === serviceId) return "";
+    if (keptFor === "" || keptFor === serviceId) return null;
     return refusal(view, network, address, keptFor);
   }
 

@@ -61,7 +61,7 @@ export function fixedMacs(view: StateView, spec: ServiceSpec): ReadonlyMap<strin
 }
 
 /** The keys of labels for networks that the service does not use. */
-export function strayLabels(view: StateView, spec: ServiceSpec): readonly string[] {
+export function labelsOfUnusedNetworks(view: StateView, spec: ServiceSpec): readonly string[] {
   const ids = networkIds(view, spec);
   const { fixedAddresses } = readService(spec);
   return fixedAddresses.filter(({ network }) => !ids.has(network)).map(({ key }) => key);

@@ -14,40 +14,53 @@ import { checkRoutes } from "./host-names.ts";
 import { type Asked, powersIn } from "./powers.ts";
 import { needsAdmin, outside, volumeOfAdmins, wildcardOfAdmins } from "./refusals.ts";
 
-/** Refuses powers and resources that `spec` adds and that the person may not use. Existing ones stay. */
+/**
+ * Checks the claims of a service spec: the things outside the service that it refers to by name, such as
+ * volumes, secrets, images and host names. A user may claim only what belongs to their projects.
+ */
+
+/**
+ * Refuses the host privileges and claims that `spec` adds to `present`, unless the user may use them.
+ * `minRole` is the role that the user needs in the project of each claim.
+ */
 export function checkClaims(
   asked: Asked,
   spec: ServiceSpec,
   present: ServiceSpec,
-  least: Role,
+  minRole: Role,
 ): void {
   const { view, person } = asked;
   const { name } = readService(spec);
-  const held = new Set(powersIn(view, present));
-  const powers = powersIn(view, spec).filter(power => !held.has(power));
+  const presentPowers = new Set(powersIn(view, present));
+  const powers = powersIn(view, spec).filter(power => !presentPowers.has(power));
   if (powers.length > 0) throw needsAdmin(`service ${name} would get`, powers);
-  const had = new Set(claimsOf(present).map(claim => `${claim.kind} ${claim.name}`));
-  const added = claimsOf(spec).filter(claim => !had.has(`${claim.kind} ${claim.name}`));
+  const presentClaims = new Set(claimsOf(present).map(claim => `${claim.kind} ${claim.name}`));
+  const added = claimsOf(spec).filter(claim => !presentClaims.has(`${claim.kind} ${claim.name}`));
   const namesOf = (kind: ClaimKind): readonly string[] =>
     added.filter(claim => claim.kind === kind).map(claim => claim.name);
-  const foreign = added.find(claim => !isOwn(asked, claim, spec, least));
+  const foreign = added.find(claim => !mayClaim(asked, claim, spec, minRole));
   if (foreign !== undefined) {
     const noun = foreign.kind === "dependency" ? "service" : foreign.kind;
     throw outside(person, `${noun} ${foreign.name}`);
   }
   const wildcard = namesOf("host name").find(isWildcard);
   if (wildcard !== undefined) throw wildcardOfAdmins(wildcard);
-  checkRoutes(asked, namesOf("host name"), least);
+  checkRoutes(asked, namesOf("host name"), minRole);
   const volumes = namesOf("volume");
-  const reserved = volumes.length === 0 ? [] : volumesOfPowerful(view);
+  const reserved = volumes.length === 0 ? [] : privilegedVolumes(view);
   const shared = volumes.find(volume => reserved.some(other => mayBeSame(volume, other)));
   if (shared !== undefined) throw volumeOfAdmins(shared);
 }
 
-function isOwn({ view, person }: Asked, claim: Claim, spec: ServiceSpec, least: Role): boolean {
+function mayClaim(
+  { view, person }: Asked,
+  claim: Claim,
+  spec: ServiceSpec,
+  minRole: Role,
+): boolean {
   const { kind, name } = claim;
-  const rights = person.rights.filter(({ role }) => isAtLeast(role, least));
-  const ownsOne = (names: readonly string[]): boolean =>
+  const rights = person.rights.filter(({ role }) => isAtLeast(role, minRole));
+  const ownsAny = (names: readonly string[]): boolean =>
     rights.some(({ project }) => names.some(other => owns(project, other)));
   switch (kind) {
     // `checkClaims` checks these kinds separately.
@@ -58,22 +71,22 @@ function isOwn({ view, person }: Asked, claim: Claim, spec: ServiceSpec, least: 
       return mayUseImage(person, name);
     case "dependency": {
       const found = findDependency(serviceName => view.serviceByName(serviceName), spec, name);
-      if (found !== undefined) return ownsOne([found.spec.Name]);
+      if (found !== undefined) return ownsAny([found.spec.Name]);
       // A stack's services are created in any order. `withOwnNames` stores the name with its stack.
-      return ownsOne([name]) || stackOf(readService(spec).labels) !== "";
+      return ownsAny([name]) || stackOf(readService(spec).labels) !== "";
     }
     case "secret of users": {
       const found = findUsersSecret(view, spec, name);
-      if (found !== undefined) return ownsOne([found.spec.Name]);
-      return ownsOne([name]) || stackOf(readService(spec).labels) !== "";
+      if (found !== undefined) return ownsAny([found.spec.Name]);
+      return ownsAny([name]) || stackOf(readService(spec).labels) !== "";
     }
     default:
-      return ownsOne([name]);
+      return ownsAny([name]);
   }
 }
 
 /** The volumes that are mounted by services with host privileges. */
-function volumesOfPowerful(view: StateView): readonly string[] {
+function privilegedVolumes(view: StateView): readonly string[] {
   return [...visibleServices(view)]
     .filter(({ spec }) => powersOf(spec).length > 0)
     .flatMap(({ spec }) => claimsOf(spec).filter(({ kind }) => kind === "volume"))

@@ -8,19 +8,21 @@ import type { Asked } from "./powers.ts";
 import { hostInUse, hostOutside } from "./refusals.ts";
 
 /**
- * A route that a service has. A name such as `api.shop.example.com` suits two projects, so it belongs to
- * the project that already uses it.
+ * Decides which host names a user may give to services. A name suits a project if the project's name is one
+ * of its labels. `api.shop.example.com` suits both `api` and `shop`, so it belongs to the project that uses
+ * it first.
  */
 
+/** A route of an existing service. */
 interface UsedRoute extends HostRoute {
   /** Whether the person has the role for the route's service. */
   readonly isOwn: boolean;
 }
 
-export function usedRoutes({ view, person }: Asked, least: Role): readonly UsedRoute[] {
+export function usedRoutes({ view, person }: Asked, minRole: Role): readonly UsedRoute[] {
   return [...visibleServices(view)].flatMap(({ spec }) => {
     const { name, hostRoutes, traefikRoutes } = readService(spec);
-    const isOwn = isAtLeast(roleOn(person, name), least);
+    const isOwn = isAtLeast(roleOn(person, name), minRole);
     const routes = [...hostRoutes, ...traefikRoutes.filter(({ refusal }) => refusal === "")];
     return routes.map(route => ({ ...route, isOwn }));
   });
@@ -31,8 +33,8 @@ export function suits(project: string, host: string): boolean {
   return project === "" || host.split(".").includes(project.toLowerCase());
 }
 
-export function suitsPerson({ rights }: Person, host: string, least: Role): boolean {
-  return rights.some(({ role, project }) => isAtLeast(role, least) && suits(project, host));
+export function suitsPerson({ rights }: Person, host: string, minRole: Role): boolean {
+  return rights.some(({ role, project }) => isAtLeast(role, minRole) && suits(project, host));
 }
 
 /** The projects in which the person cannot deploy. */
@@ -40,21 +42,24 @@ export function otherProjects(person: Person): readonly string[] {
   return (person.projects ?? []).filter(project => !isAtLeast(roleOn(person, project), "deploy"));
 }
 
-/** Refuses new routes of a service, unless they take requests only from the person's own services. */
-export function checkRoutes(asked: Asked, keys: readonly string[], least: Role): void {
-  const used = keys.length === 0 ? [] : usedRoutes(asked, least);
+/**
+ * Refuses new routes (`HOST/PATH`) at a name that does not suit the user's projects, or that another project
+ * uses. A route that takes requests only from the user's own services is always accepted.
+ */
+export function checkRoutes(asked: Asked, keys: readonly string[], minRole: Role): void {
+  const used = keys.length === 0 ? [] : usedRoutes(asked, minRole);
   for (const key of keys) {
     const [host = ""] = key.split("/", 1);
     const atHost = routesAt(used, host);
-    const present = mostSpecific(atHost, key.slice(host.length));
-    const rivals = atHost.filter(route => routeKey(route) === (present && routeKey(present)));
-    if (rivals.length > 0 && rivals.every(({ isOwn }) => isOwn)) continue;
-    if (!suitsPerson(asked.person, host, least)) throw hostOutside(asked.person, key);
+    const matching = mostSpecific(atHost, key.slice(host.length));
+    const displaced = atHost.filter(route => routeKey(route) === (matching && routeKey(matching)));
+    if (displaced.length > 0 && displaced.every(({ isOwn }) => isOwn)) continue;
+    if (!suitsPerson(asked.person, host, minRole)) throw hostOutside(asked.person, key);
     if (atHost.some(({ isOwn }) => !isOwn)) throw hostInUse(host);
   }
 }
 
-/** Whether the name is a site of others, or suits only their projects. */
+/** Whether a network alias with this name would capture connections to another project's site. */
 export function takesHostName(asked: Asked, name: string): boolean {
   if (!name.includes(".")) return false;
   const atHost = routesAt(usedRoutes(asked, "deploy"), name);

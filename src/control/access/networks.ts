@@ -9,6 +9,7 @@ import { otherProjects, takesHostName } from "./host-names.ts";
 import type { Asked } from "./powers.ts";
 import { needsRole, outside, unknown } from "./refusals.ts";
 
+/** Whether users of all projects may attach their services to the network. */
 export function isShared({ spec }: Network): boolean {
   return isSharedNetwork({ name: spec.Name, attachable: spec.Attachable === true });
 }
@@ -16,7 +17,7 @@ export function isShared({ spec }: Network): boolean {
 /** Refuses to add another project's network. A network that the person cannot see counts as unknown. */
 export function checkNetworkAccess(asked: Asked, sent: unknown, present: ServiceSpec = {}): void {
   const { view, person } = asked;
-  const had = new Map(
+  const aliasesByNetwork = new Map(
     readService(present).networks.map(network => [network.Target, network.Aliases]),
   );
   const service = readService(normalizeServiceSpec(sent));
@@ -25,16 +26,17 @@ export function checkNetworkAccess(asked: Asked, sent: unknown, present: Service
     const network = findNetwork(view, Target);
     const role = roleOn(person, network.spec.Name);
     if (isAtLeast(role, "deploy")) continue;
-    const known = had.get(network.id);
-    if (known === undefined && !isShared(network)) {
+    const presentAliases = aliasesByNetwork.get(network.id);
+    if (presentAliases === undefined && !isShared(network)) {
       throw role === null ? unknown("network", Target) : needsRole(person, "deploy", Target);
     }
-    const added = Aliases.filter(alias => known?.includes(alias) !== true);
+    const added = Aliases.filter(alias => presentAliases?.includes(alias) !== true);
     for (const alias of added) checkAlias(asked, network, alias);
     // The host name of a task is a name in the network too.
     const { Hostname = "" } = service.container;
-    const isKept = known !== undefined && Hostname === readService(present).container.Hostname;
-    if (!isKept && takesHostName(asked, Hostname.toLowerCase())) {
+    const isUnchanged =
+      presentAliases !== undefined && Hostname === readService(present).container.Hostname;
+    if (!isUnchanged && takesHostName(asked, Hostname.toLowerCase())) {
       throw outside(person, `hostname ${Hostname} on network ${network.spec.Name}`);
     }
   }
@@ -44,15 +46,15 @@ export function checkNetworkAccess(asked: Asked, sent: unknown, present: Service
 function checkAlias(asked: Asked, { id, spec }: Network, alias: string): void {
   const { view, person } = asked;
   const suffix = `.${spec.Name}`.toLowerCase();
-  const plain = alias.toLowerCase().replace(/^tasks\./, "");
-  const name = plain.endsWith(suffix) ? plain.slice(0, -suffix.length) : plain;
+  const withoutTasks = alias.toLowerCase().replace(/^tasks\./, "");
+  const name = withoutTasks.endsWith(suffix) ? withoutTasks.slice(0, -suffix.length) : withoutTasks;
   const other = view.serviceByName(name);
-  const isThere = readService(other?.spec).networks.some(({ Target }) => Target === id);
+  const isOnNetwork = readService(other?.spec).networks.some(({ Target }) => Target === id);
   // Names with another project's prefix are reserved, because that service may be created later.
   const isReserved = otherProjects(person).some(project =>
     name.startsWith(`${project.toLowerCase()}_`),
   );
-  const isOfOthers = (isThere || isReserved) && !isAtLeast(roleOn(person, name), "deploy");
+  const isOfOthers = (isOnNetwork || isReserved) && !isAtLeast(roleOn(person, name), "deploy");
   if (isOfOthers || takesHostName(asked, name)) {
     throw outside(person, `alias ${alias} on network ${spec.Name}`);
   }

@@ -6,7 +6,12 @@ import { readService } from "../../model/service/read-service.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 
-/** The person who sends a request, and the state at this moment. */
+/**
+ * Host privileges ("powers") are options such as a bind mount or an added capability. They can give a
+ * container control of its host, so only admins may change a service that has any.
+ */
+
+/** The input of every access check: the user who sends the request, and the current state. */
 export interface Asked {
   readonly view: StateView;
   readonly nowMs: number;

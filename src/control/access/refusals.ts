@@ -2,7 +2,7 @@ import { SwarmError } from "../../base/errors.ts";
 import type { Person, Role } from "../../model/access/person.ts";
 import { roleInCluster } from "../../model/access/projects.ts";
 
-/** The error for a person who needs a higher role. `name` names the object, or is empty for the cluster. */
+/** The error for a person who needs a higher role. `name` is the object, or `CLUSTER.name`. */
 export function needsRole(person: Person, role: Role, name: string): SwarmError {
   const [project = ""] = name.split("_", 1);
   const where = project === "" ? "" : ` --project ${project}`;

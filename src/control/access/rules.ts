@@ -8,8 +8,10 @@ import { needsAdmin, needsRole, outside, unknown } from "./refusals.ts";
 import { shownText } from "./sight.ts";
 import { type AccessRule, ofService, ofTask, type Subject } from "./subjects.ts";
 
+/** Applies the `AccessRule` of an operation (subjects.ts). `ControlService` calls this around each run. */
+
 /** The input of access checks. Null if the caller may do everything. */
-function asked({ view, nowMs, person }: OperationContext): Asked | null {
+function limitedCaller({ view, nowMs, person }: OperationContext): Asked | null {
   return isLimited(person) ? { view, nowMs, person } : null;
 }
 
@@ -22,7 +24,7 @@ export function checkOperation<Args, Result>(
   rule: AccessRule<Args, Result>,
   args: Args,
 ): Args {
-  const limited = asked(ctx);
+  const limited = limitedCaller(ctx);
   if (limited === null) return args;
   const role = typeof rule.role === "string" ? rule.role : rule.role(args);
   const subjects = rule.on(limited, args);
@@ -37,7 +39,7 @@ export function showResult<Args, Result>(
   rule: AccessRule<Args, Result>,
   result: Result,
 ): Result {
-  const limited = asked(ctx);
+  const limited = limitedCaller(ctx);
   if (limited === null) return result;
   return rule.show?.(limited, result) ?? result;
 }
@@ -47,7 +49,7 @@ export function showResult<Args, Result>(
  * stay, because hiding them would reveal that those services exist.
  */
 export function showError(ctx: OperationContext, error: unknown, args: unknown): unknown {
-  const limited = asked(ctx);
+  const limited = limitedCaller(ctx);
   if (limited === null || !isSwarmError(error)) return error;
   const text = shownText(limited, error.message, new Set(JSON.stringify(args).match(/[\w-]+/g)));
   return text === error.message ? error : new SwarmError(error.code, text, error.details, error);
@@ -61,10 +63,10 @@ export function checkLogs(ctx: OperationContext, { serviceIds, taskIds }: LogReq
 
 function checkSubject(person: Person, role: Role, subject: Subject): void {
   const { noun, ref, name, powers = [], isKnown = false } = subject;
-  const own = roleOn(person, name);
-  if (isAtLeast(roleWith(powers, own), role)) return;
-  if (isAtLeast(own, role)) throw needsAdmin(`${noun} ${name} has`, powers);
-  if (own !== null || isKnown) throw needsRole(person, role, name);
+  const heldRole = roleOn(person, name);
+  if (isAtLeast(roleWith(powers, heldRole), role)) return;
+  if (isAtLeast(heldRole, role)) throw needsAdmin(`${noun} ${name} has`, powers);
+  if (heldRole !== null || isKnown) throw needsRole(person, role, name);
   throw ref === null ? outside(person, `${noun} ${name}`) : unknown(noun, ref);
 }
 

@@ -56,7 +56,7 @@ function withOwnNames<Args extends SentSpec>(
 
 type Update = SentSpec & Ref & { readonly registryAuth?: string };
 
-/** Docker's X-Registry-Auth for nobody: `{}` in base64. */
+/** Docker's X-Registry-Auth without credentials: `{}` in base64. */
 const ANONYMOUS = "e30=";
 
 /**
@@ -66,10 +66,10 @@ const ANONYMOUS = "e30=";
 function withOwnCredentials<Args extends Update>(args: Args, present: ServiceSpec): Args {
   if (args.registryAuth !== "") return args;
   const known = registriesOf(present);
-  const isOther = registriesOf(normalizeServiceSpec(args.spec)).some(
+  const addsRegistry = registriesOf(normalizeServiceSpec(args.spec)).some(
     label => !known.includes(label),
   );
-  return isOther ? { ...args, registryAuth: ANONYMOUS } : args;
+  return addsRegistry ? { ...args, registryAuth: ANONYMOUS } : args;
 }
 
 function registriesOf(spec: ServiceSpec): readonly string[] {
@@ -81,14 +81,15 @@ export function checkServiceUpdate<Args extends Update>(asked: Asked, args: Args
   const { view } = asked;
   const service = findService(view, args.ref);
   const role = roleOfService(asked, service);
-  // Do this for every role, because the client may have read the service with a lower role.
+  // Restore the values that were hidden from the client. Do this for every role, because the client may have
+  // read the service with a lower role.
   const known = withStoredValues(args.spec, service.spec);
-  const told = withOwnCredentials({ ...args, spec: known }, service.spec);
+  const withCredentials = withOwnCredentials({ ...args, spec: known }, service.spec);
   checkNetworkAccess(asked, known, service.spec);
-  const spec = withFullNamesOf(readSpec(view, told, args.ref), service.spec);
-  const allowed = withOwnNames(asked, told, spec, service.spec);
-  if (isOperated(service.spec, spec)) return allowed;
-  if (!isAtLeast(role, "deploy")) throw needsMore(asked, service);
+  const spec = withFullNamesOf(readSpec(view, withCredentials, args.ref), service.spec);
+  const allowed = withOwnNames(asked, withCredentials, spec, service.spec);
+  if (needsOnlyOperator(service.spec, spec)) return allowed;
+  if (!isAtLeast(role, "deploy")) throw updateRefusal(asked, service);
   checkClaims(asked, spec, service.spec, "deploy");
   // Check the previous spec too, because a failed update rolls back to it.
   const { previousSpec } = previousSpecAfter(service, spec, asked);
@@ -107,7 +108,8 @@ export function checkReturn(asked: Asked, present: ServiceSpec = {}, earlier?: S
   const { Name: name = "" } = earlier ?? present;
   const role = roleOn(asked.person, name);
   if (!isAtLeast(role, "operate")) throw needsRole(asked.person, "operate", name);
-  if (earlier !== undefined && present.Name !== undefined && isOperated(present, earlier)) return;
+  if (earlier !== undefined && present.Name !== undefined && needsOnlyOperator(present, earlier))
+    return;
   const powers = powersIn(asked.view, present);
   if (powers.length > 0) throw needsAdmin(`service ${name} has`, powers);
   if (earlier !== undefined) checkClaims(asked, earlier, present, "operate");
@@ -122,7 +124,7 @@ function roleOfService({ view, person }: Asked, { spec }: Service): Role | null 
   return roleWith(powersIn(view, spec), roleOn(person, spec.Name));
 }
 
-function needsMore({ view, person }: Asked, { spec }: Service): Error {
+function updateRefusal({ view, person }: Asked, { spec }: Service): Error {
   const powers = powersIn(view, spec);
   const { name } = readService(spec);
   return powers.length > 0
@@ -130,8 +132,8 @@ function needsMore({ view, person }: Asked, { spec }: Service): Error {
     : needsRole(person, "deploy", name);
 }
 
-/** Whether the update changes no more than the version of the image and how many tasks run. */
-function isOperated(present: ServiceSpec, next: ServiceSpec): boolean {
+/** Whether the role `operate` is enough: only the image's version and the number of tasks change. */
+function needsOnlyOperator(present: ServiceSpec, next: ServiceSpec): boolean {
   const [old, now] = [present, next].map(spec => repositoryOf(readService(spec).image));
   return old === now && sameService(operatedAs(present, next), next);
 }

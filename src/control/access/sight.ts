@@ -17,7 +17,10 @@ import type { ManagerInfo, NetworkView, NodeView, TaskContainer, TaskView } from
 import { isShared } from "./networks.ts";
 import { type Asked, powersIn, powersOfTask, roleWith } from "./powers.ts";
 
-/** Whether the person has any role for the object with this name. */
+/**
+ * Filters results for a user with limited rights. `seesX` tests whether the user may see an object, and
+ * `shownX` returns it without other projects' names and without values that the user may not read.
+ */
 
 export function sees({ person }: Asked, name: string): boolean {
   return roleOn(person, name) !== null;
@@ -88,7 +91,7 @@ export function shownConfig({ person }: Asked, config: Config): Config {
   return { ...config, spec: { ...config.spec, Data: "" } };
 }
 
-/** Whether docker's commands must know the network: it is the person's, or their services are on it. */
+/** Whether the user may see the network: it is their own, shared or ingress, or their services use it. */
 export function seesNetwork(asked: Asked, network: Network): boolean {
   const { id, spec } = network;
   if (sees(asked, spec.Name) || isShared(network) || spec.Ingress === true) return true;

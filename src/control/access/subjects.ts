@@ -11,7 +11,10 @@ import { type Asked, powersIn, powersOfTask } from "./powers.ts";
 import { needsRole, unknown } from "./refusals.ts";
 import { sees, seesNetwork } from "./sight.ts";
 
-/** Building blocks for the access rules of operations. */
+/**
+ * The parts from which operations build their `AccessRule`. For example, `{ role: "deploy", on: ofService }`
+ * requires the role `deploy` for the service that the request names.
+ */
 
 /** An object for which the person needs the role. */
 export interface Subject {
@@ -27,39 +30,39 @@ export interface Subject {
 
 /** Who may run an operation. Admins of the cluster and users of the socket may run all. */
 export interface AccessRule<Args, Result> {
-  /** The least role. */
+  /** The lowest role that is enough. */
   readonly role: Role | ((args: Args) => Role);
   /** Returns the objects for which the person needs the role. If there are none, any project will do. */
-  readonly on: (asked: Asked, args: Args) => On;
+  readonly on: (asked: Asked, args: Args) => Subjects;
   /** Checks the arguments, and returns the arguments with which the operation runs. */
   readonly check?: (asked: Asked, args: Args) => Args;
   /** Returns the part of the result that the person may see. */
   readonly show?: (asked: Asked, result: Result) => Result;
 }
 
-type On = readonly Subject[];
+type Subjects = readonly Subject[];
 
 /** The cluster itself. Only a right for the whole cluster matches its empty name. */
 export const CLUSTER: Subject = { noun: "cluster", ref: "", name: "", isKnown: true };
 
-export const ofCluster = (): On => [CLUSTER];
+export const ofCluster = (): Subjects => [CLUSTER];
 /** A role in any project is enough. The rule's `show` must hide what belongs to other projects. */
-export const ofAnyProject = (): On => [];
+export const ofAnyProject = (): Subjects => [];
 
 export const ADMINS = { role: "admin", on: ofCluster } as const;
 export const VIEWERS = { role: "view", on: ofCluster } as const;
 
-export const ofService = ({ view }: Asked, { ref }: Ref): On => {
+export const ofService = ({ view }: Asked, { ref }: Ref): Subjects => {
   const { spec } = findService(view, ref);
   return [{ noun: "service", ref, name: spec.Name, powers: powersIn(view, spec) }];
 };
 
-export const ofTask = ({ view }: Asked, { ref }: Ref): On => [
+export const ofTask = ({ view }: Asked, { ref }: Ref): Subjects => [
   { noun: "task", ref, name: findTask(view, ref).serviceName },
 ];
 
 /** The subject of a container. Another project's container is treated as if it did not exist. */
-export const ofContainer = (asked: Asked, { ref }: Ref): On => {
+export const ofContainer = (asked: Asked, { ref }: Ref): Subjects => {
   const { view } = asked;
   const found = findTaskContainer(view, ref, ({ serviceName }) => sees(asked, serviceName));
   if (found === null) return [];
@@ -67,19 +70,19 @@ export const ofContainer = (asked: Asked, { ref }: Ref): On => {
 };
 
 /** The service of a replica that is given as `SERVICE.SLOT`. */
-export const ofReplica = (asked: Asked, { ref }: Ref): On => {
+export const ofReplica = (asked: Asked, { ref }: Ref): Subjects => {
   return ofService(asked, { ref: ref.replace(/\.\d+$/, "") });
 };
 
-export const ofSecret = ({ view }: Asked, { ref }: Ref): On => [
+export const ofSecret = ({ view }: Asked, { ref }: Ref): Subjects => [
   { noun: "secret", ref, name: findSecret(view, ref).spec.Name },
 ];
 
-export const ofConfig = ({ view }: Asked, { ref }: Ref): On => [
+export const ofConfig = ({ view }: Asked, { ref }: Ref): Subjects => [
   { noun: "config", ref, name: findConfig(view, ref).spec.Name },
 ];
 
-export const ofNetwork = ({ view }: Asked, { ref }: Ref): On => {
+export const ofNetwork = ({ view }: Asked, { ref }: Ref): Subjects => {
   const row = findNetwork(view, ref);
   return [{ noun: "network", ref, name: row.spec.Name, isKnown: isShared(row) }];
 };
@@ -88,7 +91,7 @@ export const ofNetwork = ({ view }: Asked, { ref }: Ref): On => {
 export function created(
   noun: string,
   spec: { readonly Name: string; readonly Labels?: Labels },
-): On {
+): Subjects {
   const stack = stackOf(spec.Labels);
   const own = { noun, ref: null, name: spec.Name };
   return stack === "" ? [own] : [own, { noun: "stack", ref: null, name: stack }];
@@ -111,6 +114,7 @@ export function checkLabels(
   throw needsRole(person, "deploy", name);
 }
 
+/** Answers "not found" for a network that the user may not see. */
 export function checkSeen(asked: Asked, args: Ref): Ref {
   if (seesNetwork(asked, findNetwork(asked.view, args.ref))) return args;
   throw unknown("network", args.ref);

@@ -111,12 +111,12 @@ export function taskFilter(view: StateView, filters: Filters): TaskFilter {
       hasPrefix(task.id, ids) &&
       hasLabels(taskLabels, labels) &&
       hasPrefix(runtime, runtimes) &&
-      (states.length === 0 || states.includes(task.desiredState) || isAccepted(task, states)),
+      (states.length === 0 || states.includes(task.desiredState) || matchesAccepted(task, states)),
   };
 }
 
 /** `desired-state=accepted` shows tasks that wait for their restart delay. */
-function isAccepted(task: Task, states: readonly string[]): boolean {
+function matchesAccepted(task: Task, states: readonly string[]): boolean {
   return task.desiredState === "ready" && states.includes("accepted");
 }
 

@@ -3,7 +3,7 @@ import {
   meshLaggards,
   namesOf,
   nextMesh,
-  nodesOfOneKey,
+  nodesWithoutRotation,
   untilRotation,
 } from "../../control/core/networks/mesh-rotation.ts";
 import { type MeshState, meshOf } from "../../model/state/mesh.ts";
@@ -53,7 +53,7 @@ export class MeshRotation {
     if (!hasEncryptedNetwork(store.view)) return null;
     const dueMs = untilRotation(mesh, clock.nowMs());
     if (dueMs > 0) return dueMs;
-    const old = namesOf(nodesOfOneKey(store.view));
+    const old = namesOf(nodesWithoutRotation(store.view));
     if (old.length > 0) {
       logger.info("the mesh keeps its keys until nodes of an older version are upgraded", { old });
       return null;

@@ -30,7 +30,8 @@ export function hopelessStatus(
   const { startWait = null, updateStatus } = service;
   if (startWait !== null) {
     if (!waitsInVain(view, service, nowMs)) return null;
-    return paused(waitText(view, service, nowMs), startWait.sinceMs);
+    const reason = waitText(view, service, nowMs);
+    return reason === null ? null : paused(reason, startWait.sinceMs);
   }
   // The planner still judges this update, or it has already said why it stopped.
   if (updateStatus !== null && updateStatus.completedAtMs === 0) return null;

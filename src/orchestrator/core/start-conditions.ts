@@ -19,12 +19,11 @@ import { ServiceDraft } from "./draft.ts";
 import { outcomeOfJob } from "./jobs.ts";
 import { isExhausted } from "./restart.ts";
 
-/** The reason why a service must still wait, for users. Empty if it may start. */
-export function waitText(view: StateView, service: Service, nowMs: number): string {
+/** The reason why a service must still wait, for users. Null if it may start. */
+export function waitText(view: StateView, service: Service, nowMs: number): string | null {
   const reasons = reasonsToWait(view, service, nowMs).map(({ text }) => text);
-  return reasons.length === 0
-    ? ""
-    : waitReason("service", { services: reasons.join(", and for ") });
+  if (reasons.length === 0) return null;
+  return waitReason("service", { services: reasons.join(", and for ") });
 }
 
 /** Whether the service waits for a dependency that has failed permanently. */

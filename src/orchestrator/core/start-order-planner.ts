@@ -61,7 +61,7 @@ export class StartOrderPlanner implements Planner {
     const wait = service?.startWait ?? null;
     if (service === undefined || service.pendingDelete || wait === null) return EMPTY_PLAN;
     const reason = waitText(view, service, nowMs);
-    if (reason !== "") return waitingPlan(view, service, { ...wait, reason }, nowMs);
+    if (reason !== null) return waitingPlan(view, service, { ...wait, reason }, nowMs);
     // The services of a compose project change in one transaction.
     const mayBeEarly = service.specVersion > 1 && !readService(service.spec).isCompose;
     if (mayBeEarly && elapsedMs(nowMs, wait.sinceMs) < SETTLE_MS) {

@@ -258,15 +258,15 @@ t.test("a new service gets the address of a removed one when its task has ended"
   const world = new World();
   world.service("old", on(TASK));
   world.task("t1", "old");
-  const objection = (): string => {
+  const whyUnavailable = (): string | null => {
     const book = new AddressBook();
     book.reset(world.store.view);
     const fixed = { networkId: "net", family: "ipv4", address: "10.4.0.9", isVip: false } as const;
-    return book.objection(world.store.view, "new", fixed);
+    return book.whyUnavailable(world.store.view, "new", fixed);
   };
-  t.match(objection(), /in use by task t1 of service 'old'/);
+  t.match(whyUnavailable(), /in use by task t1 of service 'old'/);
   world.put({ op: "patch", table: "services", id: "old", fields: { pendingDelete: true } });
-  t.equal(objection(), "", "the new service can be created");
+  t.equal(whyUnavailable(), null, "the new service can be created");
   world.service("new", on(TASK));
   t.match(world.task("t2", "new")?.status.err, /in use by task t1 of service 'old'/);
   world.becomes("t1", "shutdown");

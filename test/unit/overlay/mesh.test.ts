@@ -9,7 +9,7 @@ import {
   MESH_ROTATION_MS,
   meshLaggards,
   nextMesh,
-  nodesOfOneKey,
+  nodesWithoutRotation,
   untilRotation,
 } from "../../../src/control/core/networks/mesh-rotation.ts";
 import { MeshRotation } from "../../../src/daemon/leader/mesh-rotation.ts";
@@ -202,7 +202,7 @@ t.test("keys do not change while a node cannot change its own", async t => {
     { op: "create", table: "nodes", row: { ...aNode({ id: "n1" }), ...nodeWith(old) } },
     { op: "create", table: "networks", row },
   );
-  t.equal(nodesOfOneKey(store.view).length, 1);
+  t.equal(nodesWithoutRotation(store.view).length, 1);
   const generation = (): number =>
     meshOf([...store.view.table("cluster").all()][0] ?? {}).generation;
   const stop = new AbortController();

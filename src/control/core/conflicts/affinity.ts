@@ -15,6 +15,11 @@ import { nodesOfTasks } from "../../../scheduler/core/affinity.ts";
 import { rpcError } from "../errors.ts";
 
 /**
+ * Checks the labels `swarmd.near` and `swarmd.apart`. A `Bond` is one such rule, and is hard unless it ends
+ * in `:soft`. Its `unit` is the node label that defines a place, such as a zone, or "" for a single node.
+ */
+
+/**
  * Refuses affinity rules that no placement can meet. Services that the rules name may still be missing,
  * because the docker command line creates the services of a stack in any order.
  */
@@ -58,13 +63,13 @@ class Rules {
   /** By id: all services that must run near this one, directly or not. A null `unit` means any unit. */
   neededBy(service: NamedService, unit: string | null): Map<string, NamedService> {
     const needed = new Map<string, NamedService>();
-    const open = [service];
-    for (let otherService = open.pop(); otherService !== undefined; otherService = open.pop()) {
-      for (const { other, unit: its } of this.hard(otherService, "near")) {
-        const isWithin = unit === null || its === "" || its === unit;
+    const unvisited = [service];
+    for (let next = unvisited.pop(); next !== undefined; next = unvisited.pop()) {
+      for (const { other, unit: ruleUnit } of this.hard(next, "near")) {
+        const isWithin = unit === null || ruleUnit === "" || ruleUnit === unit;
         if (other === undefined || !isWithin || needed.has(other.id)) continue;
         needed.set(other.id, other);
-        open.push(other);
+        unvisited.push(other);
       }
     }
     return needed;
@@ -83,10 +88,10 @@ class Rules {
 function checkTogether(rules: Rules, service: NamedService): void {
   const near = rules.hard(service, "near");
   for (const apart of rules.hard(service, "apart")) {
-    const isBoth = near.some(
+    const isAlsoNear = near.some(
       ({ name, unit }) => name === apart.name && ["", apart.unit].includes(unit),
     );
-    if (isBoth) throw contradiction(service, apart);
+    if (isAlsoNear) throw contradiction(service, apart);
   }
   for (const unit of new Set(near.map(bond => bond.unit))) {
     const together = rules.neededBy(service, unit).set(service.id, service);

@@ -1,5 +1,9 @@
 import { AddressBook } from "../../../allocator/core/address-book.ts";
-import { fixedMacs, fixedOf, strayLabels } from "../../../allocator/core/fixed-addresses.ts";
+import {
+  fixedMacs,
+  fixedOf,
+  labelsOfUnusedNetworks,
+} from "../../../allocator/core/fixed-addresses.ts";
 import type { ServiceSpec } from "../../../model/api/service-spec.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import type { StateView } from "../../../model/state/view.ts";
@@ -11,15 +15,15 @@ import { rpcError } from "../errors.ts";
  */
 export function checkFixedAddresses(view: StateView, spec: ServiceSpec, selfId: string): void {
   if (readService(spec).fixedAddresses.length === 0) return;
-  const [stray] = strayLabels(view, spec);
+  const [stray] = labelsOfUnusedNetworks(view, spec);
   if (stray !== undefined) {
     throw rpcError("invalid_argument", `label ${stray}: the service is not on that network`);
   }
   const book = new AddressBook();
   book.reset(view);
   for (const fixed of fixedOf(view, spec)) {
-    const why = book.objection(view, selfId, fixed);
-    if (why !== "") throw rpcError("invalid_argument", why);
+    const why = book.whyUnavailable(view, selfId, fixed);
+    if (why !== null) throw rpcError("invalid_argument", why);
   }
   checkMacs(view, spec, selfId);
 }

@@ -22,7 +22,7 @@ export function checkHostNames(
   present: ServiceSpec = {},
   others?: readonly Service[],
 ): void {
-  checkRoom(view, spec, present);
+  checkNameLimit(view, spec, present);
   const isOn = view.table("edge").get(EDGE_ID) !== undefined;
   const had = new Set(readService(present).hostRoutes.map(routeKey));
   const added = readService(spec).hostRoutes.filter(route => !had.has(routeKey(route)));
@@ -38,17 +38,17 @@ export function checkHostNames(
 }
 
 /** Refuses names beyond the cluster's limit. A cluster over the limit can still swap and remove names. */
-function checkRoom(view: StateView, spec: ServiceSpec, present: ServiceSpec): void {
+function checkNameLimit(view: StateView, spec: ServiceSpec, present: ServiceSpec): void {
   const routes = new HostRoutes(view);
-  const more = routes.all(spec).length - routes.all(present).length;
-  if (more <= 0) return;
+  const added = routes.all(spec).length - routes.all(present).length;
+  if (added <= 0) return;
   const count = [...visibleServices(view)].reduce(
     (sum, service) => sum + routes.all(service.spec).length,
     0,
   );
-  if (count + more <= CLUSTER_NAMES_MAX) return;
+  if (count + added <= CLUSTER_NAMES_MAX) return;
   const text =
-    `a cluster has at most ${CLUSTER_NAMES_MAX} host names, and this one would have ${count + more}. ` +
+    `a cluster has at most ${CLUSTER_NAMES_MAX} host names, and this one would have ${count + added}. ` +
     "Remove some, or use a wildcard such as *.example.com";
   throw rpcError("invalid_argument", text);
 }

@@ -48,7 +48,7 @@ function payloadsOf(view: StateView, spec: ServiceSpec): readonly PayloadFile[] 
     file: ref.File,
     row: view.table("configs").get(ref.ConfigID ?? ""),
   }));
-  // A reference without a file is not a file of the container.
+  // A reference without `File`, such as a credential spec, is not mounted in the container.
   return [...secrets, ...configs].flatMap(({ kind, file, row }) =>
     file === undefined || row === undefined
       ? []

@@ -23,6 +23,7 @@ import { visibleServices } from "../lookup.ts";
 
 /** Two database servers on one directory destroy its data (docs/design/volumes.md). */
 
+/** A way in which two database servers would run on one directory, which destroys its data. */
 export interface SecondServer {
   /** `volume NAME` or a path. */
   readonly place: string;
@@ -33,7 +34,7 @@ export interface SecondServer {
   readonly remedy: string;
 }
 
-function countOf(spec: NamedSpec): number {
+function maxTasks(spec: NamedSpec): number {
   return activeScale(spec)?.max ?? tasksAtOnce({ service: { spec }, slot: null });
 }
 
@@ -42,7 +43,11 @@ function nodesFor(view: StateView, spec: NamedSpec): readonly Node[] {
 }
 
 /** Whether all tasks share one directory, instead of each having a directory on its own host. */
-function isUnique(view: StateView, spec: NamedSpec, { place, mount }: DatabaseDirectory): boolean {
+function isOneDirectory(
+  view: StateView,
+  spec: NamedSpec,
+  { place, mount }: DatabaseDirectory,
+): boolean {
   const { Type, Source = "" } = mount;
   if (Type === "bind") return false;
   return (
@@ -50,23 +55,23 @@ function isUnique(view: StateView, spec: NamedSpec, { place, mount }: DatabaseDi
   );
 }
 
-function shown({ place }: DatabaseDirectory): string {
+function placeText({ place }: DatabaseDirectory): string {
   return place.startsWith("/") ? place : `volume ${place}`;
 }
 
-function ownTasks(
+function conflictsWithinService(
   view: StateView,
   spec: NamedSpec,
   directory: DatabaseDirectory,
 ): readonly SecondServer[] {
   const { startsFirst, isGlobal, placement } = readService(spec);
   const nodes = nodesFor(view, spec).length;
-  const count = isGlobal ? nodes : countOf(spec);
-  const isCrowded =
-    isUnique(view, spec, directory) || (count > nodes && placement.maxReplicas !== 1);
-  const base = { place: shown(directory), other: null };
+  const count = isGlobal ? nodes : maxTasks(spec);
+  const mustShare =
+    isOneDirectory(view, spec, directory) || (count > nodes && placement.maxReplicas !== 1);
+  const base = { place: placeText(directory), other: null };
   const found: SecondServer[] = [];
-  if (count > 1 && isCrowded && !/\.(?:Task|Node)\./.test(directory.place)) {
+  if (count > 1 && mustShare && !/\.(?:Task|Node)\./.test(directory.place)) {
     found.push({
       ...base,
       how: "in another replica",
@@ -100,7 +105,7 @@ function mayRunBeside(view: StateView, spec: NamedSpec, other: Service): boolean
   const isDeployedJob = (otherSpec: NamedSpec): boolean =>
     readService(otherSpec).isJob && readService(otherSpec).oneOff === null;
   if (isDeployedJob(spec) || isDeployedJob(other.spec)) return false;
-  return readService(other.spec).isJob ? tasks.length === 0 : countOf(other.spec) > 0;
+  return readService(other.spec).isJob ? tasks.length === 0 : maxTasks(other.spec) > 0;
 }
 
 /** The services among which `secondServers` looks. */
@@ -114,29 +119,31 @@ export function secondServers(
   { id, spec }: Mounting,
   all: readonly Service[],
 ): readonly SecondServer[] {
-  if (countOf(spec) === 0) return [];
+  if (maxTasks(spec) === 0) return [];
   return databaseDirectories(spec).flatMap(own => {
-    const meets = (other: Service, theirs: DatabaseDirectory): boolean =>
+    const collides = (other: Service, theirs: DatabaseDirectory): boolean => {
       // An external volume has the same name but no driver options, so its place looks different.
-      (overlaps(own.place, theirs.place) || isSameMount(own, theirs)) &&
-      !own.place.includes(".Service.") &&
-      ((own.isCertain && theirs.isCertain) || areCopies(spec, other.spec)) &&
-      mayRunBeside(view, spec, other) &&
-      (isUnique(view, spec, own) ||
-        nodesFor(view, spec).some(readService(other.spec).placement.meets));
+      const isSamePlace = overlaps(own.place, theirs.place) || isSameMount(own, theirs);
+      // A template such as {{.Service.Name}} gives each service its own directory.
+      if (!isSamePlace || own.place.includes(".Service.")) return false;
+      const areServers = (own.isCertain && theirs.isCertain) || areCopies(spec, other.spec);
+      if (!areServers || !mayRunBeside(view, spec, other)) return false;
+      const suitsOther = readService(other.spec).placement.meets;
+      return isOneDirectory(view, spec, own) || nodesFor(view, spec).some(suitsOther);
+    };
     const others = all.filter(
       other =>
         other.id !== id &&
-        databaseDirectories(other.spec).some(directory => meets(other, directory)),
+        databaseDirectories(other.spec).some(directory => collides(other, directory)),
     );
     const remedy =
       readService(spec).oneOff === null
         ? "Give each its own volume, or stop the other first. If one of them is not a server, set its command"
         : "Use swarmd compose exec, or stop the service first";
     return [
-      ...ownTasks(view, spec, own),
+      ...conflictsWithinService(view, spec, own),
       ...others.map(other => ({
-        place: shown(own),
+        place: placeText(own),
         other,
         how: `beside ${other.spec.Name}`,
         remedy,
@@ -145,6 +152,7 @@ export function secondServers(
   });
 }
 
+/** Whether both mounts name one volume, and exactly one of them has driver options. */
 function isSameMount({ mount: a }: DatabaseDirectory, { mount: b }: DatabaseDirectory): boolean {
   return a.Source === b.Source && !a.VolumeOptions?.DriverConfig !== !b.VolumeOptions?.DriverConfig;
 }
@@ -161,7 +169,7 @@ export function checkSecondServers(
   if (databaseDirectories(spec).length === 0) return;
   const all = databaseServices(view);
   const old =
-    present === undefined || countOf(spec) > countOf(present)
+    present === undefined || maxTasks(spec) > maxTasks(present)
       ? []
       : secondServers(view, { id, spec: present }, all);
   for (const { place, other, how, remedy } of secondServers(view, { id, spec }, all)) {

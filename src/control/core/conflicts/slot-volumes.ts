@@ -58,10 +58,11 @@ export function checkSlotVolumes(view: StateView, spec: NamedSpec, selfId: strin
   for (const slot of slots) checkOneNode(view, spec, selfId, slot);
 }
 
+/** Refuses a slot whose volumes are on two different nodes. */
 function checkOneNode(view: StateView, spec: NamedSpec, id: string, slot: number): void {
   // Ignore copies from before the service was stateful. They are sorted out when its task has started.
-  const ties = tiesOf(view, { id, spec }, slot).filter(tie => readVolume(tie).owner !== "plain");
-  const [first, ...others] = ties;
+  const homes = tiesOf(view, { id, spec }, slot).filter(tie => readVolume(tie).owner !== "plain");
+  const [first, ...others] = homes;
   const other = others.find(({ nodeId, name }) => nodeId !== first?.nodeId && name !== first?.name);
   if (first === undefined || other === undefined) return;
   const replica = replicaName(spec.Name, slot);
@@ -81,9 +82,9 @@ export function checkSharedVolumes(
   const { name, isGlobal, placement } = readService(service.spec);
   const slots = hasSlotVolumes(readService(service.spec)) ? slotsOf(service.spec) : [1];
   const had = mountedNames({ id: service.id, spec: present });
-  const isTying = (volume: string): boolean => keepsData(service) || isKept(view, volume);
+  const tiesToNode = (volume: string): boolean => keepsData(service) || isKept(view, volume);
   for (const slot of isGlobal ? [] : slots) {
-    const kept = namesOfSlot(service, slot).filter(isTying);
+    const kept = namesOfSlot(service, slot).filter(tiesToNode);
     if (kept.every(volume => had.has(volume))) continue;
     const group = groupOf(view, kept, volume => isKept(view, volume));
     // Skip volumes with several homes: the user still has to choose a copy.
@@ -101,6 +102,7 @@ export function checkSharedVolumes(
           `Bring them together first: swarmd volume move ${other.name} ${here}`,
       );
     }
+    // Services that share a kept volume need a node that meets the constraints of both.
     const nodes = view.table("nodes").unordered();
     const fitting = nodes.filter(placement.meets);
     const rival = group.users.find(({ service: { id, spec } }) => {

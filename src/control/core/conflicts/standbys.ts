@@ -11,7 +11,10 @@ import { visibleServices } from "../lookup.ts";
 /** For each standby, the leader polls a node every second and sends a snapshot every 10 s. */
 const STANDBYS_MAX = 50;
 
-/** Refuses a new standby while a node is too old for it, or a node that may run it lacks something. */
+/**
+ * Refuses a standby beyond the limits. Also refuses a new standby while any node is too old for standbys, or
+ * while a node that may run the service does not support them.
+ */
 export function checkStandby(
   view: StateView,
   { id, spec }: Mounting,

@@ -12,7 +12,10 @@ import {
   type WayReport,
 } from "../../../model/node/data-path.ts";
 
-/** Plans the probes between hosts, and evaluates the results. Pure. */
+/**
+ * The pure part of `swarmd network doctor`: plans the probes between hosts, and turns their results into
+ * findings. A "way" is a kind of connection. "Plain" is VXLAN, and "sealed" is WireGuard.
+ */
 
 export const MAX_FINDINGS = 500;
 /** UDP ports of the encrypted mesh. Two generations of keys use them in turn. */
@@ -41,7 +44,7 @@ export function planProbes(setup: ProbeSetup): ReadonlyMap<string, ProbePlan> {
   const ring = sorted.slice(0, MAX_PROBE_HOSTS).map(targetOf);
   return new Map(
     ring.map((self, at) => {
-      const managers = othersOf(setup, self);
+      const managers = otherManagers(setup, self);
       const others = [...ring.slice(at + 1), ...ring.slice(0, at)];
       return [self.nodeId, { self, others, managers, dataPathPort, encrypted }];
     }),
@@ -49,7 +52,7 @@ export function planProbes(setup: ProbeSetup): ReadonlyMap<string, ProbePlan> {
 }
 
 /** All managers except the host itself: it does not reach itself by its advertised address. */
-function othersOf({ managers }: ProbeSetup, { nodeId }: ProbeTarget): ProbePlan["managers"] {
+function otherManagers({ managers }: ProbeSetup, { nodeId }: ProbeTarget): ProbePlan["managers"] {
   return managers.filter(manager => manager.nodeId !== nodeId);
 }
 
@@ -60,10 +63,11 @@ function targetOf({ nodeId, index, addr }: ProbedHost): ProbeTarget {
 /** The results of one host. A string is the reason why there are none. */
 export interface HostAnswers {
   readonly probe: ProbeReport | string;
+  /** The hosts whose probes arrived at this host. */
   readonly heard: HeardReport | null;
 }
 
-interface Verdicts {
+interface Tally {
   readonly findings: DoctorFinding[];
   readonly ways: Map<ProbedThing, { tried: number; open: number }>;
 }
@@ -72,16 +76,16 @@ interface Verdicts {
 export function diagnose(
   setup: ProbeSetup,
   answers: ReadonlyMap<string, HostAnswers>,
-  left: readonly DoctorFinding[],
+  earlierFindings: readonly DoctorFinding[],
 ): DoctorReport {
-  const verdicts: Verdicts = { findings: [...left], ways: new Map() };
+  const tally: Tally = { findings: [...earlierFindings], ways: new Map() };
   const plans = planProbes(setup);
   for (const host of setup.hosts) {
     const answer = answers.get(host.nodeId);
     const plan = plans.get(host.nodeId);
     if (answer === undefined || plan === undefined) continue;
     if (typeof answer.probe === "string") {
-      verdicts.findings.push({
+      tally.findings.push({
         what: "node",
         from: host.hostname,
         to: "",
@@ -92,10 +96,10 @@ export function diagnose(
     }
     for (const problem of answer.probe.troubles) {
       const advice = "fix the reported problem; the daemon's log on that host has the details";
-      verdicts.findings.push({ what: "node", from: host.hostname, to: "", problem, advice });
+      tally.findings.push({ what: "node", from: host.hostname, to: "", problem, advice });
     }
-    judgeControl(setup, host, answer.probe, verdicts);
-    judgeWays(setup, host, answer.probe, answers, verdicts);
+    judgeControl(setup, host, answer.probe, tally);
+    judgeTunnels(setup, host, answer.probe, answers, tally);
   }
   const isProbed = (nodeId: string): boolean => typeof answers.get(nodeId)?.probe === "object";
   return {
@@ -106,32 +110,27 @@ export function diagnose(
       probed: isProbed(nodeId),
     })),
     ways: SHOWN.flatMap(what => {
-      const counts = verdicts.ways.get(what);
+      const counts = tally.ways.get(what);
       return counts === undefined ? [] : { what, ...counts };
     }),
-    findings: verdicts.findings.slice(0, MAX_FINDINGS),
-    moreFindings: Math.max(0, verdicts.findings.length - MAX_FINDINGS),
+    findings: tally.findings.slice(0, MAX_FINDINGS),
+    moreFindings: Math.max(0, tally.findings.length - MAX_FINDINGS),
   };
 }
 
-function tried({ ways }: Verdicts, what: ProbedThing, isOpen: boolean): void {
+function countProbe({ ways }: Tally, what: ProbedThing, isOpen: boolean): void {
   const counts = ways.get(what) ?? { tried: 0, open: 0 };
   ways.set(what, { tried: counts.tried + 1, open: counts.open + Number(isOpen) });
 }
 
-function judgeControl(
-  setup: ProbeSetup,
-  host: ProbedHost,
-  probe: ProbeReport,
-  verdicts: Verdicts,
-): void {
-  for (const { nodeId, addr } of othersOf(setup, host)) {
+function judgeControl(setup: ProbeSetup, host: ProbedHost, probe: ProbeReport, tally: Tally): void {
+  for (const { nodeId, addr } of otherManagers(setup, host)) {
     const found = probe.control.find(result => result.nodeId === nodeId);
     if (found === undefined) continue;
-    tried(verdicts, "control", found.problem === "");
+    countProbe(tally, "control", found.problem === "");
     if (found.problem === "") continue;
     const manager = setup.hosts.find(other => other.nodeId === nodeId);
-    verdicts.findings.push({
+    tally.findings.push({
       what: "control",
       from: host.hostname,
       to: manager?.hostname ?? addr,
@@ -141,15 +140,15 @@ function judgeControl(
   }
 }
 
-function judgeWays(
+function judgeTunnels(
   setup: ProbeSetup,
   host: ProbedHost,
   probe: ProbeReport,
   answers: ReadonlyMap<string, HostAnswers>,
-  verdicts: Verdicts,
+  tally: Tally,
 ): void {
   if (probe.sealedProblem !== "") {
-    verdicts.findings.push({
+    tally.findings.push({
       what: "wireguard",
       from: host.hostname,
       to: "",
@@ -157,23 +156,23 @@ function judgeWays(
       advice: "install wireguard-tools and a kernel with WireGuard, or wireguard-go",
     });
   }
-  const way = (ways: readonly WayReport[], index: number): number =>
+  const reachedBytes = (ways: readonly WayReport[], index: number): number =>
     ways.find(report => report.index === index)?.reachedBytes ?? 0;
   for (const other of setup.hosts) {
     const otherAnswers = answers.get(other.nodeId);
     // Skip hosts that took no part, because they were not listening.
     if (other.nodeId === host.nodeId || typeof otherAnswers?.probe !== "object") continue;
     if (!probe.plain.some(({ index }) => index === other.index)) continue;
-    const reached = way(probe.plain, other.index);
+    const reached = reachedBytes(probe.plain, other.index);
     const arrived = reached > 0 || (otherAnswers.heard?.plain.includes(host.index) ?? false);
-    tried(verdicts, "vxlan", arrived);
-    if (!arrived) verdicts.findings.push(blocked(setup.dataPathPort, host, other));
-    if (reached > 0) judgeSize(host, other, reached, probe, verdicts);
+    countProbe(tally, "vxlan", arrived);
+    if (!arrived) tally.findings.push(blocked(setup.dataPathPort, host, other));
+    if (reached > 0) judgeSize(host, other, reached, probe, tally);
     if (probe.sealed === null || otherAnswers.probe.sealed === null) continue;
-    const sealed = way(probe.sealed, other.index) > 0;
+    const sealed = reachedBytes(probe.sealed, other.index) > 0;
     const heard = otherAnswers.heard?.sealed.includes(host.index) ?? false;
-    tried(verdicts, "wireguard", sealed || heard);
-    if (!sealed && !heard) verdicts.findings.push(unsealed(host, other));
+    countProbe(tally, "wireguard", sealed || heard);
+    if (!sealed && !heard) tally.findings.push(blockedMesh(host, other));
   }
 }
 
@@ -196,7 +195,7 @@ function blocked(port: number, from: ProbedHost, to: ProbedHost): DoctorFinding 
   };
 }
 
-function unsealed(from: ProbedHost, to: ProbedHost): DoctorFinding {
+function blockedMesh(from: ProbedHost, to: ProbedHost): DoctorFinding {
   return {
     what: "wireguard",
     from: from.hostname,
@@ -213,11 +212,11 @@ function judgeSize(
   to: ProbedHost,
   reached: number,
   { triedBytes, underlayMtu }: ProbeReport,
-  verdicts: Verdicts,
+  tally: Tally,
 ): void {
-  tried(verdicts, "mtu", reached >= triedBytes);
+  countProbe(tally, "mtu", reached >= triedBytes);
   if (reached >= triedBytes) return;
-  verdicts.findings.push({
+  tally.findings.push({
     what: "mtu",
     from: from.hostname,
     to: to.hostname,

@@ -11,10 +11,15 @@ import type { StateView } from "../../../model/state/view.ts";
 import { clusterOf } from "../lookup.ts";
 import type { HostAnswers } from "./doctor.ts";
 
-/** Plans the regular probes between hosts, and records which links are broken. */
+/**
+ * Plans the regular probes between hosts, and records which links are broken. A link is one direction
+ * between two hosts by one `way`: "control" (to a manager), "plain" (VXLAN) or "sealed" (WireGuard).
+ */
 
 const FAULTS_OF_NODE_MAX = 20;
-/** Per round, a host probes this many distances both ways around a ring. That covers five hosts fully. */
+/**
+ * The hosts form a ring. In each round, a host probes its peers at this many distances, in both directions.
+ */
 const DISTANCES = 2;
 /** Connections to managers are probed only once in this many rounds, because they cost more. */
 const CONTROL_EVERY = 15;
@@ -81,22 +86,22 @@ export function planRound(
   const tunnels = { plain: ways.has("plain"), encrypted: ways.has("sealed"), ...mtusInUse(view) };
   const { dataPathPort } = clusterOf(view);
   const members = [...view.table("members").all()].map(({ nodeId, addr }) => ({ nodeId, addr }));
-  const steps = Array.from({ length: DISTANCES }, (_, i) => {
+  const offsets = Array.from({ length: DISTANCES }, (_, i) => {
     const distance = 1 + ((round * DISTANCES + i) % Math.floor(ring.length / 2));
     return [distance, ring.length - distance];
   }).flat();
   const suspectsFrom = groupBy(suspects, ({ fromId }) => fromId);
   return new Map(
     ring.map(({ id }, at) => {
-      const again = (suspectsFrom.get(id) ?? []).map(({ toId }) => toId);
+      const suspectIds = (suspectsFrom.get(id) ?? []).map(({ toId }) => toId);
       const others = [
-        ...steps.map(step => ring[(at + step) % ring.length]),
-        ...again.map(toId => view.table("nodes").get(toId)),
+        ...offsets.map(step => ring[(at + step) % ring.length]),
+        ...suspectIds.map(toId => view.table("nodes").get(toId)),
       ];
       const targets = [...new Set(others.flatMap(node => node?.overlayIndex ?? []))];
       const managers = members.filter(
         ({ nodeId }) =>
-          nodeId !== id && ((round + at) % CONTROL_EVERY === 0 || again.includes(nodeId)),
+          nodeId !== id && ((round + at) % CONTROL_EVERY === 0 || suspectIds.includes(nodeId)),
       );
       return [id, { targets, managers, dataPathPort, ...tunnels }];
     }),
@@ -150,7 +155,7 @@ export function linkChanges(view: StateView, probed: readonly ProbedLink[]): rea
   const links = [...broken.values()].filter(({ way, toId }) =>
     way === "control" ? managers.has(toId) : ways.has(way),
   );
-  const culprits = commonHosts(links.filter(({ way }) => way !== "control"));
+  const culprits = hostsToBlame(links.filter(({ way }) => way !== "control"));
   const byTarget = groupBy(links, ({ toId }) => toId);
   return view
     .table("nodes")
@@ -168,7 +173,7 @@ export function linkChanges(view: StateView, probed: readonly ProbedLink[]): rea
 }
 
 /** The hosts to blame: each has more broken links than any of its peers. A single link blames nobody. */
-function commonHosts(links: readonly Link[]): ReadonlySet<string> {
+function hostsToBlame(links: readonly Link[]): ReadonlySet<string> {
   const peers = new Map<string, Set<string>>();
   for (const { fromId, toId } of links) {
     remembered(peers, fromId, () => new Set()).add(toId);

@@ -7,15 +7,15 @@ import { isIngress } from "../conflicts/references.ts";
 /**
  * Keys of the encrypted mesh have generations. Every node with an encrypted network has a WireGuard
  * device for the present generation, with its own key pair and the shared key. A rotation adds a
- * device for the next generation. Two nodes move their route to it when they have met there. When
+ * device for the next generation. Two nodes switch to it after their first handshake. When
  * all have moved, the old devices are removed. At every moment each pair of hosts has a working
  * generation, so no packet is lost. Pure.
  */
 /** Lifetime of a generation (SwarmKit changes its gossip keys as often). */
 export const MESH_ROTATION_MS = 12 * 3_600_000;
 
-export function nextMesh(now: MeshState, psk: string, nowMs: number): MeshState {
-  const { generation, psk: previousPsk } = now;
+export function nextMesh(current: MeshState, psk: string, nowMs: number): MeshState {
+  const { generation, psk: previousPsk } = current;
   return { generation: generation + 1, psk, previousPsk, settled: false, startedAtMs: nowMs };
 }
 
@@ -27,8 +27,8 @@ export function untilRotation({ psk, startedAtMs }: MeshState, nowMs: number): n
 }
 
 /**
- * The nodes that still need the older generation. A node with a single key uses the first
- * generation only, even if it joined while the second one began.
+ * The nodes that still need the older generation. A node that cannot rotate its key stays in the first
+ * generation, so it counts as long as the rotation to the second one runs.
  */
 export function meshLaggards(view: StateView, { generation }: MeshState): readonly Node[] {
   const members = meshMembers(view);
@@ -41,7 +41,7 @@ export function meshLaggards(view: StateView, { generation }: MeshState): readon
     if (!prepared.has(id) || lagging.length >= MESH_LAGGING_MAX) return true;
     return lagging.some(other => prepared.has(other));
   });
-  return generation === FIRST_MESH.generation + 1 ? [...late, ...nodesOfOneKey(view)] : late;
+  return generation === FIRST_MESH.generation + 1 ? [...late, ...nodesWithoutRotation(view)] : late;
 }
 
 /** The nodes with encrypted traffic. Any other node gets the present keys when it needs them again. */
@@ -59,7 +59,7 @@ function meshMembers(view: StateView): readonly Node[] {
  * The nodes whose release knows only one key. New keys would cut them off, so there is no
  * rotation until they are upgraded.
  */
-export function nodesOfOneKey(view: StateView): readonly Node[] {
+export function nodesWithoutRotation(view: StateView): readonly Node[] {
   return [...view.table("nodes").all()].filter(node => {
     const { publicKey = "", changesKeys, meshKeys } = node.description?.overlay ?? {};
     if (!carriesTraffic(node) || publicKey === "") return false;

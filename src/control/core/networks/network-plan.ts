@@ -188,7 +188,7 @@ function freeSubnet(
   );
 }
 
-/** The first subnet of this size in the pool that overlaps with no used network. */
+/** The first subnet of this size in the pools that overlaps with none of `taken`. */
 function firstFree(
   pools: readonly IpNetwork[],
   prefixBits: number,

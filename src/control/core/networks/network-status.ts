@@ -48,9 +48,9 @@ export function tasksOn(view: StateView, { id }: Network): readonly Task[] {
 /** All nodes use the ingress network. Other networks are used by the nodes of their tasks. */
 export function nodesOn(view: StateView, network: Network): readonly Node[] {
   const nodes = [...view.table("nodes").all()].filter(node => node.status.state === "ready");
-  const busy = new Set(tasksOn(view, network).map(({ nodeId }) => nodeId));
+  const nodeIdsWithTasks = new Set(tasksOn(view, network).map(({ nodeId }) => nodeId));
   if (isIngress(network)) return nodes;
-  return [...view.table("nodes").all()].filter(({ id }) => busy.has(id));
+  return [...view.table("nodes").all()].filter(({ id }) => nodeIdsWithTasks.has(id));
 }
 
 export function endpointsOn(
@@ -86,17 +86,18 @@ export function dataPathProblems(
   const { told, wanted, programmed } = report;
   if (told === null) problems.push("it has not received this network");
   else if (expected !== null && told.digest !== expected.digest) {
-    const [is, should] = [told, expected].map(
+    const [actual, intended] = [told, expected].map(
       ({ services, endpoints, serving }) =>
         `${services} services, ${endpoints} endpoints, ${serving} serving`,
     );
-    problems.push(`its state differs from the leader's: ${is} instead of ${should}`);
+    problems.push(`its state differs from the leader's: ${actual} instead of ${intended}`);
   }
   if (wanted !== null && programmed === null) problems.push("its namespace is not programmed");
   if (wanted !== null && programmed !== null) {
-    for (const [what, should] of Object.entries(wanted)) {
-      const is: unknown = programmed[what as keyof typeof wanted];
-      if (is !== should) problems.push(`${String(is)} ${what} are programmed instead of ${should}`);
+    for (const [what, intended] of Object.entries(wanted)) {
+      const actual: unknown = programmed[what as keyof typeof wanted];
+      if (actual !== intended)
+        problems.push(`${String(actual)} ${what} are programmed instead of ${intended}`);
     }
   }
   return problems;

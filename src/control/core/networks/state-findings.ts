@@ -39,7 +39,7 @@ export function slowRotation(view: StateView, nowMs: number): readonly DoctorFin
     problem: `it cannot reach every host with generation ${mesh.generation} of the mesh keys`,
     advice: "allow UDP ports 51820 and 51821 between all hosts: generations alternate between them",
   };
-  const away = {
+  const daemonDown = {
     problem: "the rotation of keys waits for its daemon, so that its containers stay reachable",
     advice: "start or unlock swarmd there, or remove the node",
   };
@@ -47,6 +47,6 @@ export function slowRotation(view: StateView, nowMs: number): readonly DoctorFin
     what: "wireguard",
     from: hostnameOf(node) || node.id,
     to: "",
-    ...(lacksOnlyDaemon(node) ? away : blocked),
+    ...(lacksOnlyDaemon(node) ? daemonDown : blocked),
   }));
 }

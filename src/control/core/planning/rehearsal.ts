@@ -35,6 +35,8 @@ import { rpcError } from "../errors.ts";
 import { nodeHostname } from "../lookup.ts";
 import { copyOfState, type Pause } from "./state-copy.ts";
 
+/** A rehearsal is the dry run behind `swarmd plan`: it shows where tasks would go after a change. */
+
 const COPIED_TABLES = [
   "cluster",
   "members",
@@ -69,14 +71,14 @@ function refuseMany(tasks: number): void {
   throw rpcError("failed_precondition", text);
 }
 
-interface Scene {
+interface RehearsalContext {
   readonly view: StateView;
   readonly nowMs: number;
   readonly pause: Pause;
 }
 
 /** A planner, and the keys that it plans in the rehearsal. */
-interface Part {
+interface PlannerKeys {
   readonly planner: Planner;
   readonly keys: Set<string>;
 }
@@ -98,33 +100,41 @@ class Rehearsal {
   readonly state: StateTables;
   readonly #serviceIds: readonly string[];
   readonly #subjects: ReadonlySet<string | undefined>;
-  readonly #parts: readonly Part[];
+  readonly #planners: readonly PlannerKeys[];
   readonly #caches: PlannerCaches;
   readonly #ids = new RngIdSource(new SeededRng(1));
   readonly #pause: Pause;
   #nowMs: number;
 
   /** @param copy - a copy of the state that the rehearsal may change. */
-  constructor(copy: StateTables, { serviceIds, nodeId }: Subject, { nowMs, pause }: Scene) {
+  constructor(
+    copy: StateTables,
+    { serviceIds, nodeId }: Subject,
+    { nowMs, pause }: RehearsalContext,
+  ) {
     this.state = copy;
     this.#serviceIds = serviceIds;
     this.#nowMs = nowMs;
     this.#pause = pause;
     this.#subjects = new Set([...serviceIds, nodeId]);
     const planners = newPlanners(NEVER_DUE);
-    this.#parts = planners.map(planner => ({ planner, keys: new Set() }));
+    this.#planners = planners.map(planner => ({ planner, keys: new Set() }));
     this.#caches = new PlannerCaches(planners);
     this.#caches.reset(copy);
-    for (const part of this.#parts) this.#mark(part, part.planner.allKeys(copy));
+    for (const part of this.#planners) this.#mark(part, part.planner.allKeys(copy));
   }
 
-  /** By service id: the reason why the service gets nothing at all, or an empty string. */
+  /** By service id: why the allocator gives the service no ports or addresses. */
   readonly refusals = new Map<string, string>();
 
   async run(): Promise<void> {
     for (let round = 0; round < ROUNDS_MAX; round += 1) {
       const { changed, wakeAtMs } = await this.#plan();
-      if ((await this.#work()) || changed || (wakeAtMs !== null && wakeAtMs <= this.#nowMs))
+      if (
+        (await this.#simulateNodes()) ||
+        changed ||
+        (wakeAtMs !== null && wakeAtMs <= this.#nowMs)
+      )
         continue;
       // Advance the clock only if an update's delay is the only thing to wait for.
       if (!this.isUpdating() || wakeAtMs === null || this.waiting().length > 0) return;
@@ -142,9 +152,9 @@ class Rehearsal {
   }
 
   /** Lets the service start at once, to see where its tasks would go. Returns what it waits for. */
-  async startWaiting(serviceId: string, view: StateView): Promise<string> {
+  async startWaiting(serviceId: string, view: StateView): Promise<string | null> {
     const service = this.state.table("services").get(serviceId);
-    if (!service?.startWait) return "";
+    if (!service?.startWait) return null;
     const fields = { startWait: null };
     await this.apply([{ op: "patch", table: "services", id: serviceId, fields }]);
     return waitText(view, service, this.#nowMs);
@@ -167,7 +177,7 @@ class Rehearsal {
   async #plan(): Promise<{ readonly changed: boolean; readonly wakeAtMs: number | null }> {
     let changed = false;
     let wakeAtMs: number | null = null;
-    for (const { planner, keys } of this.#parts) {
+    for (const { planner, keys } of this.#planners) {
       for (const key of [...keys]) {
         await this.#pause();
         const plan = planner.plan(this.state, key, { nowMs: this.#nowMs, ids: this.#ids });
@@ -175,14 +185,15 @@ class Rehearsal {
         changed ||= plan.changes.length > 0;
         wakeAtMs = earliest(wakeAtMs, plan.wakeAtMs);
         if (planner.name !== "service-allocator") continue;
-        this.refusals.set(key, plan.notes.map(({ text }) => text).join("; "));
+        if (plan.notes.length === 0) this.refusals.delete(key);
+        else this.refusals.set(key, plan.notes.map(({ text }) => text).join("; "));
       }
     }
     return { changed, wakeAtMs };
   }
 
   /** Simulates the nodes. Returns false if no task has changed. */
-  async #work(): Promise<boolean> {
+  async #simulateNodes(): Promise<boolean> {
     const changes: Change[] = [];
     for (const task of this.tasks()) {
       if (task.seeksVolumes === true) {
@@ -218,14 +229,14 @@ class Rehearsal {
     const { result, commit } = applyTransaction(this.state, tx, this.state.index + 1);
     const events = commit?.events ?? [];
     for (const event of events) this.#caches.observe(event, this.state);
-    for (const part of this.#parts) {
+    for (const part of this.#planners) {
       for (const event of events) this.#mark(part, part.planner.keysOf(event, this.state));
     }
     return result;
   }
 
   /** Adds the keys, except those of other services and nodes. */
-  #mark(part: Part, keys: Iterable<string>): void {
+  #mark(part: PlannerKeys, keys: Iterable<string>): void {
     for (const key of keys) {
       const row = this.state.table("services").get(key) ?? this.state.table("nodes").get(key);
       if (row === undefined || this.#subjects.has(key)) part.keys.add(key);
@@ -249,20 +260,20 @@ function nextState(task: Task): TaskState | null {
 
 /** Returns where the tasks of a service would go after these changes, and why some have no node. */
 export async function rehearse(
-  scene: Scene,
+  context: RehearsalContext,
   serviceId: string,
   changes: readonly Change[],
 ): Promise<ServicePlan> {
-  const { view } = scene;
+  const { view } = context;
   // The view may change during the rehearsal.
   const before = [...view.tasksOfService(serviceId)];
-  const name = view.table("services").get(serviceId)?.spec.Name ?? "";
-  const companions = name === "" ? [] : view.companionsOf(name);
+  const name = view.table("services").get(serviceId)?.spec.Name;
+  const companions = name === undefined ? [] : view.companionsOf(name);
   const ids = [serviceId, ...companions.map(({ id }) => id)];
   const rehearsal = new Rehearsal(
-    await copyOfState(scene, COPIED_TABLES),
+    await copyOfState(context, COPIED_TABLES),
     { serviceIds: ids },
-    scene,
+    context,
   );
   await rehearsal.request(changes);
   await rehearsal.startScheduled(serviceId);
@@ -272,7 +283,7 @@ export async function rehearse(
   const isOwn = (task: Task): boolean => task.serviceId === serviceId;
   const waiting = rehearsal.waiting().filter(isOwn);
   const outcome = outcomeOf(rehearsal, before, rehearsal.tasks().filter(isOwn), waiting);
-  return { service, ...outcome, ...(waits === "" ? {} : { waits }) };
+  return { service, ...outcome, ...(waits !== null && { waits }) };
 }
 
 /**
@@ -280,21 +291,21 @@ export async function rehearse(
  * and after the change.
  */
 export async function rehearseNode(
-  scene: Scene,
+  context: RehearsalContext,
   node: Node,
   Availability: Availability,
 ): Promise<TasksPlan> {
-  const { view } = scene;
+  const { view } = context;
   const serviceIds = [...view.table("services").all()]
-    .filter(service => isTouched(view, service, node))
+    .filter(service => isAffected(view, service, node))
     .map(({ id }) => id);
   // The view may change during the rehearsal.
   const before = tasksOf(view, serviceIds);
   refuseMany(before.length);
   const rehearsal = new Rehearsal(
-    await copyOfState(scene, COPIED_TABLES),
+    await copyOfState(context, COPIED_TABLES),
     { serviceIds, nodeId: node.id },
-    scene,
+    context,
   );
   const spec = { ...node.spec, Availability };
   await rehearsal.apply([{ op: "patch", table: "nodes", id: node.id, fields: { spec } }]);
@@ -308,7 +319,7 @@ export async function rehearseNode(
  * Whether the change of the node may matter to the service: it has tasks there, waiting tasks, or
  * one task on each node.
  */
-function isTouched(view: StateView, { id, spec }: Service, node: Node): boolean {
+function isAffected(view: StateView, { id, spec }: Service, node: Node): boolean {
   if (readService(spec).isGlobal) return true;
   const wanted = view.tasksOfService(id).filter(task => isWanted(task.desiredState));
   return wanted.some(task => task.nodeId === node.id || !isPlaced(task));

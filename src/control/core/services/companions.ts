@@ -53,14 +53,16 @@ function modeOfCompanion(
   given: Readonly<Record<string, unknown>>,
 ): ServiceMode {
   if (readService(spec).isJob) return spec.Mode ?? {};
-  const said = fieldsOf(given["Replicated"])["Replicas"] ?? undefined;
+  const askedReplicas = fieldsOf(given["Replicated"])["Replicas"] ?? undefined;
   const isGlobal = given["Global"] !== undefined && given["Global"] !== null;
   // With autoscaling, accept any number: clients send back what they have read, which may be stale.
-  const isByLoad = readService(main).scale !== null;
-  const isOther =
-    (said !== undefined && said !== main.Mode?.Replicated?.Replicas && !isByLoad) ||
+  const isAutoscaled = readService(main).scale !== null;
+  const differsFromMain =
+    (askedReplicas !== undefined &&
+      askedReplicas !== main.Mode?.Replicated?.Replicas &&
+      !isAutoscaled) ||
     (isGlobal && main.Mode?.Global === undefined);
-  if (!isOther) return main.Mode ?? {};
+  if (!differsFromMain) return main.Mode ?? {};
   throw refusal(
     `service ${spec.Name} has one task for each task of service ${main.Name}: ` +
       `scale service ${main.Name} instead`,

@@ -17,7 +17,10 @@ import { hostShortageOf } from "./global-hosts.ts";
 import { isJob, isStuck } from "./status.ts";
 import { type Verdict, verdictOf } from "./verdict.ts";
 
-/** The verdict of a service, with the other facts on which the outcome of an operation depends. */
+/**
+ * The report from which the command line decides whether a command has succeeded: the service's verdict
+ * (verdict.ts), and facts about its update.
+ */
 export function reportOf(view: StateView, service: Service, nowMs: number): ServiceReport {
   const { id, spec, updateStatus: update } = service;
   const verdict = verdictOf(view, service, nowMs);
@@ -25,10 +28,11 @@ export function reportOf(view: StateView, service: Service, nowMs: number): Serv
   const hasOpenUpdate = service.startWait ? missing === 0 : update?.completedAtMs === 0;
   const shortage = hostShortageOf(view, service);
   const overdue = overdueUpdateText(service);
+  const areHostsAway = shortage?.isLoss && shortage.away.length > 0;
   return {
     id,
     name: spec.Name,
-    ...(shortage?.isLoss && shortage.away.length > 0
+    ...(areHostsAway
       ? { condition: "hosts-away", text: shortage.text }
       : { condition: conditionOf(view, service, verdict), text: verdict.reason }),
     ...(overdue !== null && { condition: "overdue", text: overdue }),
@@ -67,6 +71,7 @@ function conditionOf(view: StateView, service: Service, verdict: Verdict): Servi
   return notServing.length > 0 && notServing.every(isUnplaced) ? "unplaced" : condition;
 }
 
+/** The condition of the tasks alone, regardless of the state of the update. */
 function taskConditionOf({ condition, loops, missing, notServing }: Verdict): ServiceCondition {
   if (loops.length > 0) return "crash-loop";
   if (missing === 0) return "monitoring";
@@ -98,6 +103,7 @@ function needsDownHost(view: StateView, { id }: Service): boolean {
   return tasks.some(isLost) && tasks.some(isUnplaced);
 }
 
+/** The service, and all services that it waits for directly or indirectly. */
 function withDependencies(view: StateView, service: Service): readonly Service[] {
   const found = new Set([service]);
   for (const { spec, startWait } of found) {
@@ -109,6 +115,7 @@ function withDependencies(view: StateView, service: Service): readonly Service[]
   return [...found];
 }
 
+/** The newest spec version whose tasks differ from those of the current spec. 0 if there is none. */
 function replacedVersionOf(view: StateView, service: Service): number {
   const { id, spec, previousSpec, previousSpecVersion } = service;
   const previous = sameTasks(previousSpec ?? spec, spec) ? 0 : previousSpecVersion;

@@ -27,6 +27,8 @@ import { isUpdating } from "../../../orchestrator/core/update.ts";
 import { rpcError } from "../errors.ts";
 import { previousSpecAfter } from "./previous-spec.ts";
 
+/** Builds the changes that create, update or roll back a service. The callers have validated the spec. */
+
 type ServiceFields = Omit<Service, "version" | "createdAtMs" | "updatedAtMs">;
 
 export const FIRST_SPEC_VERSION = 1;
@@ -83,8 +85,8 @@ function firstEndpoint(spec: NamedSpec): Pick<Service, "endpoint" | "allocated">
 /** The service keeps its ports and addresses until the allocator has examined the new spec. */
 function nextEndpoint(service: Service, spec: NamedSpec): Partial<Service> {
   const { ports, virtualIps } = service.endpoint;
-  const holds = !service.allocated || ports.length > 0 || virtualIps.length > 0;
-  return holds || needsAllocation(spec) ? { allocated: false } : firstEndpoint(spec);
+  const mayHaveAllocations = !service.allocated || ports.length > 0 || virtualIps.length > 0;
+  return mayHaveAllocations || needsAllocation(spec) ? { allocated: false } : firstEndpoint(spec);
 }
 
 function specRow(serviceId: string, specVersion: number, spec: NamedSpec): Change {

@@ -22,11 +22,11 @@ import { visibleServices } from "../lookup.ts";
 import { serviceStatus } from "./status.ts";
 
 /**
- * The host names of services, and why one does not work. The command line, the page, Docker's list of
- * tasks and the metrics take their answers from here.
+ * Lists the sites (host names and paths) of services, and says why a site does not work. The command line,
+ * the web UI, Docker's task list and the metrics all use these answers.
  */
 
-/** Nodes find within this time that a program has begun to listen. */
+/** A node notices within this time that a program has begun to listen. */
 const PORT_CHECK_MS = 15_000;
 /** Users are warned this long before a certificate expires that swarmd does not renew. */
 const WARNING_MS = 14 * 24 * 60 * 60_000;
@@ -55,8 +55,8 @@ function frontProblem(view: StateView, { description }: Node): string {
 export class Sites {
   readonly #view: StateView;
   readonly #nowMs: number;
-  /** Why no host name is served at all. Empty if the edge works. */
-  readonly #trouble: string;
+  /** Why no host name is served at all. Null if the edge works. */
+  readonly #edgeProblem: string | null;
   readonly #routes: HostRoutes;
   /** The edge hosts that are too old for site rules. Null until a site with rules needs the list. */
   #oldHosts: string | null = null;
@@ -66,7 +66,7 @@ export class Sites {
     this.#view = view;
     this.#nowMs = nowMs;
     this.#routes = new HostRoutes(view);
-    this.#trouble = edgeTrouble(view);
+    this.#edgeProblem = edgeProblem(view);
     this.#faults = faultsIn(view);
   }
 
@@ -86,15 +86,15 @@ export class Sites {
       const { host, path, target } = route;
       const certificate = servedCertificate(this.#view, host);
       const isInMaintenance = this.#view.table("maintenance").get(host)?.isOn === true;
-      const warning = this.#bypass(service, route);
+      const warning = this.#bypassWarning(service, route);
       const hasCertificate = (certificate?.certificatePem ?? "") !== "";
       const refusal = this.#refusal(service, route);
-      const isPassedOn = !refusal && route.redirect === undefined;
-      const isElsewhere = isPassedOn && listening.length > 0 && !listening.includes(target);
+      const isProxied = !refusal && route.redirect === undefined;
+      const listensOnOtherPort = isProxied && listening.length > 0 && !listening.includes(target);
       const texts = refusal
         ? [`not served: ${refusal}`]
         : [
-            this.#trouble || this.#certificateProblem(host),
+            this.#edgeProblem ?? this.#certificateProblem(host),
             this.#usersProblem(service, route),
             this.#oldHostsProblem(route, isInMaintenance),
             wanted === 0
@@ -107,12 +107,12 @@ export class Sites {
         service: service.spec.Name,
         serviceId: service.id,
         target,
-        ...(isElsewhere && { otherPorts: listening }),
+        ...(listensOnOtherPort && { otherPorts: listening }),
         running,
         wanted,
         expiresAtMs: certificate?.expiresAtMs ?? 0,
         nextTryMs: hasCertificate ? 0 : (certificate?.orderAtMs ?? 0),
-        problem: texts.filter(text => text !== "").join("; "),
+        problem: texts.filter(text => text !== null).join("; "),
         ...(route.redirect !== undefined && { redirect: route.redirect }),
         ...(isInMaintenance && { isInMaintenance }),
         ...(warning !== "" && { warning }),
@@ -120,35 +120,35 @@ export class Sites {
     });
   }
 
-  #refusal(service: Service, route: EdgeRoute): string {
+  #refusal(service: Service, route: EdgeRoute): string | null {
     if (route.refusal !== "") return route.refusal;
-    if (this.#view.servicesNaming(route.host).length < 2) return "";
+    if (this.#view.servicesNaming(route.host).length < 2) return null;
     const owner = this.#routes.ownerOf(routeKey(route));
     return owner === undefined || owner.id === service.id
-      ? ""
+      ? null
       : `the name belongs to service ${owner.spec.Name}`;
   }
 
-  #usersProblem({ spec }: Service, { users, redirect }: EdgeRoute): string {
-    if (users === undefined || redirect !== undefined) return "";
+  #usersProblem({ spec }: Service, { users, redirect }: EdgeRoute): string | null {
+    if (users === undefined || redirect !== undefined) return null;
     const problem = usersProblem(this.#view, spec, users);
-    return problem === "" ? "" : `closed, because ${problem}`;
+    return problem === "" ? null : `closed, because ${problem}`;
   }
 
   /** COMPAT(0.2): hosts of release 0.2 do not get routes that have rules. */
-  #oldHostsProblem(route: EdgeRoute, isInMaintenance: boolean): string {
+  #oldHostsProblem(route: EdgeRoute, isInMaintenance: boolean): string | null {
     const { host, redirect } = route;
     if (!isGuarded(route) && !isInMaintenance && !isWildcard(host) && redirect === undefined)
-      return "";
+      return null;
     this.#oldHosts ??= nodesOnEdge(this.#view)
       .filter(({ description }) => description?.edge !== undefined && !description.siteRules)
       .map(hostnameOf)
       .join(", ");
-    return this.#oldHosts === "" ? "" : `closed on ${this.#oldHosts}: upgrade swarmd there`;
+    return this.#oldHosts === "" ? null : `closed on ${this.#oldHosts}: upgrade swarmd there`;
   }
 
   /** Says how visitors get around a password or an allow-list. */
-  #bypass(service: Service, route: EdgeRoute): string {
+  #bypassWarning(service: Service, route: EdgeRoute): string {
     if (!isGuarded(route) || route.redirect !== undefined) return "";
     const open = this.#routes
       .at(route.host)
@@ -158,9 +158,9 @@ export class Sites {
     return [publishedBypass(service.spec), ...open].filter(text => text !== "").join("; ");
   }
 
-  #certificateProblem(host: string): string {
+  #certificateProblem(host: string): string | null {
     const row = servedCertificate(this.#view, host);
-    if (row === undefined && frontOf(this.#view).noCertificates) return "";
+    if (row === undefined && frontOf(this.#view).noCertificates) return null;
     if (row === undefined && isWildcard(host)) {
       return `swarmd orders no wildcard certificates: swarmd edge import '${host}' stores your own`;
     }
@@ -174,7 +174,7 @@ export class Sites {
       const ends = expiresAtMs <= this.#nowMs ? "has expired" : "expires soon";
       return `the certificate ${ends}: swarmd edge import ${row.id} stores a new one`;
     }
-    return problem === "" ? "" : `the certificate is not renewed: ${problem}`;
+    return problem === "" ? null : `the certificate is not renewed: ${problem}`;
   }
 
   #taskProblem(
@@ -182,7 +182,7 @@ export class Sites {
     route: HostRoute,
     tasks: readonly Task[],
     ready: readonly Task[],
-  ): string {
+  ): string | null {
     if (ready.length === 0) {
       const task = tasks.find(other => taskError(other) !== "") ?? tasks[0];
       return `no task is ready${task === undefined ? "" : `: ${taskProblemText(this.#view, task)}`}`;
@@ -193,7 +193,7 @@ export class Sites {
       return `its tasks are older than the name: swarmd service update --force ${Name} replaces them`;
     }
     const isSettled = ready.some(({ status }) => status.timestampMs + PORT_CHECK_MS < this.#nowMs);
-    if (this.#faults.get(routeKey(route)) !== "port" || !isSettled) return "";
+    if (this.#faults.get(routeKey(route)) !== "port" || !isSettled) return null;
     return (
       `nothing listens on port ${target} of the containers: unless the program is still ` +
       `starting, name its port, as in swarmd.host=${host}:PORT${path}`
@@ -208,12 +208,12 @@ function listeningPorts(view: StateView, { id }: Service): readonly number[] {
   return ports.size < LISTENING_MAX ? [...ports] : [];
 }
 
-/** Why the cluster serves no name at all; empty if it can. */
-function edgeTrouble(view: StateView): string {
+/** Why the cluster serves no name at all; null if it can. */
+function edgeProblem(view: StateView): string | null {
   if (view.table("edge").get(EDGE_ID) === undefined) return "the edge is off: swarmd edge on";
   const nodes = edgeNodes(view);
   if (nodes.length === 0) return "no node satisfies the constraints of the edge";
-  if (nodes.some(({ problem }) => problem === "")) return "";
+  if (nodes.some(({ problem }) => problem === "")) return null;
   const reasons = nodes.map(({ hostname, problem }) => `${hostname}: ${problem}`);
   return `no host can serve names: ${reasons.join(", ")}`;
 }

@@ -31,13 +31,18 @@ import { hostShortageOf } from "./global-hosts.ts";
 import { isPausedBySuccess } from "./single-runs.ts";
 import { serviceStatus } from "./status.ts";
 
-/** The only judge of whether a service works (docs/design/releases.md). */
+/**
+ * Decides whether a service works. Releases, `swarmd status` and the command line all use this verdict
+ * (docs/design/releases.md). `verdictOf` collects the facts (`Evidence`), and `judge` turns them into a
+ * state. A service is "short" if it has lacked tasks for too long.
+ */
 
 /** Starts, restarts and moves of tasks may take this long. */
 export const SHORT_MS = 2 * MS_PER_MINUTE;
 export const RECENT_MS = 10 * MS_PER_MINUTE;
 /** Programs often crash once or twice while their database starts. */
 const LOOP_CRASHES = 3;
+/** A crash loop is over once a task has run this long, and twice as long as any of the crashed tasks. */
 const RECOVERY_MS = 30_000;
 /** The tolerated clock skew. Followers also compute verdicts, with their own clocks. */
 const SKEW_MS = MS_PER_MINUTE;
@@ -84,11 +89,12 @@ export function verdictOf(
   });
   const { running } = serviceStatus(view, service);
   const wanted = isGlobal ? slots.length : replicasOf(service);
-  const done = slots.flatMap(slot => workOf(draft, slot) ?? []);
+  const done = slots.flatMap(slot => completedTaskOf(draft, slot) ?? []);
   const notServing = slots.flatMap(slot => slot.wanted).filter(task => !isServing(view, task));
   const missing = isJob || isScheduled(service) ? 0 : Math.max(0, wanted - running - done.length);
-  const isShort = missing > 0 && nowMs - past(shortSinceMs(draft, notServing), nowMs) >= SHORT_MS;
-  const loops = isScheduled(service) ? [] : slots.flatMap(slot => loopOf(draft, slot) ?? []);
+  const isShort =
+    missing > 0 && nowMs - unlessInFuture(shortSinceMs(draft, notServing), nowMs) >= SHORT_MS;
+  const loops = isScheduled(service) ? [] : slots.flatMap(slot => crashLoopOf(draft, slot) ?? []);
   const evidence = { running, wanted, done, notServing, isShort, loops };
   const present = slots.flatMap(slot => {
     const own = slot.tasks.filter(task => !check.isDirty(task));
@@ -128,7 +134,7 @@ function longStopText({ view, service }: ServiceDraft, judgment: Judgment): stri
 }
 
 /** Returns the time, or 0 if a wrong clock has put it in the future, so that nothing waits for it. */
-function past(atMs: number, nowMs: number): number {
+function unlessInFuture(atMs: number, nowMs: number): number {
   return atMs > nowMs + SKEW_MS ? 0 : atMs;
 }
 
@@ -137,13 +143,13 @@ export function works({ state }: Pick<ServiceVerdict, "state">): boolean {
 }
 
 /** The last task of the slot if it has done its work. Its successor may wait for the next interval. */
-function workOf({ view, nowMs }: ServiceDraft, { tasks }: Slot): Task | null {
+function completedTaskOf({ view, nowMs }: ServiceDraft, { tasks }: Slot): Task | null {
   const last = tasks.findLast(({ startAfterMs }) => startAfterMs <= nowMs);
   const isComplete = last?.status.state === "complete" && !isUnexpectedExit(view, last);
   return isComplete && lifetimeOf(specOfTask(view, last)?.spec) !== "always" ? last : null;
 }
 
-/** Drops a replica's rejected tasks that a later task has outdated by starting. */
+/** Drops the rejected tasks of a replica that are older than its last task that started. */
 export function withoutPastRejections(tasks: readonly Task[]): readonly Task[] {
   const startedMs = tasks
     .filter(({ status, runningSinceMs }) => runningSinceMs > 0 || status.state === "starting")
@@ -155,17 +161,21 @@ export function withoutPastRejections(tasks: readonly Task[]): readonly Task[] {
  * The last crash of a slot that is in a crash loop, or null. A loop ends with an update, with another
  * copy of the service's data, or when the task has clearly outlasted the crashed tasks.
  */
-function loopOf({ view, nowMs }: ServiceDraft, { tasks, wanted }: Slot): Task | null {
+function crashLoopOf({ view, nowMs }: ServiceDraft, { tasks, wanted }: Slot): Task | null {
   for (const task of wanted) {
     const crashes = withoutPastRejections(tasks)
       .filter(other => other.specVersion === task.specVersion && !other.hasLeftVolumes)
-      .filter(other => hasCrashed(view, other) && nowMs - past(other.endedAtMs, nowMs) < RECENT_MS);
+      .filter(
+        other =>
+          hasCrashed(view, other) && nowMs - unlessInFuture(other.endedAtMs, nowMs) < RECENT_MS,
+      );
     // A crash counts only after a restart. `fastFailures` covers crashes that the history has dropped.
     const count = Math.max(crashes.filter(crash => crash !== task).length, task.fastFailures ?? 0);
     if (count < LOOP_CRASHES || hasEndedWell(view, task)) continue;
     const isUp = task.status.state === "running" && task.runningSinceMs > 0;
-    const proofMs = Math.max(RECOVERY_MS, ...crashes.map(crash => 2 * ranMs(crash)));
-    if (!isUp || nowMs - past(task.runningSinceMs, nowMs) < proofMs) return crashes.at(-1) ?? null;
+    const recoveryMs = Math.max(RECOVERY_MS, ...crashes.map(crash => 2 * ranMs(crash)));
+    if (!isUp || nowMs - unlessInFuture(task.runningSinceMs, nowMs) < recoveryMs)
+      return crashes.at(-1) ?? null;
   }
   return null;
 }
@@ -221,7 +231,7 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
     return {
       state,
       condition: "awaiting-dependency",
-      reason: waitText(view, service, nowMs) || "starting",
+      reason: waitText(view, service, nowMs) ?? "starting",
     };
   if (crash !== undefined)
     return {
@@ -236,24 +246,24 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
       reason: "exited with 0; its restart policy does not start it again",
     };
   const live = tasks.filter(isLive);
-  const unfit = live.find(({ status }) => status.health !== undefined);
-  if (unfit)
+  const unhealthy = live.find(({ status }) => status.health !== undefined);
+  if (unhealthy)
     return {
       state: "short",
       condition: "unhealthy",
-      reason: taskProblemText(view, unfit),
-      unready: unfit,
+      reason: taskProblemText(view, unhealthy),
+      unready: unhealthy,
     };
   const { isJob, isGlobal, update } = readService(service.spec);
   const wanted = isGlobal ? replicas.length : evidence.wanted;
   // The tasks of a new global service may not exist yet.
   const emptyUntilMs =
-    isGlobal && wanted === 0 ? past(service.updatedAtMs, nowMs) + update.monitorMs : 0;
+    isGlobal && wanted === 0 ? unlessInFuture(service.updatedAtMs, nowMs) + update.monitorMs : 0;
   if (isJob) {
     if (outcomeOfJob(view, service, nowMs) === "complete")
       return { state: "done", condition: "working", reason: "completed" };
     const isRunning = live.some(({ status }) => status.state === "running");
-    return waiting(draft, tasks, {
+    return withStartDeadline(draft, tasks, {
       state,
       condition: "starting",
       reason: isRunning ? "running" : "starting",
@@ -266,13 +276,13 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
   const count = Math.min(up.length + done, wanted);
   const reason = done > 0 ? "exited with 0" : `${count}/${wanted} running`;
   if (count < wanted || isUpdating(service))
-    return waiting(draft, tasks, { state, condition: "starting", reason });
+    return withStartDeadline(draft, tasks, { state, condition: "starting", reason });
   // Skip the monitor period of replicas that have exited cleanly before: it could outlast each run.
   const wakeAtMs = up
     .filter(own => !own.some(task => hasEndedWell(view, task)))
     .flatMap(own => own.filter(serves))
     .reduce(
-      (ms, task) => Math.max(ms, provingSinceMs(draft, task) + update.monitorMs),
+      (ms, task) => Math.max(ms, monitoredSinceMs(draft, task) + update.monitorMs),
       emptyUntilMs,
     );
   if (nowMs < wakeAtMs && !isRepeated(view, service))
@@ -280,8 +290,8 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
   return { state: done > 0 && up.length === 0 ? "done" : "ready", condition: "working", reason };
 }
 
-function provingSinceMs(draft: ServiceDraft, { runningSinceMs, nodeId }: Task): number {
-  return Math.max(past(runningSinceMs, draft.nowMs), draft.watchedFromMs(0, nodeId));
+function monitoredSinceMs(draft: ServiceDraft, { runningSinceMs, nodeId }: Task): number {
+  return Math.max(unlessInFuture(runningSinceMs, draft.nowMs), draft.watchedFromMs(0, nodeId));
 }
 
 function isLive({ desiredState, status }: Task): boolean {
@@ -289,18 +299,21 @@ function isLive({ desiredState, status }: Task): boolean {
 }
 
 /** Adds the deadline for a task that does not start. During an update, the update's deadline applies. */
-function waiting(draft: ServiceDraft, tasks: readonly Task[], judgment: Judgment): Judgment {
+function withStartDeadline(
+  draft: ServiceDraft,
+  tasks: readonly Task[],
+  judgment: Judgment,
+): Judgment {
   const { view, service, nowMs } = draft;
   const late = tasks.find(task => isLive(task) && task.runningSinceMs === 0);
   if (late === undefined) return judgment;
-  const troubled = tasks.findLast(
+  const taskWithError = tasks.findLast(
     task => task.status.err !== "" && (isLive(task) || hasCrashed(view, task)),
   );
-  const isChecked = readService(service.spec).isCompose && late.status.pid > 0;
-  const why = troubled
-    ? taskProblemText(view, troubled)
-    : isChecked && "waits for its health check";
-  const reason = `${judgment.reason}${why ? ` (${why})` : ""}`;
+  const awaitsHealthCheck = readService(service.spec).isCompose && late.status.pid > 0;
+  let { reason } = judgment;
+  if (taskWithError) reason += ` (${taskProblemText(view, taskWithError)})`;
+  else if (awaitsHealthCheck) reason += " (waits for its health check)";
   const sinceMs = draft.deadlineFromMs([
     late.createdAtMs,
     late.assignedAtMs ?? 0,

@@ -12,7 +12,7 @@ import type { StateView } from "../../../model/state/view.ts";
 
 export type ObjectTable = "secrets" | "configs";
 
-/** With the suffix, a name has at most 64 characters. */
+/** An earlier version is renamed to `NAME_ID`, with both parts cut so that it has at most 64 characters. */
 const NAME_CHARS = 51;
 const ID_CHARS = 12;
 
@@ -37,7 +37,7 @@ export function pruneVersions(
   view: StateView,
   table: ObjectTable,
   name: string,
-  keptId = "",
+  keptId: string | null = null,
 ): readonly Change[] {
   const earlier = view
     .table(table)

@@ -29,13 +29,13 @@ export function containerOwner(view: StateView, ref: string): ContainerOwner | n
     (CONTAINER_ID.test(ref) && task.status.containerId.startsWith(ref));
   const tasks = view.table("tasks").unordered();
   const task = tasks
-    .filter(one => one.status.containerId !== "" && isMeant(one))
+    .filter(other => other.status.containerId !== "" && isMeant(other))
     .sort(compareByAge)
     .at(-1);
   if (task === undefined) return null;
   const service = view.table("services").get(task.serviceId);
   const node = view.table("nodes").get(task.nodeId);
-  // The container of a removed service goes by itself, and Terraform expects "No such container".
+  // The container of a removed service is about to be deleted, and Terraform expects "No such container".
   if (service === undefined || service.pendingDelete || node === undefined) return null;
   const { isCompose, oneOff, labels } = readService(service.spec);
   return {

@@ -7,7 +7,7 @@ import { hasOpenUpdate } from "../../../orchestrator/core/relocation.ts";
 import { taskProblemText } from "../../../orchestrator/core/task-words.ts";
 import { isStuck } from "../services/status.ts";
 
-/** How far the tasks of a node are replaced before its reboot. */
+/** The progress of replacing a node's tasks on other nodes, before its host reboots. */
 export interface HandOver {
   /** The replicas whose replacements are still to come. */
   readonly waiting: readonly string[];
@@ -17,23 +17,23 @@ export interface HandOver {
 
 export function handOverOf(view: StateView, nodeId: string): HandOver {
   const waiting: string[] = [];
-  const sinceMs = view.table("nodes").get(nodeId)?.updatedAtMs ?? 0;
+  const rebootBeganMs = view.table("nodes").get(nodeId)?.updatedAtMs ?? 0;
   for (const task of view.tasksOfNode(nodeId)) {
     const service = view.table("services").get(task.serviceId);
     const isLeaving = leavesForReboot(view, task);
     if (service === undefined || !(isLeaving || task.relocation)) continue;
-    const markedMs = task.relocation?.sinceMs ?? sinceMs;
+    const markedMs = task.relocation?.sinceMs ?? rebootBeganMs;
     const others = view.tasksOfService(service.id).filter(other => other.nodeId !== nodeId);
     const successors = others.filter(
       other => other.slot === task.slot && other.createdAtMs >= markedMs,
     );
-    const heir = successors.find(({ desiredState }) => isWanted(desiredState));
-    if (heir !== undefined && isServing(view, heir) && !isLeaving) continue;
+    const replacement = successors.find(({ desiredState }) => isWanted(desiredState));
+    if (replacement !== undefined && isServing(view, replacement) && !isLeaving) continue;
     // Ignore a task that was relocated before this reboot began, whatever its successor has done since.
     const hadMoved = successors.some(
-      successor => successor.runningSinceMs > 0 && successor.runningSinceMs < sinceMs,
+      successor => successor.runningSinceMs > 0 && successor.runningSinceMs < rebootBeganMs,
     );
-    if (isTerminal(task.status.state) && (heir === undefined || hadMoved)) continue;
+    if (isTerminal(task.status.state) && (replacement === undefined || hadMoved)) continue;
     const failed = successors.find(endedByItself);
     if (failed !== undefined)
       return { waiting, fault: `a replacement failed: ${taskProblemText(view, failed)}` };

@@ -6,7 +6,7 @@ type LogOptions = LogSubscription["options"];
 /** This much time before an interruption is read again: lines may be in flight, and clocks differ. */
 const OVERLAP_MS = 10_000;
 
-interface Place {
+interface LastLine {
   /** Time of the task's last line. */
   readonly atNs: bigint;
   /** When the line was received. */
@@ -17,7 +17,7 @@ interface Place {
 export class LogProgress {
   readonly #options: LogOptions;
   readonly #startedAtMs: number;
-  readonly #places = new Map<string, Place>();
+  readonly #lastLines = new Map<string, LastLine>();
   /** By task: lines up to this time are duplicates. */
   readonly #repeatedNs = new Map<string, bigint>();
   #seenAtMs = 0;
@@ -28,7 +28,7 @@ export class LogProgress {
   }
 
   get isEmpty(): boolean {
-    return this.#places.size === 0;
+    return this.#lastLines.size === 0;
   }
 
   /** Notes the line. Returns false if the reader has it already. */
@@ -38,7 +38,7 @@ export class LogProgress {
     if (atNs === 0n) return true;
     if (atNs <= (this.#repeatedNs.get(taskId) ?? -1n)) return false;
     this.#repeatedNs.delete(taskId);
-    this.#places.set(taskId, { atNs, seenAtMs: nowMs });
+    this.#lastLines.set(taskId, { atNs, seenAtMs: nowMs });
     this.#seenAtMs = nowMs;
     return true;
   }
@@ -49,7 +49,7 @@ export class LogProgress {
     // Nothing has arrived yet, so request the same tail again.
     if (this.isEmpty && options.tail !== 0) return options;
     let sinceMs = Math.max(this.#startedAtMs, nowMs - OVERLAP_MS);
-    for (const [taskId, { atNs, seenAtMs }] of this.#places) {
+    for (const [taskId, { atNs, seenAtMs }] of this.#lastLines) {
       this.#repeatedNs.set(taskId, atNs);
       // Rewind only for tasks that were still sending. The others have been quiet since their last line.
       const isBehind = seenAtMs >= this.#seenAtMs - OVERLAP_MS;

@@ -28,7 +28,7 @@ export function findTaskContainer(
     .filter(task => task.status.containerId !== "" && isSeen(task));
   const byTask = (task: Task): boolean => task.serviceId !== "" && isNameOf(taskName(task), ref);
   const byCompose = (task: Task): boolean => hasComposeName(view, task, ref);
-  // The name of a run is not reserved, so it must not hide that of a service.
+  // A name from `compose run --name` is not reserved, so it must not hide the name of a service.
   const byRun = (task: Task): boolean => hasRunName(view, task, ref);
   const byPrefix = (task: Task): boolean => task.status.containerId.startsWith(ref);
   const byId = (task: Task): boolean => task.id === ref || task.status.containerId === ref;
@@ -39,21 +39,21 @@ export function findTaskContainer(
   const isRunning = (task: Task): boolean => task.status.state === "running";
   const isUp = ({ nodeId }: Task): boolean =>
     view.table("nodes").get(nodeId)?.status.state === "ready";
-  const choices = [
+  const byPreference = [
     wanted.filter(isRunning),
     alive.filter(task => isRunning(task) && isUp(task)),
     wanted,
     alive,
   ];
-  const meant = choices.find(tasks => tasks.length > 0) ?? matches;
-  if (meant.length <= 1) return meant[0] ?? null;
+  const preferred = byPreference.find(tasks => tasks.length > 0) ?? matches;
+  if (preferred.length <= 1) return preferred[0] ?? null;
   // As with docker compose, such a name means the newest container of the first replica.
-  if (test === byCompose && new Set(meant.map(({ serviceId }) => serviceId)).size === 1)
-    return meant.toSorted((a, b) => b.slot - a.slot).at(-1) ?? null;
+  if (test === byCompose && new Set(preferred.map(({ serviceId }) => serviceId)).size === 1)
+    return preferred.toSorted((a, b) => b.slot - a.slot).at(-1) ?? null;
   // Runs that have ended give their name up, but stay for their logs.
   if (test === byRun && alive.length === 0)
-    return meant.toSorted((a, b) => a.createdAtMs - b.createdAtMs).at(-1) ?? null;
-  const names = meant.map(taskName).sort();
+    return preferred.toSorted((a, b) => a.createdAtMs - b.createdAtMs).at(-1) ?? null;
+  const names = preferred.map(taskName).sort();
   const more = names.length > MAX_CANDIDATES ? ` and ${names.length - MAX_CANDIDATES} more` : "";
   const list = names.slice(0, MAX_CANDIDATES).join(", ");
   const text = `${ref} is ambiguous, it matches: ${list}${more}`;

@@ -13,7 +13,7 @@ import { operation } from "../../operation.ts";
 import type { None } from "../../views.ts";
 
 const LOCK = "access";
-const LIFE_MS = 90 * MS_PER_DAY;
+const KEY_LIFETIME_MS = 90 * MS_PER_DAY;
 /** The limit of keys, because each request searches all of them. */
 const ENTRIES_MAX = 1_000;
 
@@ -31,7 +31,7 @@ interface AddAccessArgs {
 /** Gives a person a new key. Earlier ones stay until they expire. */
 async function addAccess(ctx: OperationContext, args: AddAccessArgs): Promise<AccessGrant> {
   const { name, role, project, publicKeyPem } = args;
-  const address = checked(args);
+  const address = validatedAddress(args);
   const { tokens, nowMs, view } = ctx;
   const listening = apiAddresses(view);
   if (listening.length === 0) {
@@ -46,7 +46,7 @@ async function addAccess(ctx: OperationContext, args: AddAccessArgs): Promise<Ac
   return ctx.exclusive([LOCK], async () => {
     const cluster = clusterOf(view);
     const root = cluster.accessRoot ?? (await tokens.newAccessRoot());
-    const expiresAtMs = nowMs + LIFE_MS;
+    const expiresAtMs = nowMs + KEY_LIFETIME_MS;
     const { certificatePem, key } = tokens.signPerson({ name, publicKeyPem, expiresAtMs }, root);
     const entries = [...view.table("access").all()];
     // Delete only the expired keys that this key replaces. `status` still reports the others.
@@ -71,7 +71,7 @@ async function addAccess(ctx: OperationContext, args: AddAccessArgs): Promise<Ac
 }
 
 /** Throws invalid_argument for a wrong argument. Returns the address with its port. */
-function checked({ name, role, project, address }: AddAccessArgs): string {
+function validatedAddress({ name, role, project, address }: AddAccessArgs): string {
   const refuse = (text: string): SwarmError => new SwarmError("invalid_argument", text);
   if (!NAME.test(name)) {
     throw refuse(

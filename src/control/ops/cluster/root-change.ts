@@ -30,32 +30,33 @@ export async function rootChange(
     throw refusal("if a signing CA key is provided, the signing CA cert must also be provided");
   }
   const authorities = new Authorities(ctx, cluster, config);
-  const bringsKey = isSame(given, cluster.rootCa) && given.keyPem !== "";
+  const bringsKey = isSameRoot(given, cluster.rootCa) && given.keyPem !== "";
   if (cluster.rootCa.keyPem === "" && !bringsKey) {
-    await authorities.one(cluster.rootCa.certPem, "current");
+    await authorities.requireReachable(cluster.rootCa.certPem, "current");
   }
-  if (given.certPem !== "") return givenRoot(ctx, cluster, given, authorities);
+  if (given.certPem !== "") return changeToGivenRoot(ctx, cluster, given, authorities);
   const before = cluster.spec.CAConfig.ForceRotate ?? 0;
-  if ((config.ForceRotate ?? before) !== before) return rotation(ctx, cluster, null, authorities);
+  if ((config.ForceRotate ?? before) !== before)
+    return startRotation(ctx, cluster, null, authorities);
   const { nextRoot } = cluster;
-  if (nextRoot?.keyPem === "") await authorities.one(nextRoot.certPem, "next");
+  if (nextRoot?.keyPem === "") await authorities.requireReachable(nextRoot.certPem, "next");
   return {};
 }
 
-function isSame(a: Root, b: Root): boolean {
+function isSameRoot(a: Root, b: Root): boolean {
   return normalizePem(a.certPem) === normalizePem(b.certPem);
 }
 
-async function givenRoot(
+async function changeToGivenRoot(
   ctx: OperationContext,
   cluster: Cluster,
   given: Root,
   authorities: Authorities,
 ): Promise<RootFields> {
   const { rootCa, nextRoot } = cluster;
-  if (given.keyPem === "") await authorities.one(given.certPem, "desired");
+  if (given.keyPem === "") await authorities.requireReachable(given.certPem, "desired");
   await ctx.tokens.checkRoot(given, authorities.urlsOf, ctx.signal);
-  if (isSame(given, rootCa)) {
+  if (isSameRoot(given, rootCa)) {
     const fields = { rootCa: { certPem: rootCa.certPem, keyPem: given.keyPem } };
     return nextRoot ? { ...fields, ...rotationAborted(cluster) } : fields;
   }
@@ -63,10 +64,10 @@ async function givenRoot(
     throw refusal("Cannot update to a cert with an identical key");
   }
   // The rotation continues. Only the signing CA changes.
-  if (nextRoot && isSame(given, nextRoot)) {
+  if (nextRoot && isSameRoot(given, nextRoot)) {
     return { nextRoot: { ...nextRoot, keyPem: given.keyPem, isGiven: given.keyPem !== "" } };
   }
-  return rotation(ctx, cluster, given, authorities);
+  return startRotation(ctx, cluster, given, authorities);
 }
 
 /** Nodes with certificates of the abandoned root must renew them. */
@@ -74,7 +75,7 @@ function rotationAborted({ rootGeneration = 0 }: Cluster): RootFields {
   return { nextRoot: null, rootRotationInProgress: false, rootGeneration: rootGeneration + 1 };
 }
 
-async function rotation(
+async function startRotation(
   ctx: OperationContext,
   cluster: Cluster,
   given: Root | null,
@@ -106,7 +107,7 @@ class Authorities {
     externalCaUrls(this.#config.ExternalCAs, rootPem, this.#cluster.rootCa.certPem);
 
   /** Throws invalid_argument unless an external CA of this root answers. */
-  async one(rootPem: string, which: "current" | "next" | "desired"): Promise<void> {
+  async requireReachable(rootPem: string, which: "current" | "next" | "desired"): Promise<void> {
     const { tokens, signal } = this.#ctx;
     if (await tokens.reachesCa(this.urlsOf(rootPem), rootPem, signal)) return;
     throw refusal(

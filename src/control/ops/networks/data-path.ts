@@ -85,7 +85,7 @@ function nameOf(node: Node): string {
 async function doctor(ctx: OperationContext): Promise<DoctorReport> {
   const asker = askerOf(ctx);
   return ctx.exclusive(["network doctor"], async () => {
-    const { setup, left } = setupOf(ctx);
+    const { setup, findings } = setupOf(ctx);
     const { signal } = ctx;
     const plans = planProbes(setup);
     const open = (id: string): Question<"probe-open"> => {
@@ -105,27 +105,27 @@ async function doctor(ctx: OperationContext): Promise<DoctorReport> {
       });
     }
     await submitInParts(ctx, linkChanges(ctx.view, probedLinks(ctx.view, answers)));
-    return diagnose(setup, answers, left);
+    return diagnose(setup, answers, findings);
   });
 }
 
 /** The nodes that take part. Each node that cannot is a finding. */
 function setupOf(ctx: OperationContext): {
   readonly setup: ProbeSetup;
-  readonly left: readonly DoctorFinding[];
+  readonly findings: readonly DoctorFinding[];
 } {
   const hosts: ProbedHost[] = [];
-  const left: DoctorFinding[] = [];
+  const findings: DoctorFinding[] = [];
   for (const node of ctx.view.table("nodes").all()) {
     const hostname = nameOf(node);
-    const why = absence(node);
-    if (why !== null) left.push({ what: "node", from: hostname, to: "", ...why });
+    const why = whyNotProbed(node);
+    if (why !== null) findings.push({ what: "node", from: hostname, to: "", ...why });
     else {
       const { addr = "", translated = false } = node.description?.overlay ?? {};
       hosts.push({ nodeId: node.id, hostname, index: node.overlayIndex ?? 0, addr, translated });
     }
   }
-  left.push(...slowRotation(ctx.view, ctx.nowMs), ...subnetClashes(ctx.view));
+  findings.push(...slowRotation(ctx.view, ctx.nowMs), ...subnetClashes(ctx.view));
   const members = [...ctx.view.table("members").all()];
   const setup: ProbeSetup = {
     hosts,
@@ -133,10 +133,10 @@ function setupOf(ctx: OperationContext): {
     dataPathPort: clusterOf(ctx.view).dataPathPort,
     encrypted: [...ctx.view.table("networks").all()].some(isEncrypted),
   };
-  return { setup, left };
+  return { setup, findings };
 }
 
-function absence(node: Node): Pick<DoctorFinding, "problem" | "advice"> | null {
+function whyNotProbed(node: Node): Pick<DoctorFinding, "problem" | "advice"> | null {
   if (node.status.state !== "ready") {
     const problem = `the node is ${node.status.state}: ${node.status.message || "no session"}`;
     return {

@@ -8,6 +8,8 @@ import { findTask } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
 import type { None, Ref } from "../../views.ts";
 
+/** A lease is the address of a standalone container on an overlay network: a task without a service. */
+
 function leaseView(view: StateView, { id, nodeId, networks, createdAtMs }: Task): LeaseView {
   const node = view.table("nodes").get(nodeId);
   const { networkId = "", addresses = [] } = networks[0] ?? {};

@@ -15,7 +15,7 @@ import {
   meshLaggards,
   namesOf,
   nextMesh,
-  nodesOfOneKey,
+  nodesWithoutRotation,
 } from "../../core/networks/mesh-rotation.ts";
 import { operation } from "../../operation.ts";
 
@@ -27,12 +27,12 @@ function getMesh(ctx: OperationContext): MeshStatus {
 async function rotateMesh(ctx: OperationContext): Promise<MeshStatus> {
   return ctx.exclusive(["mesh"], async () => {
     const cluster = clusterOf(ctx.view);
-    const now = meshOf(cluster);
-    if (!now.settled) {
-      const text = `the keys of generation ${now.generation} are not in use everywhere yet`;
+    const current = meshOf(cluster);
+    if (!current.settled) {
+      const text = `the keys of generation ${current.generation} are not in use everywhere yet`;
       throw rpcError(
         "failed_precondition",
-        `${text}: ${rotationWaitText(statusOf(ctx.view, now))}`,
+        `${text}: ${rotationWaitText(statusOf(ctx.view, current))}`,
       );
     }
     if (!hasEncryptedNetwork(ctx.view)) {
@@ -40,12 +40,12 @@ async function rotateMesh(ctx: OperationContext): Promise<MeshStatus> {
       const make = "`swarmd network create --opt encrypted NAME` creates one";
       throw rpcError("failed_precondition", `${text}: ${make}`);
     }
-    const old = namesOf(nodesOfOneKey(ctx.view));
+    const old = namesOf(nodesWithoutRotation(ctx.view));
     if (old.length > 0) {
       const text = "nodes of an older version cannot rotate their keys and would be cut off";
       throw rpcError("failed_precondition", `${text}: upgrade swarmd on ${old.join(", ")} first`);
     }
-    const mesh = nextMesh(now, ctx.tokens.newMeshKey(), ctx.nowMs);
+    const mesh = nextMesh(current, ctx.tokens.newMeshKey(), ctx.nowMs);
     await ctx.submit([patchOf("cluster", cluster, { mesh })]);
     return statusOf(ctx.view, mesh);
   });

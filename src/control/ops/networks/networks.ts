@@ -42,20 +42,20 @@ function addrOf(node: Node | undefined): string {
 
 function servicesOf(view: StateView, networkId: string): NetworkService[] {
   const byService = groupBy(tasksOn(view, networkId), ({ serviceId }) => serviceId);
-  const places = (own: readonly Task[]): NetworkService["tasks"] =>
+  const taskEntries = (own: readonly Task[]): NetworkService["tasks"] =>
     own.map(task => ({
       name: task.serviceId === "" ? task.id : taskName(task),
       addr: addressOn(task, networkId),
       hostAddr: addrOf(view.table("nodes").get(task.nodeId)),
     }));
   return [...byService].flatMap(([id, own]) => {
-    if (id === "") return [{ name: "", vip: "", ports: [], tasks: places(own) }];
+    if (id === "") return [{ name: "", vip: "", ports: [], tasks: taskEntries(own) }];
     const service = view.table("services").get(id);
     if (service === undefined) return [];
     const { ports, virtualIps } = service.endpoint;
     const vip = virtualIps.find(virtualIp => virtualIp.networkId === networkId);
     const name = service.spec.Name;
-    return [{ name, vip: withoutPrefix(vip?.addr ?? ""), ports, tasks: places(own) }];
+    return [{ name, vip: withoutPrefix(vip?.addr ?? ""), ports, tasks: taskEntries(own) }];
   });
 }
 
@@ -85,7 +85,7 @@ async function createNetwork(
     );
   const { id } = args;
   const submit = (changes: readonly Change[]): Promise<void> =>
-    ctx.submit(changes).catch(inPlainWords);
+    ctx.submit(changes).catch(withoutRpcPrefix);
   await ctx.exclusive(["networks", "ports"], () =>
     createOnce({ ...ctx, submit }, { table: "networks", id, name: spec.Name }, () => {
       if (spec.Ingress === true) checkOnlyIngress(ctx.view);
@@ -110,7 +110,7 @@ function refuseTakenName(view: StateView, id: string, name: string): void {
 }
 
 /** Drops the `rpc error` prefix for a used name, which Docker finds before it calls its control API. */
-function inPlainWords(error: unknown): never {
+function withoutRpcPrefix(error: unknown): never {
   if (!isSwarmError(error, "already_exists")) throw error;
   throw new SwarmError("already_exists", error.message, {}, error);
 }
@@ -163,7 +163,8 @@ export const NETWORK_OPERATIONS = {
       on: (_asked, { spec }) => created("network", normalizeNetworkSpec(spec)),
       check: ({ person }, args) => {
         const { Ingress, Options = {} } = normalizeNetworkSpec(args.spec);
-        // Admins only: with the VXLAN id of a removed network, its last containers' packets would arrive.
+        // Only admins may create the ingress network or choose a VXLAN id. With the id of a removed network,
+        // a user would receive the packets of its last containers.
         if (Ingress !== true && Options[VNI_OPTION] === undefined) return args;
         throw needsRole(person, "admin", "");
       },

@@ -83,8 +83,8 @@ async function updateNode(ctx: OperationContext, args: Versioned): Promise<None>
     // An unchanged spec also cancels a pending drain: the node is still active while its data moves.
     const setsAvailability =
       spec.Availability !== node.spec.Availability || deepEqual(spec, node.spec);
-    const undone = setsAvailability ? withoutDrain(ctx.view, node.id) : [];
-    await ctx.submit([patchOf("nodes", node, { spec }), ...undone]);
+    const canceledDrain = setsAvailability ? withoutDrain(ctx.view, node.id) : [];
+    await ctx.submit([patchOf("nodes", node, { spec }), ...canceledDrain]);
   });
   return {};
 }

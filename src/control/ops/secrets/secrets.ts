@@ -135,7 +135,7 @@ function removal(table: ObjectTable) {
     run: async (ctx, { ref }) => {
       const { id, spec } = find(ctx.view, ref);
       await ctx.exclusive([`${noun}/${id}`], async () => {
-        const users = servicesUsing(ctx.view, of => objectIdsOf(of).includes(id));
+        const users = servicesUsing(ctx.view, serviceSpec => objectIdsOf(serviceSpec).includes(id));
         refuseInUse(noun, spec.Name, users);
         await ctx.submit([
           { op: "delete", table, id },

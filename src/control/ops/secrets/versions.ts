@@ -18,6 +18,8 @@ import { operation } from "../../operation.ts";
 import type { Create } from "../../views.ts";
 import { OBJECT_KINDS, readObject } from "./secrets.ts";
 
+/** Replaces the content of a secret or config under the same name (core/services/versions.ts). */
+
 interface ReviseArgs extends Create {
   readonly table: ObjectTable;
   /** Whether the services with an earlier version get the new one. */
@@ -47,7 +49,9 @@ async function reviseObject(ctx: OperationContext, args: ReviseArgs): Promise<Re
     const isNew = objectNamed(view, table, spec.Name)?.id !== id;
     const earlier = new Set(versions().filter(other => other !== id));
     const users = rolls
-      ? servicesUsing(view, of => objectIdsOf(of).some(other => earlier.has(other)))
+      ? servicesUsing(view, serviceSpec =>
+          objectIdsOf(serviceSpec).some(other => earlier.has(other)),
+        )
       : [];
     const next = users.map(service => {
       checkOperation(ctx, { role: "deploy", on: ofService }, { ref: service.id });
@@ -83,8 +87,8 @@ export const VERSION_OPERATIONS = {
         const spec = readObject(args.table, args.spec);
         const { noun } = OBJECT_KINDS[args.table];
         // A service with host privileges would get this content with its next deployment.
-        const users = servicesUsing(view, of => {
-          const { secrets, configs } = readService(of);
+        const users = servicesUsing(view, serviceSpec => {
+          const { secrets, configs } = readService(serviceSpec);
           return args.table === "secrets"
             ? secrets.some(ref => ref.SecretName === spec.Name)
             : configs.some(ref => ref.ConfigName === spec.Name);

@@ -42,7 +42,7 @@ function cronJob({ view, nowMs }: OperationContext, service: Service, schedule: 
   });
   const fails =
     failure === null ? [] : [`failed and is being retried: ${taskProblemText(view, failure)}`];
-  const waits = state !== null && !state.suspended && scheduleIn(view, service.spec) !== null;
+  const hasNextRun = state !== null && !state.suspended && scheduleIn(view, service.spec) !== null;
   return {
     id: service.id,
     name: service.spec.Name,
@@ -51,7 +51,7 @@ function cronJob({ view, nowMs }: OperationContext, service: Service, schedule: 
     suspended: state?.suspended ?? false,
     last: runs[0] ?? null,
     runs,
-    nextMs: waits ? nextDue(state, readDueTimes(expression, timezone), nowMs) : null,
+    nextMs: hasNextRun ? nextDue(state, readDueTimes(expression, timezone), nowMs) : null,
     note: state === null ? whyNotScheduled(view) : [...fails, ...notesOf(state)].join("; "),
   };
 }
@@ -73,7 +73,7 @@ function notesOf({ skipped, suspended }: ScheduleState): readonly string[] {
   return [`nothing started at ${time}: ${SKIP_TEXTS[skipped.reason]}`];
 }
 
-/** Why the labels of swarm-cronjob have no effect, or an empty string. */
+/** Why the cluster ignores the labels of swarm-cronjob. Call this only if it does. */
 export function whyNotScheduled(view: StateView): string {
   const tool = toolIn(view, "cronjob");
   if (tool !== null) return `handled by service ${tool.spec.Name}, which runs swarm-cronjob`;

@@ -16,6 +16,8 @@ import { clusterOf, visibleServices } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
 import { whyNotScheduled } from "./cron.ts";
 
+/** Foreign labels are those of other tools (swarm-cronjob, Traefik). swarmd acts on them if told to. */
+
 /**
  * Sets the tools whose labels the cluster understands. Refused if existing services have invalid
  * schedules.
@@ -49,11 +51,11 @@ function hostNameNotes(view: StateView): readonly string[] {
   const why = whyNoTraefik(view);
   if (why !== "") return [why];
   const routes = new HostRoutes(view);
-  const outside = [...visibleServices(view)].filter(
+  const withoutEdgePort = [...visibleServices(view)].filter(
     ({ spec, endpoint }) => routes.served(spec).length > 0 && endpoint.edge === undefined,
   );
-  if (outside.length === 0) return [];
-  const names = outside.map(({ spec }) => spec.Name).join(" ");
+  if (withoutEdgePort.length === 0) return [];
+  const names = withoutEdgePort.map(({ spec }) => spec.Name).join(" ");
   return [
     `the edge reaches new tasks only, so replace the current ones: for name in ${names}; do swarmd ` +
       "service update --force $name; done",

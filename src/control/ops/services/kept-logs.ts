@@ -5,6 +5,8 @@ import { askerOf, askNodes, type OperationContext, warnOfSilence } from "../../c
 import { nodeHostname } from "../../core/lookup.ts";
 import { operation } from "../../operation.ts";
 
+/** Reads the logs that nodes keep after the containers of a service were removed. */
+
 /** The service may have been removed, so its name decides who may read its logs. */
 interface OfService {
   readonly service: string;

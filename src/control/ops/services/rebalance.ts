@@ -49,7 +49,7 @@ function moveView(view: StateView, { task, toNodeId }: TaskMove): MoveView {
   };
 }
 
-function underway(view: StateView, { id }: Service): readonly TaskMove[] {
+function movesInProgress(view: StateView, { id }: Service): readonly TaskMove[] {
   return view.tasksOfService(id).flatMap(task => {
     const toNodeId = task.relocation?.nodeId ?? "";
     return toNodeId !== "" && isWanted(task.desiredState) ? { task, toNodeId } : [];
@@ -63,7 +63,7 @@ async function rebalance(
 ): Promise<RebalanceView> {
   const { view } = ctx;
   const services = servicesOf(ctx, args);
-  const earlier = services.flatMap(service => underway(view, service));
+  const earlier = services.flatMap(service => movesInProgress(view, service));
   const skipped = services.flatMap(service => {
     const reason = reasonToSkip(view, service);
     return reason === null ? [] : { service: service.spec.Name, reason };

@@ -116,10 +116,10 @@ async function createService(
       return past ? createWithPast(id, spec, past, ctx) : createServiceChanges(id, spec, ctx);
     }),
   );
-  const ofData = await dataWarnings(ctx, id);
+  const volumeWarnings = await dataWarnings(ctx, id);
   // Stacks get no affinity warnings, because their services are created in any order.
   const warnings = [
-    ...ofData,
+    ...volumeWarnings,
     ...usersWarnings(ctx.view, spec),
     ...(stackOf(spec.Labels) ? [] : affinityWarnings(ctx.view, spec)),
   ];
@@ -135,7 +135,7 @@ interface UpdateServiceArgs extends Versioned {
 }
 
 async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Promise<Written> {
-  const given = readSpec(ctx.view, args, args.ref);
+  const given = readSpec(ctx.view, args, args.ref || null);
   const rollsBack = isRollback(args.rollback);
   const previous = rollsBack ? findService(ctx.view, args.ref).previousSpec : null;
   await probeRequirements(ctx, given);
@@ -169,10 +169,10 @@ async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Pr
     await ctx.submit(updateServiceChanges(service, update, ctx));
     return service;
   });
-  const ofData = await dataWarnings(ctx, before.id, before.spec);
+  const volumeWarnings = await dataWarnings(ctx, before.id, before.spec);
   const warnings = [
     ...(previous === null ? [] : keptHostNotes(previous, rollbackOf(before, ctx.nowMs).spec)),
-    ...ofData,
+    ...volumeWarnings,
     ...usersWarnings(ctx.view, previous ?? given),
     ...(rollsBack ? [] : replicasWarnings(before, given)),
   ];
@@ -188,7 +188,7 @@ interface PlanServiceArgs extends Create {
 
 /** Plans run one at a time, because each copies the state. */
 async function planService(ctx: OperationContext, args: PlanServiceArgs): Promise<ServicePlan> {
-  return ctx.exclusive(["plan"], () => planAlone(ctx, args));
+  return ctx.exclusive(["plan"], () => checkAndRehearse(ctx, args));
 }
 
 /** When the next run of the schedule would start; nothing for other services. */
@@ -204,9 +204,12 @@ function nextRunOf(
 }
 
 /** Checks the spec like a write, and then runs the planners instead of writing. */
-async function planAlone(ctx: OperationContext, args: PlanServiceArgs): Promise<ServicePlan> {
+async function checkAndRehearse(
+  ctx: OperationContext,
+  args: PlanServiceArgs,
+): Promise<ServicePlan> {
   const { view } = ctx;
-  const spec = readSpec(view, args, args.ref);
+  const spec = readSpec(view, args, args.ref || null);
   const service = args.ref === "" ? null : findService(view, args.ref);
   if (service === null) checkConflicts(view, { id: args.id, spec });
   else checkUpdate(view, service, spec);

@@ -54,7 +54,7 @@ function matches(view: StateView, filter: TaskFilter, task: Task): boolean {
 
 /**
  * The docker command's filter `_up-to-date`: tasks that an update would not replace. For a job, only
- * tasks of its current run match. Otherwise the command would take a global job for complete.
+ * tasks of its current run match. Otherwise the command would consider a global job complete.
  */
 class UpToDate {
   readonly #view: StateView;

@@ -12,6 +12,8 @@ import { routesAt } from "../../../model/service/host-routes.ts";
 import { type HostRoute, hostName, siteName } from "../../../model/service/options/host-names.ts";
 import { wildcardOf } from "../../../model/state/edge.ts";
 
+/** The access rules of the edge's operations, for users who have rights only in some projects. */
+
 /** Refuses to import a certificate that would also serve other projects. The name may begin with `*.`. */
 export function checkImport<Args extends { readonly name: string }>(
   asked: Asked,

@@ -356,7 +356,8 @@ function stepFor(dryRun: OperationContext, sent: NamedSpec, deployment: Deployme
   const spec = withExposed(live.view, withForceUpdateOf(named, before?.spec), exposed);
   const registryAuth = request.RegistryAuth?.[name] ?? "";
   const args = { spec: withoutReplicaCount(spec), fallbackName: name, registryAuth };
-  const read = (allowed: SentSpec, ref = ""): NamedSpec => readSpec(view, allowed, ref);
+  const read = (allowed: SentSpec, ref: string | null = null): NamedSpec =>
+    readSpec(view, allowed, ref);
   const isNew = before === undefined || !isUpdate({ before, after: withMode(view, spec) });
   if (isNew) {
     const { access } = SERVICE_OPERATIONS["service.create"];
