@@ -44,6 +44,15 @@ import {
 import type { JointBackup } from "./joint-backup.ts";
 import { failure } from "./restic.ts";
 
+/**
+ * One backup or check of a repository, which `Backups` starts on the leader. It has the volume's node do
+ * the work, and records the result in the table `backups`.
+ *
+ * A project's backup can be *prepared* ahead of a release: the nodes copy what they can without a pause,
+ * and wait until the release *claims* the backup. If no release does, the backup is *dropped*. A *held*
+ * copy is one that its node keeps until the bucket has it (host/held-copies.ts).
+ */
+
 export interface BackupRunDeps extends Omit<MoverDeps, "sendRound"> {
   readonly cluster: Pick<ClusterBackup, "backUp" | "verify">;
   readonly catalog: Pick<Catalog, "prepare" | "complete" | "expire" | "check">;
@@ -51,7 +60,9 @@ export interface BackupRunDeps extends Omit<MoverDeps, "sendRound"> {
 
 const RETRY_MS = 1_000;
 
+/** The result of a backup, with the order of its receipt (core/receipts.ts). */
 type Confirmed = BackupResult & { readonly order?: number };
+/** Returns the fields to change in a row. `index` is the row's position in the work item. */
 type Edit = (row: Backup, index: number) => Partial<BackupFields>;
 
 function clearUnclaimed({ isUnclaimed }: Backup): Partial<BackupFields> {
@@ -75,8 +86,8 @@ export class BackupRun {
   /** The backup rows of the item, as they were at the start. */
   readonly #rows: readonly Backup[];
   readonly #joint: JointBackup | undefined;
-  /** The run has made no copy, because a restore is reading the previous one. */
-  #hasYielded = false;
+  /** Whether the run has made no copy, because a restore is reading the previous one. */
+  #hasYieldedToRestore = false;
   #hasReachedBucket = false;
 
   /** @param joint - the backup of a project, of which the item is a part. */
@@ -109,20 +120,21 @@ export class BackupRun {
   async #backUp(bucket: Bucket, signal: AbortSignal): Promise<void> {
     const { ids, clock, logger } = this.#deps;
     const { nodeId, names } = this.#item;
+    // If an earlier leader has started a job for these rows on this node, follow that job.
     const earlier = this.#rows[0]?.run;
-    const isSame =
+    const isResumed =
       earlier?.nodeId === nodeId && this.#rows.every(row => row.run?.id === earlier.id);
     // All parts of a project share a start time, so that those which fail together are retried together.
     const startMs = this.#joint?.moment ?? clock.nowMs();
-    const run = isSame ? earlier : { id: ids.newId(), nodeId, atMs: startMs };
+    const run = isResumed ? earlier : { id: ids.newId(), nodeId, atMs: startMs };
     const { atMs } = run;
-    const served = this.#joint?.work.isRequested && { isProjectRequested: false };
+    const clearProjectRequest = this.#joint?.work.isRequested && { isProjectRequested: false };
     // A prepared backup may still be dropped, so it must not clear another request (`isRequested`).
     const begin: Edit = row =>
       this.#joint?.work.needsClaim
-        ? { run, copy: null, ...served }
-        : { run, copy: null, isRequested: false, ...served, ...clearUnclaimed(row) };
-    if (!isSame) await this.#write(begin, signal);
+        ? { run, copy: null, ...clearProjectRequest }
+        : { run, copy: null, isRequested: false, ...clearProjectRequest, ...clearUnclaimed(row) };
+    if (!isResumed) await this.#write(begin, signal);
     const result = await this.#copy(bucket, run.id, signal).catch((error: unknown) => ({
       message: errorMessage(error),
       ...(isDisturbance(error) && { isDisturbed: true }),
@@ -130,7 +142,7 @@ export class BackupRun {
     this.#joint?.leave();
     signal.throwIfAborted();
     if ("message" in result) {
-      if (this.#isOutdated(run.id) || this.#hasYielded)
+      if (this.#isOutdated(run.id) || this.#hasYieldedToRestore)
         return this.#write(() => START_AGAIN, signal);
       if (this.#joint?.isDropped) return this.#write(dropped, signal);
       logger.error("a backup has failed", { volumes: names, error: result.message });
@@ -147,7 +159,7 @@ export class BackupRun {
       const generation = this.#rows[i]?.generation ?? 0;
       const { bytes, pauseMs, order } = result;
       const last = { atMs, bytes: bytes[i] ?? 0, pauseMs, generation, ...(order && { order }) };
-      // A user may have given up the data meanwhile.
+      // The data now counts as being in the bucket, unless a user has given it up during the backup.
       const isAwaited =
         row.id !== CLUSTER_BACKUP && (row.generation === generation || row.isAwaited);
       // Keep the recorded copy, unless the node has restarted and made a new one.
@@ -168,6 +180,7 @@ export class BackupRun {
     }
   }
 
+  /** Copies the item to the bucket and writes its receipt. Throws the reason if the backup fails. */
   async #copy(bucket: Bucket, id: string, signal: AbortSignal): Promise<Confirmed> {
     const { store, cluster, catalog } = this.#deps;
     const { nodeId, blocker } = this.#item;
@@ -175,12 +188,12 @@ export class BackupRun {
     const [first] = this.#rows;
     if (bucket.isPaused) throw failure("backups are paused");
     if (blocker !== null) throw failure(blocker);
-    const checkHolds = (): void => {
+    const checkNotBlocked = (): void => {
       const held = whyHeld(store.view, names, "backup");
       if (held !== null) throw failure(held);
     };
     await this.#checkDisk(signal);
-    checkHolds();
+    checkNotBlocked();
     const expected = this.#rows.map(row => ({ name: row.id, isRecorded: row.last !== null }));
     await catalog.prepare(bucket, expected, signal);
     this.#hasReachedBucket = true;
@@ -189,7 +202,7 @@ export class BackupRun {
       if (bucketOf(this.#deps.store.view)?.replacedAtMs)
         throw failure("another cluster has replaced this one");
       // A standby may have shown during the upload that the data is outdated.
-      checkHolds();
+      checkNotBlocked();
       await this.#write(() => ({ order }), signal);
     };
     if (first?.id === CLUSTER_BACKUP) {
@@ -233,8 +246,8 @@ export class BackupRun {
   }
 
   /**
-   * Checks that the node's disk has not gone back in time. A returning host's backup may precede the
-   * regular check.
+   * Checks that the node's disk was not reset to an earlier snapshot. The backup of a host that has just
+   * returned may start before the regular check of its disk.
    */
   async #checkDisk(signal: AbortSignal): Promise<void> {
     const { view } = this.#deps.store;
@@ -284,8 +297,8 @@ export class BackupRun {
       else logger.error("the copy from before a release is lost", { volume: row.id });
     }
     await this.#write(() => ({ unsent: null }), signal);
-    this.#hasYielded = rows.some(row => isCopyInUse(view, row.id));
-    if (this.#hasYielded) throw failure("a restore reads the previous copy");
+    this.#hasYieldedToRestore = rows.some(row => isCopyInUse(view, row.id));
+    if (this.#hasYieldedToRestore) throw failure("a restore reads the previous copy");
   }
 
   /** Lets the node remove its held copy. If that fails, the next backup removes it. */
@@ -296,13 +309,13 @@ export class BackupRun {
     const error = await failureMessage(
       this.#jobs.run(nodeId, { action: "release-copies", names, atMs }, signal),
     );
-    if (error !== "" && !signal.aborted)
+    if (error !== null && !signal.aborted)
       logger.warn("copies for backups are removed later", { error });
   }
 
   /**
-   * Runs the node's job. For a part of a project's backup, it also sends the cues, and records the
-   * local copy before the upload.
+   * Runs the node's job. For a part of a project's backup, it also tells the node when to pause and
+   * resume, and records the local copy before the upload.
    */
   async #runJob(job: BackupJob, id: string, signal: AbortSignal): Promise<JobReport> {
     const { store, logger } = this.#deps;
@@ -352,6 +365,7 @@ export class BackupRun {
     return { atMs, moment, release: work.release, isTogether };
   }
 
+  /** Whether the run's result is useless, because another run has replaced it or a volume has moved. */
   #isOutdated(runId: string): boolean {
     const { view } = this.#deps.store;
     return this.#rows
@@ -370,7 +384,7 @@ export class BackupRun {
       return count > 1 && !isDisturbed && backupSource(view, name).blocker === null;
     };
     const { names } = this.#item;
-    // Only while no move runs, because a restore may be reading one of the expired backups.
+    // Do not clean up while a move runs, because a restore may be reading one of the expired backups.
     const isIdle = names.every(name => isAtRest(view, name));
     return this.#hasReachedBucket && isIdle && names.every(isUnexplained);
   }
@@ -383,18 +397,20 @@ export class BackupRun {
       pinned: pinnedBackups(store.view, id),
     }));
     const stack = projectOf(store.view, this.#item.names[0] ?? "");
-    const all = stack === "" ? [] : volumesOfProject(store.view, stack);
+    const all = stack === null ? [] : volumesOfProject(store.view, stack);
     const project = all.length <= PROJECT_VOLUMES_MAX ? all : [];
     const isUnfinished = this.#rows.some(({ cleanUp }) => cleanUp.problem !== "");
     const options = { project, mayBeFull, isUnfinished };
     const problem = await failureMessage(catalog.expire(bucket, volumes, signal, options));
     signal.throwIfAborted();
-    if (problem !== "") {
+    if (problem !== null) {
       logger.warn("old backups are removed later", { volumes: this.#item.names, error: problem });
     }
     await this.#write(({ cleanUp }) => {
-      const isComplete = problem === "" && !mayBeFull;
-      return { cleanUp: { atMs: isComplete ? clock.nowMs() : cleanUp.atMs, problem } };
+      const isComplete = problem === null && !mayBeFull;
+      return {
+        cleanUp: { atMs: isComplete ? clock.nowMs() : cleanUp.atMs, problem: problem ?? "" },
+      };
     }, signal);
   }
 
@@ -412,7 +428,7 @@ export class BackupRun {
       const last = this.#rows[0]?.last ?? null;
       await catalog.check(bucket, { name, last }, sampleBytes(store.view), signal);
     };
-    const check = { atMs, problem: await failureMessage(work()) };
+    const check = { atMs, problem: (await failureMessage(work())) ?? "" };
     await this.#write(() => (isRequested ? { check, isCheckRequested: false } : { check }), signal);
   }
 
@@ -444,7 +460,7 @@ export class BackupRun {
   }
 }
 
-/** The message of the work's error. Empty on success, which is how the state stores that. */
-function failureMessage(work: Promise<unknown>): Promise<string> {
-  return work.then(() => "", errorMessage);
+/** The message of the work's error. Null on success. */
+function failureMessage(work: Promise<unknown>): Promise<string | null> {
+  return work.then(() => null, errorMessage);
 }

@@ -30,7 +30,7 @@ export class Backups {
   readonly #read: ReadDueTimes = newDueTimesReader();
   /** The running items, each with the project's backup of which it is a part. */
   readonly #running = new Map<WorkItem, JointBackup | undefined>();
-  /** By node id: the list of shadow copies that it was last told to keep. */
+  /** By node id: the joined names of the shadow copies that it was last told to keep; `?` if that failed. */
   readonly #shadowCopies = new Map<string, string>();
   #wake: () => void = () => undefined;
 
@@ -53,6 +53,7 @@ export class Backups {
     await group.ended().finally(() => group.close());
   }
 
+  /** Starts what is due. Returns the time until the next step, or null to wait for a change. */
   async #step(group: TaskGroup): Promise<number | null> {
     const { store, clock } = this.#deps;
     const { view } = store;
@@ -76,13 +77,13 @@ export class Backups {
     }
     this.#removeShadowCopies(backups, group);
     const inWork = new Set([...this.#running.keys()].flatMap(({ names }) => names));
-    const occasion = { nowMs, read: this.#read, isInWork: (name: string) => inWork.has(name) };
+    const occasion = { nowMs, read: this.#read, isInProgress: (name: string) => inWork.has(name) };
     const projects = jointVolumes(view, backups);
     for (const work of dueProjects(view, projects, occasion)) this.#startProject(work, group);
     const joint = new Set([...projects.values()].flat().map(({ name }) => name));
     for (const item of dueWorkItems(view, backups, nowMs)) {
       const [name = ""] = item.names;
-      // A project's volume starts alone only to follow the job of an earlier leader to its end.
+      // A project's volume is backed up alone only to finish a job that an earlier leader has started.
       const isOfProject = item.kind === "backup" && joint.has(name) && !backupOf(view, name)?.run;
       if (!isOfProject && !this.#conflictsWithRunning(item)) this.#start(item, group);
     }

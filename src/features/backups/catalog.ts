@@ -30,7 +30,8 @@ const ANSWER_LIMIT_MS = 25_000;
 /** The waits for a backup to appear in a shared directory. Network file systems may show a new file late. */
 const SHARED_WAITS_MS = [0, 5_000, 15_000, 40_000];
 
-type Keeping = Pick<Retained<Snapshot>, "keep" | "pinned">;
+/** Which backups of a volume must stay: its retention rule, and those that releases need. */
+type RetentionRules = Pick<Retained<Snapshot>, "keep" | "pinned">;
 
 /** A repository, by the name of its volume or `CLUSTER_BACKUP`. */
 export interface Expected {
@@ -47,9 +48,9 @@ interface Uploaded {
 }
 
 /**
- * Knows which backups a bucket has, and who may write to it. Only the leader creates repositories,
- * writes receipts and removes backups. So an upload by a node that was cut off never counts as a
- * backup.
+ * Knows which backups a bucket has, and which cluster may write to it. An upload counts as a backup only
+ * once it has a receipt (core/receipts.ts). Only the leader creates repositories, writes receipts and
+ * removes backups, so an upload by a node that was cut off never counts.
  */
 export class Catalog implements BucketCatalog {
   readonly #cacheDir: string;
@@ -58,10 +59,7 @@ export class Catalog implements BucketCatalog {
   /** `HOST:PATH` of each host that is known to share the bucket's directory with this one. */
   readonly #sharing = new Set<string>();
 
-  /**
-   * `lastOrder` returns `lastOrderOf` the current state. It is a function, because other backups raise
-   * it.
-   */
+  /** `lastOrder` returns the order of this cluster's last receipt, which rises with each backup. */
   constructor(cacheDir: string, clock: Clock, lastOrder: () => number) {
     this.#lastOrder = lastOrder;
     this.#cacheDir = cacheDir;
@@ -163,8 +161,8 @@ export class Catalog implements BucketCatalog {
   }
 
   /**
-   * Records this cluster's recovery in the bucket, if any. Returns when the bucket's newest cluster
-   * began.
+   * Returns when the newest cluster that has used the bucket was created, restored or recovered. If this
+   * cluster was recovered after that, it leaves a marker for the cluster that it has replaced.
    */
   compareFoundings(bucket: BucketClaim, outer: AbortSignal): Promise<number> {
     return this.#quickly(bucket, outer, async signal => {
@@ -239,15 +237,15 @@ export class Catalog implements BucketCatalog {
    */
   async expire(
     bucket: Bucket,
-    volumes: readonly (Keeping & { readonly name: string })[],
+    volumes: readonly (RetentionRules & { readonly name: string })[],
     signal: AbortSignal,
     { project = [], ...pruning }: Pruning & { readonly project?: readonly string[] } = {},
   ): Promise<void> {
     await this.#ownReceipts(openFiles(bucket, this.#clock, signal), bucket);
-    const all: (Contents & Keeping & { readonly repository: BackupRepository })[] = [];
-    for (const { name, ...keeping } of volumes) {
+    const all: (Contents & RetentionRules & { readonly repository: BackupRepository })[] = [];
+    for (const { name, ...rules } of volumes) {
       const repository = this.#repository(bucket, name, signal);
-      all.push({ ...(await repository.contents()), ...keeping, repository });
+      all.push({ ...(await repository.contents()), ...rules, repository });
     }
     const histories = new Map<string, readonly ListedBackup[]>();
     for (const name of project.length > 1 ? project : [])
@@ -260,7 +258,7 @@ export class Catalog implements BucketCatalog {
       );
       const needed = new Set(kept.flatMap(snapshot => tagValues(snapshot, "needs")));
       const released = new Set([...old].flatMap(snapshot => tagValues(snapshot, "needs")));
-      // After a failure, keep the images that it has uploaded, because the next attempt needs them.
+      // In a clean-up after a failed backup, keep the images that it has uploaded for the next attempt.
       const isUnused = (name: string): boolean =>
         !needed.has(name) && (!pruning.mayBeFull || released.has(name));
       const unused = contents.all.filter(snapshot => tagValues(snapshot, "image").some(isUnused));
@@ -291,6 +289,7 @@ export class Catalog implements BucketCatalog {
     await repository.restic.check(bytes);
   }
 
+  /** Creates a new repository. If the state records backups in it, throws unless it still exists. */
   async #create(
     access: BucketAccess,
     { name, isRecorded }: Expected,
@@ -305,6 +304,7 @@ export class Catalog implements BucketCatalog {
     );
   }
 
+  /** The receipts in `WRITER_DIR`. Throws if they show that another cluster now uses the bucket. */
   async #ownReceipts(files: BucketFiles, bucket: BucketClaim): Promise<readonly Receipt[]> {
     // A replaced cluster must not write, or a backup of its outdated data would become the newest.
     if (bucket.replacedAtMs) throw otherWriter(bucket.replacedAtMs);

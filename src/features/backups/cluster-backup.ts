@@ -25,8 +25,9 @@ import { BackupRepository } from "./repository.ts";
 import { checkRestic, type Restic } from "./restic.ts";
 
 /**
- * The repository of the cluster. Each state is a snapshot with the file of `swarmd backup`, and has a
- * tag `needs=` for each of its images. An image is uploaded once, as a snapshot with the tag `image=`.
+ * Backs up the cluster's state and its images to one restic repository. Each state is a snapshot that
+ * contains the file of `swarmd backup`, with a tag `needs=NAME` for each image that it needs. An image is
+ * uploaded once, as a snapshot with the tag `image=NAME`.
  */
 
 const STATE_FILE = "state";
@@ -66,13 +67,13 @@ export class ClusterBackup {
     const faults: string[] = [];
     const stored = neededImages(view).size === 0 ? [] : await restic.snapshots();
     const known = new Set(stored.flatMap(snapshot => tagValues(snapshot, "image")));
-    const [seen, givenUp] = [new Set<string>(), new Set<string>()];
+    const [seen, skipped] = [new Set<string>(), new Set<string>()];
     // A deployment during an upload may need further images.
     const next = (): string | undefined => [...neededImages(view)].find(image => !seen.has(image));
     for (let image = next(); image !== undefined; image = next()) {
       seen.add(image);
       try {
-        if (await this.#isGivenUp(image, signal)) givenUp.add(image);
+        if (await this.#shouldSkip(image, signal)) skipped.add(image);
         else if (!known.has(nameOnNode(image))) await this.#upload(restic, image, signal);
       } catch (error) {
         signal.throwIfAborted();
@@ -81,7 +82,7 @@ export class ClusterBackup {
       }
     }
     const needs = [...neededImages(view)]
-      .filter(image => !givenUp.has(image))
+      .filter(image => !skipped.has(image))
       .map(image => `needs=${nameOnNode(image)}`);
     const atMs = clock.nowMs();
     let bytes = 0;
@@ -102,7 +103,7 @@ export class ClusterBackup {
    * Whether to leave out an image that is neither essential nor on this node. A restore loads all
    * images of a state, so a state must not name more than this disk has room for.
    */
-  async #isGivenUp(image: string, signal: AbortSignal): Promise<boolean> {
+  async #shouldSkip(image: string, signal: AbortSignal): Promise<boolean> {
     const { view, images } = this.#deps;
     return !essentialImages(view).has(keyOf(image)) && !(await images.store.has(image, signal));
   }

@@ -18,14 +18,17 @@ const CLAIM_MS = 20_000;
 /** A waiting node is polled this often, so that it knows that its leader is still there. */
 const ASK_EVERY_MS = 5_000;
 
-/** Opens when all parts have arrived, when one has left, or some time after the first has arrived. */
+/**
+ * Makes the parts wait for each other. It opens when all have arrived, when one drops out, or at a
+ * timeout that starts with the first arrival. Only the first case counts as success.
+ */
 class Barrier {
   readonly #clock: Clock;
   readonly #timeoutMs: number;
   readonly #opened = newDeferred<void>();
   #missing: number;
   #untilMs: number | null = null;
-  #isWhole: boolean | null = null;
+  #haveAllArrived: boolean | null = null;
 
   constructor(parts: number, timeoutMs: number, clock: Clock) {
     this.#missing = parts;
@@ -41,17 +44,17 @@ class Barrier {
     this.#untilMs ??= this.#clock.monoMs() + this.#timeoutMs;
     this.#missing -= 1;
     if (this.#missing === 0) this.open(true);
-    while (this.#isWhole === null) {
+    while (this.#haveAllArrived === null) {
       const leftMs = this.#untilMs - this.#clock.monoMs();
       await waitAtMost(this.#clock, Math.min(leftMs, ASK_EVERY_MS), this.#opened.promise, signal);
       if (leftMs <= ASK_EVERY_MS) this.open(false);
-      if (this.#isWhole === null) await meanwhile();
+      if (this.#haveAllArrived === null) await meanwhile();
     }
-    return this.#isWhole;
+    return this.#haveAllArrived;
   }
 
-  open(isWhole: boolean): void {
-    this.#isWhole ??= isWhole;
+  open(haveAllArrived: boolean): void {
+    this.#haveAllArrived ??= haveAllArrived;
     this.#opened.resolve();
   }
 }
@@ -60,13 +63,15 @@ class Barrier {
 type Ask = (stage: JointStage, cue?: Cue) => Promise<JointReport>;
 
 /**
- * The leader's side of a project's backup (docs/design/undo.md). No part resumes its containers before
- * all parts have paused theirs. So there is an instant at which nothing could write, and every copy
- * shows it.
+ * The leader's side of a project's backup (docs/design/undo.md). Each *part* copies some volumes on one
+ * node (host/joint-part.ts), and the leader tells it by *cues* when to pause and resume its containers.
+ * No part resumes before all parts have paused. So there is an instant at which nothing could write, and
+ * every copy shows the data of that instant.
  */
 export class JointBackup {
   readonly moment: number;
   readonly work: ProjectWork;
+  /** Opens when a release asks for a backup that was prepared for it. No container is paused before. */
   readonly #claimed: Barrier;
   readonly #ready: Barrier;
   readonly #paused: Barrier;
@@ -102,10 +107,8 @@ export class JointBackup {
         if (report.stage !== stage) return report;
       }
     };
-    const pause = (isWhole: boolean): Promise<JointReport> => {
-      const { parts, isPartial } = this.work;
-      const alone = isPartial ? "apart" : "only";
-      const way = parts.length === 1 ? alone : isWhole ? "hold" : "apart";
+    const pause = (areAllReady: boolean): Promise<JointReport> => {
+      const way = this.#wayToPause(areAllReady);
       const dropped = this.#isDropped && { isDropped: true as const };
       return untilPast("ready", {
         kind: "pause",
@@ -119,9 +122,9 @@ export class JointBackup {
     if (report.stage === "ready") {
       // Name a stage that the node has left, so that it answers at once.
       const keepAlive = (): Promise<JointReport> => ask("preparing");
-      const isWhole = await this.#ready.pass(keepAlive, signal);
+      const areAllReady = await this.#ready.pass(keepAlive, signal);
       this.#isDropped = !(await this.#claimed.pass(keepAlive, signal));
-      report = await pause(isWhole);
+      report = await pause(areAllReady);
     }
     if (report.stage === "paused") {
       const isTogether = await this.#paused.pass(async () => undefined, signal);
@@ -132,6 +135,16 @@ export class JointBackup {
     while (report.stage !== "copied")
       report = await (report.stage === "ready" ? pause(false) : untilPast(report.stage));
     return report;
+  }
+
+  /**
+   * How a part pauses. `hold`: until all parts have paused. `only`: by itself, because it is the whole
+   * project. `apart`: by itself, so that the copies do not show one instant.
+   */
+  #wayToPause(areAllReady: boolean): PauseCue["way"] {
+    const { parts, isPartial } = this.work;
+    if (parts.length === 1) return isPartial ? "apart" : "only";
+    return areAllReady ? "hold" : "apart";
   }
 
   /** Called when a part drops out. From then on, no part waits for the others. */

@@ -10,7 +10,7 @@ interface Limit {
   readonly clock: Clock;
 }
 
-/** Runs `ask` with a time limit, for a user who is waiting. restic alone would retry for minutes. */
+/** Runs `ask` with a short time limit, because a user is waiting. restic alone would retry for minutes. */
 export async function quickly<T>(
   { address, limitMs, clock }: Limit,
   signal: AbortSignal,

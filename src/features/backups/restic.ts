@@ -23,6 +23,7 @@ import { STALL_MINUTES, StallWatch } from "./stall-watch.ts";
 
 /** Versions of restic before 0.14 cannot read compressed repositories. */
 const OLDEST_MINOR = 14;
+/** From this version on, restic restores sparse files with their holes. */
 const SPARSE_MINOR = 15;
 const LOCKED = "repository is already locked";
 /** Matches restic's warning about snapshots that it cannot read. It still succeeds, without them. */
@@ -32,10 +33,7 @@ const DISK_ADVICE = ". The disk of the node or of the bucket is full: free space
 const QUOTED_LINES_MAX = 3;
 const NO_SESSION = "unable to start the sftp session";
 
-/**
- * Returns restic's minor version, or infinity from 1.0 on. Throws with a remedy if it is missing or too
- * old.
- */
+/** Returns restic's minor version, or infinity from 1.0 on. Throws if restic is missing or too old. */
 export async function checkRestic(signal: AbortSignal): Promise<number> {
   const { code, stdout } = await runProgram(["sh", "-c", "restic version"], { signal });
   const [version = "", major = "", minor = ""] = /(\d+)\.(\d+)\.\d+/.exec(stdout) ?? [];

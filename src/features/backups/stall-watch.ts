@@ -37,10 +37,7 @@ export class StallWatch {
   }
 }
 
-/**
- * The bytes that the process has read and written. Null if it has ended, or the kernel does not count
- * them.
- */
+/** The bytes that the process has read and written. Null if it has ended, or they are not counted. */
 async function bytesMoved(pid: number): Promise<number | null> {
   const text = await readFile(`/proc/${pid}/io`, "utf8").catch(() => "");
   const [, read, written] = /^rchar: (\d+)\nwchar: (\d+)/.exec(text) ?? [];

@@ -18,12 +18,15 @@ export interface SuccessionDeps extends DutyDeps {
 }
 
 /**
- * Finds out whether this cluster was replaced while it was off (docs/design/recovery.md). A new leader calls
- * it before its first write, because the time of the last write shows until when the cluster ran.
+ * Finds out whether another cluster has replaced this one while all its managers were off, for example
+ * after a restore from the bucket (docs/design/recovery.md). That is so if the bucket shows a cluster
+ * that began during the outage. A new leader calls this before its first write, because the time of the
+ * last write shows when the outage began.
  */
 export async function watchSuccession(deps: SuccessionDeps, signal: AbortSignal): Promise<void> {
   const { store, clock, logger, leaderlessMs } = deps;
   const toMs = clock.nowMs();
+  // An outage that an earlier leader has recorded, but could not compare with the bucket.
   const open = bucketOf(store.view)?.openOutage ?? null;
   const fromMs = open?.fromMs ?? Math.max(store.view.nowMs, toMs - leaderlessMs);
   const outage = leaderlessMs < SHORTEST_OUTAGE_MS ? open : { fromMs, toMs };

@@ -140,7 +140,7 @@ export class UndoWorld extends ProjectCluster {
       this.store.put({ op: "create", table: "backups", row: newBackup(name, nowMs) });
     }
     const projects = jointVolumes(view, bucketView(view, nowMs, read).backups);
-    for (const work of dueProjects(view, projects, { nowMs, read, isInWork: () => false })) {
+    for (const work of dueProjects(view, projects, { nowMs, read, isInProgress: () => false })) {
       const joint = new JointBackup(work, this.clock);
       const project = { release: work.release, record: projectRecord(view, "shop", nowMs) };
       const copies = work.parts.map(async ({ names }) => {

@@ -72,7 +72,7 @@ export function s3PlaceOf(address: string): S3Place {
 export interface SftpPlace {
   /** `USER@HOST`, or `HOST`. */
   readonly login: string;
-  /** Empty: the port in ssh's settings. */
+  /** Empty if the address has no port, so that ssh's settings decide. */
   readonly port: string;
   /** Below the user's home, unless it is absolute. */
   readonly path: string;

@@ -21,7 +21,10 @@ import {
 } from "./policy.ts";
 import { CLOCK_TOLERANCE_MS } from "./snapshots.ts";
 
-/** The last backup, the next one and the problem of each volume, from the state alone. */
+/**
+ * Computes what `swarmd bucket status` shows: the last backup, the next one and the problem of each
+ * volume. The leader starts backups by the same due times.
+ */
 
 /** Up to this many consecutive failures are not reported if a deployment or a restart caused them. */
 const DISTURBED_ATTEMPTS_MAX = 2;
@@ -72,13 +75,18 @@ function backupView(
   const stored = backupOf(view, name);
   const row = stored ?? newBackup(name, nowMs);
   const { last, failure, check } = row;
-  const next = (afterMs: number | null): number | null =>
+  const nextDue = (afterMs: number | null): number | null =>
     schedule === OFF || afterMs === null ? null : read(schedule, "UTC").next(afterMs);
   // Treats a time in the future, which comes from a wrong clock, as long ago, so that it postpones nothing.
-  const past = (atMs: number): number => (atMs > nowMs + CLOCK_TOLERANCE_MS ? 0 : atMs);
-  const changedMs = isCluster && last && hasChanged(view, last.atMs, past) ? CHANGES_WAIT_MS : null;
+  const zeroIfFuture = (atMs: number): number => (atMs > nowMs + CLOCK_TOLERANCE_MS ? 0 : atMs);
+  const changedMs =
+    isCluster && last && hasChanged(view, last.atMs, zeroIfFuture) ? CHANGES_WAIT_MS : null;
   const sinceMs = stored?.createdAtMs ?? nowMs;
-  const isRunning = !bucket.isPaused && schedule !== OFF;
+  const isScheduled = !bucket.isPaused && schedule !== OFF;
+  // Lateness counts from the last backup. If that is dated in the future, a new backup is due at once,
+  // and lateness counts from its start.
+  const lateFromMs =
+    zeroIfFuture(last?.atMs ?? sinceMs) || zeroIfFuture(row.run?.atMs ?? 0) || nowMs;
   const shown = {
     name,
     service: isCluster ? "" : (usersOf(view, name)[0]?.service.spec.Name ?? ""),
@@ -86,40 +94,47 @@ function backupView(
     pauseLimitMs,
     last: last && { atMs: last.atMs, bytes: last.bytes, pauseMs: last.pauseMs },
     failure: failure && schedule !== OFF ? { atMs: failure.atMs, message: failure.message } : null,
-    dueMs: isRunning ? dueOf(row, next, past, changedMs) : null,
-    // A last backup dated in the future makes a new one due at once. Lateness then counts from its start.
-    lateAtMs: next(next(past(last?.atMs ?? sinceMs) || past(row.run?.atMs ?? 0) || nowMs)),
+    dueMs: isScheduled ? dueOf(row, nextDue, zeroIfFuture, changedMs) : null,
+    lateAtMs: nextDue(nextDue(lateFromMs)),
     isBusy: row.isRequested || row.run !== null,
     isChecking: row.isCheckRequested,
     check,
     // No further check after a failed one: a sample that passes would hide the damage.
     checkDueMs:
-      isRunning && last && !failure && !check?.problem
-        ? past(check?.atMs ?? sinceMs) + CHECK_EVERY_MS
+      isScheduled && last && !failure && !check?.problem
+        ? zeroIfFuture(check?.atMs ?? sinceMs) + CHECK_EVERY_MS
         : null,
     isLost: !isCluster && homesOf(view, name).every(({ nodeId }) => isGone(nodeOf(view, nodeId))),
   };
   return { ...shown, problem: backupProblem(shown, row, bucket, nowMs) };
 }
 
+/**
+ * When the next backup is due, or null if none is. `generation` is the time at which the volume got its
+ * present data. `changedMs` is the shorter interval that applies after a change of the state.
+ */
 function dueOf(
   { last, failure, generation }: BackupFields,
-  next: (afterMs: number) => number | null,
-  past: (atMs: number) => number,
+  nextDue: (afterMs: number) => number | null,
+  zeroIfFuture: (atMs: number) => number,
   changedMs: number | null,
 ): number | null {
   if (failure !== null) {
-    const retryMs = past(failure.atMs) + RETRY_MS * 2 ** (failure.count - 1);
-    return Math.min(retryMs, next(past(failure.atMs)) ?? retryMs);
+    const retryMs = zeroIfFuture(failure.atMs) + RETRY_MS * 2 ** (failure.count - 1);
+    return Math.min(retryMs, nextDue(zeroIfFuture(failure.atMs)) ?? retryMs);
   }
-  if (last === null) return past(generation);
-  if (last.generation !== generation) return past(generation) + START_WAIT_MS;
-  const dueMs = next(past(last.atMs));
+  if (last === null) return zeroIfFuture(generation);
+  if (last.generation !== generation) return zeroIfFuture(generation) + START_WAIT_MS;
+  const dueMs = nextDue(zeroIfFuture(last.atMs));
   return changedMs === null || dueMs === null ? dueMs : Math.min(dueMs, last.atMs + changedMs);
 }
 
 /** Whether anything that users would miss after a restore was written after `sinceMs`. */
-function hasChanged(view: StateView, sinceMs: number, past: (atMs: number) => number): boolean {
+function hasChanged(
+  view: StateView,
+  sinceMs: number,
+  zeroIfFuture: (atMs: number) => number,
+): boolean {
   const tables = [
     "bucket",
     "cluster",
@@ -132,7 +147,7 @@ function hasChanged(view: StateView, sinceMs: number, past: (atMs: number) => nu
   ] as const;
   return tables.some(table => {
     const rows: readonly { readonly updatedAtMs: number }[] = view.table(table).unordered();
-    return rows.some(({ updatedAtMs }) => past(updatedAtMs) > sinceMs);
+    return rows.some(({ updatedAtMs }) => zeroIfFuture(updatedAtMs) > sinceMs);
   });
 }
 
@@ -144,6 +159,7 @@ function isTransient({
   return count <= DISTURBED_ATTEMPTS_MAX && isDisturbed;
 }
 
+/** Why the backups of a volume need attention. Empty if they do not, as in the API's answer. */
 function backupProblem(
   { name, schedule, check, lateAtMs, isLost, last }: Omit<BackupView, "problem">,
   { cleanUp, isAwaited, failure }: BackupFields,

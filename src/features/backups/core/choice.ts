@@ -14,17 +14,21 @@ export type Listed = ProjectBackup & { readonly volumes: readonly Chosen[] };
 /** A loss of data older than this is assumed to be accepted by the users. */
 const RECENT_LOSS_MS = 7 * MS_PER_DAY;
 
+/** Combines snapshots into one backup. `expected` are the volumes that the backup should have. */
 export function asOneBackup(volumes: readonly Chosen[], expected: readonly string[] = []): Listed {
   const atMs = Math.min(...volumes.map(volume => volume.atMs));
   const lacks = expected.filter(name => volumes.every(volume => volume.name !== name)).sort();
-  const isStill =
+  const isConsistent =
     volumes.every(volume => volume.isTogether === true) ||
     volumes.every(volume => volume.atMs === atMs && !volume.isLive);
   const release = volumes.find(volume => volume.release !== undefined)?.release ?? 0;
-  return { atMs, release, volumes, lacks, isOneMoment: isStill && lacks.length === 0 };
+  return { atMs, release, volumes, lacks, isOneMoment: isConsistent && lacks.length === 0 };
 }
 
-/** Whether `--at` names the time `ownMs`: to the second as lists show it, or exactly as commands print it. */
+/**
+ * Whether the value `atMs` of `--at` names exactly the backup made at `ownMs`. A time given in whole
+ * seconds arrives as the last millisecond of that second, and matches the whole second.
+ */
 export function isNamedBy(atMs: number | null, ownMs: number): boolean {
   if (atMs === null) return false;
   const isWholeSecond = atMs % MS_PER_S === MS_PER_S - 1;
@@ -63,11 +67,11 @@ export function backupAt(backups: readonly Listed[], atMs: number | null): Liste
 /** A reason to prefer another backup to the newest. */
 export interface BackupWarning {
   readonly text: string;
-  /** The last backup before a recent loss of data, which is an equally reasonable choice. */
+  /** The last backup before a recent loss of data. The user may want this one instead. */
   readonly rival?: ListedBackup;
 }
 
-/** The reasons to doubt the chosen backup. `all` are the backups of its volume. */
+/** The reasons why the user may not want the chosen backup. `all` are its volume's, the newest first. */
 export function warningsAbout(
   chosen: Chosen,
   all: readonly ListedBackup[],
@@ -75,9 +79,9 @@ export function warningsAbout(
   const { name, bytes, atMs, generation } = chosen;
   const earlier = all.filter(backup => backup.atMs < atMs);
   const warnings: BackupWarning[] = [];
-  const add = (text: string, rival: ListedBackup, isGrave: boolean): void => {
+  const add = (text: string, rival: ListedBackup, isSerious: boolean): void => {
     const lostAtMs = (earlier[earlier.indexOf(rival) - 1] ?? chosen).atMs;
-    warnings.push(isGrave && atMs - lostAtMs < RECENT_LOSS_MS ? { text, rival } : { text });
+    warnings.push(isSerious && atMs - lostAtMs < RECENT_LOSS_MS ? { text, rival } : { text });
   };
   const larger = earlier.find(backup => hasShrunk(backup, chosen));
   if (larger !== undefined) {
@@ -94,6 +98,7 @@ export function warningsAbout(
   return warnings;
 }
 
+/** Whether the volume was removed with its project between `backup` and the `next` one. */
 function isLastOfProject(backup: ListedBackup, next: ListedBackup | undefined): boolean {
   const [before, after] = [backup, next].map(other => other?.record?.history?.beganAtMs);
   return Boolean(before && after) && before !== after && backup.generation !== next?.generation;
@@ -105,6 +110,7 @@ export function ofLastProject(all: readonly ListedBackup[]): readonly ListedBack
   return end < 0 ? all : all.slice(0, end);
 }
 
+/** The backups of one volume. */
 export interface History {
   readonly name: string;
   /** Equal for volumes whose labels let them be copied together. */

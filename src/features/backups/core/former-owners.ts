@@ -5,9 +5,9 @@ import { lastRemoval } from "../../../model/volumes/backups.ts";
 import { usersOf } from "../../../model/volumes/users.ts";
 
 /**
- * The time up to which a volume's backups are hidden from this user. Rights go by names, and names can
- * be reused. So a project's key must not get the backups of a volume that was removed before the key
- * was made.
+ * The time up to which a volume's backups are hidden from this user, or undefined if none are. Rights go
+ * by names, and names can be reused. For example, if `shop_db` was removed in March and a key for the
+ * project `shop` was made in May, that key must not get the backups from before March.
  */
 export function withheldUntil(
   view: StateView,

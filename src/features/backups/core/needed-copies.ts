@@ -7,12 +7,12 @@ import { backupSource } from "./schedule.ts";
 
 /** Which local copies of backups the nodes must keep. */
 
-/** The volume's unsent copy, if a release needs it. */
+/** The copy that a node holds because the bucket lacks it, if a release still needs that copy. */
 export function neededCopy(view: StateView, { id, unsent }: Backup): UnsentCopy | null {
   return unsent && pinnedBackups(view, id).includes(unsent.atMs) ? unsent : null;
 }
 
-/** By node id: the volumes whose shadow copies are needed again. */
+/** By node id: the volumes whose shadow copies the node must keep, for the next backup or a release. */
 export function neededShadowCopies(
   view: StateView,
   backups: readonly BackupView[],

@@ -32,9 +32,7 @@ export const DEFAULT_POLICY: BackupPolicy = {
 const HOURS_OF_A_WEEK = Array.from({ length: 7 * 24 }, (_, hour) => hour * MS_PER_HOUR);
 
 export const CHECK_EVERY_MS = 7 * MS_PER_DAY;
-/**
- * How much the weekly checks read, for all repositories together. Free tiers allow downloads of 1 GB a day.
- */
+/** How much the weekly checks read in total. Free tiers allow downloads of 1 GB a day. */
 const SAMPLE_BYTES = 200 * MIB;
 
 /** How many bytes the check of one repository reads. Repositories of removed volumes are not checked. */

@@ -28,15 +28,15 @@ function mayReturn(view: StateView, name: string): boolean {
 }
 
 /**
- * Adds the advice to restore those volumes that `isOwn` accepts, that have a backup, and whose host is
- * lost. For several volumes, the command names `host`.
+ * Adds to a problem the advice to restore its lost volumes: those that `isOwn` accepts, that have a
+ * backup, and whose host is lost. For several volumes, the command names `host` instead of a volume.
  */
 export function withRestore(
   view: StateView,
   problem: Problem,
   backups: readonly BackupView[],
   isOwn: (volume: string) => boolean,
-  host = "",
+  host: string | null = null,
 ): Problem {
   const lost = backups.flatMap(({ name, isLost, last }) =>
     isLost && last && isOwn(name) ? name : [],
@@ -130,8 +130,8 @@ function longPauses(backups: readonly BackupView[]): readonly Problem[] {
 }
 
 /**
- * Warns of mounted volumes whose backups have ended because they are not kept, unless a label asks for
- * it.
+ * Warns of volumes that had backups and are still mounted, but get no more because their service has lost
+ * the label that keeps its data. There is no warning if a label turns the backups off.
  */
 function endedBackups(view: StateView): readonly Problem[] {
   return [...view.table("backups").all()].flatMap(({ id: name, last, isAwaited }): Problem | [] => {

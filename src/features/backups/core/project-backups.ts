@@ -6,7 +6,10 @@ import type { ProjectRecord } from "../../../model/state/data-history.ts";
 import type { Chosen, Listed } from "./choice.ts";
 import { asOneBackup } from "./choice.ts";
 
-/** The backups of a project, put together from those of its volumes. */
+/**
+ * Puts the backups of a project together from the snapshots of its volumes. Snapshots of one joint backup
+ * have the same tag `moment`. Older snapshots lack it, and are grouped by their times.
+ */
 
 /** COMPAT(0.4): that release backed up one service after another. Backups this close count as one. */
 const NEAR_MS = 5 * MS_PER_MINUTE;
@@ -75,6 +78,7 @@ function gapMs(backup: Group, part: Group): number {
   return Math.abs((backup[0]?.atMs ?? 0) - (part[0]?.atMs ?? 0));
 }
 
+/** Whether the part can belong to the backup: it is close in time, and has only other volumes. */
 function fits(backup: Group, part: Group): boolean {
   return (
     gapMs(backup, part) < NEAR_MS &&

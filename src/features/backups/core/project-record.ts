@@ -12,9 +12,12 @@ import { specOfTask } from "../../../model/state/view.ts";
 import { outcomeOfJob } from "../../../orchestrator/core/jobs.ts";
 import { volumesOfProject } from "./projects.ts";
 
-/** What the leader records about the current data of a project (docs/design/undo.md). */
+/**
+ * What each backup of a project records about its data: which code has run on it, and which jobs have
+ * completed. An undo uses this to tell whether old data fits a release (docs/design/undo.md).
+ */
 
-/** The limit of `others` in a history. One entry already makes an undo ask the user, so more add little. */
+/** The most entries in `DataHistory.others`. The first already makes an undo ask the user. */
 const OTHERS_MAX = 20;
 
 export function projectRecord(view: StateView, stack: string, nowMs: number): ProjectRecord {
@@ -58,15 +61,16 @@ export function dataHistory(
   const code = releaseCode(releases, current);
   const services = ownServices(view, stack);
   const completed = services.filter(service => hasCompleted(view, service, nowMs));
-  // Whether the data has the job's work, from this release or earlier: a rollback does not run it again.
-  const isSeen = (service: Service): boolean =>
+  // Whether the job has run on this data, in this release or an earlier one.
+  const hasRunOnData = (service: Service): boolean =>
     !isUndone(service) &&
     (completed.includes(service) || last.began?.jobs.includes(serviceCode(service.spec)) === true);
   const released = new Set(current.services.map(serviceCode));
+  // A job that has completed in a release that did not become current is not an outside change.
+  const isJobOfFailedRelease = (service: Service): boolean =>
+    last !== current && completed.includes(service);
   const isChangedOutside = services.some(
-    service =>
-      !released.has(serviceCode(service.spec)) &&
-      !(last !== current && completed.includes(service)),
+    service => !released.has(serviceCode(service.spec)) && !isJobOfFailedRelease(service),
   );
   const others: readonly OtherCode[] = [
     ...inheritedCode(releases, last, code),
@@ -78,7 +82,7 @@ export function dataHistory(
     release: current.number,
     code,
     jobs: services
-      .filter(isSeen)
+      .filter(hasRunOnData)
       .map(({ spec }) => serviceCode(spec))
       .sort(),
     others: others.slice(0, OTHERS_MAX),

@@ -20,14 +20,14 @@ export const PROJECT_VOLUMES_MAX = 20;
 /** Due volumes wait this long for a volume of their project that is being uploaded, checked or moved. */
 const BUSY_VOLUME_WAIT_MS = 5 * MS_PER_MINUTE;
 
-/** The compose project whose services alone mount the volume. Empty if there is none. */
-export function projectOf(view: StateView, name: string): string {
-  const [stack = "", ...others] = new Set(
+/** The compose project whose services alone mount the volume. Null if there is none. */
+export function projectOf(view: StateView, name: string): string | null {
+  const [stack, ...others] = new Set(
     usersOf(view, name).map(({ service: { spec } }) =>
-      readService(spec).isCompose ? stackOf(spec.Labels) : "",
+      readService(spec).isCompose ? stackOf(spec.Labels) : null,
     ),
   );
-  return others.length === 0 ? stack : "";
+  return stack && others.length === 0 ? stack : null;
 }
 
 /** The project's volumes that are backed up. Sorted. */
@@ -49,7 +49,7 @@ export interface ProjectWork {
   readonly stack: string;
   /** The release that was current when the work started. */
   readonly release: number;
-  /** A user waits for this backup. */
+  /** Whether a user or a release waits for this backup. */
   readonly isRequested: boolean;
   /** The backup was prepared ahead of a release. It pauses no container until that release asks for it. */
   readonly needsClaim?: boolean;
@@ -63,7 +63,7 @@ interface DueContext {
   readonly nowMs: number;
   readonly read: ReadDueTimes;
   /** Whether the leader is working on the volume's repository. */
-  readonly isInWork: (name: string) => boolean;
+  readonly isInProgress: (name: string) => boolean;
 }
 
 /** The volumes that are backed up together, by the name of their project. */
@@ -75,18 +75,20 @@ export function jointVolumes(
     backups.filter(({ schedule }) => schedule !== OFF),
     ({ name }) => projectOf(view, name),
   );
-  return new Map(
-    [...byStack].filter(([stack, all]) => stack !== "" && all.length <= PROJECT_VOLUMES_MAX),
-  );
+  const projects = new Map<string, readonly BackupView[]>();
+  for (const [stack, all] of byStack)
+    if (stack !== null && all.length <= PROJECT_VOLUMES_MAX) projects.set(stack, all);
+  return projects;
 }
 
+/** The project backups to start now. A project waits for its busy volumes, unless another is urgent. */
 export function dueProjects(
   view: StateView,
   projects: ReturnType<typeof jointVolumes>,
   context: DueContext,
 ): readonly ProjectWork[] {
   const isFree = ({ name }: BackupView): boolean =>
-    isAtRest(view, name) && !backupOf(view, name)?.run && !context.isInWork(name);
+    isAtRest(view, name) && !backupOf(view, name)?.run && !context.isInProgress(name);
   const isUrgent = ({ isBusy, dueMs, last }: BackupView): boolean =>
     isBusy || (dueMs !== null && (last === null || dueMs + BUSY_VOLUME_WAIT_MS <= context.nowMs));
   return [...projects].flatMap(([stack, all]) => {
@@ -111,30 +113,31 @@ export function dueProjects(
 }
 
 /**
- * The volumes to back up now. When a volume is due, those with the same or a shorter interval
- * join it. So a project's rarest schedule yields backups of all its volumes, and no volume is paused much
- * more often than its label says.
+ * The volumes to back up now. When a volume is due, those with the same or a shorter interval join it.
+ * For example, a daily volume takes the hourly ones along, so that one backup a day has all volumes, but
+ * an hourly volume never pauses the daily ones.
  */
 function dueAmong(
   volumes: readonly BackupView[],
   { nowMs, read }: DueContext,
 ): readonly BackupView[] {
-  const isTime = ({ dueMs }: BackupView): boolean => dueMs !== null && dueMs <= nowMs;
+  const isDue = ({ dueMs }: BackupView): boolean => dueMs !== null && dueMs <= nowMs;
   const periodOf = ({ schedule }: BackupView): number => {
     const times = read(schedule, "UTC");
     const next = times.next(nowMs) ?? nowMs;
     return (times.next(next) ?? Number.POSITIVE_INFINITY) - next;
   };
   const regular = volumes.filter(
-    volume => isTime(volume) && volume.last !== null && volume.failure === null,
+    volume => isDue(volume) && volume.last !== null && volume.failure === null,
   );
   const longestMs = Math.max(...regular.map(periodOf));
   return volumes.filter(
     volume =>
-      volume.isBusy || isTime(volume) || (regular.length > 0 && periodOf(volume) <= longestMs),
+      volume.isBusy || isDue(volume) || (regular.length > 0 && periodOf(volume) <= longestMs),
   );
 }
 
+/** Splits the due volumes into parts: volumes on one node that the same containers mount. */
 function inParts(
   view: StateView,
   due: readonly BackupView[],
@@ -148,8 +151,8 @@ function inParts(
       const other = left.get(name);
       if (other === undefined || (other.pauseLimitMs === 0) !== (first.pauseLimitMs === 0))
         return false;
-      const isMeant = due.includes(other) || other.schedule === first.schedule;
-      return isMeant && backupSource(view, name).nodeId === place.nodeId;
+      const isIncluded = due.includes(other) || other.schedule === first.schedule;
+      return isIncluded && backupSource(view, name).nodeId === place.nodeId;
     };
     const { names } = groupOf(view, [first.name], joins);
     for (const name of names) left.delete(name);

@@ -2,8 +2,8 @@ import type { Bucket } from "../../../model/state/bucket-rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 
 /**
- * A receipt is a file whose name says that a backup is complete, and who wrote it
- * (docs/design/bucket.md).
+ * A receipt is a file in the bucket whose name, `ORDER-WRITER-TIME`, says that a backup is complete and
+ * which cluster wrote it. The leader writes it after the upload (docs/design/bucket.md).
  */
 
 export interface Receipt {
@@ -11,7 +11,7 @@ export interface Receipt {
   readonly order: number;
   /** When the writing cluster was created or restored. This tells a restored cluster from its original. */
   readonly writer: number;
-  /** The moment of the data. */
+  /** When the data was copied. */
   readonly atMs: number;
 }
 
@@ -34,6 +34,7 @@ export function receiptsIn(names: readonly string[]): readonly Receipt[] {
   return receipts.sort((a, b) => b.order - a.order || b.writer - a.writer);
 }
 
+/** The number that identifies this cluster in receipts. */
 export function writerOf({ writer, createdAtMs }: Pick<Bucket, "writer" | "createdAtMs">): number {
   return Math.floor(writer ?? createdAtMs);
 }
@@ -55,8 +56,8 @@ export function isForeign(receipt: Receipt, writer: number, lastOrder: number): 
 }
 
 /**
- * The name of a file in `WRITER_DIR` with which a forced new cluster announces itself to the old
- * managers.
+ * The name of the file in `WRITER_DIR` that tells the old managers that `--force-new-cluster` has
+ * replaced their cluster.
  */
 export function recoveryName(atMs: number): string {
   return `recovered-${Math.floor(atMs)}`;

@@ -6,7 +6,7 @@ import { hasShrunk } from "./snapshots.ts";
 
 /** Which backups are kept. All lists have the newest backup first, even if their times say otherwise. */
 
-/** At most this many backups from before breaks are kept, so that they cannot fill the bucket. */
+/** At most this many backups are kept by each of `beforeBreaks` and `beforeDowns`, to limit their space. */
 const PROTECTED_MAX = 10;
 /** The last backup before `compose down` stays as long as a release can be undone. */
 const DOWN_KEPT_MS = 7 * MS_PER_DAY;
@@ -17,12 +17,12 @@ const DAYS_SINCE_MONDAY = 3;
  * The longest subsequence of backups whose times agree with their order. The rest come from a wrong
  * clock.
  */
-function withRightTimes<T extends Snapshot>(backups: readonly T[]): readonly T[] {
+function withPlausibleTimes<T extends Snapshot>(backups: readonly T[]): readonly T[] {
   interface Chain {
     readonly last: T;
     readonly before: Chain | undefined;
   }
-  /** For each length, the chain that ends latest. */
+  // The longest-subsequence algorithm: for each length, the chain whose last time is the latest.
   const chains: Chain[] = [];
   for (const last of backups) {
     // Search from the end, where the match nearly always is.
@@ -46,11 +46,12 @@ function countSinceJump(backups: readonly Snapshot[], hours: number): number {
   return intervals.indexOf(intervals.reduce((a, b) => Math.max(a, b), 0)) + 1;
 }
 
-/** The backups of the last hours, and the last one of each day and week. */
+/** The backups that `keep` retains: all of the last hours, and the last one of each day and week. */
 function keptByTime<T extends Snapshot>(backups: readonly T[], keep: Retention): readonly T[] {
-  const trusted = withRightTimes(backups);
+  const trusted = withPlausibleTimes(backups);
   const count = countSinceJump(trusted, keep.hours);
   const earlier = trusted.slice(count);
+  // The hours count back from the newest backup, without the longest gap.
   const passedMs = (trusted[0]?.atMs ?? 0) - (trusted[count - 1]?.atMs ?? 0);
   const sinceMs = (earlier[0]?.atMs ?? 0) + passedMs - keep.hours * MS_PER_HOUR;
   const firstOld = earlier.find(({ atMs }) => atMs <= sinceMs);
@@ -66,9 +67,10 @@ function keptByTime<T extends Snapshot>(backups: readonly T[], keep: Retention):
 }
 
 /**
- * Like `keptByTime`, but so that all volumes of a project keep the same backups, although each node's
- * volumes expire separately. Backups are dated by their common moment. The last complete backup of a
- * day, and the last that was also one moment, are kept even if that day has later backups.
+ * Like `keptByTime`, but makes all volumes of a project keep the same backups, although each node's
+ * volumes expire separately. It applies the rule three times: to all backups, to those that have all the
+ * project's volumes, and to those whose volumes were also paused together. So a day's last complete
+ * backup stays, even if an incomplete one followed it.
  */
 function keptWithProject<T extends Snapshot>(
   backups: readonly T[],
@@ -91,8 +93,8 @@ function keptWithProject<T extends Snapshot>(
 }
 
 /**
- * The last backups before the volume shrank or got other data. All later backups may be of an empty
- * database.
+ * The last backups before the volume shrank to less than half or its data was replaced. They are kept
+ * because all later backups may be of an empty database.
  */
 function beforeBreaks<T extends Snapshot>(backups: readonly T[]): readonly T[] {
   const found = backups.filter((backup, i) => {
@@ -102,17 +104,16 @@ function beforeBreaks<T extends Snapshot>(backups: readonly T[]): readonly T[] {
   return found.slice(0, PROTECTED_MAX);
 }
 
-/** The last backups before `compose down`. New code follows them, and no release pins them. */
+/** The last backups before a recent `compose down`. No release pins them, so they are kept here. */
 function beforeDowns<T extends Snapshot>(backups: readonly T[]): readonly T[] {
   const sinceMs = (backups[0]?.atMs ?? 0) - DOWN_KEPT_MS;
   const found = backups.filter((backup, i) => {
-    const [own, next] = [backup, backups[i - 1]].map(each => each?.record?.history?.beganAtMs);
-    return (
-      own !== undefined &&
-      next !== undefined &&
-      own !== next &&
-      (backups[i - 1]?.atMs ?? 0) > sinceMs
-    );
+    const following = backups[i - 1];
+    const beganMs = backup.record?.history?.beganAtMs;
+    const nextBeganMs = following?.record?.history?.beganAtMs;
+    const hasBegunAnew =
+      beganMs !== undefined && nextBeganMs !== undefined && beganMs !== nextBeganMs;
+    return hasBegunAnew && (following?.atMs ?? 0) > sinceMs;
   });
   return found.slice(0, PROTECTED_MAX);
 }
@@ -127,9 +128,9 @@ export interface Retained<T extends Snapshot> {
 }
 
 /**
- * The snapshots to remove, for each of the volumes that are copied together. If one volume keeps a
- * moment, all do. An unconfirmed snapshot may be whole, so it stays as long as a complete one of its
- * age could.
+ * The snapshots to remove, for each of the volumes that are copied together. If one volume keeps its
+ * backup of a certain time, all do. An unconfirmed snapshot may be intact, so it stays until it is older
+ * than any complete one could get.
  */
 export function expired<T extends Snapshot>(
   volumes: readonly Retained<T>[],

@@ -38,7 +38,7 @@ function elementsOf(xml: string, name: string): readonly string[] {
   );
 }
 
-/** Empty if there is none. */
+/** The text of the first element with this name. Empty if the element is empty or missing. */
 export function elementOf(xml: string, name: string): string {
   return elementsOf(xml, name)[0] ?? "";
 }
@@ -49,7 +49,7 @@ export interface Page {
   readonly next: string | null;
 }
 
-/** Reads an answer to ListObjectsV2. Null unless it is a whole list of what is below `prefix`. */
+/** Reads an answer to ListObjectsV2. Null if it is cut off, or has names that are not below `prefix`. */
 export function pageOf(xml: string, prefix: string): Page | null {
   if (!/<\/ListBucketResult>\s*$/.test(xml)) return null;
   const paths = [...elementsOf(xml, "Key"), ...elementsOf(xml, "Prefix")];

@@ -12,7 +12,7 @@ import { isUnderWay, isWaiting, moveOf } from "../../../model/volumes/moves.ts";
 import { groupOf } from "../../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 
-/** What the leader does next with the bucket. */
+/** Decides which backups and checks the leader starts next, and on which nodes. */
 
 export interface WorkItem {
   /** `sample` is the weekly check, and `check` one that a user has requested. */
@@ -60,7 +60,7 @@ export function hasMovedDuringRun(view: StateView, { id, run }: Backup): boolean
   return homesOf(view, id).some(({ nodeId }) => nodeId !== run.nodeId);
 }
 
-/** Whether no move is working on the volume. */
+/** Whether no move or restore is using the volume or its local copy. */
 export function isAtRest(view: StateView, name: string): boolean {
   const move = moveOf(view, name);
   return !isCopyInUse(view, name) && (move === undefined || isWaiting(move));
@@ -89,24 +89,27 @@ export function dueWorkItems(
     name === CLUSTER_BACKUP ? isStateAtRest(view, nowMs) : isAtRest(view, name),
   );
   const byName = new Map(free.map(backup => [backup.name, backup]));
+  // The item of each volume that has been grouped already.
   const known = new Map<string, WorkItem>();
   const runOf = (name: string): string | undefined => backupOf(view, name)?.run?.id;
+  // The item with `first`, and with the volumes of the same containers that can be copied along.
   const itemFor = (first: BackupView): WorkItem => {
     const ofGroup = known.get(first.name);
     if (ofGroup !== undefined) return ofGroup;
     const place = backupSource(view, first.name);
     const isAlike = (name: string): boolean => {
       const other = byName.get(name);
-      // Volumes that share a job of an earlier leader stay together.
-      const isSame =
-        other !== undefined &&
-        runOf(name) === runOf(first.name) &&
-        (runOf(name) !== undefined ||
-          (other.schedule === first.schedule && other.pauseLimitMs === first.pauseLimitMs));
-      // Skip known volumes: thousands of replicas may lead to one shared volume, which is followed once.
-      return isSame && !known.has(name) && backupSource(view, name).nodeId === place.nodeId;
+      if (other === undefined || runOf(name) !== runOf(first.name)) return false;
+      // Volumes that share a job of an earlier leader stay together, whatever their labels say now.
+      const sharesJob = runOf(name) !== undefined;
+      const hasSameLabels =
+        other.schedule === first.schedule && other.pauseLimitMs === first.pauseLimitMs;
+      if (!sharesJob && !hasSameLabels) return false;
+      // Skip grouped volumes, so that a volume that thousands of replicas share is followed only once.
+      return !known.has(name) && backupSource(view, name).nodeId === place.nodeId;
     };
     const { names } = groupOf(view, [first.name], isAlike);
+    // A large group is split into several items.
     const partAt = (at: number): WorkItem => {
       const item: WorkItem = {
         kind: "backup",
@@ -119,9 +122,11 @@ export function dueWorkItems(
     for (let at = BACKED_UP_AT_ONCE; at < names.length; at += BACKED_UP_AT_ONCE) partAt(at);
     return partAt(0);
   };
-  // A job of an earlier leader comes first, and then the volume that has waited longest.
-  const startOf = ({ name, isBusy, dueMs }: BackupView): number =>
-    backupOf(view, name)?.run ? -1 : isBusy ? 0 : (dueMs ?? Number.POSITIVE_INFINITY);
+  // A job of an earlier leader comes first, then requested backups, then the volume that has waited longest.
+  const startOf = ({ name, isBusy, dueMs }: BackupView): number => {
+    if (backupOf(view, name)?.run) return -1;
+    return isBusy ? 0 : (dueMs ?? Number.POSITIVE_INFINITY);
+  };
   const due = free
     .filter(backup => startOf(backup) <= nowMs)
     .sort((a, b) => startOf(a) - startOf(b));

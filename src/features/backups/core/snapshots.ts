@@ -75,7 +75,7 @@ export function receiptKey({ writer, atMs }: Pick<Snapshot, "writer" | "atMs">):
   return `${writer}-${atMs}`;
 }
 
-/** The backups that count, the newest first. */
+/** The snapshots that count as backups because they have a receipt, the newest first. */
 export function completeIn<T extends Snapshot>(
   snapshots: readonly T[],
   receipts: readonly Receipt[],

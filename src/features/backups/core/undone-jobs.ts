@@ -9,8 +9,8 @@ import { composeCommand } from "../../../model/text/compose-commands.ts";
 import { hasCompleted } from "./project-record.ts";
 
 /**
- * The completed jobs whose work is missing from data with this history. All of them if there is no
- * history.
+ * The completed jobs, such as migrations, that have not run on data with this history. For example, a
+ * backup from before a migration lacks its work. Without a history, all completed jobs are returned.
  */
 export function unseenJobs(
   { view, nowMs }: Moment,

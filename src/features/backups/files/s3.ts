@@ -57,15 +57,18 @@ export class S3Files implements BucketFiles {
   async list(dir: string): Promise<readonly string[]> {
     const prefix = `${this.#place.prefix}${dir}/`;
     const names: string[] = [];
-    for (let token: string | null = ""; token !== null; ) {
-      const more = token !== "" && { "continuation-token": token };
+    let token: string | null = null;
+    do {
+      const more: Request["query"] = token === null ? {} : { "continuation-token": token };
       const query = { "list-type": "2", prefix, delimiter: "/", ...more };
       const answer = await this.#ask({ method: "GET", key: "", query });
       const page = answer.status === 200 ? pageOf(answer.body, prefix) : null;
-      if (page === null || page.next === token) throw this.#failure("list the bucket", answer);
+      // A server that returns the same token again would make this loop forever.
+      if (page === null || (token !== null && page.next === token))
+        throw this.#failure("list the bucket", answer);
       names.push(...page.names);
       token = page.next;
-    }
+    } while (token !== null);
     return names;
   }
 
@@ -95,7 +98,8 @@ export class S3Files implements BucketFiles {
     const request = { method: "GET", key: "", query: { location: "" } } as const;
     const { body } = await this.#sendWithRetries(request, DEFAULT_REGION);
     const region = elementOf(body, "LocationConstraint") || elementOf(body, "Region");
-    return region === "EU" ? "eu-west-1" : /^[\w-]+$/.test(region) ? region : DEFAULT_REGION;
+    if (region === "EU") return "eu-west-1"; // Amazon's old name of that region.
+    return /^[\w-]+$/.test(region) ? region : DEFAULT_REGION;
   }
 
   /** Sends a request, and retries after network errors, 429 and 5xx. All requests are safe to repeat. */

@@ -46,6 +46,7 @@ export class SftpFiles implements BucketFiles {
     // Unlike `ls`, `cd` tells a missing directory from a refusal.
     const { isDone, lines, stderr } = await this.#run([`cd ${this.#pathOf(dir)}`, "ls -1"]);
     if (isDone && !LIST_FAILURE.test(stderr)) return lines.filter(line => !line.startsWith(PROMPT));
+    // One line of output means that only `cd` was echoed, so `cd` is what has failed.
     if (lines.length === 1 && NO_SUCH_FILE.test(lastLineOf(stderr))) return [];
     throw sftpFailure(stderr);
   }

@@ -73,7 +73,14 @@ export interface BucketWorkDeps {
   };
 }
 
-/** What a node does with the bucket. It gets the keys with each order, and stores none. */
+/**
+ * Runs a node's backup jobs for the leader: it copies volumes, uploads them, restores and checks them.
+ * The bucket's keys come with each job, and are never stored.
+ *
+ * A backup first makes a local copy while the containers are paused (a shadow copy, or a snapshot of the
+ * standby pool), and then has restic upload that copy. A restore fills a *stage*, a temporary volume that
+ * replaces the real one later.
+ */
 export class BucketWork implements BucketWorker {
   readonly answers: Answerers<"can-back-up" | "joint-backup"> = {
     "joint-backup": async ({ id, stage, cue }, signal) => {
@@ -157,19 +164,19 @@ export class BucketWork implements BucketWorker {
       );
     }
     const names = volumes.map(({ name }) => name);
-    const isStill = job.pauseLimitMs > 0;
+    const pausesContainers = job.pauseLimitMs > 0;
     // A part that is copied without a pause goes last, so that it has every file that other parts refer to.
-    if (!isStill && (await part?.ready(signal))) await part?.hold(2 * HOLD_MS, signal);
-    const pausing = isStill ? part : undefined;
+    if (!pausesContainers && (await part?.ready(signal))) await part?.hold(2 * HOLD_MS, signal);
+    const pausing = pausesContainers ? part : undefined;
     const pooled = await this.#snapshot(job, pausing, signal);
     let isHeld = false;
     try {
       for (const name of pooled ? names : []) await removeShadowCopy(this.#deps.engine, name);
       const { folders, atMs, pauseMs } =
         pooled ?? (await this.#shadowCopies.take(names, job.pauseLimitMs, signal, pausing));
-      const wasStill = isStill && pooled?.hasPauseFailed !== true;
+      const wasPaused = pausesContainers && pooled?.hasPauseFailed !== true;
       const copies = volumes.map(({ name, generation }, i): NotedCopy => {
-        const facts = { ...part?.tags(wasStill), atMs, generation, isLive: !isStill };
+        const facts = { ...part?.tags(wasPaused), atMs, generation, isLive: !pausesContainers };
         const isReused = !pooled && !this.#shadowCopies.isClone(name);
         return { name, dir: folders[i] ?? "", jobId, pauseMs, facts, isReused };
       });
@@ -177,7 +184,7 @@ export class BucketWork implements BucketWorker {
         await this.#held.hold(copies, signal);
         isHeld = true;
       }
-      part?.copied(atMs, wasStill, isHeld);
+      part?.copied(atMs, wasPaused, isHeld);
       return await this.#uploadInTurn(job, copies, signal);
     } finally {
       if (!isHeld) {
@@ -267,6 +274,7 @@ export class BucketWork implements BucketWorker {
         continue;
       }
       if (copyOf !== undefined) {
+        // The stage gets a copy of a local volume, or stays empty if the job names none.
         if (copyOf !== "")
           await this.#copyVolume(
             copyOf,
@@ -292,7 +300,7 @@ export class BucketWork implements BucketWorker {
       throw new SwarmError("failed_precondition", text);
     };
     await this.#copyVolume(name, await folder(), to, signal);
-    // Check that the held copy has stayed intact: whatever changes it removes its note first.
+    // Check that the held copy has stayed intact: its note is removed before the copy is changed.
     await folder();
   }
 
@@ -308,6 +316,7 @@ export class BucketWork implements BucketWorker {
     await flush(to, signal);
   }
 
+  /** Restores some paths of a backup into `dir`, for an export. */
   async download(part: BackupPart, dir: string, signal: AbortSignal): Promise<void> {
     const { repository, snapshot, paths } = part;
     const restic = this.#restic(repository, signal);
@@ -317,6 +326,7 @@ export class BucketWork implements BucketWorker {
     await restic.restore(snapshot, dir, { paths });
   }
 
+  /** Runs a job that removes local copies, or that restores the newest backup as a test. */
   async maintain(job: UpkeepJob, signal: AbortSignal): Promise<void> {
     if (job.action === "release-copies")
       return this.#held.release(await this.#held.findAt(job.names, job.atMs, signal));

@@ -13,8 +13,9 @@ import {
 import { removeShadowCopy, shadowCopyName } from "./shadow-copies.ts";
 
 /**
- * A copy from before a release cannot be made again, so its node holds it until the bucket has it. A
- * note next to the copy proves that the copy is whole, even after a restart.
+ * The copy of a volume from just before a release cannot be made again, so its node *holds* (keeps) it
+ * until the bucket has it. A *note*, a JSON file next to the copy, proves that the copy is complete, even
+ * after a restart.
  */
 
 export interface NotedCopy extends CopyNote {
@@ -26,8 +27,8 @@ interface HeldCopy extends NotedCopy {
 }
 
 /**
- * Lists the snapshots that backups have left in the pool. A broken pool fails only if it has one of
- * `names`.
+ * Lists the snapshots that backups have left in the standby pool. If the pool is broken, it rejects only
+ * if one of `names` is in the pool.
  */
 export type ListSnapshots = (
   signal: AbortSignal,
@@ -43,6 +44,7 @@ export class HeldCopies {
     this.#snapshots = snapshots;
   }
 
+  /** Writes the copies to disk, and then their notes. */
   async hold(copies: readonly NotedCopy[], signal: AbortSignal): Promise<void> {
     for (const { dir, ...note } of copies) {
       await flush(dir, signal);

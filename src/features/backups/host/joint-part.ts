@@ -19,8 +19,10 @@ const REPORT_AFTER_MS = 1_000;
 const SILENCE_MS = 15_000;
 
 /**
- * A node's side of a project's backup (docs/design/undo.md). Every wait has a timeout: without the
- * leader's cues, the part becomes a backup of just its own volumes.
+ * A node's side of a project's backup (docs/design/undo.md). The part goes through the stages
+ * `preparing`, `ready`, `paused` and `copied`. The leader polls the stage, and sends *cues*: pause when
+ * all parts are ready, resume when all are paused. Every wait has a timeout, so without cues the part
+ * becomes a backup of just its own volumes.
  */
 export class JointPart {
   readonly #clock: Clock;
@@ -37,6 +39,7 @@ export class JointPart {
     this.#askedAtMs = clock.monoMs();
   }
 
+  /** Takes the leader's cue, and answers as soon as the stage differs from the one that it knows. */
   async answer(known: JointStage, cue: Cue | undefined, signal: AbortSignal): Promise<JointReport> {
     const { stage } = this.#report;
     this.#askedAtMs = this.#clock.monoMs();
@@ -48,8 +51,8 @@ export class JointPart {
   }
 
   /**
-   * Reports that the part is ready to pause, and waits for the leader's cue. Returns whether to call
-   * `hold`.
+   * Reports that the part is ready to pause, and waits for the leader's cue. Returns whether the part
+   * must stay paused until the others have paused too, which `hold` does.
    */
   async ready(signal: AbortSignal): Promise<boolean> {
     if (this.#report.stage !== "preparing") return false;

@@ -51,6 +51,7 @@ interface ShadowCopy {
   readonly flushedAtMs: number;
 }
 
+/** Copies of several volumes that were taken at the same time. */
 export interface Moment {
   /** The folders of the copies, in the order of the volumes' names. */
   readonly folders: readonly string[];
@@ -145,6 +146,7 @@ export class ShadowCopies {
     await engine.docker(signal).createVolume({ Name, Labels: { [SHADOW_COPY_LABEL]: name } });
     const to = await folderOf(engine, Name, signal);
     const origin = await originOf(from);
+    // The file `flushed` says which source the last copy was made of, and when that was flushed.
     const notePath = join(dirname(to), "flushed");
     const note = (await orMissing(readFile(notePath, "utf8"))) ?? "";
     const isClone = willPause && (await canClone(dirname(to), signal));
@@ -202,6 +204,7 @@ async function checkRoom(
   await needRoom(to, all - copied, `a copy of volume ${name}`);
 }
 
+/** Throws unless the file system of `dir` has room for `bytes`, and some to spare. */
 export async function needRoom(dir: string, bytes: number, what: string): Promise<void> {
   const { bavail, bsize } = await statfs(dir);
   const [needed, free] = [bytes + SPARE_BYTES, bavail * bsize];

@@ -45,10 +45,7 @@ export function withoutRecord<T extends Snapshot>({ record: _, ...backup }: T): 
   return backup;
 }
 
-/**
- * Lists a volume's backups. Refuses a name that neither the cluster nor the bucket knows as a probable
- * typo.
- */
+/** Lists a volume's backups. A name that neither the cluster nor the bucket knows is refused. */
 export async function listBackups(
   ctx: OperationContext,
   { name }: { readonly name: string },
@@ -106,6 +103,7 @@ export async function isWhole(ctx: OperationContext, backup: Chosen): Promise<bo
   }
 }
 
+/** The best complete backups that all volumes of the group have of the same time. */
 async function chooseMoment(
   ctx: OperationContext,
   group: readonly History[],
@@ -128,7 +126,7 @@ async function chooseMoment(
 
 export interface BackupChoice {
   readonly chosen: readonly Chosen[];
-  /** The times of other backups that are equally reasonable choices, as in `RestoreView`. */
+  /** The times of backups from before a recent loss of data, which the user may want instead. */
   readonly rivals: readonly number[];
 }
 

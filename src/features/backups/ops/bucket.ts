@@ -30,7 +30,10 @@ import { checkAccess } from "../core/address.ts";
 import { bucketView, newBackup } from "../core/bucket-view.ts";
 import { writerOf } from "../core/receipts.ts";
 
-/** Sets the bucket, and requests backups. The leader's `Backups` makes them. */
+/**
+ * The operations behind `swarmd bucket`. They only set the bucket and record requests: the leader's
+ * `Backups` then makes the backups.
+ */
 
 const BUCKET_TIMEOUT_MS = 90_000;
 /** At most this many nodes that cannot make backups are named in warnings. */
@@ -44,6 +47,7 @@ function status({ view, nowMs }: OperationContext): BucketView {
   return bucketView(view, nowMs, newDueTimesReader());
 }
 
+/** The status, reduced to what the caller may see. */
 function shownStatus(asked: Asked, bucket: BucketView): BucketView {
   const backups = bucket.backups
     .filter(({ service }) => sees(asked, service))
@@ -61,8 +65,8 @@ function deletions(view: StateView): readonly Change[] {
 }
 
 /**
- * This cluster's id in receipts. It survives `bucket unset`, so that a drill never looks like its
- * original.
+ * This cluster's id in receipts. It survives `bucket unset`, so that a drill (a test restore of the
+ * cluster on other hosts) never looks like the original cluster.
  */
 function ownWriter(view: StateView): number {
   const { bucketWriter, createdAtMs } = clusterOf(view);
@@ -205,9 +209,9 @@ async function requestBackup(
 
 async function requestCheck(ctx: OperationContext): Promise<readonly string[]> {
   theBucket(ctx.view);
-  const isMeant = ({ schedule }: BackupView): boolean => schedule !== OFF;
+  const isScheduled = ({ schedule }: BackupView): boolean => schedule !== OFF;
   const names = status(ctx)
-    .backups.filter(isMeant)
+    .backups.filter(isScheduled)
     .map(({ name }) => name);
   await submitInParts(ctx, patchBackups(ctx, names, { isCheckRequested: true }));
   return names;

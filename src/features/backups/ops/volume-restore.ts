@@ -43,6 +43,7 @@ import { patchBackups, theBucket } from "./bucket.ts";
 /** Brings volumes back from the bucket. A restore is a move whose source is a snapshot. */
 
 const TIMEOUT_MS = 120_000;
+/** How long `recover` waits for the first node to connect. */
 const CONNECT_MS = 60_000;
 
 interface RestoreArgs {
@@ -147,11 +148,11 @@ async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<
     checkTarget(view, node, report, size);
     const foundOf = (name: string): MeasuredVolume | undefined =>
       report.volumes.find(volume => volume.name === name);
-    // A restore needs no --force, because its plan and its result say where the current data is set aside.
+    // A restore needs no --force to replace data, because it keeps that data under another name.
     const request = { action: "replace", force: true, nodeId: node.id } as const;
-    const askGuard = (): readonly Permit[] =>
+    const checkPermits = (): readonly Permit[] =>
       names.map(name => permitOf(view, { ...request, name, found: foundOf(name) }));
-    askGuard();
+    checkPermits();
     const silentHosts = silentTasks(view, names, node).map(({ nodeId }) =>
       nodeHostname(view, nodeId),
     );
@@ -180,8 +181,8 @@ async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<
       };
     });
     const stack = projectOf(view, args.name);
-    const unseen = stack === "" ? [] : unseenJobs(ctx, stack, recordOf(chosen)?.history);
-    if (unseen.length > 0)
+    const unseen = stack === null ? [] : unseenJobs(ctx, stack, recordOf(chosen)?.history);
+    if (stack !== null && unseen.length > 0)
       ctx.warn(
         unseenText(
           stack,
@@ -190,7 +191,7 @@ async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<
       );
     // Mark the jobs first. If the restore then fails, they merely run once more than necessary.
     if (!args.isPlan) await submitInParts(ctx, unseen.map(markUndone));
-    if (!args.isPlan) await startSwitch(ctx, node, row, askGuard);
+    if (!args.isPlan) await startSwitch(ctx, node, row, checkPermits);
     const { to, services } = offerOf(view, row);
     return {
       id: args.isPlan ? "" : row.id,

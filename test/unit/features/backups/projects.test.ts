@@ -140,7 +140,7 @@ t.test("the rarest schedule takes the other volumes along", async t => {
     const due = dueProjects(sim.store.view, jointVolumes(sim.store.view, backups), {
       nowMs,
       read,
-      isInWork: name => name === busy,
+      isInProgress: name => name === busy,
     });
     return due.flatMap(({ parts }) => parts.flatMap(({ names }) => names));
   };
