@@ -13,12 +13,16 @@ interface ComparisonsDeps extends StandbyDeps {
   readonly rounds: Rounds;
 }
 
-/** Compares one round of a standby on its two nodes, while later rounds continue. Runs on the leader. */
+/**
+ * Verifies a standby: has the home and the standby's node each compute a digest of the same round (a
+ * snapshot that was sent), and records whether they are equal. Later rounds continue meanwhile. It runs
+ * on the leader.
+ */
 export class Comparisons {
   readonly #id: string;
   readonly #deps: ComparisonsDeps;
   readonly #jobs: NodeJobs;
-  readonly #alone = new Semaphore({ slots: 1 });
+  readonly #lock = new Semaphore({ slots: 1 });
 
   constructor(id: string, deps: ComparisonsDeps) {
     this.#id = id;
@@ -34,7 +38,7 @@ export class Comparisons {
       return row !== undefined && isComparisonDue(row, clock.nowMs());
     };
     await untilState(store, ["standbys"], isDue, signal);
-    await this.#alone.use(signal, async () => (isDue() ? this.#compare(signal) : undefined));
+    await this.#lock.use(signal, async () => (isDue() ? this.#compare(signal) : undefined));
   }
 
   /** Throws unless the copy is known to equal its source. Compares them first if that has not been done. */
@@ -44,7 +48,7 @@ export class Comparisons {
       return chain !== undefined && !chain.differs && chain.verifiedAtMs === undefined;
     };
     if (isUnknown())
-      await this.#alone.use(signal, async () => (isUnknown() ? this.#compare(signal) : undefined));
+      await this.#lock.use(signal, async () => (isUnknown() ? this.#compare(signal) : undefined));
     const { copy, failedComparison } = this.#row;
     const caveat = copy === null ? "it has no copy" : whyUnreliable(copy);
     if (caveat === null) return;

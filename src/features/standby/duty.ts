@@ -19,10 +19,7 @@ import { Leftovers } from "./leftovers.ts";
 import { Rounds } from "./rounds.ts";
 import { Upkeep } from "./upkeep.ts";
 
-/**
- * The time between two checks of a gate. It is also about how long a container's start waits for the
- * gate.
- */
+/** The time between two checks of a gate, and so about how long a container's start waits for it. */
 const CHECK_MS = 1_000;
 /** Arming is sampled several times per round, so that the samples do not all hit the same step of a round. */
 const LAPSE_SAMPLE_MS = ROUND_MS / 5;
@@ -37,6 +34,7 @@ interface Run {
   isStarted: boolean;
 }
 
+/** Work that is repeated for one standby. */
 interface Loop {
   /** Completes "cannot …" in the log. */
   readonly what: string;
@@ -57,6 +55,7 @@ export class Standbys {
     this.#deps = deps;
   }
 
+  /** Sends a round for a move that goes through the standby, and makes sure that the copy is verified. */
   readonly sendRound: MoverDeps["sendRound"] = async ({ standbyId, toId, isLast }, signal) => {
     const { names } = standbyRow(this.#deps, standbyId);
     const { rounds, comparisons } = this.#runOf(standbyId);
@@ -167,6 +166,7 @@ export class Standbys {
     for (const loop of loops) group.start("standby", () => this.#repeat(id, loop, signal));
   }
 
+  /** Repeats a loop's work until the signal aborts. An error is logged once, however often it recurs. */
   async #repeat(
     id: string,
     { what, everyMs, work, wake, intervalAfter = () => everyMs }: Loop,

@@ -15,13 +15,16 @@ const BACKOFF_MS = 30_000;
 const REMEDY = "Push it to a registry that the node reaches, or use swarmd image push";
 
 interface Image {
-  /** Why the node lacks the image; empty if it has the image. Null before the first answer. */
-  reason: string | null;
+  /** The node's last answer. Undefined before the first one. */
+  answer?: { readonly whyMissing: string | null };
   asking: Promise<void> | null;
   restUntilMs: number;
 }
 
-/** Makes the standby's node pull the services' images in advance, as their registry may die with the home. */
+/**
+ * Makes the standby's node pull the services' images in advance, as their registry may fail with the
+ * home.
+ */
 export class StandbyImages {
   readonly #deps: StandbyDeps;
   /** What the nodes have answered, by `nodeId/image`. */
@@ -54,25 +57,26 @@ export class StandbyImages {
   async #whyMissing(
     { nodeId, image, registryAuth }: Readonly<Record<"nodeId" | "image" | "registryAuth", string>>,
     signal: AbortSignal,
-  ): Promise<string> {
+  ): Promise<string | null> {
     const { carrier, clock } = this.#deps;
     const known = remembered(this.#images, `${nodeId}/${image}`, (): Image => {
-      return { reason: null, asking: null, restUntilMs: 0 };
+      return { asking: null, restUntilMs: 0 };
     });
-    if (known.reason !== null && clock.monoMs() < known.restUntilMs) return known.reason;
+    if (known.answer && clock.monoMs() < known.restUntilMs) return known.answer.whyMissing;
     const ask = async (): Promise<void> => {
       try {
         const question = imageQuestion(this.#deps.store.view, image, registryAuth);
-        known.reason = (await askNode(carrier, nodeId, question, signal)).lack;
-        if (known.reason !== "") known.restUntilMs = clock.monoMs() + BACKOFF_MS;
+        const { lack } = await askNode(carrier, nodeId, question, signal);
+        known.answer = { whyMissing: lack || null };
+        if (lack !== "") known.restUntilMs = clock.monoMs() + BACKOFF_MS;
       } catch (error) {
-        known.reason = errorMessage(error);
+        known.answer = { whyMissing: errorMessage(error) };
       }
       known.asking = null;
     };
     known.asking ??= ask();
-    if (known.reason === null) await withSignal(known.asking, signal);
+    if (known.answer === undefined) await withSignal(known.asking, signal);
     else await waitAtMost(clock, ANSWER_WAIT_MS, known.asking, signal);
-    return known.reason ?? "";
+    return known.answer?.whyMissing ?? null;
   }
 }

@@ -64,21 +64,22 @@ export function standbyRow({ store }: Pick<StandbyDeps, "store">, id: string): S
 }
 
 /**
- * The leader's side of one standby's gate: it arms, disarms and promotes. Each write is conditional on
- * the row version that the decision was based on. docs/design/standby.md says why two gates are never
- * open.
+ * The leader's side of one standby's gate: it arms, disarms and promotes the standby. host/gates.ts is
+ * the home's side, and defines the gate's states and the ticket. The gate is limited before the row is
+ * armed, and opened only after the row is disarmed. Each write is conditional on the row version that the
+ * decision was based on. docs/design/standby.md shows why two homes can never both answer.
  */
 export class Lease {
   readonly #id: string;
   readonly #deps: StandbyDeps;
   /** Without this lock, `check` would open the gate that `record` has just limited. */
-  readonly #alone = new Semaphore({ slots: 1 });
+  readonly #lock = new Semaphore({ slots: 1 });
   /** When this leader first saw the last round's record. The commit happened before that time. */
-  #seen = { record: "", atMs: 0 };
+  #seen: { record: string | null; atMs: number } = { record: null, atMs: 0 };
   /** Since when all requests to the home have failed. */
   #failingSinceMs: number | null = null;
   #reachedAtMs = Number.NEGATIVE_INFINITY;
-  /** The round from before an outage of the managers, if there was one. */
+  /** The last round before an outage of the managers. It must not be promoted: see `mayBeLifted`. */
   readonly #outdated: string | undefined;
 
   #onSealed = (): void => undefined;
@@ -108,7 +109,7 @@ export class Lease {
     // Take `isLast` from the ticket only: a repeated snapshot may have been the last one before a reboot.
     const { isLast: _, ...snapshot } = arrived.copy;
     const copy = { ...snapshot, ...(ticket.isLast && { isLast: ticket.isLast }) };
-    return this.#alone.use(signal, async () => {
+    return this.#lock.use(signal, async () => {
       const { store, raft } = this.#deps;
       if (!deepEqual(names, this.#row.names)) await this.#disarm(signal);
       const row = this.#row;
@@ -129,7 +130,7 @@ export class Lease {
         [patchOf("standbys", row, { names, copy, isArmed, reason, ...sent })],
         signal,
       );
-      this.#sinceRound();
+      this.#msSinceRound();
       if (isArmed || ticket.isLast) await this.#ask(next, { action: "renew", ticket }, signal);
       else if (gate.isLimited)
         await this.#ask(next, { action: "open", ticket: gate.ticket }, signal);
@@ -137,14 +138,14 @@ export class Lease {
   }
 
   /**
-   * Promotes the copy if the home is lost. Disarms a home that answers, if its gate would otherwise
-   * close.
+   * Runs every second. Promotes the copy if the home is lost. If the home answers but its gate is about
+   * to close, disarms the standby and opens the gate.
    */
   check(signal: AbortSignal): Promise<void> {
-    return this.#alone.use(signal, async () => {
+    return this.#lock.use(signal, async () => {
       const { store, clock } = this.#deps;
       const row = this.#row;
-      const sinceMs = this.#sinceRound();
+      const sinceMs = this.#msSinceRound();
       if (!this.#isSettled(row)) return;
       if (row.isArmed && row.copy?.round === this.#outdated) {
         const fields = { isArmed: false, reason: AFTER_OUTAGE };
@@ -166,21 +167,22 @@ export class Lease {
       });
       this.#failingSinceMs = null;
       if (gate.ticket.isLast) this.#onSealed();
-      // Assume here that all managers vote; only a round proves that this leader still hears them. A
-      // leader that does not could send them "not armed", never learn of the commit, and leave its own
-      // gate closed without a failover.
+      // Assume here that all managers can vote. A leader that no longer hears the others could otherwise
+      // send them "not armed" and never learn of the commit. If it is the home itself, its gate would
+      // then close, and no failover would follow.
       const reason = row.isArmed ? this.#whyNotArmed(row, () => true) : null;
-      const isFine = gate.isLimited
+      const isConsistent = gate.isLimited
         ? row.isArmed && !gate.mustOpen && reason === null
         : !row.isArmed;
-      if (!isFine)
-        await this.#open(row, gate, reason ?? (gate.isLate ? row.reason || LATE : null), signal);
+      if (isConsistent) return;
+      const whyLate = gate.isLate ? row.reason || LATE : null;
+      await this.#open(row, gate, reason ?? whyLate, signal);
     });
   }
 
   /** Writes other fields of the row, under the lock so that no round fails. `fieldsOf` must not arm it. */
   write(fieldsOf: (row: Standby) => Partial<Standby>, signal: AbortSignal): Promise<void> {
-    return this.#alone.use(signal, async () => {
+    return this.#lock.use(signal, async () => {
       const row = this.#row;
       await this.#deps.store.submit([patchOf("standbys", row, fieldsOf(row))], signal);
     });
@@ -188,13 +190,14 @@ export class Lease {
 
   /** Disarms the standby and opens its gate. */
   disarm(signal: AbortSignal): Promise<void> {
-    return this.#alone.use(signal, () => this.#disarm(signal));
+    return this.#lock.use(signal, () => this.#disarm(signal));
   }
 
   get #row(): Standby {
     return standbyRow(this.#deps, this.#id);
   }
 
+  /** Whether the row's home is the volumes' home, and nothing is about to change that. */
   #isSettled(row: Standby): boolean {
     const { view } = this.#deps.store;
     return isCurrent(view, row) && !isInQuestion(view, row);
@@ -205,10 +208,11 @@ export class Lease {
     return whyNotArmed(store.view, row, { nowMs: clock.nowMs(), votes });
   }
 
-  #sinceRound(): number {
+  /** The time since this leader first saw the record of the last round. */
+  #msSinceRound(): number {
     const { copy } = this.#row;
     // While nothing is written, the same snapshot is recorded again with a later time.
-    const record = copy === null ? "" : `${copy.round} ${copy.atMs}`;
+    const record = copy === null ? null : `${copy.round} ${copy.atMs}`;
     const nowMs = this.#deps.clock.monoMs();
     if (record !== this.#seen.record) this.#seen = { record, atMs: nowMs };
     return nowMs - this.#seen.atMs;
@@ -239,7 +243,7 @@ export class Lease {
     const { store, clock, ids, logger } = this.#deps;
     if (
       row.isArmed &&
-      this.#sinceRound() < PROMOTE_LIVING_AFTER_MS &&
+      this.#msSinceRound() < PROMOTE_LIVING_AFTER_MS &&
       (await this.#isHostOn(row, signal))
     )
       return;

@@ -14,14 +14,15 @@ import { replacedName } from "../volumes/replaced-name.ts";
 import { type StandbyDeps, standbyRow } from "./lease.ts";
 
 /**
- * Handles the data that one standby has stopped needing. Data is kept unless it is provably safe to
- * remove.
+ * Cleans up after one standby, on the leader: the volumes on the old home of a failover, and the
+ * snapshots on nodes that no longer hold the copy. Data is removed only if that is provably safe.
+ * Otherwise it is kept as ordinary volumes under a new name.
  */
 export class OldCopies {
   readonly #id: string;
   readonly #deps: StandbyDeps;
   readonly #jobs: NodeJobs;
-  /** When rounds of a lost state were first found. A repeated attempt gives their volumes the same names. */
+  /** When `rescueRounds` first found rounds to save. A retry then gives their volumes the same names. */
   #foundAtMs: number | null = null;
 
   constructor(id: string, deps: StandbyDeps, jobs: NodeJobs) {
@@ -136,8 +137,9 @@ export class OldCopies {
   }
 
   /**
-   * Saves the node's newest round as volumes, unless the guard allows dropping its rounds. Returns
-   * their ids.
+   * Returns the ids of the standby's rounds on a node, before they are dropped. If they may have writes
+   * that the home lacks, as after the cluster was reset to older disks, it first saves the newest round
+   * as volumes.
    */
   async rescueRounds(nodeId: string, signal: AbortSignal): Promise<readonly string[]> {
     const { store, clock } = this.#deps;
@@ -175,9 +177,13 @@ export class OldCopies {
   async removeAll(signal: AbortSignal): Promise<void> {
     const { store } = this.#deps;
     const before = this.#row;
-    const keeper = nodeOf(store.view, before.copy?.nodeId ?? "");
-    if (before.copy !== null && keeper !== undefined && !(await this.#isOnHome(before, signal))) {
-      if (keeper.status.state !== "ready") return;
+    const standbyNode = nodeOf(store.view, before.copy?.nodeId ?? "");
+    if (
+      before.copy !== null &&
+      standbyNode !== undefined &&
+      !(await this.#isOnHome(before, signal))
+    ) {
+      if (standbyNode.status.state !== "ready") return;
       await this.keepAsVolumes(before, before.copy, signal);
     }
     if (before.copy !== null || before.isArmed)

@@ -42,8 +42,8 @@ const MEASURE_WAIT_MS = 10_000;
  */
 const UNCHANGED_ROUNDS_MAX = 60;
 /**
- * Rounds that skip the check for changes after one was found. The check flushes the pool, which a busy
- * database must not pay for in every round.
+ * After a change was found, this many rounds are sent without checking for changes. The check flushes the
+ * pool, which would slow a busy database down in every round.
  */
 const ROUNDS_AFTER_CHANGE = 2;
 
@@ -62,24 +62,25 @@ function homeIsBehind(): SwarmError {
   );
 }
 
-/** Sends the snapshots of one standby from its home to another node. It runs on the leader. */
+/**
+ * Sends the *rounds* of one standby: snapshots that go from the volumes' home to another node. It runs on
+ * the leader, which chooses that node, connects the two, and has `Lease` record the result. A round
+ * contains only the changes since its *parent*, an earlier round that both nodes have.
+ */
 export class Rounds {
   readonly #id: string;
   readonly #deps: StandbyDeps & { readonly lease: Lease };
   readonly #jobs: NodeJobs;
-  readonly #alone = new Semaphore({ slots: 1 });
+  readonly #lock = new Semaphore({ slots: 1 });
   /** By node id: the failed rounds since the last good one. */
   readonly #failures = new Map<string, number>();
   readonly #images: StandbyImages;
-  /**
-   * A parent round to which btrfs could not apply the changes. A full copy is sent instead of using it
-   * again.
-   */
+  /** A parent round to which btrfs could not apply the changes. A full copy is sent instead. */
   #badParent: string | null = null;
   /** The last full copy that was sent to replace a copy that differed from its source. */
-  #repair = { chainId: "", atMs: 0 };
+  #repair: { readonly chainId: string; readonly atMs: number } | null = null;
   /** The last snapshot that this leader has sent, and how often it was recorded again. */
-  #sent = { round: "", repeats: 0 };
+  #sent: { readonly round: string | null; repeats: number } = { round: null, repeats: 0 };
   /** How many more rounds send a snapshot without checking for changes. */
   #busyRounds = 0;
   /** The rounds that have stalled since the last good one. */
@@ -114,6 +115,7 @@ export class Rounds {
     } catch (error) {
       const isStall = error instanceof Stall;
       if (isStall) this.#stalls += 1;
+      // A stall counts as one failure for each minute that it took.
       const weight = isStall ? Math.min(FAILURES_MAX, stallMs / STALL_MS) : 1;
       if (!this.#isLost(this.#row.homeId))
         this.#failures.set(toId, (this.#failures.get(toId) ?? 0) + weight);
@@ -124,7 +126,7 @@ export class Rounds {
   /** Sends a round, and resolves when it is recorded. */
   send(round: Round, signal: AbortSignal, stallMs = LONG_STALL_MS): Promise<void> {
     const { store, clock } = this.#deps;
-    return this.#alone.use(signal, async () => {
+    return this.#lock.use(signal, async () => {
       const deadline = startDeadline(clock, "the copy", stallMs, signal);
       try {
         await this.#send(round, deadline.extend, deadline.signal);
@@ -145,7 +147,7 @@ export class Rounds {
 
   /** Runs `work` while no round is in progress. */
   between<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
-    return this.#alone.use(signal, work);
+    return this.#lock.use(signal, work);
   }
 
   get #row(): Standby {
@@ -156,6 +158,7 @@ export class Rounds {
     return isGone(nodeOf(this.#deps.store.view, nodeId));
   }
 
+  /** The node that gets the next round. Throws with the reasons if no node can. */
   async #choose(names: readonly string[], signal: AbortSignal): Promise<string> {
     const row = this.#row;
     const places = new Places(this.#deps.store.view, names);
@@ -164,15 +167,15 @@ export class Rounds {
         "failed_precondition",
         `its standby is down: node ${row.copy.hostname} keeps the copy if it returns within minutes`,
       );
-    const turnsOf = ({ id }: Node): number =>
+    // A node goes to the back of the list with every few failures.
+    const penaltyOf = ({ id }: Node): number =>
       Math.floor((this.#failures.get(id) ?? 0) / FAILURES_MAX);
     const objections: string[] = [];
-    for (const node of places.ranked(row).toSorted((a, b) => turnsOf(a) - turnsOf(b))) {
-      const isPresent = node.id === row.copy?.nodeId;
-      if (isPresent && places.isAwayBriefly(node.id)) return node.id;
+    for (const node of places.ranked(row).toSorted((a, b) => penaltyOf(a) - penaltyOf(b))) {
+      const hasCopy = node.id === row.copy?.nodeId;
+      if (hasCopy && places.isAwayBriefly(node.id)) return node.id;
       const objection =
-        places.objection(node.id) ??
-        (isPresent ? null : await this.#conflictOn(node, names, signal));
+        places.objection(node.id) ?? (hasCopy ? null : await this.#conflictOn(node, names, signal));
       if (objection === null) return node.id;
       objections.push(objection);
     }
@@ -200,7 +203,7 @@ export class Rounds {
     );
   }
 
-  /** Records the last snapshot again if nothing was written since. Returns whether it has. */
+  /** If nothing was written since the last round, records it again with a new time, and returns true. */
   async #repeat(toId: string, names: readonly string[], signal: AbortSignal): Promise<boolean> {
     const { clock, lease } = this.#deps;
     const { homeId, copy, names: recorded } = this.#row;
@@ -248,14 +251,8 @@ export class Rounds {
     await this.#checkHome(before, homePool.rounds, signal);
     const round = roundId(store.view.index, ids.newId());
     if (toId !== before.copy?.nodeId) {
-      if (
-        !mayDropRounds(
-          store.view,
-          before,
-          { nodeId: toId, rounds: standbyPool.rounds },
-          homePool.rounds,
-        )
-      )
+      const candidate = { nodeId: toId, rounds: standbyPool.rounds };
+      if (!mayDropRounds(store.view, before, candidate, homePool.rounds))
         throw new SwarmError(
           "failed_precondition",
           `node ${hostOf(store.view, toId)} has a copy that may be newer, which is kept first`,
@@ -265,14 +262,14 @@ export class Rounds {
     const shared = homePool.rounds.filter(roundOfHome => standbyPool.rounds.includes(roundOfHome));
     const isRepair = this.#needsRepair(before);
     const best = parentAmong(shared, before.copy);
-    const parent = isRepair || best === this.#badParent ? "" : best;
+    const parent = isRepair || best === this.#badParent ? null : best;
     const recorded = before.copy?.round ?? "";
-    const bytes = parent === "" ? await this.#bytesOf(homeId, names, signal) : 0;
+    const bytes = parent === null ? await this.#bytesOf(homeId, names, signal) : 0;
     const [ticket, atMs] = [await lease.ticket(signal), clock.nowMs()];
     const job = { id: ids.newId(), standbyId, round };
     const from = {
       nodeId: homeId,
-      job: { ...job, action: "send-round", names, parent, recorded, isLast },
+      job: { ...job, action: "send-round", names, parent: parent ?? "", recorded, isLast },
     } as const;
     const to = { nodeId: toId, job: { ...job, action: "receive-round", bytes } } as const;
     await this.#transfer({ from, to }, parent, onProgress, signal);
@@ -282,12 +279,8 @@ export class Rounds {
       this.#jobs.ask(toId, question, signal),
     ]);
     // COMPAT(0.4): nodes of that release have no epoch, and do not keep the recorded round.
-    if (
-      homePool.epoch !== "" &&
-      homePool.rounds.includes(recorded) &&
-      !home.rounds.includes(recorded)
-    )
-      throw homeIsBehind();
+    const hasLostRecorded = homePool.rounds.includes(recorded) && !home.rounds.includes(recorded);
+    if (homePool.epoch !== "" && hasLostRecorded) throw homeIsBehind();
     const arrived = { nodeId: toId, round: job.round };
     const chain = chainOf(before.copy, { ...arrived, parent, epochs: [home.epoch, standby.epoch] });
     const copy = {
@@ -331,14 +324,14 @@ export class Rounds {
    * a backoff. Changes are sent meanwhile, because such a copy may still be better than none.
    */
   #needsRepair({ copy }: Standby): boolean {
-    const { chainId, atMs } = this.#repair;
     if (copy?.chain?.differs !== true) return false;
-    return copy.chain.id !== chainId || this.#deps.clock.monoMs() - atMs >= RETRY_AFTER_MS;
+    if (copy.chain.id !== this.#repair?.chainId) return true;
+    return this.#deps.clock.monoMs() - this.#repair.atMs >= RETRY_AFTER_MS;
   }
 
   async #transfer(
     ends: { readonly from: JobOnNode; readonly to: JobOnNode },
-    parent: string,
+    parent: string | null,
     onProgress: () => void,
     signal: AbortSignal,
   ): Promise<void> {
@@ -357,7 +350,7 @@ export class Rounds {
     const errors = results.flatMap(end =>
       end.status === "rejected" ? errorMessage(end.reason) : [],
     );
-    if (parent !== "" && errors.some(text => REFUSED.test(text))) this.#badParent = parent;
+    if (parent !== null && errors.some(text => REFUSED.test(text))) this.#badParent = parent;
     if (errors.length > 0)
       throw new SwarmError("failed_precondition", listed([...new Set(errors)]));
     this.#sentBytes = Math.max(

@@ -40,7 +40,11 @@ interface UpkeepDeps extends StandbyDeps {
   readonly rounds: Rounds;
 }
 
-/** Manages the life cycle of one standby: the move into the pool, the rounds, and the removal. */
+/**
+ * Manages the life cycle of one standby on the leader: it moves the volumes into the pool, has `Rounds`
+ * send their snapshots, and removes the standby when no service wants it. Before each round it makes sure
+ * that the home still has its data, so that an empty or outdated home never overwrites the copy.
+ */
 export class Upkeep {
   readonly #id: string;
   readonly #deps: UpkeepDeps;
@@ -48,7 +52,7 @@ export class Upkeep {
   readonly #moves: PoolMoves;
   readonly #old: OldCopies;
   #wasUnwanted = false;
-  /** Whether the standby's node has confirmed the row to this leader. */
+  /** Whether this leader has checked with both nodes that the home is not older than the copy. */
   #isConfirmed = false;
   #partlyUsedSinceMs: number | null = null;
 
@@ -79,15 +83,16 @@ export class Upkeep {
       return;
     const question = { kind: "pool", standbyId: this.#id, names } as const;
     const report = await this.#jobs.ask(row.homeId, question, signal);
-    const { pooled, lack: whyNoData } = report;
-    const isOlder = whyNoData === "" && (await this.#isHomeOlder(report.rounds, signal));
+    const { pooled } = report;
+    const whyNoData = report.lack || null;
+    const isOlder = whyNoData === null && (await this.#isHomeOlder(report.rounds, signal));
     await this.#protectCopy(whyNoData, isOlder, signal);
     if (state === "merged" || state === "unwanted") {
       await lease.disarm(signal);
       const mustLeave = state === "unwanted" && pooled !== "none";
       return mustLeave ? this.#leavePool(names, pooled, signal) : this.#old.removeAll(signal);
     }
-    await this.#recordExitObstacle("", signal);
+    await this.#recordExitBlocker(null, signal);
     if (names.length > MOVED_AT_ONCE_MAX)
       refuse(`at most ${MOVED_AT_ONCE_MAX} volumes fail over together`);
     if (pooled !== "all") {
@@ -150,7 +155,7 @@ export class Upkeep {
     return forMs < PARTLY_USED_MS ? purpose : { ...purpose, state: "unwanted" };
   }
 
-  /** Finds the copy on a host that has joined again or restored the state: a new node with the same pool. */
+  /** Finds the copy again after its host has rejoined: the host is then a new node with the same pool. */
   async #followRejoin(signal: AbortSignal): Promise<void> {
     const { store } = this.#deps;
     const row = this.#row;
@@ -178,20 +183,20 @@ export class Upkeep {
     if (this.#isConfirmed && present.includes(this.#row.copy?.round ?? "")) return false;
     return rounds.between(async () => {
       const { copy, homeId, isHomeEmpty = false } = this.#row;
-      const keeper = nodeOf(store.view, copy?.nodeId ?? "");
-      if (copy === null || copy.isDetached || keeper === undefined) return false;
+      const standbyNode = nodeOf(store.view, copy?.nodeId ?? "");
+      if (copy === null || copy.isDetached || standbyNode === undefined) return false;
       const question = { kind: "pool", standbyId: this.#id, names: [] } as const;
       const homePool = await this.#jobs.ask(homeId, question, signal);
       const { answers, silent } = await askAll(
         carrier,
-        isGone(keeper) ? [] : [keeper.id],
+        isGone(standbyNode) ? [] : [standbyNode.id],
         question,
         signal,
       );
-      const standbyPool = answers.get(keeper.id);
+      const standbyPool = answers.get(standbyNode.id);
       // With a single manager, require the standby's answer: the row may be as old as the home's disk.
       if (silent.size > 0 && store.view.table("members").size < 2)
-        refuse(`node ${copy.hostname}: ${silent.get(keeper.id)}`);
+        refuse(`node ${copy.hostname}: ${silent.get(standbyNode.id)}`);
       if (standbyPool === undefined) return isHomeEmpty || !homePool.rounds.includes(copy.round);
       this.#isConfirmed = homeHasCopy(copy, homePool.rounds, standbyPool.rounds);
       return !this.#isConfirmed;
@@ -199,10 +204,11 @@ export class Upkeep {
   }
 
   /**
-   * Records and throws if the home has lost its data, so that no round replaces the copy. Whatever the
-   * home gets afterwards, a backup or nothing, may be worse, so the copy is then kept as volumes.
+   * If the home's data is missing or older than the copy, records that and throws, so that no round
+   * replaces the copy. When the home has data again, that may be an older backup or an empty volume, so
+   * the copy is first saved as volumes.
    */
-  async #protectCopy(missing: string, isOlder: boolean, signal: AbortSignal): Promise<void> {
+  async #protectCopy(missing: string | null, isOlder: boolean, signal: AbortSignal): Promise<void> {
     const { copy, homeId, names, isHomeEmpty = false, isHomeOlder = false } = this.#row;
     // Stop the services only if the user has a choice, which needs the standby's node to be up.
     const mustWait =
@@ -211,49 +217,48 @@ export class Upkeep {
     const whyNoData = isOlder
       ? `its disk has gone back in time (to continue with that older data: ${keep})`
       : missing;
-    if (isHomeEmpty && whyNoData === "" && copy !== null) {
+    if (isHomeEmpty && whyNoData === null && copy !== null) {
       if (nodeOf(this.#deps.store.view, copy.nodeId))
         await this.#old.keepAsVolumes(this.#row, copy, signal);
     }
-    if (isHomeEmpty !== (whyNoData !== "") || isHomeOlder !== mustWait) {
+    if (isHomeEmpty !== (whyNoData !== null) || isHomeOlder !== mustWait) {
       const change = patchOf("standbys", this.#row, {
-        isHomeEmpty: whyNoData !== "",
+        isHomeEmpty: whyNoData !== null,
         isHomeOlder: mustWait,
-        ...(missing !== "" && detached(this.#row)),
+        ...(missing !== null && detached(this.#row)),
       });
       await this.#deps.store.submit([change], signal);
     }
-    if (whyNoData !== "") refuse(whyNoData);
+    if (whyNoData !== null) refuse(whyNoData);
   }
 
-  /**
-   * Starts the move out of the pool. Rounds continue until it is done, because it may be blocked for
-   * long.
-   */
+  /** Starts the move out of the pool. Rounds continue until it is done, as it may be blocked for long. */
   async #leavePool(
     names: readonly string[],
     pooled: PoolReport["pooled"],
     signal: AbortSignal,
   ): Promise<void> {
-    let blocker = "";
+    let blocker: string | null = null;
     try {
       await this.#startMove("unpool", names, signal);
     } catch (error) {
       if (!isSwarmError(error, "failed_precondition")) throw error;
       blocker = error.message;
     }
-    await this.#recordExitObstacle(blocker, signal);
+    await this.#recordExitBlocker(blocker, signal);
     if (pooled === "all" && this.#row.copy !== null) await this.#deps.rounds.next(names, signal);
   }
 
-  async #recordExitObstacle(exitObstacle: string, signal: AbortSignal): Promise<void> {
+  /** Records why the volumes cannot leave the pool. */
+  async #recordExitBlocker(blocker: string | null, signal: AbortSignal): Promise<void> {
+    const exitObstacle = blocker ?? "";
     if (exitObstacle !== (this.#row.exitObstacle ?? ""))
       await this.#deps.lease.write(() => ({ exitObstacle }), signal);
   }
 
   /**
-   * Whether the home's pool is full while an old snapshot, the next round's parent, may retain deleted
-   * files.
+   * Whether the home's pool is full, and an old snapshot may be what fills it: the snapshot keeps the
+   * blocks of deleted files while the standby is away.
    */
   #isPinningHome(): boolean {
     const { store, clock } = this.#deps;
@@ -292,7 +297,7 @@ export class Upkeep {
     if (this.#moves.isBusy(toId, names)) return;
     const services = names.flatMap(name => usersOf(view, name)).map(({ service }) => service);
     const triedFor = `${kind} ${services.reduce((sum, { specVersion }) => sum + specVersion, 0)}`;
-    // Each attempt may restart the services, so the next one is the user's decision.
+    // Each attempt may restart the services, so it is repeated only after a user has updated one of them.
     if (this.#row.triedFor === triedFor) {
       const moves = view.table("moves").unordered();
       const failed = moves.find(
@@ -300,7 +305,8 @@ export class Upkeep {
       );
       const remedy = `To try again: swarmd service update --force ${services[0]?.spec.Name}`;
       const failure = failed && `its data could not be copied (${failed.message}). ${remedy}`;
-      refuse(failure ?? ((kind === "pool" ? this.#row.reason : this.#row.exitObstacle) || remedy));
+      const recorded = kind === "pool" ? this.#row.reason : this.#row.exitObstacle;
+      refuse(failure ?? (recorded || remedy));
     }
     const row = await this.#moves.plan(kind, toId, names, signal);
     // Check again: measuring takes time, in which a rollback may have undone the change of the label.

@@ -59,7 +59,7 @@ export const STANDBY_MUTANTS: readonly Mutant[] = [
     name: "start-while-armed",
     what: "a container starts without a gate while the standby is armed",
     foundBy: 38,
-    edits: [{ file: GATES, from: "() => this.#of(names).length === 0", to: "() => true" }],
+    edits: [{ file: GATES, from: "() => this.#gatesOf(names).length === 0", to: "() => true" }],
   },
   {
     name: "forgotten-gates",

@@ -131,7 +131,7 @@ export class Disk {
   }
 
   #drop(daemon: SimProcess, standbyId: string, rounds: readonly string[]): void {
-    const read = this.#digestsOf(daemon).readOf(standbyId);
+    const read = this.#digestsOf(daemon).roundBeingRead(standbyId);
     for (const round of rounds) if (round !== read) this.rounds.delete(round);
   }
 

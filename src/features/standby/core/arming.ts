@@ -25,14 +25,17 @@ import { givenUp } from "../../../orchestrator/core/slot-release.ts";
 import { Places } from "./places.ts";
 import { purposeOf } from "./purpose.ts";
 
-/** When a standby may be armed, and when the leader promotes it (docs/design/standby.md). */
+/**
+ * When a standby may be armed, and when the leader promotes it (docs/design/standby.md).
+ *
+ * An *armed* standby fails over without asking: if the *home* (the node that has the volumes) is lost,
+ * the leader *promotes* the copy to be the volumes. That is safe because the home's *gate* blocks its
+ * containers' traffic when its lease runs out, and only a recorded *round* (a sent snapshot) renews it.
+ */
 
 /** The earliest failover after a round: the lease, and a margin for clocks that run at different speeds. */
 export const PROMOTE_AFTER_MS = LEASE_MS + 5_000;
-/**
- * The minimum time between failovers, so that a service that crashes its host does not crash the next
- * too.
- */
+/** The minimum time between failovers, so that a service cannot crash one host after another. */
 export const REST_AFTER_FAILOVER_MS = MS_PER_HOUR;
 const MANAGERS_MIN = 3;
 
@@ -74,7 +77,7 @@ export function promoteAfterMs(view: StateView, row: Standby): number {
   );
 }
 
-/** Why no failover is intended now. Null if one is, so that a standby that is not armed must be reported. */
+/** Why the standby is not expected to fail over now. Null if it is, and so should be armed. */
 export function whyNotIntended(
   view: StateView,
   row: Standby | undefined,
@@ -96,14 +99,14 @@ export function whyNotArmed(
   row: Standby,
   { nowMs, votes }: ArmingFacts,
 ): string | null {
-  const intention = whyNotIntended(view, row, nowMs);
-  if (intention !== null) return intention;
+  const whyNot = whyNotIntended(view, row, nowMs);
+  if (whyNot !== null) return whyNot;
   if (!canLoseManager(view, row, votes))
     return "the cluster cannot lose another manager (see swarmd node ls)";
-  const keeper = nodeOf(view, row.copy?.nodeId ?? "");
-  if (isGone(keeper))
+  const standbyNode = nodeOf(view, row.copy?.nodeId ?? "");
+  if (isGone(standbyNode))
     return "its standby is down: start that host, or add one that can run the services";
-  if (keeper?.spec.Availability !== "active")
+  if (standbyNode?.spec.Availability !== "active")
     return "its standby takes no tasks: make that node active, or add another";
   // The Engine may still start a container after its node has stopped waiting for the start. A starting
   // task that has a process does not count: it only waits for its checks, which can take minutes.
@@ -116,22 +119,26 @@ export const AFTER_OUTAGE =
   "the managers had no quorum after its last copy, so somebody may have lifted its gate";
 
 /**
- * Whether a user may have lifted the gate while there was no leader. Nothing records `swarmd volume
- * lift-gate` then, so the copy may lack hours of writes. The copy's age alone would not do, because
- * clocks may differ.
+ * Whether a user may have run `swarmd volume lift-gate` while there was no leader. Nothing records that,
+ * so the home may have taken hours of writes that the copy lacks. The copy's age alone does not prove an
+ * outage, because clocks may differ.
  */
 export function mayBeLifted(copy: StandbyCopy, leaderlessMs: number, nowMs: number): boolean {
   return leaderlessMs > LEASE_MS && elapsedMs(nowMs, copy.atMs) > LEASE_MS;
 }
 
+/** Why the standby no longer matches what its services ask for. Null if it does. */
 function mismatchOf(view: StateView, row: Standby): string | null {
   const { state, names } = purposeOf(view, row);
   if (state !== "wanted") return "no service asks for it";
-  const isWhole = deepEqual(names, row.names) && standbysOf(view, names).length === 1;
-  return isWhole ? null : "its services have other volumes now";
+  const hasSameVolumes = deepEqual(names, row.names) && standbysOf(view, names).length === 1;
+  return hasSameVolumes ? null : "its services have other volumes now";
 }
 
-/** Whether another node may become the home without this home's consent. The gate is then left unchanged. */
+/**
+ * Whether a restore or a failover may give the volumes another home without this home's consent. The gate
+ * is then left unchanged.
+ */
 export function isInQuestion(view: StateView, { names, homeId }: Standby): boolean {
   return names.some(name => {
     const move = moveOf(view, name);

@@ -4,22 +4,29 @@ import type { CopyChain, Standby, StandbyCopy } from "../../../model/state/stand
 import { whyUnreliable } from "../../../model/volumes/standbys.ts";
 import { elapsedMs } from "../../../orchestrator/core/elapsed.ts";
 
-/** The evidence that a copy equals its source (docs/design/standby.md). */
+/**
+ * Decides whether a standby's copy is known to equal its source (docs/design/standby.md).
+ *
+ * A *round* is a snapshot that the home has sent, usually as the changes since its *parent* round. Rounds
+ * that build on each other form a *chain*, and one comparison verifies the whole chain. A node's *epoch*
+ * changes when it boots after a crash, which may have lost writes and so starts a new chain.
+ */
 
 export const COMPARE_EVERY_MS = 7 * MS_PER_DAY;
 /** The backoff after a failed comparison or repair, each of which reads all the data. */
 export const RETRY_AFTER_MS = MS_PER_HOUR;
 
-/** The round that the next round builds on. Empty if a full copy is needed. */
-export function parentAmong(shared: readonly string[], copy: StandbyCopy | null): string {
+/** Chooses the parent of the next round among the rounds of both nodes. Null if a full copy is needed. */
+export function parentAmong(shared: readonly string[], copy: StandbyCopy | null): string | null {
   // Fall back to any shared round: a restored state may name a round that has since been replaced.
-  return shared.find(round => round === copy?.round) ?? shared[0] ?? "";
+  return shared.find(round => round === copy?.round) ?? shared[0] ?? null;
 }
 
 /**
- * Whether the home has all writes of the copy, judged by the rounds that both nodes list. A home keeps
- * each round until a later round is recorded, so a home without the round has an older disk. The row
- * may be as old as that disk, so any shared round will do if the standby lacks the recorded round.
+ * Whether the home's data is at least as new as the copy, judged by the rounds that both nodes list. A
+ * home keeps each round until a later one is recorded, so a home that lacks the recorded round has been
+ * reset to an older disk. If the standby lacks it too, the cluster's state may be what was reset, and any
+ * round that both nodes have is enough.
  */
 export function homeHasCopy(
   { round }: StandbyCopy,
@@ -33,7 +40,7 @@ export function homeHasCopy(
 export interface RoundFacts {
   readonly nodeId: string;
   readonly round: string;
-  readonly parent: string;
+  readonly parent: string | null;
   /** The epochs of the home and of the standby's node. */
   readonly epochs: readonly string[];
 }
@@ -53,11 +60,11 @@ export function chainOf(before: StandbyCopy | null, next: RoundFacts): CopyChain
 
 /** Whether a new round is needless: the home is unchanged, and both nodes have only the recorded round. */
 export function isStillCurrent(copy: StandbyCopy, home: PoolReport, standby: PoolReport): boolean {
-  const hasOnlyIt = ({ rounds }: PoolReport): boolean => rounds.join() === copy.round;
+  const hasOnlyRecorded = ({ rounds }: PoolReport): boolean => rounds.join() === copy.round;
   return (
     home.isUnchanged === true &&
     home.omitted === "" &&
-    [home, standby].every(hasOnlyIt) &&
+    [home, standby].every(hasOnlyRecorded) &&
     copy.chain?.epochs === [home.epoch, standby.epoch].toSorted().join()
   );
 }
@@ -71,6 +78,7 @@ export function isComparisonDue({ copy, failedComparison }: Standby, nowMs: numb
   return verifiedAtMs === undefined || elapsedMs(nowMs, verifiedAtMs) >= COMPARE_EVERY_MS;
 }
 
+/** A node's digest of a round. */
 export interface Reading extends DigestReport {
   readonly host: string;
 }

@@ -19,10 +19,10 @@ import { demandOfUsers } from "../../volumes/core/move-plan.ts";
 
 /** How long to wait for a standby's host that is down. A reboot takes less. */
 const AWAITED_MS = 3 * MS_PER_MINUTE;
-/** The wait during `swarmd host reboot`, which also replaces the host's tasks and waits for its visitors. */
+/** The wait during `swarmd host reboot`, which first moves the host's tasks and lets its requests end. */
 const PLANNED_REBOOT_MS = 10 * MS_PER_MINUTE;
 
-/** The nodes that could take over the services of some volumes. */
+/** Judges and ranks the nodes that could hold the standby of some volumes, and run their services. */
 export class Places {
   readonly #view: StateView;
   readonly #demand: Demand;
@@ -61,8 +61,8 @@ export class Places {
   }
 
   /**
-   * All nodes but the home, best first. Nodes that have the data win, because any other needs a full
-   * copy.
+   * All nodes but the home, best first: those that have the data already, because any other needs a full
+   * copy; then those in another zone than the home; then those with more free space.
    */
   ranked({
     homeId,

@@ -10,20 +10,20 @@ import { groupOf, mountedNames } from "../../../model/volumes/users.ts";
 import { whyNotIntended } from "./arming.ts";
 import { Places } from "./places.ts";
 
-/** What the user must know about the standby of a service that was just created or updated. */
+/** The lines that a deployment prints about the standby of a service that it creates or updates. */
 export function standbyNotes(view: StateView, service: Service, nowMs: number): readonly string[] {
   const { name, hasStandby } = readService(service.spec);
   const names = [...mountedNames(service).keys()];
   const [row] = standbysOf(view, names);
   if (!hasStandby) {
-    const shared =
-      escapeOf(service) &&
-      [...standbyGroups(view).values()].find(group =>
-        groupOf(view, group, () => false).users.some(user => user.service.id === service.id),
-      );
+    const bypass = whyGateBypassed(service);
+    const isUsedByService = (group: readonly string[]): boolean =>
+      groupOf(view, group, () => false).users.some(user => user.service.id === service.id);
+    // A service without the label may still mount a volume of another service's standby.
+    const shared = bypass && [...standbyGroups(view).values()].find(isUsedByService);
     if (shared)
       return [
-        `${name}: while it runs, ${listed(shared)} cannot fail over by itself, because ${escapeOf(service)}`,
+        `${name}: while it runs, ${listed(shared)} cannot fail over by itself, because ${bypass}`,
       ];
     if (row === undefined || row.names.some(volume => standbyGroups(view).has(volume))) return [];
     return [`${name}: its standby is removed, for which it restarts once`];
@@ -42,18 +42,20 @@ export function standbyNotes(view: StateView, service: Service, nowMs: number): 
   }
   const stays = row?.copy && places.objection(row.copy.nodeId) === null;
   const where = stays ? hostOf(view, row.copy.nodeId) : "another node";
-  const escapes = groupOf(view, group, () => false).users.map(user => escapeOf(user.service));
-  const blocker = escapes.find(why => why !== null) ?? whyNotIntended(view, row, nowMs);
-  const promise =
+  const bypasses = groupOf(view, group, () => false).users.map(user =>
+    whyGateBypassed(user.service),
+  );
+  const blocker = bypasses.find(why => why !== null) ?? whyNotIntended(view, row, nowMs);
+  const outlook =
     blocker === null
       ? `once that is armed, it fails over and loses at most ${LEASE_MS / MS_PER_S} s. ` +
         "Without a quorum of managers it stops answering"
       : `it does not fail over by itself, because ${blocker}`;
-  return [`${name}: standby on ${where}; ${promise}${restart}`];
+  return [`${name}: standby on ${where}; ${outlook}${restart}`];
 }
 
 /** Why a gate cannot block the traffic of the service's tasks. Null if it can. */
-function escapeOf({ spec }: Service): string | null {
+function whyGateBypassed({ spec }: Service): string | null {
   const { name, networks, container, hostOptions } = readService(spec);
   const why = gateEscape({
     networks: networks.map(({ Target }) => Target),

@@ -1,6 +1,16 @@
 import { GIB, MIB, MS_PER_S } from "../../../base/units.ts";
 
-/** How large a pool is, and how much of its disk the copies may take (docs/design/pool.md). */
+/**
+ * Computes how large a pool should be (docs/design/pool.md). The pool is a btrfs file system inside a
+ * file on the node's disk, which grows and shrinks with its content. It has *live* volumes, which
+ * containers use, and *copies* of other nodes' volumes.
+ *
+ * - *free*: the space that is free inside the pool now.
+ * - *room*: that, plus what the pool could gain by growing.
+ * - *reserve*: the free space that the pool tries to keep, because growing takes time.
+ * - *floor*: the room that copies must leave for live volumes.
+ * - *chunks*: the large blocks in which btrfs allocates space. *Gaps* are their unused parts.
+ */
 
 /** The smallest size to which btrfs can be resized. */
 export const SMALLEST_BYTES = 256 * MIB;
@@ -8,6 +18,7 @@ export const SMALLEST_BYTES = 256 * MIB;
 export const SPARE_BYTES = 64 * MIB;
 /** A pool with less free space counts as full, because a fast write can fail. */
 export const FULL_BYTES = 96 * MIB;
+/** The pool's size changes in multiples of this. */
 const STEP_BYTES = 16 * MIB;
 /** The pool's free reserve, which is what a program can allocate at once, as a share of the room. */
 const RESERVE = { share: 1 / 16, min: GIB, max: 16 * GIB };
@@ -62,13 +73,13 @@ export function exitRoomOf(space: PoolSpace): number {
 
 /** The room below which no copy is accepted. Below twice as much, each copy may grow only by its share. */
 export function floorOf(diskTotal: number): number {
-  return partOf(diskTotal, FLOOR);
+  return shareOf(diskTotal, FLOOR);
 }
 
 /** The free space that the pool should have. When room is short, the rest of the disk gets half of it. */
 export function wantedFree(space: PoolSpace, demand: PoolDemand): number {
   const rest = Math.max(0, freeOf(space) + space.diskFree - SPARE_BYTES - demand.incoming);
-  const usual = demand.isLive ? partOf(rest, RESERVE) : COPIES_RESERVE_BYTES;
+  const usual = demand.isLive ? shareOf(rest, RESERVE) : COPIES_RESERVE_BYTES;
   const reserve = Math.min(usual, rest / 2, demand.reserveMax);
   return demand.incoming + Math.max(reserve, Math.min(demand.burst, 0.75 * rest));
 }
@@ -87,7 +98,7 @@ export function growthOf(space: PoolSpace, demand: PoolDemand): number {
   const { surplus, slack } = balanceOf(space, demand);
   if (surplus >= 0) return 0;
   const wanted = Math.ceil((slack - surplus) / STEP_BYTES) * STEP_BYTES;
-  return Math.min(wanted, inSteps(space.diskFree - SPARE_BYTES));
+  return Math.min(wanted, roundDownToStep(space.diskFree - SPARE_BYTES));
 }
 
 /** The bytes to cut off now. A large surplus is cut in halves, so that an interruption undoes less. */
@@ -95,7 +106,7 @@ export function cutOf(space: PoolSpace, demand: PoolDemand): number {
   const { surplus, slack } = balanceOf(space, demand);
   if (surplus < 2 * slack + STEP_BYTES) return 0;
   const all = Math.min(surplus - slack, space.size - SMALLEST_BYTES);
-  return inSteps(all > 2 * CHUNK_BYTES_MAX ? all / 2 : all);
+  return roundDownToStep(all > 2 * CHUNK_BYTES_MAX ? all / 2 : all);
 }
 
 /**
@@ -139,10 +150,11 @@ function balanceOf(
   };
 }
 
-function partOf(bytes: number, { share, min, max }: typeof RESERVE): number {
+/** A share of `bytes`, limited to the range from `min` to `max`. */
+function shareOf(bytes: number, { share, min, max }: typeof RESERVE): number {
   return Math.min(max, Math.max(min, bytes * share));
 }
 
-function inSteps(bytes: number): number {
+function roundDownToStep(bytes: number): number {
   return Math.max(0, Math.floor(bytes / STEP_BYTES)) * STEP_BYTES;
 }

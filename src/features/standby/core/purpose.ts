@@ -39,8 +39,8 @@ export function purposeOf(view: StateView, row: Standby): Purpose {
 }
 
 /**
- * The groups of volumes that have a home but no standby yet. A group that is too large is cut to one
- * volume over the limit, so that its standby reports just that.
+ * The groups of volumes that need a standby, and have one home but no standby yet. A group that is too
+ * large is cut to the limit plus one volume, which is enough for its standby to report the excess.
  */
 export function missingStandbys(view: StateView): readonly Pick<Standby, "homeId" | "names">[] {
   return [...new Set(standbyGroups(view).values())].flatMap(group => {

@@ -17,6 +17,7 @@ const SHARE = 1 / 4;
 /** For this long after a round ran out of room, each round of its standby may bring only one portion. */
 const REST_MS = 2 * MS_PER_MINUTE;
 
+/** A round that another node is sending to this one. */
 export interface Arrival {
   readonly standbyId: string;
   /** The folder with the standby's complete snapshots. */
@@ -28,10 +29,7 @@ export interface Arrival {
 /** How much a copy may grow while room is short. */
 interface Share {
   readonly bytes: number;
-  /**
-   * An upper bound of the growth so far. It counts all received bytes, even those that replace older
-   * data.
-   */
+  /** An upper bound of the growth so far. Received bytes that replace older data count too. */
   grown: number;
   /** The size of the copy without that growth. Null until it is measured. */
   base: number | null;
@@ -43,8 +41,10 @@ interface ArrivalsDeps {
 }
 
 /**
- * Admits other nodes' copies into the pool, as long as they leave room for live data
- * (docs/design/pool.md).
+ * Admits other nodes' copies into the pool, as long as they leave room for live data (core/pool-size.ts
+ * defines the room and the floor). While the room is above twice the floor, a copy grows freely. Below
+ * that, it gets a *share*: a quarter of the room above the floor, so that one fast-growing copy cannot
+ * take the room of all others. Below the floor, nothing is admitted.
  */
 export class Arrivals {
   readonly #deps: ArrivalsDeps;
@@ -74,28 +74,29 @@ export class Arrivals {
     await this.#reviewShare(arrival, signal);
     const last = this.#stopped.get(standbyId);
     const isResting = last !== undefined && this.#deps.clock.monoMs() < last.untilMs;
-    // `ofShare` counts the bytes that have arrived since the standby got a share.
-    let [arrived, admitted, ofShare] = [0, 0, 0];
+    // `bytesOnShare` counts the bytes that have arrived since the standby got a share.
+    let [arrived, admitted, bytesOnShare] = [0, 0, 0];
     await apply(async input => {
       for await (const chunk of chunksOf(stream)) {
         if (arrived >= admitted) {
           if (arrived > 0 && isResting) throw last.error;
-          await this.#admit(arrival, { arrived, ofShare }, signal);
+          await this.#admit(arrival, { arrived, bytesOnShare }, signal);
           admitted = arrived + PORTION_BYTES;
         }
         arrived += chunk.length;
-        if (this.#shares.has(standbyId)) ofShare += chunk.length;
+        if (this.#shares.has(standbyId)) bytesOnShare += chunk.length;
         if (!input.write(chunk)) await once(input, "drain");
       }
     });
     const share = this.#shares.get(standbyId);
-    if (share !== undefined) share.grown += ofShare;
+    if (share !== undefined) share.grown += bytesOnShare;
     this.#stopped.delete(standbyId);
   }
 
+  /** Reserves the next portion of a round. Throws if the rest of the round does not fit. */
   async #admit(
     { standbyId, bytes: announced }: Arrival,
-    { arrived, ofShare }: { readonly arrived: number; readonly ofShare: number },
+    { arrived, bytesOnShare }: { readonly arrived: number; readonly bytesOnShare: number },
     signal: AbortSignal,
   ): Promise<void> {
     const { sizer, clock } = this.#deps;
@@ -107,8 +108,8 @@ export class Arrivals {
       this.#shares.set(standbyId, { bytes, grown: 0, base: null });
     }
     const { bytes = 0, grown = 0 } = this.#shares.get(standbyId) ?? {};
-    const own = Math.max(room - 2 * floor, bytes - grown - ofShare);
-    if (coming < Math.min(own, room - floor)) return sizer.reserve(PORTION_BYTES, signal);
+    const allowed = Math.max(room - 2 * floor, bytes - grown - bytesOnShare);
+    if (coming < Math.min(allowed, room - floor)) return sizer.reserve(PORTION_BYTES, signal);
     const need = coming > 0 ? `${formatBytes(coming)} needed, ` : "";
     const error = new SwarmError(
       "resource_exhausted",
@@ -121,8 +122,8 @@ export class Arrivals {
   }
 
   /**
-   * Drops the share if there is room again. Otherwise measures the real growth, before the estimate
-   * could stop a round.
+   * Drops the share if there is room again. Otherwise corrects `grown`, an overestimate, by measuring the
+   * copy before that estimate could stop a round.
    */
   async #reviewShare({ standbyId, dir }: Arrival, signal: AbortSignal): Promise<void> {
     const space = await this.#deps.sizer.measure();
@@ -147,10 +148,7 @@ export async function sizeOfCopy(dir: string, signal: AbortSignal): Promise<numb
   return bytes;
 }
 
-/**
- * The stream's chunks. A broken stream just ends: the reader can tell from the content that it is cut
- * off.
- */
+/** The stream's chunks. A broken stream just ends, because btrfs notices that it is cut off. */
 async function* chunksOf(stream: Readable): AsyncGenerator<Buffer> {
   const chunks: AsyncIterator<Buffer> = stream.iterator({ destroyOnReturn: false });
   for (;;) {

@@ -5,9 +5,9 @@ import { MS_PER_S } from "../../../base/units.ts";
 import { failureOf, recordsOf, runProgram } from "../../volumes/host/programs.ts";
 
 /**
- * Gives the files changed since `sinceMs` a new ctime, with a chmod to their current mode. Nothing else
- * may write to the directory. `touch` is not used: in the Rust coreutils it stops at the first
- * failure.
+ * Gives the files changed since `sinceMs` a new ctime, so that restic reads them again in the next
+ * backup. It does a chmod to their current mode, so nothing else may write to the directory. `touch` is
+ * not used, because that of the Rust coreutils stops at the first failure.
  */
 export async function renewChangeTimes(
   dir: string,

@@ -16,8 +16,8 @@ export interface EpochDeps {
 }
 
 /**
- * Identifies this boot. It includes the start time of PID 1, because a system container reboots without
- * its kernel.
+ * Identifies this boot. It includes the start time of PID 1, because a host that is itself a container
+ * (LXC) reboots while its kernel keeps running.
  */
 export async function bootId(): Promise<string> {
   const kernel = await readFile("/proc/sys/kernel/random/boot_id", "utf8");
@@ -27,7 +27,8 @@ export async function bootId(): Promise<string> {
 
 /**
  * An id that changes whenever this host boots after an unclean stop, in which its disk may have lost
- * writes.
+ * writes. A standby's copy is verified again after such a change. The file has `EPOCH BOOT_ID` while the
+ * daemon runs, and `EPOCH stopped` after a clean stop.
  */
 export class Epoch {
   readonly #path: string;
@@ -61,8 +62,8 @@ export class Epoch {
   }
 
   /**
-   * Returns a new epoch if the stored one cannot be updated, as on a full disk. That only costs a
-   * comparison.
+   * Returns a new epoch if the stored one cannot be updated, as on a full disk. The only cost is that the
+   * copies are verified again.
    */
   async #forget(error: unknown): Promise<string> {
     const { ids, logger } = this.#deps;

@@ -16,7 +16,10 @@ import type { Engine } from "../../volumes/host/folders.ts";
 import { failureOf, outputOf, runProgram, WITH_DAEMON } from "../../volumes/host/programs.ts";
 import type { GateRules, Writer } from "./gates.ts";
 
-/** A gate is a table of nftables in the network namespace of a container. */
+/**
+ * Sets gates in the kernel, for `Gates`. A gate is an nftables table in a container's network namespace,
+ * which drops the container's output after a certain time, even if the daemon has died.
+ */
 export class KernelGateRules implements GateRules {
   /** A directory with an empty file for each volume whose gate is limited. Removing a file needs no space. */
   readonly #dir: string;

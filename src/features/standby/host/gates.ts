@@ -19,16 +19,13 @@ const MARGIN_MS = 10_000;
 /** How long a container's start, or the daemon's end, waits for the leader to disarm the standby. */
 const OPEN_WAIT_MS = 10_000;
 /**
- * A gate that no leader has asked about for this long is given up: its volume has another home, or
- * nobody can open it.
+ * A gate that no leader has asked about for this long does not delay the daemon's end: either its volume
+ * has another home, or nobody can open it.
  */
 const FORGOTTEN_MS = 2 * LEASE_MS;
 /** How long a shutdown waits for the last rounds. The node may first need a new session. */
 const LAST_ROUND_WAIT_MS = 60_000;
-/**
- * How long a leader's request for a last round stays valid. It asks every second, and elections are
- * shorter.
- */
+/** How long a leader's request for a last round stays valid. That is longer than an election. */
 const ASKED_MS = 8_000;
 const SHUTS_DOWN = "its host shuts down";
 
@@ -58,7 +55,9 @@ interface GatesDeps {
 }
 
 interface Gate {
+  /** When the gate closes, on the monotonic clock. */
   untilMs: number;
+  /** When a leader last asked about the gate. */
   askedAtMs: number;
   /** The value of `#limits` after this gate was last limited. */
   limits: number;
@@ -69,13 +68,21 @@ interface Gate {
 }
 
 /**
- * The gates of the volumes whose home is this node. As long as the leader may consider a standby armed,
- * every writer has a gate that closes automatically (docs/design/standby.md).
+ * The gates of the volumes whose home is this node (docs/design/standby.md). A gate keeps a home that is
+ * cut off from answering clients after its standby has taken over. It has three states:
+ *
+ * - *open*: nothing is blocked, and the standby is not armed. Containers start only in this state.
+ * - *limited*: the traffic of the *writers* (the containers that mount the volumes) is blocked as soon as
+ *   the lease runs out. Each recorded round renews it. The standby may be armed only in this state.
+ * - *sealed*: closed permanently at a shutdown, so that the last round has all acknowledged writes.
+ *
+ * Each answer to the leader has a *ticket* with this node's time, which the leader returns with its next
+ * order. A lease counts from the ticket's time, so a delayed order cannot extend it.
  */
 export class Gates {
   readonly #process: string;
   readonly #deps: GatesDeps;
-  readonly #alone = new Semaphore({ slots: 1 });
+  readonly #lock = new Semaphore({ slots: 1 });
   /** The limited gates, by volume. A volume without an entry has an open gate. */
   readonly #gates = new Map<string, Gate>();
   /** The volumes of each container that is starting, or waiting to start. */
@@ -83,14 +90,15 @@ export class Gates {
   /** The standbys for which the leader wants a last round, by their first volume. */
   readonly #asked = new Map<string, { readonly names: readonly string[]; readonly atMs: number }>();
   /**
-   * During a shutdown: `#sealed` volumes acknowledge no more writes; `#saved` ones have had their last
-   * round.
+   * During a shutdown: `#sealed` volumes acknowledge no more writes, and those in `#saved` have also had
+   * their last round.
    */
   readonly #sealed = new Set<string>();
   readonly #saved = new Set<string>();
   /** Aborts at a shutdown, to end requests to an Engine that will not answer any more. */
   readonly #shutdown = new AbortController();
   #loading: Promise<void> | undefined;
+  /** How often any gate has been limited. Tickets have this count, which exposes outdated orders. */
   #limits = 0;
   #isStopping = false;
   #changed = newDeferred<void>();
@@ -101,16 +109,17 @@ export class Gates {
     this.#deps = deps;
   }
 
+  /** Carries out the leader's order, if there is one, and reports the gate's state. */
   async answer(
     { names, order, wantsLast }: Question<"gate">,
     signal: AbortSignal,
   ): Promise<GateReport> {
     await this.#load();
     const refused = order
-      ? await this.#alone.use(signal, () => this.#obey(names, order, signal))
+      ? await this.#lock.use(signal, () => this.#carryOut(names, order, signal))
       : null;
     const atMs = Math.floor(this.#deps.clock.monoMs());
-    for (const gate of this.#of(names)) gate.askedAtMs = atMs;
+    for (const gate of this.#gatesOf(names)) gate.askedAtMs = atMs;
     if (wantsLast) this.#asked.set(names[0] ?? "", { names, atMs });
     else this.#asked.delete(names[0] ?? "");
     this.#forgetUnasked();
@@ -120,9 +129,10 @@ export class Gates {
       atMs,
       ...(this.#isSealed(names) && { isLast: true }),
     };
-    const isLimited = this.#of(names).length > 0;
+    const isLimited = this.#gatesOf(names).length > 0;
     const objection = isLimited ? this.#objection(names) : null;
-    const isLate = objection === LATE && this.#of(names).every(({ writers }) => writers !== null);
+    const isLate =
+      objection === LATE && this.#gatesOf(names).every(({ writers }) => writers !== null);
     const refusal = refused ?? "";
     return { ticket, isLimited, mustOpen: objection !== null, refusal, ...(isLate && { isLate }) };
   }
@@ -136,7 +146,11 @@ export class Gates {
     const entry = { names };
     this.#starts.add(entry);
     try {
-      const isOpen = await this.#until(() => this.#of(names).length === 0, OPEN_WAIT_MS, signal);
+      const isOpen = await this.#until(
+        () => this.#gatesOf(names).length === 0,
+        OPEN_WAIT_MS,
+        signal,
+      );
       this.#shutdown.signal.throwIfAborted();
       if (isOpen) return await start();
       throw new SwarmError(
@@ -158,7 +172,7 @@ export class Gates {
     await withDeadline(clock, "sealing the gates", OPEN_WAIT_MS, signal, async inner => {
       for (const { names } of groups)
         await withSignal(
-          this.#alone.use(inner, () => this.#seal(names, inner)),
+          this.#lock.use(inner, () => this.#seal(names, inner)),
           inner,
         );
     });
@@ -166,10 +180,7 @@ export class Gates {
     return groups.flatMap(({ names }) => names).filter(name => !this.#saved.has(name));
   }
 
-  /**
-   * Waits until all gates are open, before the daemon ends. Returns false if some will close after its
-   * end.
-   */
+  /** Waits until all gates are open, before the daemon ends. Returns false if some stay limited. */
   openForGood(): Promise<boolean> {
     this.#isStopping = true;
     const sinceMs = this.#deps.clock.monoMs() - FORGOTTEN_MS;
@@ -184,7 +195,7 @@ export class Gates {
    */
   #forgetUnasked(): void {
     for (const [key, { names, atMs }] of this.#asked) {
-      const keptMs = this.#of(names).length > 0 ? PROMOTE_LIVING_AFTER_MS : ASKED_MS;
+      const keptMs = this.#gatesOf(names).length > 0 ? PROMOTE_LIVING_AFTER_MS : ASKED_MS;
       if (atMs < this.#deps.clock.monoMs() - keptMs) this.#asked.delete(key);
     }
   }
@@ -195,7 +206,7 @@ export class Gates {
    */
   async #seal(names: readonly string[], signal: AbortSignal): Promise<void> {
     const { rules, clock } = this.#deps;
-    const gates = this.#of(names);
+    const gates = this.#gatesOf(names);
     if (gates.length === names.length && gates.every(({ hasAllWriters }) => hasAllWriters))
       await rules.set(
         [...new Set(gates.flatMap(({ writers }) => writers ?? []))],
@@ -224,16 +235,16 @@ export class Gates {
     );
   }
 
-  #announce(): void {
+  #notifyWaiters(): void {
     this.#changed.resolve();
     this.#changed = newDeferred();
   }
 
-  async #until(isSo: () => boolean, limitMs: number, signal: AbortSignal): Promise<boolean> {
+  async #until(condition: () => boolean, limitMs: number, signal: AbortSignal): Promise<boolean> {
     await this.#load();
     try {
       await withDeadline(this.#deps.clock, "the gate", limitMs, signal, async inner => {
-        while (!isSo()) await withSignal(this.#changed.promise, inner);
+        while (!condition()) await withSignal(this.#changed.promise, inner);
       });
       return true;
     } catch (error) {
@@ -260,7 +271,7 @@ export class Gates {
     });
   }
 
-  #of(names: readonly string[]): readonly Gate[] {
+  #gatesOf(names: readonly string[]): readonly Gate[] {
     return names.flatMap(name => this.#gates.get(name) ?? []);
   }
 
@@ -271,11 +282,11 @@ export class Gates {
     if (this.#isSealed(names)) return null;
     if (this.#isStarting(names)) return STARTING;
     const soonMs = this.#deps.clock.monoMs() + MARGIN_MS;
-    return this.#of(names).some(({ untilMs }) => untilMs < soonMs) ? LATE : null;
+    return this.#gatesOf(names).some(({ untilMs }) => untilMs < soonMs) ? LATE : null;
   }
 
   /** Carries out the order and returns null, or returns the reason for refusing it. */
-  async #obey(
+  async #carryOut(
     names: readonly string[],
     { action, ticket }: GateOrder,
     signal: AbortSignal,
@@ -283,14 +294,14 @@ export class Gates {
     if (ticket.process !== this.#process) return "the daemon of its node has restarted";
     if (action === "limit") return this.#limit(names, ticket, signal);
     const { rules } = this.#deps;
-    const gates = this.#of(names);
+    const gates = this.#gatesOf(names);
     const isKnown = gates.every(({ writers }) => writers !== null);
     // Use the known writers, because the Engine may be down while its containers run.
     const known = [...new Set(gates.flatMap(({ writers }) => writers ?? []))];
     if (action === "renew") {
       if (ticket.isLast) {
         for (const name of names) this.#saved.add(name);
-        this.#announce();
+        this.#notifyWaiters();
       }
       const untilMs = ticket.atMs + LEASE_MS;
       if (!isKnown || gates.some(gate => gate.untilMs >= untilMs)) return null;
@@ -303,10 +314,11 @@ export class Gates {
     await rules.set(isKnown ? known : await this.#writersOf(names, signal), null, signal);
     await rules.save(names, false);
     for (const name of names) this.#gates.delete(name);
-    this.#announce();
+    this.#notifyWaiters();
     return null;
   }
 
+  /** Limits the gate and returns null, or returns why the standby must not be armed. */
   async #limit(
     names: readonly string[],
     ticket: Ticket,
@@ -328,15 +340,16 @@ export class Gates {
     this.#limits += 1;
     const untilMs = Math.min(
       ticket.atMs + LEASE_MS,
-      ...this.#of(names).map(present => present.untilMs),
+      ...this.#gatesOf(names).map(present => present.untilMs),
     );
-    const writersBefore = this.#of(names).flatMap(({ writers }) => writers ?? []);
+    const writersBefore = this.#gatesOf(names).flatMap(({ writers }) => writers ?? []);
     const gate = {
       untilMs,
       askedAtMs: clock.monoMs(),
       limits: this.#limits,
       writers: [...new Set(writersBefore)],
-      hasAllWriters: added.length === 0 && this.#of(names).every(present => present.hasAllWriters),
+      hasAllWriters:
+        added.length === 0 && this.#gatesOf(names).every(present => present.hasAllWriters),
     };
     for (const name of names) this.#gates.set(name, gate);
     if (added.length > 0) await rules.save(added, true);

@@ -38,7 +38,10 @@ export interface NodeStandbysDeps extends Omit<PoolingDeps, "pool">, PoolDeps {
   readonly perform: HostVolumes["perform"];
 }
 
-/** What a node does for standbys, as a home and as the keeper of a copy (docs/design/standby.md). */
+/**
+ * Everything that a node does for standbys, both as a home and as the holder of a copy. It connects the
+ * parts in this directory to the leader's requests and to the node's tasks (docs/design/standby.md).
+ */
 export class NodeStandbys implements PoolWorker, TaskStandbys {
   readonly answers: Answerers<"gate" | "pool" | "round-digest">;
   readonly #deps: NodeStandbysDeps;
@@ -49,11 +52,9 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
   readonly #gates: Gates;
   readonly #epoch: Epoch;
   readonly #creations = new Turns();
-  /**
-   * The groups of volumes whose copy into the pool has failed. They are not retried, which would delay
-   * starts.
-   */
+  /** The groups of volumes whose copy into the pool has failed. A retry would delay each start. */
   readonly #failedEntries = new Set<string>();
+  /** The cached result of `missingPrerequisite`. */
   #missing: { readonly text: string | null; readonly untilMs: number } = { text: null, untilMs: 0 };
 
   constructor(
@@ -92,10 +93,7 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
     }
   }
 
-  /**
-   * Sends the last rounds when the host shuts down, after its Engine. A failure must not block the
-   * shutdown.
-   */
+  /** Sends the last rounds at a shutdown, after the Engine has stopped. Failures are only logged. */
   async sendLastRounds(): Promise<void> {
     const { logger } = this.#deps;
     this.#snapshots.volumes.shutDown();
@@ -151,8 +149,8 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
 
   /**
    * Creates a container, and then puts its new, restored or moved volumes into the pool, which saves a
-   * restart later. The container comes first, because the Engine does not give a link the image's
-   * owner.
+   * restart later. The container comes first, because the Engine gives a new volume the owner from the
+   * image only while the volume is an ordinary directory, and not a link into the pool.
    */
   create(
     names: readonly string[],

@@ -47,8 +47,8 @@ export class PoolExit {
   }
 
   /**
-   * The pooled volumes. None if the Engine is broken, because such a host must still be able to leave.
-   * The package then still refuses to be removed.
+   * The pooled volumes. It returns none if the Engine is broken, because such a host must still be able
+   * to leave. swarmd's package then still refuses to be uninstalled.
    */
   async #volumesToTake(signal: AbortSignal): Promise<readonly PooledVolume[]> {
     const { engine, clock, logger } = this.#deps;
@@ -91,8 +91,8 @@ export class PoolExit {
   }
 
   /**
-   * Copies the volumes out of the pool. No task or other `Pool` may be working. Safe to repeat after a
-   * failure.
+   * Copies the volumes out of the pool. No task or other `Pool` may be working meanwhile. It is safe to
+   * repeat after a failure.
    */
   async run(signal: AbortSignal): Promise<void> {
     const { engine, pool, ids, clock } = this.#deps;

@@ -97,7 +97,7 @@ export class PoolFile {
     };
   }
 
-  /** A text that changes as soon as space is taken or freed. Much cheaper than `measure`. */
+  /** A string that changes as soon as space is taken or freed. Much cheaper than `measure`. */
   counters(): string {
     try {
       return COUNTERS.map(name => this.#read(name)).join("");
@@ -162,7 +162,7 @@ export class PoolFile {
   }
 }
 
-/** Runs a command on the pool. None may still run when the next daemon resizes the pool. */
+/** Runs a command on the pool. It is killed with the daemon, so that it cannot disturb the next daemon. */
 async function run(command: readonly string[], signal: AbortSignal): Promise<void> {
   await outputOf([...WITH_DAEMON, ...command], signal);
 }

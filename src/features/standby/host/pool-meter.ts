@@ -73,6 +73,7 @@ export class PoolMeter {
     const space = await pool.sizer.measure();
     const shortage = this.#shortageOf(pool, space);
     const last = this.#reported?.shortage === shortage ? this.#reported : undefined;
+    // Keeps the value that was last reported, unless it has changed by a noticeable amount.
     const steadied = (now: number, before = Number.NEGATIVE_INFINITY): number =>
       Math.abs(now - before) < STEP_OF_DISK * space.diskTotal ? before : now;
     return {

@@ -4,10 +4,7 @@ import { firstOf } from "../../../base/first-of.ts";
 import { MS_PER_S } from "../../../base/units.ts";
 import type { PoolFile } from "./pool-file.ts";
 
-/**
- * The pool rests (is idle) after this long without a write: longer than `PoolSizer` needs to judge a
- * burst.
- */
+/** The pool counts as idle after this long without a write. `PoolSizer` needs less to judge a burst. */
 const REST_AFTER_MS = 3 * MS_PER_S;
 
 export interface PoolRestDeps {
@@ -15,10 +12,13 @@ export interface PoolRestDeps {
   readonly clock: Clock;
 }
 
-/** Delays the checks of an idle pool. Meanwhile it only polls the cheap counters for a write. */
+/**
+ * Saves CPU time by delaying the checks of an idle (*resting*) pool. Meanwhile it only polls the cheap
+ * counters of btrfs for a write.
+ */
 export class PoolRest {
   readonly #deps: PoolRestDeps;
-  #counters = "";
+  #counters: string | null = null;
   #activeAtMs: number;
   #ended = newDeferred<void>();
 

@@ -33,12 +33,9 @@ const COMPACT_AGAIN_MS = 5 * MS_PER_MINUTE;
 /** The attempts to free the disk span 35 s, because btrfs frees deleted files and snapshots within 30 s. */
 const EXIT_ATTEMPTS = 8;
 const EXIT_RETRY_MS = 5 * MS_PER_S;
-/**
- * The usage filters of successive compactions. The emptiest chunks give the most space for the least
- * work.
- */
+/** Each compaction moves the chunks that are used up to this percentage. The emptiest come first. */
 const COMPACTED_PERCENTS = [0, 25, 50, 75];
-/** Chunks this full are compacted only while data leaves the pool: it moves nine bytes to free one. */
+/** Chunks this full are compacted only while data leaves the pool: that moves nine bytes to free one. */
 const THOROUGH_PERCENT = 90;
 
 export interface PoolSizerDeps {
@@ -57,15 +54,21 @@ interface Shrinking {
   readonly ended: Promise<void>;
 }
 
-/** Keeps the size of a mounted pool near that of its data (docs/design/pool.md). */
+/**
+ * Keeps the size of a mounted pool near that of its data. It grows the pool at once when free space gets
+ * short, and shrinks it in the background after a surplus has lasted for a while. `Pool` calls `check`
+ * periodically, and core/pool-size.ts has the rules and the terms.
+ */
 export class PoolSizer {
   /** Whether the pool has volumes, and not only copies. */
   isLive = false;
   /** When the pool was last seen full, on the monotonic clock. */
   fullAtMs = Number.NEGATIVE_INFINITY;
   readonly #deps: PoolSizerDeps;
-  readonly #alone = new Semaphore({ slots: 1 });
+  readonly #lock = new Semaphore({ slots: 1 });
+  /** Caps on the reserve, one for each operation that needs the space on the disk instead. */
   readonly #reserveLimits = new Set<{ readonly bytes: number }>();
+  /** The pool's use at the last checks, from which a burst is estimated. */
   #recent: readonly { readonly atMs: number; readonly used: number }[] = [];
   /** The sum of all reservations. Such data waits for the growth, so it is not part of a burst. */
   #reserved = 0;
@@ -77,6 +80,7 @@ export class PoolSizer {
   #compactAtMs = 0;
   /** The pool's free bytes at the last check. */
   #free = 0;
+  /** The running `btrfs send` commands that forbid shrinking. */
   #sends = 0;
   #isClosed = false;
 
@@ -89,6 +93,7 @@ export class PoolSizer {
     return safeForMs(this.#shrinking === null ? this.#free : 0, this.isLive);
   }
 
+  /** The pool's space as it will be after a running shrink. */
   async measure(): Promise<PoolSpace> {
     const space = await this.#deps.file.measure();
     const cut = Math.max(0, space.size - this.#nextSize);
@@ -98,7 +103,7 @@ export class PoolSizer {
 
   /** Grows the pool, or begins to shrink it. While something is written, call it several times a second. */
   check(signal: AbortSignal): Promise<void> {
-    return this.#alone.use(signal, async () => {
+    return this.#lock.use(signal, async () => {
       if (this.#isClosed) return;
       const space = await this.#grow(0, signal);
       this.#free = freeOf(space);
@@ -108,14 +113,14 @@ export class PoolSizer {
 
   repair(signal: AbortSignal): Promise<void> {
     const { file } = this.#deps;
-    return this.#alone.use(signal, async () => {
+    return this.#lock.use(signal, async () => {
       if (this.#shrinking === null) await file.repair(await file.measure(), signal);
     });
   }
 
   /** Makes room for `bytes` of new data. Throws if the disk lacks the space. */
   reserve(bytes: number, signal: AbortSignal): Promise<void> {
-    return this.#alone.use(signal, async () => {
+    return this.#lock.use(signal, async () => {
       const room = roomOf(await this.measure());
       if (bytes > room) throw noRoom(bytes, room);
       await this.#grow(bytes, signal);
@@ -124,8 +129,8 @@ export class PoolSizer {
   }
 
   /**
-   * Frees `bytes` on the disk, and then runs `work`, which takes data out of the pool. Throws if it
-   * cannot.
+   * Shrinks the pool until the disk has `bytes` free, and then runs `work`, which copies data out of the
+   * pool. Throws if the disk cannot get that space.
    */
   async leaving<T>(bytes: number, work: () => Promise<T>, signal: AbortSignal): Promise<T> {
     const { file, clock } = this.#deps;
@@ -158,10 +163,7 @@ export class PoolSizer {
     return this.#shrinkNow(signal);
   }
 
-  /**
-   * Runs a `btrfs send`. Before Linux 5.17 that fails during a relocation, so shrinking is stopped for
-   * it.
-   */
+  /** Runs `work`, a `btrfs send`. Before Linux 5.17 that fails during a shrink, so any shrink is stopped. */
   async sending<T>(work: () => Promise<T>): Promise<T> {
     const [major = 0, minor = 0] = this.#deps.kernel.split(/\D/).map(Number);
     if (major > 5 || (major === 5 && minor >= 17)) return work();
@@ -177,7 +179,7 @@ export class PoolSizer {
   /** Resolves when nothing works on the pool any more. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    await this.#alone.use(new AbortController().signal, () => this.#stopShrinking());
+    await this.#lock.use(new AbortController().signal, () => this.#stopShrinking());
   }
 
   #demand(incoming = 0): PoolDemand {
@@ -226,7 +228,7 @@ export class PoolSizer {
   }
 
   async #shrinkNow(signal: AbortSignal): Promise<void> {
-    const { stop, ended } = await this.#alone.use(signal, async () => {
+    const { stop, ended } = await this.#lock.use(signal, async () => {
       await this.#stopShrinking();
       return this.#startShrinking();
     });
@@ -276,10 +278,7 @@ export class PoolSizer {
       this.#compactAtMs = clock.monoMs() + COMPACT_AGAIN_MS;
   }
 
-  /**
-   * Cuts off the surplus. Returns the error of btrfs, which may need a compaction to relocate the last
-   * data.
-   */
+  /** Cuts off the surplus. If btrfs refuses, its error is returned, because a compaction may help. */
   async #cut(signal: AbortSignal): Promise<{ readonly error: unknown } | null> {
     const { file } = this.#deps;
     for (;;) {

@@ -86,12 +86,14 @@ export interface MountedPool extends PoolPaths {
 }
 
 /**
- * A node's btrfs file system, in a file next to the Engine's volumes. It exists only while it has
- * content, and stays mounted when the daemon ends.
+ * A node's *pool*: a btrfs file system in a file next to the Engine's volumes, which gives volumes
+ * snapshots on any disk (docs/design/pool.md). It has the subvolumes `data-*` with live volumes,
+ * `rounds-*` with the snapshots of standbys, and `backup-*` with those of backups. It exists only while
+ * it has content, and stays mounted when the daemon ends.
  */
 export class Pool {
   readonly #deps: PoolDeps;
-  readonly #alone = new Semaphore({ slots: 1 });
+  readonly #lock = new Semaphore({ slots: 1 });
   #paths: PoolPaths | undefined;
   #open: MountedPool | null = null;
   #opened = newDeferred<void>();
@@ -108,7 +110,7 @@ export class Pool {
 
   /** Mounts the pool, and returns its folder. Null if the node has none. */
   async find(signal: AbortSignal): Promise<string | null> {
-    return (await this.#alone.use(signal, () => this.#mount(signal)))?.mount ?? null;
+    return (await this.#lock.use(signal, () => this.#mount(signal)))?.mount ?? null;
   }
 
   /** Like `find`, but ignores a broken pool that has no volumes, or none of `names`. `run` logs the error. */
@@ -136,7 +138,7 @@ export class Pool {
   ): Promise<T> {
     this.#users += 1;
     try {
-      const pool = await this.#alone.use(signal, async () => {
+      const pool = await this.#lock.use(signal, async () => {
         return (await this.#mount(signal)) ?? (await this.#create(signal));
       });
       pool.rest.end();
@@ -196,7 +198,7 @@ export class Pool {
 
   /** Removes what is no longer used, and the pool itself if it is empty. */
   async tend(signal: AbortSignal): Promise<void> {
-    const pool = await this.#alone.use(signal, async () => {
+    const pool = await this.#lock.use(signal, async () => {
       const open = this.#open;
       if (open === null || !(await isMountPoint(open.mount))) return null;
       if (this.#users === 0) await removeEmptySubvolumes(open.mount, signal);

@@ -43,15 +43,12 @@ export async function placesOf(
   return Promise.all(sorted.map(async volume => ({ volume, place: await poolPlaceOf(volume) })));
 }
 
-/**
- * The subvolume that all the volumes belong in: that of the first pooled volume. Undefined if none is
- * pooled.
- */
+/** The subvolume that all the volumes belong in: that of the first pooled one, if there is one. */
 export function subvolumeOf(volumes: readonly PlacedVolume[]): string | undefined {
   return volumes.find(({ place }) => place !== null)?.place?.subvolume;
 }
 
-/** The names of the volumes that are not in the subvolume of `subvolumeOf`. */
+/** The *strays*: the names of the volumes that are not yet in the subvolume of `subvolumeOf`. */
 export function straysOf(volumes: readonly PlacedVolume[]): readonly string[] {
   const subvolume = subvolumeOf(volumes);
   const strays = volumes.filter(({ place }) => place === null || place.subvolume !== subvolume);
@@ -63,7 +60,10 @@ export function pooledPart(volumes: readonly PlacedVolume[]): PoolReport["pooled
   return straysOf(volumes).length === 0 ? "all" : "some";
 }
 
-/** Copies volumes into the pool or out of it. Like a move, it fills stages and exchanges them. */
+/**
+ * Copies volumes into the pool or out of it. Like a move, it copies each into a *stage* (a temporary
+ * volume), first while the containers run and last after they have stopped, and then swaps the two.
+ */
 export class Pooling {
   readonly #runDir: string;
   readonly #deps: PoolingDeps;
@@ -112,7 +112,7 @@ export class Pooling {
     await pool.find(signal);
     if (await this.#stages.exists(stageId, name, signal)) return;
     await pool.use(async (mount, { sizer }) => {
-      // Prefer a separate subvolume, so that the rounds of the current data do not send the stage too.
+      // Prefer a new subvolume, so that the snapshots of the present data do not include the stage.
       const own = join(mount, `data-${hashOf(`${stageId} ${group}`).slice(0, HASH_CHARS)}`);
       const subvolume = subvolumeOf(await placesOf(this.#deps, staying, signal)) ?? own;
       await ensureSubvolume(subvolume, signal);

@@ -28,7 +28,10 @@ interface Run {
   report: DigestReport;
 }
 
-/** Computes the digest of one round per standby, for as long as a leader keeps asking for it. */
+/**
+ * Computes the digest of one round per standby in the background, for the leader's `Comparisons`. The
+ * leader polls for the result, and the work is canceled if it stops asking.
+ */
 export class RoundDigests {
   readonly #deps: RoundDigestsDeps;
   readonly #slots = new Semaphore({ slots: AT_ONCE });
@@ -49,8 +52,8 @@ export class RoundDigests {
     return run.report;
   }
 
-  /** The round that must stay, because it is being read. */
-  readOf(standbyId: string): string | undefined {
+  /** The round whose digest is being computed, and which must therefore not be removed. */
+  roundBeingRead(standbyId: string): string | undefined {
     const run = this.#runs.get(standbyId);
     return run?.report.state === "running" ? run.round : undefined;
   }

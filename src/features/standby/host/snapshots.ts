@@ -35,7 +35,10 @@ const PENDING = ".pending";
 /** Receives in a chroot, so that the other node's stream can reach only the snapshots of its own standby. */
 const RECEIVE = 'mount --bind "$0" "$0" && exec btrfs receive -e --chroot "$0"';
 
-/** Sends, receives and promotes the snapshots of standbys. Each standby has the directory `rounds-ID`. */
+/**
+ * Sends, receives and promotes the *rounds* of standbys on this node. A round is a read-only btrfs
+ * snapshot of the volumes, kept as `rounds-STANDBY/ROUND` in the pool of both the home and the standby.
+ */
 export class Snapshots {
   readonly digests: RoundDigests;
   readonly volumes: KnownVolumes;
@@ -76,21 +79,19 @@ export class Snapshots {
     );
   }
 
-  /**
-   * Removes these rounds and all incomplete rounds, which are never recorded. Skips one that is being
-   * read.
-   */
+  /** Removes these rounds and all incomplete ones, except a round whose digest is being computed. */
   async drop(standbyId: string, rounds: readonly string[], signal: AbortSignal): Promise<void> {
     const all = await this.#all(standbyId, signal);
     // Cancel the digest if all rounds are dropped, because no later call would remove the skipped round.
     if ((await this.list(standbyId, signal)).every(round => rounds.includes(round)))
       this.digests.cancel(standbyId);
     for (const [round, path] of all) {
-      if (round === this.digests.readOf(standbyId)) continue;
+      if (round === this.digests.roundBeingRead(standbyId)) continue;
       if (rounds.includes(round) || !(await isComplete(path))) await removeRound(path, signal);
     }
   }
 
+  /** Sends or receives one round over the stream. */
   transfer(job: RoundJob, stream: Duplex, signal: AbortSignal): Promise<void> {
     return this.#deps.pool.use(async (mount, { sizer, arrivals }) => {
       const dir = roundsIn(mount, job.standbyId);
@@ -99,7 +100,7 @@ export class Snapshots {
       for (const [round, path] of await this.#all(job.standbyId, signal)) {
         const isNeeded =
           job.action === "send-round"
-            ? [job.parent, job.recorded, this.digests.readOf(job.standbyId)].includes(round)
+            ? [job.parent, job.recorded, this.digests.roundBeingRead(job.standbyId)].includes(round)
             : await isComplete(path);
         if (!isNeeded) await removeRound(path, signal);
       }
@@ -119,7 +120,7 @@ export class Snapshots {
   async promote(job: PromoteJob, signal: AbortSignal): Promise<void> {
     const { pool, ids } = this.#deps;
     const { stageId, standbyId } = job;
-    const snapshot = await this.#atLeast(standbyId, job.round, signal);
+    const snapshot = await this.#roundOrNewest(standbyId, job.round, signal);
     if (snapshot === undefined)
       throw new SwarmError("not_found", "the standby's copy is missing in the node's pool");
     await this.#stages.discard(id => id === stageId, signal);
@@ -140,6 +141,7 @@ export class Snapshots {
     }, signal);
   }
 
+  /** Takes the round's snapshot, and returns the command that sends it. */
   async #prepareSend(
     { standbyId, round, parent, names, isLast }: Extract<RoundJob, { action: "send-round" }>,
     dir: string,
@@ -162,7 +164,7 @@ export class Snapshots {
   }
 
   /** The path of the round, or else of the newest round: a restored state may name one that was replaced. */
-  async #atLeast(
+  async #roundOrNewest(
     standbyId: string,
     round: string,
     signal: AbortSignal,
@@ -220,8 +222,8 @@ async function receive(
 
 async function runBtrfs(command: readonly string[], options: ProgramOptions): Promise<void> {
   const end = await runProgram([...WITH_DAEMON, ...command], options);
-  const said = end.stderr.replace(/^(At subvol|At snapshot|Chroot to) .*\n/gm, "");
-  if (end.code !== 0) throw failureOf("btrfs", { ...end, stderr: said });
+  const stderr = end.stderr.replace(/^(At subvol|At snapshot|Chroot to) .*\n/gm, "");
+  if (end.code !== 0) throw failureOf("btrfs", { ...end, stderr });
 }
 
 /** Marks a round as pending. Also removes the marks of rounds whose stream broke before its first byte. */

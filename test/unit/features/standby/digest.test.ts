@@ -69,12 +69,12 @@ t.test("a round is kept and read for as long as a leader asks", async t => {
     drive(clock, digests.answer({ kind: "round-digest", standbyId: "s", round }, signal));
   await t.rejects(ask("gone"), /the round has gone/);
   t.match([await ask("a"), await ask("a")], [{ state: "running" }, { state: "running" }]);
-  t.same([digests.readOf("s"), signals.length], ["a", 1]);
+  t.same([digests.roundBeingRead("s"), signals.length], ["a", 1]);
   clock.advance(120_000);
-  t.same([digests.readOf("s"), signals[0]?.aborted], [undefined, true]);
+  t.same([digests.roundBeingRead("s"), signals[0]?.aborted], [undefined, true]);
   done.resolve({ entries: "e", contents: "c" });
   t.match(await ask("b"), { state: "done", contents: "c" });
-  t.equal(digests.readOf("s"), undefined);
+  t.equal(digests.roundBeingRead("s"), undefined);
 });
 
 function epochs(t: Test, file = "epoch") {

@@ -30,7 +30,7 @@ t.test("the parent is the recorded round, if both nodes have it", async t => {
   const { copy } = new Scene().row;
   t.equal(parentAmong(["partial", "r"], copy), "r");
   t.equal(parentAmong(["later"], copy), "later");
-  t.equal(parentAmong([], copy), "");
+  t.equal(parentAmong([], copy), null);
 });
 
 t.test("a round is verified only if it builds on a verified one, on the same disks", async t => {

@@ -35,6 +35,7 @@ export function poolProblems(view: StateView): readonly Problem[] {
   return [...short, ...stuck];
 }
 
+/** Reports a pool that is short of room, with the largest things in it. */
 function poolProblem(view: StateView, { id }: Node, pool: PoolUse): Problem | null {
   const host = nodeHostname(view, id);
   // Skip copies that have gone to another node since.
@@ -58,6 +59,7 @@ function poolProblem(view: StateView, { id }: Node, pool: PoolUse): Problem | nu
     const record = isCopy ? undefined : recordOn(view, id, name);
     return record !== undefined && !isHome(record);
   });
+  // An old copy is the best thing to delete, so name one.
   const ofOld = old ? `. ${host}/${old.name} is an old copy` : "";
   const ofCopies = stopped.length > 0 ? ", but copies must leave free space on the disk" : "";
   return {

@@ -27,6 +27,7 @@ const COMMON = { kind: "standby", command: "swarmd volume ls", link: "#/storage"
 
 type Finding = Pick<Problem, "level" | "text" | "detail"> & Partial<Problem>;
 
+/** What `swarmd status` says about each standby: whether it can fail over, and a failed verification. */
 export function standbyProblems(
   view: StateView,
   nowMs: number,
@@ -35,9 +36,9 @@ export function standbyProblems(
   return currentStandbys(view).flatMap(row => {
     const common = { ...COMMON, owner: row.names[0] ?? "" };
     const isLost = isGone(nodeOf(view, row.homeId)) || (row.isHomeEmpty && row.copy !== null);
-    const usual = isLost ? ofLostHome(view, row) : ofCopy(view, row, nowMs);
-    const state = row.isArmed && !hasLeader ? ofClosingGate(view, row) : usual;
-    const comparison = ofComparison(row, nowMs);
+    const usual = isLost ? lostHomeFinding(view, row) : copyFinding(view, row, nowMs);
+    const state = row.isArmed && !hasLeader ? closingGateFinding(view, row) : usual;
+    const comparison = comparisonFinding(row, nowMs);
     return [
       ...(comparison ? [{ ...common, key: `comparison/${row.id}`, ...comparison }] : []),
       ...(state ? [{ ...common, key: `standby/${row.id}`, ...state }] : []),
@@ -53,7 +54,8 @@ export function withLiveStandby(view: StateView): ReadonlySet<string> {
   return new Set(rows.flatMap(({ names }) => names));
 }
 
-function ofCopy(view: StateView, row: Standby, nowMs: number): Finding | null {
+/** How the copy is doing, while its home is up. */
+function copyFinding(view: StateView, row: Standby, nowMs: number): Finding | null {
   const { copy, reason, isArmed, hasLapsed } = row;
   const name = titleOf(row);
   if (copy === null && reason !== "")
@@ -99,7 +101,7 @@ function ofCopy(view: StateView, row: Standby, nowMs: number): Finding | null {
 }
 
 /** Reports a failed comparison. It stays for a while after the repair, so that somebody sees it. */
-function ofComparison(row: Standby, nowMs: number): Finding | null {
+function comparisonFinding(row: Standby, nowMs: number): Finding | null {
   const { copy, failedComparison } = row;
   if (failedComparison === undefined) return null;
   const { atMs, failure, chainId } = failedComparison;
@@ -116,7 +118,7 @@ function ofComparison(row: Standby, nowMs: number): Finding | null {
 }
 
 /** Warns that the gate closes without a leader. It may be only this manager that has lost the leader. */
-function ofClosingGate(view: StateView, row: Standby): Finding {
+function closingGateFinding(view: StateView, row: Standby): Finding {
   const home = hostOf(view, row.homeId);
   return {
     level: "urgent",
@@ -128,7 +130,8 @@ function ofClosingGate(view: StateView, row: Standby): Finding {
   };
 }
 
-function ofLostHome(view: StateView, row: Standby): Finding | null {
+/** What the user can do about a home that is down or has lost its data. */
+function lostHomeFinding(view: StateView, row: Standby): Finding | null {
   const { copy, names, isArmed } = row;
   if (copy === null || nodeOf(view, copy.nodeId) === undefined) return null;
   const [name, host, home] = [titleOf(row), hostOf(view, copy.nodeId), hostOf(view, row.homeId)];
