@@ -269,7 +269,7 @@ export class Lifecycle implements NodeLifecycle {
       await this.#checkEngine(request, signal);
       return this.#allOrNothing(async () => {
         const local = this.#localEngine();
-        local.engineInfo.askAhead();
+        local.engineInfo.prefetch();
         const [founding, hostNetworks] = await Promise.all([
           newFounding(request, this.#deps),
           networksOfHost(local.engineInfo, signal, this.#deps),
@@ -295,7 +295,7 @@ export class Lifecycle implements NodeLifecycle {
       const addresses = await this.#resolve(request);
       const managers = request.remoteAddrs.map(addr => formatHostPort(parseHostPort(addr)));
       const local = this.#localEngine();
-      local.engineInfo.askAhead();
+      local.engineInfo.prefetch();
       const allowed = this.#checkEngine(request, signal);
       const host = { advertiseAddr: addresses.advertiseAddr, allowed };
       const identity = await askAdmission(request, host, signal, this.#deps);

@@ -30,7 +30,7 @@ import { EngineWatch } from "./engine-watch.ts";
 import type { ContainerEvent } from "./executor.ts";
 import { FormerWriters } from "./former-writers.ts";
 import type { TaskRecord } from "./local-store.ts";
-import { type ContainerRun, readTaskLogs } from "./logs/task-logs.ts";
+import { type ContainerRun, readTaskLogs, type TaskLogSource } from "./logs/task-logs.ts";
 import { TaskPairs } from "./pairs.ts";
 import { SharedContainers } from "./shared-containers.ts";
 import { askSites } from "./site-gate.ts";
@@ -39,7 +39,7 @@ import { type RunnerDeps, TaskRunner } from "./task-runner.ts";
 
 /** `leave` waits this long for the first answer of the Engine. */
 const FIRST_LISTING_WAIT_MS = 5_000;
-/** How long new assignments wait for the previous ones to be saved. Their routes must not be delayed. */
+/** How long `applyAssignments` waits for its save. The next assignments, with routes, queue behind it. */
 const SAVE_WAIT_MS = 1_000;
 
 export interface AgentOptions {
@@ -62,9 +62,12 @@ export interface AgentDeps
 }
 
 /**
- * Runs the tasks of a node as the managers last assigned them, whether or not a manager answers. A
- * container stops only because of an assignment or a failure of its task. It keeps running while
- * swarmd is stopped, without a session, and while the Engine does not answer.
+ * Runs the tasks of a node as the managers last assigned them, whether or not a manager answers. The
+ * session with the leader (session/client.ts) calls `applyAssignments`. The agent saves each task and
+ * gives it a `TaskRunner`, which drives its container.
+ *
+ * A container stops only because of an assignment or a failure of its task. It keeps running while swarmd
+ * is stopped, without a session, and while the Engine does not answer.
  */
 export class Agent implements AgentPort {
   readonly #options: AgentOptions;
@@ -75,7 +78,7 @@ export class Agent implements AgentPort {
   readonly #description: DescriptionCache;
   readonly #runners = new Map<string, TaskRunner>();
   /** Tasks that were assigned again during their removal. They start when the removal has finished. */
-  readonly #returning = new Map<string, AssignedTask>();
+  readonly #reassigned = new Map<string, AssignedTask>();
   /** Runners of new tasks whose records are still being saved. They start after the save. */
   readonly #unsaved = new Set<TaskRunner>();
   /** Number of saves of assignments that are in progress. */
@@ -88,11 +91,11 @@ export class Agent implements AgentPort {
   #group: TaskGroup | null = null;
   #loading: Promise<void> | null = null;
   /** The first attempt to list the Engine's containers has ended, so runners may start. */
-  #started = false;
+  #hasListed = false;
   readonly #firstListing = newDeferred<void>();
   #engineLost = false;
   /** Resolves when the last task is gone, while this node leaves. */
-  #emptied: Deferred<void> | null = null;
+  #allTasksGone: Deferred<void> | null = null;
   #isLeaving = false;
 
   constructor(options: AgentOptions, deps: AgentDeps) {
@@ -106,9 +109,9 @@ export class Agent implements AgentPort {
       pairs: this.#pairs,
       formerWriters: new FormerWriters(),
       shared: this.#shared,
-      onStateChange: record => this.#rename([record]),
+      onStateChange: record => this.#updateNames([record]),
       workOf: assigned => this.#workOf(assigned),
-      wasInterrupted: container => this.#engine.covers(container),
+      wasInterrupted: container => this.#engine.hasInterrupted(container),
     };
     this.#companionSlots = slotsOfCompanions(slots);
     const runners = this.#runners;
@@ -124,12 +127,12 @@ export class Agent implements AgentPort {
       slots,
       runners,
       shared: this.#shared,
-      onCompared: () => this.#rename(this.tasks()),
+      onCompared: () => this.#updateNames(this.tasks()),
       group: () => this.#group,
     });
     this.#engine = new EngineWatch(options, {
       ...deps,
-      onConnected: signal => this.#onEngine(signal),
+      onConnected: signal => this.#onEngineConnected(signal),
       onContainer: event => {
         for (const runner of this.#runnersOf(event)) runner.onContainer(event);
       },
@@ -186,6 +189,7 @@ export class Agent implements AgentPort {
     return overlay === undefined ? description : { ...description, overlay };
   }
 
+  /** Requests sites from one task for a manager, and returns each response's status and redirect target. */
   async siteAnswers(
     { taskId, checks, limitMs }: Question<"site-answers">,
     signal: AbortSignal,
@@ -203,6 +207,7 @@ export class Agent implements AgentPort {
     return this.#description.latest?.networks ?? [];
   }
 
+  /** Applies changes from the leader. With `complete`, they list everything, and other tasks are dropped. */
   async applyAssignments(changes: readonly AssignmentChange[], complete: boolean): Promise<void> {
     await this.#load();
     // Ignore assignments that were in flight when the node began to leave. If it stays, they are sent
@@ -220,17 +225,18 @@ export class Agent implements AgentPort {
       if (action.kind === "add") added.push(this.#add(newRecord(action.assigned)));
       else touched.push(...this.#change(action));
     }
-    const saved = this.#saveAndBegin(added, touched);
+    const saved = this.#saveAndStart(added, touched);
+    // Wait only if no earlier save is still in progress, so that a slow disk delays one message at most.
     if (this.#saving === 1)
       await waitAtMost(this.#deps.clock, SAVE_WAIT_MS, saved, new AbortController().signal);
     // Tasks may have waited for a secret or a network that has arrived now.
     if (complete || changes.some(({ kind }) => kind !== "task")) {
       for (const runner of this.#runners.values()) runner.poke();
     }
-    if (complete) this.#confirm();
+    if (complete) this.#confirmTaskList();
   }
 
-  async #saveAndBegin(added: readonly TaskRunner[], touched: readonly TaskRunner[]): Promise<void> {
+  async #saveAndStart(added: readonly TaskRunner[], touched: readonly TaskRunner[]): Promise<void> {
     const { store, logger } = this.#deps;
     this.#saving += 1;
     for (const runner of added) this.#unsaved.add(runner);
@@ -242,15 +248,15 @@ export class Agent implements AgentPort {
       );
     } catch (error) {
       logger.error("cannot save new tasks", { error: errorMessage(error) });
-      ready = added.map(runner => this.#refused(runner, error));
+      ready = added.map(runner => this.#rejectUnsaved(runner, error));
     }
     this.#saving -= 1;
     for (const runner of added) this.#unsaved.delete(runner);
-    if (this.#started) for (const runner of ready) this.#begin(runner);
+    if (this.#hasListed) for (const runner of ready) this.#startRunner(runner);
   }
 
   /** Marks a new task that could not be saved as rejected, so that another node gets its replacement. */
-  #refused(runner: TaskRunner, error: unknown): TaskRunner {
+  #rejectUnsaved(runner: TaskRunner, error: unknown): TaskRunner {
     if (!isNew(runner.record)) return runner;
     const { assigned, goal, status } = runner.record;
     this.#delete(assigned.task);
@@ -273,31 +279,33 @@ export class Agent implements AgentPort {
     await this.#deps.networks.programmed();
   }
 
-  #confirm(): void {
+  /** Called when the leader has sent all tasks of this node, so that other containers can be removed. */
+  #confirmTaskList(): void {
     this.#audit.confirm();
-    if (this.#started) this.#group?.start("orphans", signal => this.#audit.tryOnce(signal));
+    if (this.#hasListed) this.#group?.start("orphans", signal => this.#audit.tryOnce(signal));
   }
 
+  /** Passes an update or a drop to the runner of a known task. Returns the runners that must be saved. */
   #change(action: Exclude<TaskAction, { kind: "add" }>): readonly TaskRunner[] {
     const taskId = action.kind === "drop" ? action.taskId : action.assigned.task.id;
     const runner = this.#runners.get(taskId);
     assert(runner !== undefined, `assignment for ${taskId}, which is not known`);
     if (action.kind === "drop") {
-      this.#returning.delete(taskId);
+      this.#reassigned.delete(taskId);
       runner.drop();
     } else if (runner.record.goal === "gone") {
-      this.#returning.set(taskId, action.assigned);
+      this.#reassigned.set(taskId, action.assigned);
       return [];
     } else {
       const before = runner.record;
       runner.update(action.assigned);
-      this.#rename([before, runner.record]);
+      this.#updateNames([before, runner.record]);
     }
     return [runner];
   }
 
   /** Triggers a rename if a task adopts a container or has a `container_name`. Others are never renamed. */
-  #rename(records: readonly TaskRecord[]): void {
+  #updateNames(records: readonly TaskRecord[]): void {
     const mayNeedName = ({ assigned: { task, containerName } }: TaskRecord): boolean =>
       task.adopts !== undefined || containerName !== undefined;
     if (records.some(mayNeedName)) this.#namer.poke();
@@ -308,8 +316,8 @@ export class Agent implements AgentPort {
     signal: AbortSignal,
   ): AsyncGenerator<LogMessage, void> {
     const { executor, clock } = this.#deps;
-    const sourceOf = (taskId: string): string | null =>
-      this.#runners.get(taskId)?.logSource ?? null;
+    const sourceOf = (taskId: string): TaskLogSource =>
+      this.#runners.get(taskId)?.logSource ?? "none";
     const nameOf = (taskId: string): string => {
       const assigned = this.#runners.get(taskId)?.record.assigned;
       return assigned === undefined ? taskId : taskName(assigned.task);
@@ -317,7 +325,7 @@ export class Agent implements AgentPort {
     const runsOf = (taskId: string): readonly ContainerRun[] => {
       const runner = this.#runners.get(taskId);
       return (runner === undefined ? [] : this.#shared.sharersOf(runner))
-        .filter(({ logSource }) => logSource)
+        .filter(({ logSource }) => typeof logSource === "object")
         .map(({ record }) => ({
           taskId: record.assigned.task.id,
           sinceMs: record.adoption?.atMs ?? 0,
@@ -333,7 +341,7 @@ export class Agent implements AgentPort {
    * not answered since it started.
    */
   async shutdownAll(signal: AbortSignal): Promise<void> {
-    if (!this.#started) await this.#untilFirstListing(signal);
+    if (!this.#hasListed) await this.#untilFirstListing(signal);
     this.#isLeaving = true;
     try {
       await this.#endAll(signal);
@@ -343,12 +351,12 @@ export class Agent implements AgentPort {
   }
 
   async #endAll(signal: AbortSignal): Promise<void> {
-    this.#returning.clear();
+    this.#reassigned.clear();
     for (const runner of this.#runners.values()) runner.drop();
     await this.#logIfFailed("leaving", this.#deps.store.save(this.tasks(), []));
     if (this.#runners.size > 0) {
-      this.#emptied ??= newDeferred();
-      await withSignal(this.#emptied.promise, signal);
+      this.#allTasksGone ??= newDeferred();
+      await withSignal(this.#allTasksGone.promise, signal);
     }
     await this.#audit.removeAll(signal);
     await this.#logIfFailed("left", this.#deps.store.clear());
@@ -361,7 +369,7 @@ export class Agent implements AgentPort {
   async #untilFirstListing(signal: AbortSignal): Promise<void> {
     const waited = sleep(this.#deps.clock, FIRST_LISTING_WAIT_MS, signal);
     await firstOf([this.#firstListing.promise, waited]);
-    if (this.#started) return;
+    if (this.#hasListed) return;
     throw new SwarmError(
       "unavailable",
       "the Docker Engine does not answer, so this node's tasks cannot be stopped: leave with --force",
@@ -399,28 +407,29 @@ export class Agent implements AgentPort {
     this.#pairs.remove(task);
   }
 
-  #begin(runner: TaskRunner): void {
+  #startRunner(runner: TaskRunner): void {
     const { task } = runner.record.assigned;
     this.#group?.start(`task ${task.id}`, async signal => {
       if (await runner.run(signal)) await this.#forget(task);
     });
   }
 
+  /** Deletes a task whose container is gone, or starts it anew if it was assigned again meanwhile. */
   async #forget(task: Task): Promise<void> {
     const taskId = task.id;
     this.#delete(task);
-    const again = this.#returning.get(taskId);
-    this.#returning.delete(taskId);
+    const again = this.#reassigned.get(taskId);
+    this.#reassigned.delete(taskId);
     if (again === undefined)
       await this.#logIfFailed("forgotten", this.#deps.store.save([], [taskId]));
     else {
       const runner = this.#add(newRecord(again));
       await this.#logIfFailed("returned", this.#deps.store.save([runner.record], []));
-      this.#begin(runner);
+      this.#startRunner(runner);
     }
     if (this.#runners.size > 0) return;
-    this.#emptied?.resolve();
-    this.#emptied = null;
+    this.#allTasksGone?.resolve();
+    this.#allTasksGone = null;
   }
 
   /**
@@ -472,7 +481,7 @@ export class Agent implements AgentPort {
   }
 
   /** Handles a (re)connect to the Engine. Inspects all containers: a listing hides restarts and health. */
-  async #onEngine(signal: AbortSignal): Promise<void> {
+  async #onEngineConnected(signal: AbortSignal): Promise<void> {
     this.#description.expire();
     await this.describe();
     await this.#audit.once(signal);
@@ -487,18 +496,18 @@ export class Agent implements AgentPort {
   }
 
   #startRunners(): void {
-    if (this.#started) return;
-    this.#started = true;
+    if (this.#hasListed) return;
+    this.#hasListed = true;
     this.#firstListing.resolve();
     for (const runner of this.#runners.values()) {
-      if (!this.#unsaved.has(runner)) this.#begin(runner);
+      if (!this.#unsaved.has(runner)) this.#startRunner(runner);
     }
   }
 
   #setEngineLost(lost: boolean): void {
-    const isNew = lost !== this.#engineLost;
+    const hasChanged = lost !== this.#engineLost;
     this.#engineLost = lost;
-    if (isNew) this.#deps.onChange?.();
+    if (hasChanged) this.#deps.onChange?.();
     for (const runner of this.#runners.values()) runner.setEngineLost(lost);
   }
 }

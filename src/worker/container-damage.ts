@@ -7,7 +7,7 @@ import type { ContainerRef, Executor } from "./executor.ts";
 /** The container of a task that should run counts as damaged once inspections have failed for this long. */
 export const DAMAGE_LIMIT_MS = 2 * MS_PER_MINUTE;
 /** Maximum number of other containers that are inspected to prove that the Engine works. */
-const WITNESSES_MAX = 8;
+const COMPARED_MAX = 8;
 const SLOWNESS = /deadline exceeded|timeout|timed out/i;
 
 /** Whether the Engine reported an internal error (status 500). Outages and time-outs do not count. */
@@ -19,11 +19,14 @@ export function isEngineFault(error: unknown): boolean {
   );
 }
 
-/** Distinguishes a single container that the Engine cannot inspect from a failure of the whole Engine. */
+/**
+ * Detects a *damaged* container: the Engine lists it, but fails every inspection of it with status 500,
+ * while it can inspect others. The task's runner then removes the container by force.
+ */
 export class ContainerDamage {
   readonly #executor: Pick<Executor, "list" | "inspect">;
   readonly #clock: Clock;
-  #sinceMs: number | null = null;
+  #failingSinceMs: number | null = null;
 
   constructor(deps: {
     readonly executor: Pick<Executor, "list" | "inspect">;
@@ -35,7 +38,7 @@ export class ContainerDamage {
 
   /** Restarts the count towards `DAMAGE_LIMIT_MS`. */
   reset(): void {
-    this.#sinceMs = null;
+    this.#failingSinceMs = null;
   }
 
   /**
@@ -48,8 +51,11 @@ export class ContainerDamage {
     signal: AbortSignal,
   ): Promise<FoundContainer | undefined> {
     const nowMs = this.#clock.monoMs();
-    this.#sinceMs = isEngineFault(error) ? (this.#sinceMs ?? nowMs) : null;
-    if (this.#sinceMs === null || (!mustStop && nowMs - this.#sinceMs < DAMAGE_LIMIT_MS))
+    this.#failingSinceMs = isEngineFault(error) ? (this.#failingSinceMs ?? nowMs) : null;
+    if (
+      this.#failingSinceMs === null ||
+      (!mustStop && nowMs - this.#failingSinceMs < DAMAGE_LIMIT_MS)
+    )
       return undefined;
     const all = await this.#executor.list(signal);
     const own = all.find(
@@ -57,7 +63,7 @@ export class ContainerDamage {
     );
     // A container that has never run, or must stop anyway, needs no further proof.
     if (own === undefined || own.phase === "created" || mustStop) return own;
-    const others = all.filter(container => container !== own).slice(0, WITNESSES_MAX);
+    const others = all.filter(container => container !== own).slice(0, COMPARED_MAX);
     const inspections = await Promise.allSettled(
       others.map(container =>
         this.#executor.inspect({ ...container, containerId: container.id }, signal),

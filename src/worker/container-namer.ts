@@ -6,7 +6,7 @@ import type { Executor } from "./executor.ts";
 
 export interface ContainerNamerDeps {
   readonly executor: Pick<Executor, "list" | "rename">;
-  /** For each container, the task that is in charge of it. */
+  /** The tasks of this node. Of tasks that have used the same container, only its current owner. */
   readonly tasks: () => readonly NamedTask[];
   readonly logger: Logger;
 }

@@ -13,7 +13,7 @@ const DESCRIPTION_MAX_AGE_MS = 15_000;
  * How long to wait for the Engine before the cached description is used. A session cannot open without
  * a description, and a node without a session soon counts as down.
  */
-const PATIENCE_MS = 1_000;
+const ENGINE_WAIT_MS = 1_000;
 
 export interface DescriptionCacheDeps {
   readonly executor: Executor;
@@ -58,7 +58,7 @@ export class DescriptionCache {
     if (this.#latest === null) return fetching;
     try {
       const what = "describing the Docker Engine";
-      return await withDeadline(this.#deps.clock, what, PATIENCE_MS, signal, inner =>
+      return await withDeadline(this.#deps.clock, what, ENGINE_WAIT_MS, signal, inner =>
         withSignal(fetching, inner),
       );
     } catch {

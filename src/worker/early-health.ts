@@ -7,7 +7,7 @@ import type { Executor } from "./executor.ts";
 const FIRST_DELAY_MS = 200;
 /** The delay grows to this share of the container's age, so a late start is noticed a little late. */
 const AGE_SHARE = 1 / 8;
-/** An expensive check must leave the processor to the program that starts. */
+/** The delay is at least this multiple of the check's duration, to leave CPU time to the starting program. */
 const COST_FACTOR = 2;
 
 interface EarlyHealthDeps {
@@ -49,7 +49,7 @@ export class EarlyHealth {
     });
   }
 
-  /** The container as healthy, if it has passed a check here first. */
+  /** Returns the view with the health "healthy" if the container has passed a check here, else unchanged. */
   applyTo(container: ContainerView | null): ContainerView | null {
     const hasPassed = container?.health === "starting" && container.pid === this.#passedPid;
     return hasPassed ? { ...container, health: "healthy" } : container;

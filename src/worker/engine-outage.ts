@@ -55,7 +55,7 @@ export class EngineOutage {
   }
 
   /** Records the start time and `live-restore` setting of the Engine that has just connected. */
-  answeredBy({ startedAtMs, keepsContainers }: EngineRun): void {
+  recordEngine({ startedAtMs, keepsContainers }: EngineRun): void {
     const runningMs = this.#clock.nowMs() - startedAtMs;
     const isKnown = startedAtMs > 0 && runningMs >= 0;
     this.#engineSinceMonoMs = isKnown ? this.#clock.monoMs() - runningMs : Number.NEGATIVE_INFINITY;
@@ -63,14 +63,15 @@ export class EngineOutage {
   }
 
   /** Records that the Engine is unreachable. Returns true if this starts a new outage. */
-  lost(): boolean {
+  recordLost(): boolean {
     if (this.ongoing) return false;
     const outage = { lostAtMs: this.#clock.nowMs(), backAtMs: Number.POSITIVE_INFINITY };
     this.#outages = [...this.#outages, outage].slice(-MAX_OUTAGES);
     return true;
   }
 
-  back(): void {
+  /** Records that the Engine answers, which ends an ongoing outage. */
+  recordBack(): void {
     const nowMs = this.#clock.nowMs();
     this.#firstAnswerAtMs = Math.min(this.#firstAnswerAtMs, nowMs);
     const last = this.#outages.at(-1);
@@ -79,7 +80,10 @@ export class EngineOutage {
   }
 
   /** Whether the Engine or the host ended the container. `finishedAtMs` is 0 if it has not ended. */
-  covers({ finishedAtMs, exitCode }: Pick<ContainerView, "finishedAtMs" | "exitCode">): boolean {
+  hasInterrupted({
+    finishedAtMs,
+    exitCode,
+  }: Pick<ContainerView, "finishedAtMs" | "exitCode">): boolean {
     if (finishedAtMs === 0) return false;
     const endedMonoMs = this.#clock.monoMs() - (this.#clock.nowMs() - finishedAtMs);
     if (endedMonoMs < this.#bootedAtMonoMs) return true;

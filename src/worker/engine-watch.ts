@@ -50,8 +50,8 @@ export class EngineWatch {
   }
 
   /** Whether the Engine or the host ended the container. */
-  covers(container: ContainerView): boolean {
-    return this.#outage.covers(container);
+  hasInterrupted(container: ContainerView): boolean {
+    return this.#outage.hasInterrupted(container);
   }
 
   /** Runs until the signal aborts. */
@@ -84,7 +84,7 @@ export class EngineWatch {
       this.#checkSoon();
       return;
     }
-    this.#outage.answeredBy(event.engine);
+    this.#outage.recordEngine(event.engine);
     await this.#deps.onConnected(signal);
     this.#onBack();
     this.#deps.onListed();
@@ -92,12 +92,12 @@ export class EngineWatch {
 
   #onLost(error: unknown): void {
     const { clock, logger, onLost } = this.#deps;
-    if (!this.#outage.lost()) return;
+    if (!this.#outage.recordLost()) return;
     logger.warn("the Docker Engine does not answer", { error: errorMessage(error) });
     this.#checkSoon();
     this.#lostTimer = clock.setTimer("engine lost", ENGINE_LOST_REPORT_MS, () => {
       onLost(true);
-      this.#remind();
+      this.#scheduleStillLost();
     });
   }
 
@@ -110,17 +110,17 @@ export class EngineWatch {
     });
   }
 
-  #remind(): void {
+  #scheduleStillLost(): void {
     this.#lostTimer = this.#deps.clock.setTimer("engine still lost", STILL_LOST_EVERY_MS, () => {
       this.#deps.onStillLost(this.#outage.mayKeepContainers);
-      this.#remind();
+      this.#scheduleStillLost();
     });
   }
 
   #onBack(): void {
     this.#lostTimer?.cancel();
     if (this.#outage.ongoing) this.#deps.logger.info("the Docker Engine answers again");
-    this.#outage.back();
+    this.#outage.recordBack();
     this.#deps.onLost(false);
   }
 }

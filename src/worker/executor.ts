@@ -70,14 +70,14 @@ export interface Executor {
   /** A container of that name that belongs to somebody else counts as absent. */
   inspect(ref: ContainerRef, signal: AbortSignal): Promise<ContainerView>;
   /**
-   * Fetches the registry's image if this node's may be older. Tasks with the same image share one
-   * pull. If it fails, the node's own image can still be used. An image that no registry has comes from
-   * managers; if it does not come, the error has `details.isRequired`.
+   * Pulls the task's image if this node's copy may be outdated. Tasks with the same image share one pull.
+   * After a failure, the node's copy can still be used. An image that no registry has is fetched from the
+   * managers; if that fails, the error has `details.isRequired`.
    */
   pull(work: TaskWork, signal: AbortSignal): Promise<void>;
   /**
-   * Creates the container, or finds the one created before, or that of the predecessor if the task can
-   * adopt it. It does not fetch the image.
+   * Creates the task's container. Returns an existing one instead if an earlier call created it, or if the
+   * task can adopt the stopped container of its predecessor. It does not pull the image.
    */
   create(work: TaskWork, signal: AbortSignal): Promise<CreatedContainer>;
   start(containerId: string, work: TaskWork, signal: AbortSignal): Promise<void>;

@@ -22,7 +22,7 @@ interface FirstStartDeps {
   readonly logger: Logger;
 }
 
-/** Whether the task is about to create a database. Ask this before its container starts. */
+/** Whether the task is about to initialize a database in an empty volume. Call this before it starts. */
 export async function createsDatabase(
   record: TaskRecord,
   deps: FirstStartDeps,

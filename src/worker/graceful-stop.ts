@@ -26,13 +26,13 @@ interface GracefulStopDeps {
 }
 
 /**
- * Stops a container with a single signal per grace period, because a second one makes queue workers
- * abort.
+ * Stops a container, and sends its stop signal only once in a long grace period, even if swarmd restarts
+ * meanwhile. Many queue workers take a second signal as the order to abort their job.
  */
 export class GracefulStop {
   readonly #deps: GracefulStopDeps;
   /** The last stop with a long grace period. */
-  #long: { readonly graceMs: number; readonly cut: AbortController } | null = null;
+  #longStop: { readonly graceMs: number; readonly controller: AbortController } | null = null;
 
   constructor(deps: GracefulStopDeps) {
     this.#deps = deps;
@@ -47,9 +47,9 @@ export class GracefulStop {
 
   /** Cancels a running stop if the task has lost its grace period, or has got a shorter one. */
   observe(assigned: AssignedTask): void {
-    if (this.#long === null) return;
-    if (assigned.task.isGraceOver || stopGraceMs(assigned) < this.#long.graceMs)
-      this.#long.cut.abort(new SwarmError("canceled", "the grace period is cut short"));
+    if (this.#longStop === null) return;
+    if (assigned.task.isGraceOver || stopGraceMs(assigned) < this.#longStop.graceMs)
+      this.#longStop.controller.abort(new SwarmError("canceled", "the grace period is cut short"));
   }
 
   async run(
@@ -64,10 +64,12 @@ export class GracefulStop {
       return executor.stop(containerId, Math.min(graceMs, DEFAULT_STOP_GRACE_MS), signal);
     const atMs = clock.nowMs();
     const timer = clock.setTimer("stop signal", SIGNALED_AFTER_MS, () => onSignaled(atMs));
-    const cut = new AbortController();
-    this.#long = { graceMs, cut };
+    const controller = new AbortController();
+    this.#longStop = { graceMs, controller };
     try {
-      await withLinked([signal, cut.signal], both => executor.stop(containerId, graceMs, both));
+      await withLinked([signal, controller.signal], both =>
+        executor.stop(containerId, graceMs, both),
+      );
     } finally {
       timer.cancel();
     }

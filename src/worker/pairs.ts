@@ -18,15 +18,18 @@ export interface Partner {
   invalidate(): void;
 }
 
-/** Connects the runners of main tasks and companions of this node (options/companion.ts). */
+/**
+ * Connects the runners of main tasks and their companions on this node. A *companion* runs in the network
+ * namespace of its main task, so it starts after that task and stops before it (options/companion.ts).
+ */
 export class TaskPairs {
   readonly #partners: ReadonlyMap<string, Partner>;
   /** Ids of companions by main task. */
   readonly #companions = new Map<string, Set<string>>();
   /** The last state of a main task that its companions know. */
-  readonly #told = new Map<string, string>();
+  readonly #announced = new Map<string, string>();
   /** Main tasks that will stop when their companions have ended. */
-  readonly #parting = new Map<string, Deferred<void>>();
+  readonly #stoppingMains = new Map<string, Deferred<void>>();
 
   constructor(partners: ReadonlyMap<string, Partner>) {
     this.#partners = partners;
@@ -41,8 +44,8 @@ export class TaskPairs {
 
   /** Removes a task that is no longer on this node. */
   remove({ id, mainTaskId = "" }: Task): void {
-    this.#told.delete(id);
-    this.#parting.delete(id);
+    this.#announced.delete(id);
+    this.#stoppingMains.delete(id);
     for (const companion of this.#companionsOf(id)) companion.poke();
     const others = this.#companions.get(mainTaskId);
     others?.delete(id);
@@ -61,8 +64,9 @@ export class TaskPairs {
       const serviceName = readService(spec).main ?? "";
       return { phase: hasStarted ? "ends" : "waits", waitsText: waitsText({ serviceName, slot }) };
     }
-    const isEnding = this.#parting.has(mainTaskId) || isTerminal(main.record.status.state);
-    const phase = isEnding ? "ends" : main.pid > 0 ? "runs" : "waits";
+    const isEnding = this.#stoppingMains.has(mainTaskId) || isTerminal(main.record.status.state);
+    const livePhase = main.pid > 0 ? "runs" : "waits";
+    const phase = isEnding ? "ends" : livePhase;
     return { phase, waitsText: waitsText(main.record.assigned.task) };
   }
 
@@ -78,8 +82,8 @@ export class TaskPairs {
     if (mainTaskId !== undefined) this.#resolveIfAlone(mainTaskId);
     if (!this.#companions.has(id)) return;
     const now = `${pid} ${isTerminal(record.status.state)}`;
-    if (this.#told.get(id) === now) return;
-    this.#told.set(id, now);
+    if (this.#announced.get(id) === now) return;
+    this.#announced.set(id, now);
     // A restarted container has another network namespace.
     for (const companion of this.#companionsOf(id)) companion.invalidate();
   }
@@ -87,15 +91,15 @@ export class TaskPairs {
   /** Ends the companions of a task that is about to stop. Resolves when none of them runs. */
   async endCompanions({ id }: Task, signal: AbortSignal): Promise<void> {
     if (!this.#companions.has(id)) return;
-    const parting = this.#parting.get(id) ?? newDeferred<void>();
-    this.#parting.set(id, parting);
+    const companionsEnded = this.#stoppingMains.get(id) ?? newDeferred<void>();
+    this.#stoppingMains.set(id, companionsEnded);
     for (const companion of this.#companionsOf(id)) companion.poke();
     this.#resolveIfAlone(id);
-    await withSignal(parting.promise, signal);
+    await withSignal(companionsEnded.promise, signal);
   }
 
   #resolveIfAlone(mainTaskId: string): void {
-    if (!this.#hasLiveCompanion(mainTaskId)) this.#parting.get(mainTaskId)?.resolve();
+    if (!this.#hasLiveCompanion(mainTaskId)) this.#stoppingMains.get(mainTaskId)?.resolve();
   }
 
   #hasLiveCompanion(mainTaskId: string): boolean {

@@ -9,9 +9,9 @@ interface Runner {
 }
 
 /**
- * Groups the tasks of this node that have used the same container in turn (docs/design/containers.md).
- * They are indexed by the task that created the container, because the container's labels name that
- * task.
+ * Groups the tasks of this node that have used the same container in turn. When a compose service is
+ * stopped and started again, its new task *adopts* the stopped container (docs/design/containers.md). The
+ * groups are indexed by the *creator*, the first task, because the container's labels name that task.
  */
 export class SharedContainers<R extends Runner = Runner> {
   readonly #byCreator = new Map<string, Set<R>>();

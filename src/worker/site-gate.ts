@@ -46,14 +46,16 @@ export function askSites(
   return Promise.all(checks.map(answerOf));
 }
 
-/** Keeps a new task from being ready until it has answered its sites once. */
+/**
+ * Keeps a new task from being ready until it has answered a request for each of its *sites*: the host
+ * names and paths that the reverse proxy routes to its service.
+ */
 export class SiteGate {
   readonly #deps: SiteDeps & { readonly onChange: () => void };
   #asked: SiteRequests = { target: null, checks: [] };
   #asking: AbortController | null = null;
   #timer: Timer | undefined;
-  /** The last failure. Empty once the task has answered; null before the first result. */
-  #failure: string | null = null;
+  #result: "pending" | "passed" | { readonly failure: string } = "pending";
 
   constructor(deps: SiteDeps & { readonly onChange: () => void }) {
     this.#deps = deps;
@@ -63,7 +65,7 @@ export class SiteGate {
   follow(target: SiteTarget | null, checks: readonly SiteCheck[]): void {
     if (deepEqual({ target, checks }, this.#asked)) return;
     this.#asked = { target, checks };
-    this.#failure = null;
+    this.#result = "pending";
     this.#asking?.abort();
     this.#timer?.cancel();
     this.#asking = target !== null && checks.length > 0 ? new AbortController() : null;
@@ -71,10 +73,11 @@ export class SiteGate {
   }
 
   /** Adds the gate to the result of the task's other checks. */
-  after(status: CheckStatus): CheckStatus {
-    const hasPassed = this.#asked.checks.length === 0 || this.#failure === "";
+  applyTo(status: CheckStatus): CheckStatus {
+    const hasPassed = this.#asked.checks.length === 0 || this.#result === "passed";
     if (hasPassed || !status.isReady || !status.isLive) return status;
-    return { ...status, isReady: false, why: this.#failure ?? "", isAwaitingSites: true };
+    const why = typeof this.#result === "object" ? this.#result.failure : null;
+    return { ...status, isReady: false, why, isAwaitingSites: true };
   }
 
   async #ask(attempt: number, signal: AbortSignal): Promise<void> {
@@ -82,8 +85,10 @@ export class SiteGate {
     if (signal.aborted) return;
     const at = answers.findIndex(({ status }) => !isAnswer(status));
     const failed = this.#asked.checks[at];
-    this.#failure =
-      failed === undefined ? "" : answerText(failed, answers[at]?.status ?? NO_ANSWER);
+    this.#result =
+      failed === undefined
+        ? "passed"
+        : { failure: answerText(failed, answers[at]?.status ?? NO_ANSWER) };
     this.#deps.onChange();
     if (failed === undefined) return;
     const again = (): void => void this.#ask(attempt + 1, signal);

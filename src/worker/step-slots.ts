@@ -23,14 +23,14 @@ export function slotsOfCompanions(slots: StepSlots): StepSlots {
 }
 
 export function newStepSlots(startSlots: number): StepSlots {
-  const making = new Semaphore({ slots: startSlots });
+  const starting = new Semaphore({ slots: startSlots });
   const stopping = new Semaphore({ slots: STOP_SLOTS });
   return {
     inspect: new Semaphore({ slots: INSPECT_SLOTS }),
     pull: new Semaphore({ slots: PULL_SLOTS }),
-    create: making,
-    start: making,
-    restart: making,
+    create: starting,
+    start: starting,
+    restart: starting,
     stop: stopping,
     kill: stopping,
     remove: new Semaphore({ slots: REMOVE_SLOTS }),

@@ -29,7 +29,7 @@ export interface TaskChecksDeps {
   readonly rng: Rng;
 }
 
-/** Makes the checks of one task for as long as its process lives. */
+/** Makes the `startup`, `ready` and `live` checks of one task for as long as its process lives. */
 export class TaskChecks {
   readonly #checks: Checks;
   readonly #deps: TaskChecksDeps;
@@ -37,7 +37,7 @@ export class TaskChecks {
   #tallies: Tallies = { startup: NO_ANSWERS, ready: NO_ANSWERS, live: NO_ANSWERS };
   #pid = 0;
   #wasEverReady = false;
-  #process = new AbortController();
+  #abortChecks = new AbortController();
 
   constructor(checks: Checks, deps: TaskChecksDeps) {
     this.#checks = checks;
@@ -55,12 +55,12 @@ export class TaskChecks {
    */
   follow(pid: number, was: "new" | "started" | "ready" = "new"): void {
     if (pid === this.#pid) return;
-    this.#process.abort();
+    this.#abortChecks.abort();
     for (const timer of this.#timers.values()) timer.cancel();
     this.#timers.clear();
     this.#pid = pid;
     if (pid === 0) return;
-    this.#process = new AbortController();
+    this.#abortChecks = new AbortController();
     this.#wasEverReady = was !== "new";
     this.#tallies = {
       startup: was === "new" ? NO_ANSWERS : WAS_GOOD,
@@ -70,13 +70,13 @@ export class TaskChecks {
     // After a restart of swarmd, all tasks resume at the same moment, so their first checks get jitter.
     for (const kind of dueKinds(this.#checks, this.#tallies)) {
       const { delayMs = 0, intervalMs = 0 } = this.#checks[kind] ?? {};
-      this.#askIn(kind, was === "new" ? delayMs : randomInt(this.#deps.rng, intervalMs));
+      this.#schedule(kind, was === "new" ? delayMs : randomInt(this.#deps.rng, intervalMs));
     }
   }
 
-  #askIn(kind: CheckKind, delayMs: number): void {
+  #schedule(kind: CheckKind, delayMs: number): void {
     const { clock } = this.#deps;
-    const { signal } = this.#process;
+    const { signal } = this.#abortChecks;
     const ask = (): void => void this.#ask(kind, signal);
     this.#timers.set(kind, clock.setTimer(`check ${kind}`, delayMs, ask));
   }
@@ -86,12 +86,12 @@ export class TaskChecks {
     if (check === undefined) return;
     const { ask, clock, onChange } = this.#deps;
     const startedMs = clock.monoMs();
-    const error = await ask(this.#pid, check, signal).then(() => "", errorMessage);
+    const error = await ask(this.#pid, check, signal).then(() => null, errorMessage);
     if (signal.aborted) return;
     const tookMs = clock.monoMs() - startedMs;
-    if (error !== "" && tookMs > LATE_FACTOR * check.timeoutMs) {
+    if (error !== null && tookMs > LATE_FACTOR * check.timeoutMs) {
       // swarmd was stalled, so the task may have answered in time. Repeat the check without counting it.
-      this.#askIn(kind, Math.min(FIRST_INTERVAL_MS, check.intervalMs));
+      this.#schedule(kind, Math.min(FIRST_INTERVAL_MS, check.intervalMs));
       return;
     }
     const before = this.status;
@@ -101,9 +101,9 @@ export class TaskChecks {
     this.#wasEverReady ||= this.#tallies.ready.isGood === true;
     const isAwaited = kind === "ready" && !this.#wasEverReady;
     const intervalMs = isAwaited ? Math.min(FIRST_INTERVAL_MS, check.intervalMs) : check.intervalMs;
-    if (due.includes(kind)) this.#askIn(kind, Math.max(0, intervalMs - tookMs));
+    if (due.includes(kind)) this.#schedule(kind, Math.max(0, intervalMs - tookMs));
     for (const next of due) {
-      if (!known.includes(next)) this.#askIn(next, this.#checks[next]?.delayMs ?? 0);
+      if (!known.includes(next)) this.#schedule(next, this.#checks[next]?.delayMs ?? 0);
     }
     const { isReady, isLive, why } = this.status;
     if (isReady !== before.isReady || isLive !== before.isLive || why !== before.why) onChange();

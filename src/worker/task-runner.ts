@@ -40,6 +40,7 @@ import { createsDatabase, hasFailedInit } from "./first-start.ts";
 import type { FormerWriters } from "./former-writers.ts";
 import { GracefulStop, stopGraceMs } from "./graceful-stop.ts";
 import type { LocalStore, TaskRecord } from "./local-store.ts";
+import type { TaskLogSource } from "./logs/task-logs.ts";
 import type { TaskNetworks } from "./networks.ts";
 import type { Partner, TaskPairs } from "./pairs.ts";
 import { PortWatch } from "./port-watch.ts";
@@ -50,7 +51,7 @@ import { TaskChecks } from "./task-checks.ts";
 import { TaskHooks } from "./task-hooks.ts";
 
 /** Shorter failures are not mentioned in the status. */
-const TROUBLE_AFTER_MS = 10_000;
+const REPORT_ERROR_AFTER_MS = 10_000;
 /** Backoff before a failed step is retried. */
 const STEP_BACKOFF: BackoffOptions = { baseMs: 200, maxMs: 10_000 };
 
@@ -83,7 +84,8 @@ export const RESTART_WINDOW_MS = 5_000;
 const UNHEALTHY_DRAIN_MS = 500;
 
 /**
- * Runs one task. It asks the task machine for the next step, carries it out and waits for a change.
+ * Runs one task. In a loop, it asks core/task-machine.ts for the next step, carries that out through the
+ * executor, and waits for a change. Events, assignments and checks only record facts and call `poke`.
  * Steps never overlap, so a task never has two containers.
  */
 export class TaskRunner implements Partner {
@@ -95,44 +97,46 @@ export class TaskRunner implements Partner {
   readonly #hooks: TaskHooks;
   readonly #health: EarlyHealth;
   readonly #stop: GracefulStop;
-  readonly #damages: ContainerDamage;
+  readonly #damageCheck: ContainerDamage;
   /** The Engine's error while the container is damaged. */
   #damage: string | undefined;
   #record: TaskRecord;
+  /** The result of the last inspection. Null if the container must be inspected again. */
   #container: ContainerView | null;
   #failure: StepFailure | null = null;
   /** Since when steps have failed; null after a success. */
   #failingSinceMs: number | null = null;
   #pulled = false;
-  #pullError = "";
+  #pullError: string | null = null;
   #isDiskFull = false;
-  /** A warning that the container differs from the service's spec. Empty if there is none. */
-  #note = "";
+  /** A warning that the container differs from the service's spec. Null if there is none. */
+  #note: string | null = null;
   #engineLost = false;
-  #isStranded = false;
+  /** The Engine is lost, and the task certainly has no process. */
+  #isDeadWithoutEngine = false;
   #pid = 0;
   /** Whether the container has started. Unlike `#container`, this stays known after an event. */
   #hasRun = false;
   /** This companion is still in the old network namespace of a main task that was restarted. */
-  #isCutOff = false;
+  #hasStaleNetwork = false;
   /**
    * Counts events of the container. The result of an inspect is outdated if one arrived meanwhile.
    */
   #invalidations = 0;
   #changed: Deferred<void> = newDeferred();
   /** The backoff has ended, so the failed step may be retried. */
-  #rested = false;
+  #hasBackedOff = false;
   /** Somebody else stopped the container, and it has not been started since. */
   #isStoppedByOthers = false;
   /** Cancels waits that are pointless for a task that must end. */
-  #abandon = new AbortController();
+  #abortOnEnding = new AbortController();
 
   constructor(record: TaskRecord, container: ContainerView | null, deps: RunnerDeps) {
     this.#record = record;
     this.#container = container;
     this.#deps = deps;
     this.#backoff = new Backoff(STEP_BACKOFF, deps.rng);
-    this.#damages = new ContainerDamage(deps);
+    this.#damageCheck = new ContainerDamage(deps);
     const { executor, clock, rng, logger } = deps;
     this.#checks = new TaskChecks(readService(record.assigned.spec).checks, {
       clock,
@@ -187,11 +191,12 @@ export class TaskRunner implements Partner {
     return { pid: this.#pid, networkId: first.networkId, address: byFamily(first.addresses).addr };
   }
 
-  /** The container with the task's log. Empty until it has started, null if it never will. */
-  get logSource(): string | null {
+  get logSource(): TaskLogSource {
     const { state } = this.#record.status;
-    if (isTerminal(state)) return this.containerId || null;
-    return state === "running" || this.#hasRun ? this.containerId : "";
+    const { containerId } = this;
+    if (isTerminal(state)) return containerId === "" ? "none" : { containerId };
+    const hasStarted = state === "running" || this.#hasRun;
+    return hasStarted && containerId !== "" ? { containerId } : "pending";
   }
 
   /**
@@ -224,7 +229,8 @@ export class TaskRunner implements Partner {
   }
 
   #goalChanged(): void {
-    if (isEndingGoal(this.#record.goal)) this.#abandon.abort(new SwarmError("canceled", "ending"));
+    if (isEndingGoal(this.#record.goal))
+      this.#abortOnEnding.abort(new SwarmError("canceled", "ending"));
     this.poke();
   }
 
@@ -234,6 +240,7 @@ export class TaskRunner implements Partner {
     this.#deps.reporter.report({ taskId: assigned.task.id, status });
   }
 
+  /** Handles an Engine event about the task's container. */
   onContainer({ kind }: ContainerEvent): void {
     const { status, stopReason } = this.#record;
     if (kind === "stopping") {
@@ -292,7 +299,7 @@ export class TaskRunner implements Partner {
   /** True if the outage is long enough to be mentioned, false when the Engine is back. */
   setEngineLost(lost: boolean): void {
     this.#engineLost = lost;
-    this.#isStranded = false;
+    this.#isDeadWithoutEngine = false;
     this.poke();
   }
 
@@ -322,8 +329,8 @@ export class TaskRunner implements Partner {
     // The Engine may have started the container without answering.
     if (isTerminal(state) || (state === "starting" && pid === 0)) return;
     const hasEnded = pid === 0 || (await this.#deps.executor.hasEnded(pid, containerId));
-    this.#isStranded = hasEnded && this.#engineLost && status === this.#record.status;
-    if (this.#isStranded) this.poke();
+    this.#isDeadWithoutEngine = hasEnded && this.#engineLost && status === this.#record.status;
+    if (this.#isDeadWithoutEngine) this.poke();
   }
 
   /** Makes the runner decide again at once, even during a backoff. */
@@ -334,13 +341,13 @@ export class TaskRunner implements Partner {
   /** Runs until nothing of the task is left (returns true) or the signal aborts (false). */
   async run(signal: AbortSignal): Promise<boolean> {
     const onAbort = (): void => {
-      this.#abandon.abort(signal.reason);
+      this.#abortOnEnding.abort(signal.reason);
       this.poke();
     };
     signal.addEventListener("abort", onAbort, { once: true });
     try {
       while (!signal.aborted) {
-        if (await this.#turn(signal)) return true;
+        if (await this.#decideAndAct(signal)) return true;
       }
       return false;
     } finally {
@@ -354,7 +361,7 @@ export class TaskRunner implements Partner {
   }
 
   /** Makes one decision and carries it out. Returns true if the task can be forgotten. */
-  async #turn(signal: AbortSignal): Promise<boolean> {
+  async #decideAndAct(signal: AbortSignal): Promise<boolean> {
     this.#changed = newDeferred();
     this.#followProcess();
     this.#deps.pairs.observe(this);
@@ -391,13 +398,13 @@ export class TaskRunner implements Partner {
     }
     if (step.kind === "forget") return true;
     if (step.kind === "again") return false;
-    const rested = this.#rested;
-    this.#rested = false;
+    const hasBackedOff = this.#hasBackedOff;
+    this.#hasBackedOff = false;
     const graceMs = step.kind === "stop" ? this.#stop.leftMs(this.#record) : 0;
     if (step.kind === "wait")
       await this.#wait(isTerminal(this.#record.status.state) ? 0 : restartMs);
     else if (graceMs > 0) await this.#wait(graceMs);
-    else if (step.afterBackoff && !rested) await this.#waitForBackoff();
+    else if (step.afterBackoff && !hasBackedOff) await this.#waitForBackoff();
     else await this.#perform(step.kind, signal);
     return false;
   }
@@ -421,10 +428,10 @@ export class TaskRunner implements Partner {
     return status.state === "running" ? [] : (assigned.task.awaitedPorts ?? []);
   }
 
-  #decide(mayRestart: boolean): Decision {
+  #decide(awaitsRestart: boolean): Decision {
     const main = this.#deps.pairs.mainOf(this.#record);
-    const input = this.#input(mayRestart);
-    return main === null ? decide(input) : decideCompanion(input, main, this.#isCutOff);
+    const input = this.#input(awaitsRestart);
+    return main === null ? decide(input) : decideCompanion(input, main, this.#hasStaleNetwork);
   }
 
   /**
@@ -446,9 +453,7 @@ export class TaskRunner implements Partner {
     else if (container !== null) this.#health.follow(container);
     if (isStopping) this.#checks.follow(0);
     else if (container?.phase === "running") {
-      const isKnown = status.state === "running" && status.pid === container.pid;
-      const wasReady = isKnown && status.health === undefined;
-      this.#checks.follow(container.pid, wasReady ? "ready" : isKnown ? "started" : "new");
+      this.#checks.follow(container.pid, reportedPhase(status, container.pid));
       // Suspend the checks during a pause. They keep their last results.
       if (container.isPaused) this.#checks.follow(0);
     } else if (container !== null) this.#checks.follow(0);
@@ -478,7 +483,7 @@ export class TaskRunner implements Partner {
     }
   }
 
-  #input(mayRestart: boolean): MachineInput {
+  #input(awaitsRestart: boolean): MachineInput {
     const { assigned, goal, status, stopReason } = this.#record;
     const container = this.#deps.shared.hasPassedOn(this)
       ? ABSENT_CONTAINER
@@ -488,20 +493,20 @@ export class TaskRunner implements Partner {
       status,
       container,
       addresses: assigned.task.networks.flatMap(({ addresses }) => byFamily(addresses).addr || []),
-      checks: this.#sites.after(this.#ownChecks()),
+      checks: this.#sites.applyTo(this.#ownChecks()),
       isInHook: this.#hooks.isRunning,
       keepsUnhealthy: readService(assigned.spec).isCompose,
       stopReason,
       failure: this.#failure,
-      trouble: this.#trouble(),
+      lastingError: this.#lastingError(),
       pulled: this.#pulled,
       pullError: this.#pullError,
       isDiskFull: this.#isDiskFull,
       note: this.#note,
-      mayRestart,
+      awaitsRestart,
       interrupted: container !== null && this.#deps.wasInterrupted(container),
       engineLost: this.#engineLost,
-      isStranded: this.#isStranded,
+      isDeadWithoutEngine: this.#isDeadWithoutEngine,
       damage: this.#damage,
     };
   }
@@ -522,7 +527,7 @@ export class TaskRunner implements Partner {
     const timer = this.#deps.clock.setTimer("step backoff", delayMs, () => this.poke());
     await this.#changed.promise;
     timer.cancel();
-    this.#rested = true;
+    this.#hasBackedOff = true;
   }
 
   async #perform(kind: StepKind, signal: AbortSignal): Promise<void> {
@@ -530,7 +535,7 @@ export class TaskRunner implements Partner {
     // Pulls, and starts that still wait for a slot, are cancelled when the task must end. A request
     // that creates or starts a container is never cancelled once it is sent, because its outcome would
     // be unknown.
-    const stepSignal = UNCANCELLED_STEPS.has(kind) ? signal : this.#abandon.signal;
+    const stepSignal = UNCANCELLED_STEPS.has(kind) ? signal : this.#abortOnEnding.signal;
     let begun = false;
     try {
       await this.#deps.slots[kind].use(stepSignal, () => {
@@ -551,10 +556,11 @@ export class TaskRunner implements Partner {
     }
   }
 
-  #trouble(): string {
+  /** The last error if steps have been failing for `REPORT_ERROR_AFTER_MS`, else null. */
+  #lastingError(): string | null {
     const nowMs = this.#deps.clock.monoMs();
-    const isLong = nowMs - (this.#failingSinceMs ?? nowMs) >= TROUBLE_AFTER_MS;
-    return isLong ? (this.#failure?.message ?? "") : "";
+    const isLong = nowMs - (this.#failingSinceMs ?? nowMs) >= REPORT_ERROR_AFTER_MS;
+    return isLong ? this.#failure?.message || null : null;
   }
 
   /** Before a stop, waits for open connections to end. Skipped if the task may still get new connections. */
@@ -584,7 +590,7 @@ export class TaskRunner implements Partner {
         const work = this.#deps.workOf(assigned);
         await executor.stop(id, stopGraceMs(assigned), signal);
         await executor.start(id, work, signal);
-        this.#forgetView();
+        this.#forgetContainerState();
       },
       stop: async () => {
         await this.#drainConnections(signal);
@@ -592,9 +598,9 @@ export class TaskRunner implements Partner {
           await this.#hooks.beforeStop(id, assigned, signal);
         await this.#deps.pairs.endCompanions(assigned.task, signal);
         await this.#stop.run(id, this.#record, signal);
-        this.#forgetView();
+        this.#forgetContainerState();
       },
-      kill: () => executor.kill(id, signal).then(this.#forgetView),
+      kill: () => executor.kill(id, signal).then(this.#forgetContainerState),
       remove: async () => {
         await executor.remove(id, assigned.task.id, signal, mayHaveUnkeptVolumes(assigned.spec));
         this.#container = ABSENT_CONTAINER;
@@ -603,7 +609,7 @@ export class TaskRunner implements Partner {
     return steps[kind]();
   }
 
-  readonly #forgetView = (): void => {
+  readonly #forgetContainerState = (): void => {
     this.#container = null;
   };
 
@@ -620,7 +626,7 @@ export class TaskRunner implements Partner {
       // The task is not at fault, and must not fail its update. The next session brings the addresses.
       throw new SwarmError("unavailable", errorMessage(error), {}, error);
     }
-    this.#forgetView();
+    this.#forgetContainerState();
   }
 
   async #inspect(signal: AbortSignal): Promise<void> {
@@ -633,8 +639,8 @@ export class TaskRunner implements Partner {
     const isNew = view.phase === "running" && view.pid !== status.pid;
     const isWanted = !isEndingGoal(goal) && !isTerminal(status.state);
     if (isNew && isWanted) await this.#deps.networks.started(assigned);
-    // A companion that was stopped for its restart stays cut off, so that the restart is completed.
-    if (view.phase !== "exited") this.#isCutOff = await this.#hasLostMain(view, signal);
+    // Keep the flag of a companion that was stopped for its restart, so that the restart is completed.
+    if (view.phase !== "exited") this.#hasStaleNetwork = await this.#isInOldNamespace(view, signal);
     this.#container = invalidations === this.#invalidations ? view : null;
   }
 
@@ -650,13 +656,13 @@ export class TaskRunner implements Partner {
     const ref = this.#ref();
     try {
       const view = await this.#deps.executor.inspect(ref, signal);
-      this.#damages.reset();
+      this.#damageCheck.reset();
       if (view.phase !== "absent") this.#damage = undefined;
       return view;
     } catch (error) {
       const { goal, status, stopReason } = this.#record;
       const mustStop = isEndingGoal(goal) || isTerminal(status.state) || stopReason !== null;
-      const found = await this.#damages.find(error, { ...ref, mustStop }, signal);
+      const found = await this.#damageCheck.find(error, { ...ref, mustStop }, signal);
       if (found === undefined) throw error;
       this.#damage = errorMessage(error);
       this.#deps.logger.warn("a container is damaged", { error: this.#damage });
@@ -664,7 +670,7 @@ export class TaskRunner implements Partner {
     }
   }
 
-  async #hasLostMain({ phase, pid }: ContainerView, signal: AbortSignal): Promise<boolean> {
+  async #isInOldNamespace({ phase, pid }: ContainerView, signal: AbortSignal): Promise<boolean> {
     const main = this.#deps.pairs.runningMainOf(this.#record.assigned.task);
     if (main === undefined || phase !== "running") return false;
     return !(await this.#deps.executor.sharesNetwork(pid, main.pid, signal));
@@ -689,14 +695,19 @@ export class TaskRunner implements Partner {
       }
       if (isSwarmError(error) && error.details["isRequired"] === true) throw error;
       // The image may be on this node. If it is not, `create` fails.
-      this.#pullError = errorMessage(error);
+      this.#pullError = errorMessage(error) || null;
       this.#isDiskFull ||= isDiskFull(error);
     }
   }
 
   async #create(signal: AbortSignal): Promise<void> {
     const work = this.#deps.workOf(this.#record.assigned);
-    const { id, existed, finishedAtMs, note = "" } = await this.#deps.executor.create(work, signal);
+    const {
+      id,
+      existed,
+      finishedAtMs,
+      note = null,
+    } = await this.#deps.executor.create(work, signal);
     this.#note = note;
     const { adoption: _earlier, ...record } = this.#record;
     this.#record = record;
@@ -735,4 +746,10 @@ function failureKind(kind: StepKind, error: unknown): StepFailure["kind"] {
 function runsOnce({ spec }: AssignedTask): boolean {
   const { isJob, schedule, restart } = readService(spec);
   return isJob || schedule !== null || restart.condition !== "any";
+}
+
+/** How far the process with this pid had come according to the task's status. */
+function reportedPhase(status: TaskRecord["status"], pid: number): "new" | "started" | "ready" {
+  if (status.state !== "running" || status.pid !== pid) return "new";
+  return status.health === undefined ? "ready" : "started";
 }

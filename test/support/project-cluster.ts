@@ -31,7 +31,7 @@ import {
 import { aCluster, aStatus } from "./rows.ts";
 import { SimCluster } from "./sim-cluster.ts";
 
-const NO_CHECKS = { isReady: true, isLive: true, why: "" };
+const NO_CHECKS = { isReady: true, isLive: true, why: null };
 
 export interface ServiceForm {
   readonly image?: string;
@@ -267,7 +267,7 @@ export class ProjectCluster extends SimCluster {
         this.store.put({
           op: "taskStatus",
           id,
-          status: aStatus("starting", { err: ports.why, pid: 1 }),
+          status: aStatus("starting", { err: ports.why ?? "", pid: 1 }),
         });
         continue;
       }

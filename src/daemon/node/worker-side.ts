@@ -335,7 +335,7 @@ export class WorkerSide {
 
   /** The reason why this node cannot do all of a worker's work; empty if there is none. */
   get problem(): string {
-    if (this.#session.problem !== "") return this.#session.problem;
+    if (this.#session.problem !== null) return this.#session.problem;
     const { problem } = this.#dataPath;
     if (problem !== "") return `no overlay networks on this node: ${problem}`;
     return this.#dataPath.troubles().join("; ");
@@ -347,7 +347,7 @@ export class WorkerSide {
 
   /** Whether the leader refuses this host as a clone, because another host has the same node identity. */
   get isClone(): boolean {
-    return this.#session.problem !== "";
+    return this.#session.problem !== null;
   }
 
   /** Warnings to show to users. The node keeps running despite them. */
@@ -359,7 +359,7 @@ export class WorkerSide {
 
   /** The manager to which this node is connected; empty if there is none. */
   get manager(): string {
-    return this.#session.manager;
+    return this.#session.manager ?? "";
   }
 
   /** Counters of this node's overlay networks; null if it has none. */

@@ -8,13 +8,13 @@ const PROBE_FILE = ".swarmd-probe";
 /** Overwrite in place: that needs no journal commit, which would wait for all writes of a busy disk. */
 const FLAGS = constants.O_WRONLY | constants.O_CREAT | constants.O_DSYNC | constants.O_NOFOLLOW;
 /** Errors to ignore: the Engine may report folders that this process cannot see or write to. */
-const NOT_OURS = ["ENOENT", "EACCES", "EPERM"];
+const INACCESSIBLE = ["ENOENT", "EACCES", "EPERM"];
 
 /** Probes disks with a synchronous write: one small file for each device that has one of the folders. */
 export class DiskProbe implements Probe {
   readonly #folders: () => readonly string[];
   readonly #devices = new Map<string, number>();
-  #folder = "";
+  #currentFolder = "";
 
   constructor(folders: () => readonly string[]) {
     this.#folders = folders;
@@ -23,7 +23,7 @@ export class DiskProbe implements Probe {
   async run(): Promise<void> {
     const probed = new Set<number>();
     for (const folder of this.#folders()) {
-      this.#folder = folder;
+      this.#currentFolder = folder;
       try {
         const device = this.#devices.get(folder) ?? (await stat(folder)).dev;
         this.#devices.set(folder, device);
@@ -32,12 +32,12 @@ export class DiskProbe implements Probe {
         probed.add(device);
       } catch (error) {
         // A full disk is reported as a separate condition.
-        if (!NOT_OURS.includes(errnoOf(error)) && !isDiskFull(error)) throw error;
+        if (!INACCESSIBLE.includes(errnoOf(error)) && !isDiskFull(error)) throw error;
       }
     }
   }
 
   hanging(): string {
-    return `a write to ${this.#folder} does not finish`;
+    return `a write to ${this.#currentFolder} does not finish`;
   }
 }

@@ -6,9 +6,9 @@ import { type FailedProbes, PROBED, type ProbedCondition } from "../../model/sta
 /** Time is counted in ticks, so that a stall of the daemon does not count as a failure of the host. */
 const TICK_MS = 5_000;
 /** Interval between probes while they succeed. */
-const REST_TICKS = 4;
+const INTERVAL_TICKS = 4;
 /** A probe that has not succeeded this long after it was due raises its condition. */
-const PATIENCE_TICKS = 5;
+const TIMEOUT_TICKS = 5;
 
 export interface Probe {
   /** Does a little real work. Rejects with the reason, in words for users, or never ends. */
@@ -30,10 +30,15 @@ interface Watch {
   /** The tick at which the next probe is due. It only advances after a success. */
   dueAt: number;
   isRunning: boolean;
-  error: string;
+  /** The error of the last run; null if it succeeded, or if no run has ended yet. */
+  error: string | null;
 }
 
-/** Runs the probes of this host. A probe never overlaps with itself, so hanging calls do not pile up. */
+/**
+ * Runs the probes of this host, such as a write to its disk. A probe that keeps failing or hangs raises a
+ * *condition*, which the node reports to the managers (docs/design/conditions.md). A probe never overlaps
+ * with itself, so hanging calls do not pile up.
+ */
 export class HostMonitor {
   readonly #deps: HostMonitorDeps;
   readonly #failed = new Map<ProbedCondition, string>();
@@ -51,13 +56,13 @@ export class HostMonitor {
     const { probes, clock } = this.#deps;
     const watches = PROBED.flatMap((name): Watch[] => {
       const probe = probes[name];
-      return probe === undefined ? [] : [{ name, probe, dueAt: 1, isRunning: false, error: "" }];
+      return probe === undefined ? [] : [{ name, probe, dueAt: 1, isRunning: false, error: null }];
     });
     for (;;) {
       await sleep(clock, TICK_MS, signal, "routine");
       this.#tick += 1;
       for (const watch of watches) {
-        if (this.#tick >= watch.dueAt + PATIENCE_TICKS) this.#raise(watch);
+        if (this.#tick >= watch.dueAt + TIMEOUT_TICKS) this.#raise(watch);
         if (this.#tick >= watch.dueAt && !watch.isRunning) void this.#try(watch, signal);
       }
     }
@@ -67,9 +72,9 @@ export class HostMonitor {
     watch.isRunning = true;
     try {
       await watch.probe.run(signal);
-      watch.error = "";
+      watch.error = null;
       // Align all probes to the same tick, so that they share a wake-up.
-      watch.dueAt = this.#tick + REST_TICKS - (this.#tick % REST_TICKS);
+      watch.dueAt = this.#tick + INTERVAL_TICKS - (this.#tick % INTERVAL_TICKS);
       this.#clear(watch);
     } catch (error) {
       watch.error = errorMessage(error);

@@ -5,11 +5,11 @@ import type { FailedProbes } from "../../model/state/host-faults.ts";
 import type { NodeDescription } from "../../model/state/rows.ts";
 
 /** How long to wait for a new description. A session cannot open without one, so the node would go down. */
-const PATIENCE_MS = 1_500;
+const DESCRIBE_WAIT_MS = 1_500;
 
 export interface ReportingDeps {
   readonly failed: () => FailedProbes;
-  /** Called when a description that took longer than `PATIENCE_MS` is ready. */
+  /** Called when a description that took longer than `DESCRIBE_WAIT_MS` is ready. */
   readonly onLate: () => void;
   readonly clock: Clock;
 }
@@ -20,11 +20,11 @@ export interface ReportingDeps {
  */
 export function withFailedProbes(agent: AgentPort, deps: ReportingDeps): AgentPort {
   let last: NodeDescription | null = null;
-  let overdue = 0;
+  let overdueCalls = 0;
   const never = new AbortController().signal;
 
   const current = async (): Promise<NodeDescription> => {
-    if (last !== null && overdue > 0) return last;
+    if (last !== null && overdueCalls > 0) return last;
     const before = last;
     const describing = agent.describe().then(description => {
       last = description;
@@ -35,13 +35,13 @@ export function withFailedProbes(agent: AgentPort, deps: ReportingDeps): AgentPo
     const ended = describing.finally(() => {
       isDone = true;
     });
-    await waitAtMost(deps.clock, PATIENCE_MS, ended, never);
+    await waitAtMost(deps.clock, DESCRIBE_WAIT_MS, ended, never);
     if (isDone) return describing;
-    overdue += 1;
+    overdueCalls += 1;
     // Decrement after `onLate`, so that its `describe` returns this result and starts no new request.
     void Promise.allSettled([describing]).then(() => {
       deps.onLate();
-      overdue -= 1;
+      overdueCalls -= 1;
     });
     return last ?? before;
   };

@@ -16,17 +16,17 @@ export interface FixedSettings {
  * container.
  */
 export function whyNotAdoptable(
-  kept: FixedSettings,
+  stopped: FixedSettings,
   { HostConfig: wanted }: ContainerCreateBody,
   { endpoints }: Pick<ContainerNetworks, "endpoints">,
 ): string | null {
   const sources = new Map((wanted.Mounts ?? []).map(({ Target, Source = "" }) => [Target, Source]));
   // After a volume has moved into the pool, a mount of a single file would still use the old path.
-  const moved = kept.Mounts?.find(({ Target, Source = "" }) => sources.get(Target) !== Source);
+  const moved = stopped.Mounts?.find(({ Target, Source = "" }) => sources.get(Target) !== Source);
   if (moved !== undefined) return `the source of ${moved.Target} has changed`;
   const hosts = new Set(wanted.ExtraHosts);
-  if (kept.ExtraHosts?.some(entry => !hosts.has(entry))) return "its address has changed";
+  if (stopped.ExtraHosts?.some(entry => !hosts.has(entry))) return "its address has changed";
   // COMPAT(0.7): containers of that release have the id of their first network as `NetworkMode`.
-  const modes = [wanted.NetworkMode ?? kept.NetworkMode, endpoints[0]?.networkId];
-  return modes.includes(kept.NetworkMode) ? null : "its network was replaced";
+  const modes = [wanted.NetworkMode ?? stopped.NetworkMode, endpoints[0]?.networkId];
+  return modes.includes(stopped.NetworkMode) ? null : "its network was replaced";
 }

@@ -5,32 +5,37 @@ import {
   type Checks,
 } from "../../model/service/options/checks.ts";
 
+/**
+ * Counts the answers to a task's checks, which the labels `swarmd.startup`, `swarmd.ready` and
+ * `swarmd.live` define, and derives whether the task is ready and live. task-checks.ts makes the checks.
+ */
+
 /** The result of one check so far. */
 export interface Tally {
   /** Null until there were enough successes or failures. */
   readonly isGood: boolean | null;
   /** Number of successes in a row, or of failures in a row. */
   readonly inRow: number;
-  /** The error of the last answer; empty if it was good. */
-  readonly error: string;
+  /** The error of the last answer; null if it was good. */
+  readonly error: string | null;
 }
 
-export const NO_ANSWERS: Tally = { isGood: null, inRow: 0, error: "" };
+export const NO_ANSWERS: Tally = { isGood: null, inRow: 0, error: null };
 /** The result of a check that was good before swarmd restarted. */
-export const WAS_GOOD: Tally = { isGood: true, inRow: 0, error: "" };
+export const WAS_GOOD: Tally = { isGood: true, inRow: 0, error: null };
 
 /**
  * Adds an answer to the result.
  *
- * @param error - empty for a good answer.
+ * @param error - null for a good answer.
  */
 export function tally(
   before: Tally,
-  error: string,
+  error: string | null,
   check: Pick<Check, "successes" | "failures">,
 ): Tally {
-  const wasGood = before.error === "";
-  const isGood = error === "";
+  const wasGood = before.error === null;
+  const isGood = error === null;
   const inRow = wasGood === isGood ? before.inRow + 1 : 1;
   const isEnough = inRow >= (isGood ? check.successes : check.failures);
   return { isGood: isEnough ? isGood : before.isGood, inRow, error };
@@ -44,8 +49,8 @@ export interface CheckStatus {
   readonly isReady: boolean;
   /** False if the `startup` or `live` check has failed, so that the task must be stopped. */
   readonly isLive: boolean;
-  /** Why the task is not ready or not live. Empty if it is both. */
-  readonly why: string;
+  /** Why the task is not ready or not live. Null if it is both, or if no check has failed yet. */
+  readonly why: string | null;
   /** The task only waits for its sites to answer. Copied to the task's status. */
   readonly isAwaitingSites?: true;
 }
@@ -59,15 +64,15 @@ export function dueKinds(checks: Checks, tallies: Tallies): readonly CheckKind[]
 export function checkStatusOf(checks: Checks, tallies: Tallies): CheckStatus {
   const isStarted = checks.startup === undefined || tallies.startup.isGood === true;
   const isReady = isStarted && (checks.ready === undefined || tallies.ready.isGood === true);
-  const dead = (["startup", "live"] as const).find(kind => tallies[kind].isGood === false);
+  const failedKind = (["startup", "live"] as const).find(kind => tallies[kind].isGood === false);
   const waitsFor = isStarted ? "ready" : "startup";
-  const why = dead === undefined ? (isReady ? "" : reason(waitsFor)) : reason(dead);
-  return { isReady, isLive: dead === undefined, why };
+  if (failedKind !== undefined) return { isReady, isLive: false, why: reason(failedKind) };
+  return { isReady, isLive: true, why: isReady ? null : reason(waitsFor) };
 
-  function reason(kind: CheckKind): string {
+  function reason(kind: CheckKind): string | null {
     const { error } = tallies[kind];
     const check = checks[kind];
-    if (error === "" || check === undefined) return "";
+    if (error === null || check === undefined) return null;
     // Omit the path: it can contain a token, and everybody who can see the task sees this text.
     return `swarmd.${kind} ${check.scheme}://:${check.port}: ${error}`;
   }

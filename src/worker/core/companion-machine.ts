@@ -7,6 +7,11 @@ import {
   report,
 } from "./task-machine.ts";
 
+/**
+ * A *companion* is a task that runs in the network namespace of another task, its *main task*, like a
+ * sidecar. Its runner calls `decideCompanion` instead of `decide`.
+ */
+
 /** The main task of a companion, as its node sees it. */
 export interface MainTask {
   readonly phase: /** Its container does not run yet, or is being restarted by somebody else. */
@@ -22,18 +27,22 @@ export interface MainTask {
  * Returns the next step of a companion. It is that of any task, except that the companion's
  * container exists only while the container of the main task runs.
  *
- * @param isCutOff - whether the companion's container is in the network namespace of an earlier run
+ * @param hasStaleNetwork - whether the companion's container is in the network namespace of an earlier run
  * of the main task.
  */
-export function decideCompanion(input: MachineInput, main: MainTask, isCutOff: boolean): Decision {
+export function decideCompanion(
+  input: MachineInput,
+  main: MainTask,
+  hasStaleNetwork: boolean,
+): Decision {
   const goal = main.phase === "ends" ? laterGoal(input.goal, "shutdown") : input.goal;
   // Do not report failed steps while the companion waits for its main task.
-  const trouble = main.phase === "waits" ? "" : input.trouble;
-  const decision = decide({ ...input, goal, trouble });
+  const lastingError = main.phase === "waits" ? null : input.lastingError;
+  const decision = decide({ ...input, goal, lastingError });
   const { kind } = decision.step;
-  const isHeld = main.phase === "waits" && (kind === "create" || kind === "start");
+  const mustWait = main.phase === "waits" && (kind === "create" || kind === "start");
   const isReported = input.status.err === main.waitsText;
-  if (isHeld) {
+  if (mustWait) {
     // The message about a lost Engine takes precedence in the status.
     const isKnown = isReported || input.engineLost;
     return isKnown
@@ -44,6 +53,6 @@ export function decideCompanion(input: MachineInput, main: MainTask, isCutOff: b
   if (isReported && main.phase === "runs") return report(input, { err: "" });
   const { container, failure } = input;
   const hasStarted = container?.phase === "running" || container?.phase === "exited";
-  if (!isCutOff || main.phase !== "runs" || !hasStarted) return decision;
+  if (!hasStaleNetwork || main.phase !== "runs" || !hasStarted) return decision;
   return { ...decision, step: { kind: "restart", afterBackoff: failure?.step === "restart" } };
 }

@@ -86,7 +86,7 @@ export interface ContainerNetworks {
   readonly nameservers: readonly string[];
   /** Replace the service's own resolver options; absent: keep them. */
   readonly resolverOptions?: readonly string[];
-  /** Absent: the container is on no network with names. */
+  /** Absent: the container is on no network that has a DNS server, such as only on the ingress network. */
   readonly resolver?: ResolverSettings;
   /** None of the networks leads outside. */
   readonly isInternal?: boolean;
@@ -216,9 +216,8 @@ function portBindings(
   for (const port of ports) {
     const { PublishedPort: published } = port;
     const binding = { HostPort: published === 0 ? "" : String(published) };
-    const at = addressesAt(addresses, published);
-    const all =
-      at.length === 0 ? [binding] : at.map(place => ({ ...binding, HostIp: hostIpOf(place) }));
+    const hostIps = addressesAt(addresses, published).map(place => hostIpOf(place));
+    const all = hostIps.length === 0 ? [binding] : hostIps.map(HostIp => ({ ...binding, HostIp }));
     bindings[targetKey(port)] = [...(bindings[targetKey(port)] ?? []), ...all];
   }
   return { PortBindings: bindings };

@@ -22,7 +22,7 @@ export interface Rename {
 /**
  * Returns the needed renames, ordered so that a name is freed before another container takes it.
  *
- * @param tasks - for each container, the task that is in charge of it.
+ * @param tasks - for each container, the task that owns it now.
  */
 export function planNames(
   tasks: readonly NamedTask[],
@@ -35,13 +35,14 @@ export function planNames(
   );
   const renames = present.flatMap(task => {
     const { containerName } = task.assigned;
-    const isBearer = containerName !== undefined && nameHolders.get(containerName) === task;
-    const name = isBearer ? containerName : taskName(task.assigned.task);
+    const takesContainerName =
+      containerName !== undefined && nameHolders.get(containerName) === task;
+    const name = takesContainerName ? containerName : taskName(task.assigned.task);
     const { containerId } = task.status;
-    return names.get(containerId) === name ? [] : { containerId, name, isBearer };
+    return names.get(containerId) === name ? [] : { containerId, name, takesContainerName };
   });
   return renames
-    .sort((a, b) => Number(a.isBearer) - Number(b.isBearer))
+    .sort((a, b) => Number(a.takesContainerName) - Number(b.takesContainerName))
     .map(({ containerId, name }) => ({ containerId, name }));
 }
 

@@ -1,3 +1,8 @@
+/**
+ * Decides which user owns the project files in a volume, when services that write to them run as different
+ * users. The feature project-files uses this.
+ */
+
 export interface FileOwner {
   readonly uid: number;
   readonly gid: number;
@@ -12,13 +17,18 @@ export type Owners = ReadonlyMap<number, readonly string[]>;
 export interface Writer extends FileOwner {
   /** Null for a one-off task, which never takes files over from a service. */
   readonly service: string | null;
+  /** The services from which this writer may take the files. */
   readonly outranks: readonly string[];
   /** The task can write regardless of who owns the files, as root usually can. */
   readonly isPrivileged: boolean;
 }
 
 /** Whether the writer may become the owner of files that now belong to `uid`. */
-export function mayTake({ service, outranks }: Writer, uid: number, owners: Owners): boolean {
+export function mayTakeOwnership(
+  { service, outranks }: Writer,
+  uid: number,
+  owners: Owners,
+): boolean {
   const services = owners.get(uid);
   if (services !== undefined)
     return services.every(other => other === service || outranks.includes(other));
@@ -43,10 +53,11 @@ export async function ownerOf(
     const rows = (await read(path)).split("\n").map(line => line.trim().split(":"));
     return rows.find(([name, , id]) => (NUMBER.test(key) ? id : name) === key) ?? [];
   };
-  const isKnown = user === "" || (NUMBER.test(user) && group !== "");
-  const [, , uid = user, ownGid] = isKnown ? [] : await find("/etc/passwd", user);
-  const isNamed = group !== "" && !NUMBER.test(group);
-  const gid = isNamed ? (await find("/etc/group", group))[2] : group || ownGid;
+  // Root, and a numeric user with an explicit group, need nothing from /etc/passwd.
+  const skipsPasswd = user === "" || (NUMBER.test(user) && group !== "");
+  const [, , uid = user, ownGid] = skipsPasswd ? [] : await find("/etc/passwd", user);
+  const isGroupName = group !== "" && !NUMBER.test(group);
+  const gid = isGroupName ? (await find("/etc/group", group))[2] : group || ownGid;
   return { uid: idOf(uid), gid: idOf(gid) };
 }
 

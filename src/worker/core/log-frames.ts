@@ -34,7 +34,7 @@ export class LogDecoder {
   readonly #tty: boolean;
   readonly #text = new TextDecoder();
   #rest: Uint8Array = new Uint8Array(0);
-  #engineError = "";
+  #engineError: string | null = null;
 
   constructor(options: { readonly tty: boolean }) {
     this.#tty = options.tty;
@@ -66,10 +66,14 @@ export class LogDecoder {
     if (this.#tty && payload.length > 0) {
       this.#add(records, { stream: "stdout", payload, length: payload.length });
     }
-    if (this.#engineError === "") return records;
+    if (this.#engineError === null) return records;
     throw new SwarmError("data_loss", `the Docker Engine cannot read it: ${this.#engineError}`);
   }
 
+  /**
+   * Parses one message, `TIMESTAMP ATTRIBUTES DATA`, into `records`, or remembers it as the Engine's
+   * error.
+   */
   #add(records: LogRecord[], { stream, payload }: Cut): void {
     const stampEnd = payload.indexOf(SPACE);
     const stamp = stampEnd < 0 ? null : parseTimestampNs(this.#string(payload, 0, stampEnd));
@@ -77,13 +81,14 @@ export class LogDecoder {
       const text = this.#string(payload, 0, payload.length);
       // Only a message without a timestamp can be an error of the Engine.
       if (stream === "engine" || (this.#tty && text.startsWith(ENGINE_ERROR_TEXT))) {
-        this.#engineError ||= text.replace(ENGINE_ERROR_TEXT, "").trim();
+        this.#engineError ||= text.replace(ENGINE_ERROR_TEXT, "").trim() || null;
         return;
       }
     }
     const attrsEnd = stamp === null ? -1 : payload.indexOf(SPACE, stampEnd + 1);
     const hasAttrs = attrsEnd >= 0;
-    const dataStart = stamp === null ? 0 : (hasAttrs ? attrsEnd : stampEnd) + 1;
+    const prefixEnd = hasAttrs ? attrsEnd : stampEnd;
+    const dataStart = stamp === null ? 0 : prefixEnd + 1;
     records.push({
       stream: stream === "stderr" ? "stderr" : "stdout",
       timestampNs: stamp ?? "0",
@@ -114,10 +119,11 @@ export class LogDecoder {
   }
 }
 
+/** One message that was cut off the start of the buffer. */
 interface Cut {
   readonly stream: LogRecord["stream"] | "engine";
   readonly payload: Uint8Array;
-  /** Number of bytes read. */
+  /** Number of bytes that it takes in the buffer, with its header. */
   readonly length: number;
 }
 

@@ -12,7 +12,7 @@ const DISK_SHARE = 0.02;
 /** How many logs a replica keeps. Logs with `isFirstFailure` do not count. */
 const LOGS_PER_REPLICA = 10;
 /** Failures of a service that are less than this apart belong to the same crash loop. */
-const LOOP_PAUSE_MS = MS_PER_HOUR;
+const CRASH_LOOP_GAP_MS = MS_PER_HOUR;
 
 export interface StoredLog extends KeptLog {
   readonly keptAtMs: number;
@@ -31,8 +31,8 @@ export function beginsCrashLoop(
   { service, untilMs }: KeptLog,
 ): boolean {
   return !logs.some(other => {
-    const pauseMs = untilMs - other.untilMs;
-    return other.hasFailed && other.service === service && pauseMs >= 0 && pauseMs < LOOP_PAUSE_MS;
+    const gapMs = untilMs - other.untilMs;
+    return other.hasFailed && other.service === service && gapMs >= 0 && gapMs < CRASH_LOOP_GAP_MS;
   });
 }
 

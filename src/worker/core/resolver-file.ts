@@ -6,7 +6,7 @@ type Version = readonly [major: number, minor: number, patch: number];
  * Engine versions that do not forward DNS queries if a container has only internal networks. Each entry
  * has the first version with this bug and the first version with the fix.
  */
-const DEAF_ENGINES: readonly (readonly [Version, Version])[] = [
+const DNS_DROPPING_ENGINES: readonly (readonly [Version, Version])[] = [
   [
     [23, 0, 11],
     [24, 0, 0],
@@ -17,11 +17,11 @@ const DEAF_ENGINES: readonly (readonly [Version, Version])[] = [
   ],
 ];
 
-export function isDeafOnInternal(engineVersion: string): boolean {
+export function dropsDnsOnInternal(engineVersion: string): boolean {
   const match = /^(\d+)\.(\d+)\.(\d+)/.exec(engineVersion);
   if (match === null) return false;
   const version: Version = [Number(match[1]), Number(match[2]), Number(match[3])];
-  return DEAF_ENGINES.some(
+  return DNS_DROPPING_ENGINES.some(
     ([first, fixed]) => !isBefore(version, first) && isBefore(version, fixed),
   );
 }
@@ -45,15 +45,18 @@ const ENGINE_RESOLVER = "127.0.0.11";
 
 /**
  * Builds a resolv.conf that lists swarmd first, and the Engine as a fallback while swarmd is down. Some
- * C libraries query both at once, so an Engine that answers wrongly (`isDeaf`) is left out.
+ * C libraries query both at once, so an Engine that does not forward queries is left out.
  */
 export function resolverFile(
   { nameserver, search, options }: ResolverSettings,
-  { isDeaf, isReadOnly }: { readonly isDeaf: boolean; readonly isReadOnly: boolean },
+  {
+    engineDropsDns,
+    isReadOnly,
+  }: { readonly engineDropsDns: boolean; readonly isReadOnly: boolean },
 ): TaskFile {
   const lines = [
     `nameserver ${nameserver}`,
-    ...(isDeaf ? [] : [`nameserver ${ENGINE_RESOLVER}`]),
+    ...(engineDropsDns ? [] : [`nameserver ${ENGINE_RESOLVER}`]),
     ...(search.length > 0 ? [`search ${search.join(" ")}`] : []),
     `options ${[...options, "ndots:0"].join(" ")}`,
   ];

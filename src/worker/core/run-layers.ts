@@ -1,9 +1,13 @@
 import { isAtOrBelow, parentOf } from "../../model/project-files/fill-plan.ts";
 
 /**
- * Decides which paths a one-off task mounts from its copy of a volume. A directory with a database is
- * always mounted from the volume itself: SQLite keeps its journal beside the database, and a second
- * journal in the copy would corrupt it.
+ * A one-off task (`compose run`) may have newer project files than the volume of its service. It then gets
+ * a copy of the volume, and this file decides which paths it mounts from the copy and which from the
+ * volume itself. A directory with a database always comes from the volume: SQLite keeps its journal beside
+ * the database, and a second journal in the copy would corrupt it.
+ *
+ * For example, with a change in `src/a.py` and the database `data/app.db`, the task mounts the copy, and
+ * `data` from the volume on top of it.
  */
 
 export interface RunFacts {
@@ -16,6 +20,7 @@ export interface RunFacts {
   readonly hasSubpaths: boolean;
 }
 
+/** One mount: a path, from the copy or from the volume itself. */
 export interface RunLayer {
   readonly path: string;
   readonly isCopy: boolean;
@@ -33,10 +38,10 @@ function withParents(paths: readonly string[]): ReadonlySet<string> {
  */
 export function runLayers({ subpath, changes, databases, hasSubpaths }: RunFacts): RunLayer[] {
   const databaseDirs = databases.map(parentOf);
-  const [differing, holding] = [withParents(changes), withParents(databaseDirs)];
-  const shared = hasSubpaths ? new Set(databaseDirs) : holding;
-  const isCopy = (path: string): boolean => differing.has(path) && !shared.has(path);
-  return [...new Set([subpath, ...differing, ...holding])]
+  const [changedPaths, aboveDatabases] = [withParents(changes), withParents(databaseDirs)];
+  const fromVolume = hasSubpaths ? new Set(databaseDirs) : aboveDatabases;
+  const isCopy = (path: string): boolean => changedPaths.has(path) && !fromVolume.has(path);
+  return [...new Set([subpath, ...changedPaths, ...aboveDatabases])]
     .filter(path => isAtOrBelow(subpath, path))
     .filter(path => path === subpath || isCopy(path) !== isCopy(parentOf(path)))
     .sort()

@@ -12,9 +12,13 @@ import { hasCheck } from "../../model/service/start-order.ts";
 import { CLIENT_WAIT_MS } from "../../model/state/client-wait.ts";
 import type { CheckStatus } from "./check-tally.ts";
 
-/** The start-up of a task without a check ends when it listens on the ports of its service. */
+/**
+ * Rules about the ports on which a task listens. A task without a check counts as starting until it
+ * listens on a port of its service. port-watch.ts polls the ports, and usage-meter.ts marks the load of a
+ * starting task.
+ */
 
-/** Some programs never listen, and some runtimes hide their sockets from the kernel. */
+/** The start-up ends after this time anyway: some programs never listen, or hide their sockets. */
 const START_UP_MAX_MS = 10 * MS_PER_MINUTE;
 const FIRST_READING_MS = 250;
 const START_UP_READING_MS = 1_000;
@@ -46,10 +50,13 @@ export function portsInTable(protocol: Protocol, table: string): readonly number
   );
 }
 
-/** Who waits for a port of a task. */
+/** Who waits for a port of a task to open: clients whose connections are held back, an update, or nobody. */
 export type PortWaiter = "clients" | "update" | "nobody";
 
-/** Delay until the ports are polled again. It grows, because each poll walks all sockets of the host. */
+/**
+ * Delay until the ports are polled again. It grows with `watchedMs`, the time since polling began, because
+ * each poll walks all sockets of the host.
+ */
 export function nextReadingMs(
   spec: ServiceSpec,
   listening: readonly number[],

@@ -14,11 +14,17 @@ import type { CheckStatus } from "./check-tally.ts";
 import type { ContainerView } from "./container-view.ts";
 
 /**
- * Decides the next step of one task from the wanted state, the reported state and the container. It
- * does not wait and stores nothing, so a restarted daemon reaches the same decision.
+ * Decides the next step of one task from its goal, its reported status and its container. task-runner.ts
+ * calls `decide` in a loop, and carries out each step. Nothing here waits or stores anything, so a
+ * restarted daemon reaches the same decision.
+ *
+ * A task normally passes through accepted, preparing (pull and create), ready, starting and running.
  */
 
-/** `gone`: the task no longer belongs to this node. Stop it, remove its container and forget it. */
+/**
+ * The task's desired state, or `gone` if the task no longer belongs to this node. Then the node stops it,
+ * removes its container and forgets it.
+ */
 export type Goal = DesiredState | "gone";
 
 const GOAL_ORDER: readonly Goal[] = ["ready", "running", "complete", "shutdown", "remove", "gone"];
@@ -78,23 +84,23 @@ export interface MachineInput {
   readonly keepsUnhealthy?: boolean;
   readonly stopReason: StopReason | null;
   readonly failure: StepFailure | null;
-  /** The last error, once steps have been failing for some time. Otherwise empty. */
-  readonly trouble: string;
+  /** The last error, once steps have been failing for some time. Otherwise null. */
+  readonly lastingError: string | null;
   /** A pull was attempted after the task arrived. `pullError` is the reason if it failed. */
   readonly pulled: boolean;
-  readonly pullError: string;
+  readonly pullError: string | null;
   /** A step of this task has failed for lack of disk space. */
   readonly isDiskFull?: boolean;
-  /** A warning that the container can run but differs from the service's spec. Empty if there is none. */
-  readonly note: string;
+  /** A warning that the container can run but differs from the service's spec. Null if there is none. */
+  readonly note: string | null;
   /** The Engine or the host went down and ended the running container. */
   readonly interrupted: boolean;
   /** Somebody else stopped the container a moment ago and may start it again. */
-  readonly mayRestart: boolean;
+  readonly awaitsRestart: boolean;
   /** The Engine has been unreachable for so long that the status should mention it. */
   readonly engineLost: boolean;
   /** The Engine is lost, and the task certainly has no process. */
-  readonly isStranded?: boolean;
+  readonly isDeadWithoutEngine?: boolean;
   /** The error of the inspection, if the container is damaged (container-damage.ts). */
   readonly damage?: string | undefined;
 }
@@ -125,37 +131,42 @@ export function decide(given: MachineInput): Decision {
       : given;
   const outage = outageChange(input);
   if (outage !== null) return report(input, outage);
-  if (isTerminal(input.status.state)) return { ...NOTHING, step: cleanUp(input) };
-  if (input.isStranded) return giveUp(input);
+  if (isTerminal(input.status.state)) return { ...NO_CHANGE, step: cleanUp(input) };
+  if (input.isDeadWithoutEngine) return endWithoutEngine(input);
   const { container, status } = input;
   if (container !== null && (input.damage !== undefined || input.stopReason === "damaged")) {
-    return { ...discard(input, container), stopReason: "damaged" };
+    return { ...discardDamaged(input, container), stopReason: "damaged" };
   }
   const isKnown = container !== null && container.phase !== "removing";
   if (isKnown && isWaitReason("unknown", status.err)) {
-    return report(input, { err: status.state === "running" ? input.note : "" });
+    return report(input, { err: status.state === "running" ? (input.note ?? "") : "" });
   }
   if (isEndingGoal(input.goal)) return end(input);
   const handler = ADVANCE[input.status.state];
   return handler === undefined ? reportState(input, "accepted", "accepted") : handler(input);
 }
 
-const NOTHING: Pick<Decision, "status" | "stopReason"> = { status: null, stopReason: null };
+const NO_CHANGE: Pick<Decision, "status" | "stopReason"> = { status: null, stopReason: null };
 
+/** Decides on a step. If that step has been failing for some time, its error is reported first. */
 function step(kind: StepKind, input: MachineInput): Decision {
   const failed = input.failure !== null && input.failure.step === kind;
-  const err = kind === "inspect" ? waitReason("unknown", { error: input.trouble }) : input.trouble;
-  if (failed && mayShowTrouble(input) && err !== input.status.err) return report(input, { err });
-  return { ...NOTHING, step: { kind, afterBackoff: failed } };
+  const { lastingError: error } = input;
+  if (failed && error !== null && mayShowError(input)) {
+    const err = kind === "inspect" ? waitReason("unknown", { error }) : error;
+    if (err !== input.status.err) return report(input, { err });
+  }
+  return { ...NO_CHANGE, step: { kind, afterBackoff: failed } };
 }
 
-function mayShowTrouble({ trouble, status, goal, engineLost }: MachineInput): boolean {
-  return trouble !== "" && !isTerminal(status.state) && goal !== "gone" && !engineLost;
+function mayShowError({ status, goal, engineLost }: MachineInput): boolean {
+  return !isTerminal(status.state) && goal !== "gone" && !engineLost;
 }
 
 const SHUT_DOWN = { state: "shutdown", message: "shutdown", err: "", pid: 0 } as const;
-const WAIT: Decision = { ...NOTHING, step: { kind: "wait" } };
+const WAIT: Decision = { ...NO_CHANGE, step: { kind: "wait" } };
 
+/** Decides to report a changed status, and then to decide again. The state never moves backwards. */
 export function report(input: MachineInput, change: Partial<StatusChange>): Decision {
   const {
     timestampMs: _stamped,
@@ -171,7 +182,7 @@ export function report(input: MachineInput, change: Partial<StatusChange>): Deci
   };
   const next = { ...now, ...kept, ...change };
   const state = compareTaskStates(next.state, now.state) < 0 ? now.state : next.state;
-  return { ...NOTHING, status: { ...next, state }, step: { kind: "again" } };
+  return { ...NO_CHANGE, status: { ...next, state }, step: { kind: "again" } };
 }
 
 function reportState(input: MachineInput, state: TaskState, message: string): Decision {
@@ -184,24 +195,24 @@ function reportError(
   err: string,
   facts: Partial<StatusChange> = {},
 ): Decision {
-  const before = compareTaskStates(input.status.state, "starting") < 0;
-  if (!before) return report(input, { state: "failed", err, pid: 0, ...facts });
+  const isBeforeStart = compareTaskStates(input.status.state, "starting") < 0;
+  if (!isBeforeStart) return report(input, { state: "failed", err, pid: 0, ...facts });
   return report(input, { state: "rejected", err, pid: 0, isDiskFull: input.isDiskFull === true });
 }
 
 /** Adds the "Engine lost" message to the status or removes it. Null if the status is already right. */
 function outageChange(input: MachineInput): Partial<StatusChange> | null {
   if (isTerminal(input.status.state) || input.goal === "gone") return null;
-  const said = input.status.err === ENGINE_LOST_TEXT;
-  if (input.engineLost === said) return null;
+  const isReported = input.status.err === ENGINE_LOST_TEXT;
+  if (input.engineLost === isReported) return null;
   return { err: input.engineLost ? ENGINE_LOST_TEXT : "" };
 }
 
 /**
- * Ends a task that has lost its Engine. Never as rejected: its successor would then leave its data
- * behind.
+ * Ends a task that has no process while the Engine is lost. The state is never `rejected`, because the
+ * scheduler would then place the next task on another node, away from this one's volumes.
  */
-function giveUp(input: MachineInput): Decision {
+function endWithoutEngine(input: MachineInput): Decision {
   return isEndingGoal(input.goal)
     ? report(input, SHUT_DOWN)
     : report(input, { state: "failed", err: ENGINE_STOPPED_TEXT, pid: 0, isInterrupted: true });
@@ -211,7 +222,7 @@ function giveUp(input: MachineInput): Decision {
  * Stops a damaged container and removes it by force. The task ends only after that, so its successor never
  * runs beside it.
  */
-function discard(input: MachineInput, { phase }: ContainerView): Decision {
+function discardDamaged(input: MachineInput, { phase }: ContainerView): Decision {
   const { failure, damage } = input;
   const hasStopFailed = failure?.step === "stop" && failure.kind !== "temporary";
   if (phase === "running") {
@@ -258,10 +269,10 @@ function create(input: MachineInput): Decision {
   return step(input.pulled ? "create" : "pull", input);
 }
 
-/** Inspects the container again after a backoff. For states that pass without any action. */
-function recheck(input: MachineInput, trouble = ""): Decision {
-  const failure = { step: "inspect", kind: "temporary", message: trouble } as const;
-  return step("inspect", { ...input, failure, trouble });
+/** Inspects the container again after a backoff, to poll for a change that needs no action of swarmd. */
+function recheck(input: MachineInput, lastingError: string | null = null): Decision {
+  const failure = { step: "inspect", kind: "temporary", message: lastingError ?? "" } as const;
+  return step("inspect", { ...input, failure, lastingError });
 }
 
 function awaitRemoval(input: MachineInput): Decision {
@@ -270,11 +281,11 @@ function awaitRemoval(input: MachineInput): Decision {
 
 /** Adds a note if the image may be older than the registry's. */
 function withImageNote(message: string, { pullError }: MachineInput): string {
-  return pullError === "" ? message : `${message} from the local image: ${pullError}`;
+  return pullError === null ? message : `${message} from the local image: ${pullError}`;
 }
 
 function missingImage(input: MachineInput, failure: StepFailure): string {
-  return input.pullError === "" ? failure.message : `${failure.message} (${input.pullError})`;
+  return input.pullError === null ? failure.message : `${failure.message} (${input.pullError})`;
 }
 
 function whenReady(input: MachineInput): Decision {
@@ -334,7 +345,7 @@ function awaitReady(input: MachineInput): Decision {
 }
 
 function notReadyText({ checks: { why } }: MachineInput): string {
-  return why === "" ? "" : waitReason("notReady", { why });
+  return why === null ? "" : waitReason("notReady", { why });
 }
 
 function reportRunning(input: MachineInput, container: ContainerView): Decision {
@@ -342,7 +353,7 @@ function reportRunning(input: MachineInput, container: ContainerView): Decision 
     state: "running",
     // Exactly as in swarm mode, because clients compare it.
     message: "started",
-    err: input.note,
+    err: input.note ?? "",
     containerId: container.id,
     pid: container.pid,
     ports: container.ports,
@@ -376,7 +387,7 @@ function run(input: MachineInput): Decision {
 function reportReadiness(input: MachineInput): Decision {
   const { checks, status, note, engineLost } = input;
   const wasReady = status.health !== "notReady";
-  if (checks.isReady) return wasReady ? WAIT : report(input, { state: "running", err: note });
+  if (checks.isReady) return wasReady ? WAIT : report(input, { state: "running", err: note ?? "" });
   const err = notReadyText(input);
   if (!wasReady && (engineLost || status.err === err)) return WAIT;
   return report(input, { err, health: "notReady" });
@@ -404,7 +415,7 @@ function stop(input: MachineInput, reason: StopReason): Decision {
 
 /** The container of a started task has ended. */
 function ended(input: MachineInput, container: ContainerView): Decision {
-  if (container.phase === "exited") return input.mayRestart ? WAIT : finish(input, container);
+  if (container.phase === "exited") return input.awaitsRestart ? WAIT : finish(input, container);
   if (container.phase === "removing") return awaitRemoval(input);
   if (container.phase === "created") {
     return reportError(input, container.error || "the task's container is no longer running");
@@ -425,28 +436,28 @@ function finish(input: MachineInput, container: ContainerView): Decision {
     return report(input, { ...seen, ...early, state: "shutdown", message: "shutdown", err: "" });
   }
   const cause = exitCause(input, container);
-  if (cause === "" && input.interrupted) {
+  if (cause === null && input.interrupted) {
     const err = exitText(container.exitCode, INTERRUPTED_TEXT);
     return report(input, { ...seen, state: "failed", err, isInterrupted: true });
   }
-  if (container.exitCode === 0 && cause === "") {
+  if (container.exitCode === 0 && cause === null) {
     return report(input, { ...seen, state: "complete", message: "finished", err: "" });
   }
   return report(input, { ...seen, state: "failed", err: exitText(container.exitCode, cause) });
 }
 
-function exitCause(input: MachineInput, container: ContainerView): string {
+function exitCause(input: MachineInput, container: ContainerView): string | null {
   if (input.stopReason === "disconnected") return DISCONNECTED_TEXT;
   if (input.stopReason === "unhealthy")
     return input.checks.isLive ? UNHEALTHY_TEXT : input.checks.why;
   if (container.error !== "") return container.error;
-  return container.oomKilled ? "out of memory" : "";
+  return container.oomKilled ? "out of memory" : null;
 }
 
-function exitText(exitCode: number, cause: string): string {
-  if (exitCode === 0) return cause;
+function exitText(exitCode: number, cause: string | null): string {
+  if (exitCode === 0) return cause ?? "";
   const text = `task: non-zero exit (${exitCode})`;
-  return cause === "" ? text : `${text}: ${cause}`;
+  return cause === null ? text : `${text}: ${cause}`;
 }
 
 /** Ends a task that has not ended yet. */

@@ -22,7 +22,7 @@ export interface TaskFile {
 
 /** Everything that is needed to create the container of a task. */
 export interface TaskWork {
-  /** A manager's copy, which runs in place of the registry's image. */
+  /** The name of a manager's copy of the image, if this node has that instead of the registry's. */
   readonly imageCopy?: string;
   readonly assigned: AssignedTask;
   readonly node: NodeFacts;

@@ -7,11 +7,15 @@ export interface VolumeDriver {
 }
 
 /**
- * Explains how an existing volume differs from the mount's options. Empty if it does not. Options
+ * Explains how an existing volume differs from the mount's options. Null if it does not. Options
  * apply to new volumes only, and the Engine uses an existing one silently. So the task may see
  * other data than the user expects.
  */
-export function volumeNote(volume: string, asked: VolumeDriver, found: VolumeDriver): string {
+export function volumeNote(
+  volume: string,
+  asked: VolumeDriver,
+  found: VolumeDriver,
+): string | null {
   const isOtherDriver = asked.name !== "" && asked.name !== found.name;
   const hasOptions = Object.keys(asked.options).length > 0;
   const names = new Set([...Object.keys(asked.options), ...Object.keys(found.options)]);
@@ -21,7 +25,7 @@ export function volumeNote(volume: string, asked: VolumeDriver, found: VolumeDri
     // List only the option names, because the values can contain a password.
     ...(hasOptions && differing.length > 0 ? [`other values of ${differing.join(", ")}`] : []),
   ];
-  if (others.length === 0) return "";
+  if (others.length === 0) return null;
   return (
     `volume ${volume} was made before with other options and keeps them (${others.join("; ")}): ` +
     "give the volume another name, or remove it from this node first"
@@ -33,7 +37,7 @@ export function goneNote(volume: string): string {
   return `volume ${volume} was removed from this node: the replica starts with a new, empty one`;
 }
 
-/** Rejects a task whose kept volume is not on its node. */
+/** The error for a task that needs the data of a volume that is not on its node. */
 export function volumeMissing(volume: string): SwarmError {
   return new SwarmError(
     "failed_precondition",

@@ -20,7 +20,7 @@ import {
 import { parseTimestampNs } from "../core/log-frames.ts";
 import type { EndedTask } from "../logs/kept-logs.ts";
 
-/** The fields of the Engine's answers that swarmd reads. */
+/** The fields of the Engine's responses that swarmd reads, and their conversion to the worker's types. */
 export interface InspectAnswer {
   readonly Id: string;
   readonly State: {
@@ -224,6 +224,7 @@ export function engineDataDirs({ DockerRootDir, DriverStatus }: InfoAnswer): rea
 /** Security options of the Engine that can keep containers from using files that the host's root wrote. */
 const SEPARATING = ["name=selinux", "name=userns", "name=rootless"];
 
+/** Whether containers may be unable to use files that swarmd writes on the host. */
 export function separatesFiles({ SecurityOptions: options }: InfoAnswer): boolean {
   return (options ?? []).some(option => SEPARATING.some(name => option.startsWith(name)));
 }

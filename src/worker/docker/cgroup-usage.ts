@@ -49,8 +49,8 @@ async function readerOf(
   };
   // cgroup v1 has a hierarchy for each controller. cgroup v2 has a single, unnamed hierarchy.
   return paths.has("memory")
-    ? readSplit.bind(null, folderOf("memory"), folderOf("cpuacct"))
-    : readUnified.bind(null, folderOf(""));
+    ? readV1.bind(null, folderOf("memory"), folderOf("cpuacct"))
+    : readV2.bind(null, folderOf(""));
 }
 
 /** Maps each controller to its cgroup path, from lines such as `4:memory:/docker/ID`. */
@@ -63,7 +63,7 @@ function cgroupPaths(text: string): ReadonlyMap<string, string> {
   );
 }
 
-function readUnified(folder: string): Reading {
+function readV2(folder: string): Reading {
   const [cpu, usage, stats] = readAll(folder, "cpu.stat", "memory.current", "memory.stat");
   const cache = { inactive_file: fieldOf(stats, "inactive_file") };
   return {
@@ -72,7 +72,7 @@ function readUnified(folder: string): Reading {
   };
 }
 
-function readSplit(memory: string, cpu: string): Reading {
+function readV1(memory: string, cpu: string): Reading {
   const [usage, stats] = readAll(memory, "memory.usage_in_bytes", "memory.stat");
   const [cpuNs] = readAll(cpu, "cpuacct.usage");
   const cache = { total_inactive_file: fieldOf(stats, "total_inactive_file") };

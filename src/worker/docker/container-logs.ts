@@ -5,10 +5,7 @@ import { engineError } from "../../engine/engine-error.ts";
 import { LogDecoder, type LogRecord } from "../core/log-frames.ts";
 import type { LogReadOptions } from "../executor.ts";
 
-/**
- * Each search for the last lines of one stream reads this many times more lines than the one
- * before.
- */
+/** While searching for the last lines of one stream, each attempt reads this many times more lines. */
 const WINDOW_GROWTH = 8;
 /** Beyond this number of lines, the search reads the log from the start. */
 const MAX_WINDOW_LINES = 1_000_000;

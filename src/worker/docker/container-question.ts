@@ -15,7 +15,7 @@ const BAD_FROM = 400;
  * Makes a health check: connects to the port in the network namespace of the process. Rejects with
  * the reason if there is no good answer.
  */
-export async function askContainer(
+export async function checkContainer(
   pid: number,
   target: CheckTarget,
   clock: Clock,

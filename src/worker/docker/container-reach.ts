@@ -30,8 +30,8 @@ export interface ContainerReachDeps {
 }
 
 /**
- * Gives managers access to the containers of this cluster's tasks on this node, and to nothing
- * else.
+ * The node's end of the tunnels through which a manager reaches a container, for `exec`, `cp` or a
+ * forwarded port. It gives access to the containers of this cluster's tasks, and to nothing else.
  */
 export class ContainerReach {
   readonly #clusterId: string;
@@ -42,6 +42,7 @@ export class ContainerReach {
     this.#deps = deps;
   }
 
+  /** Opens the target of a tunnel: the Engine's API for one checked request, or a port in a container. */
   async reach(
     target: Exclude<TunnelTarget, { kind: "volume" | "image" }>,
     signal: AbortSignal,
@@ -64,9 +65,9 @@ export class ContainerReach {
   }
 
   /**
-   * Prepares a request of `docker cp`, and ignores any other. For a copy, the Engine mounts all files of a
-   * container, but those of a stopped task are removed. So they get empty placeholders. Throws if the copy
-   * would contain one.
+   * Prepares a request of `docker cp`, and ignores any other. For a copy, the Engine mounts the
+   * container's secrets and configs, but swarmd has removed those of a stopped task. So they get empty
+   * placeholder files. Throws if the copy would contain a placeholder.
    */
   async prepareCopy(
     { method, path, query }: Pick<RequestHead, "method" | "path" | "query">,
@@ -139,8 +140,8 @@ export class ContainerReach {
   }
 
   /** The API version of this Engine that is nearest to the client's. */
-  async #nearestVersion(asked: string, signal: AbortSignal): Promise<string> {
-    if (asked === "") return asked;
+  async #nearestVersion(asked: string | null, signal: AbortSignal): Promise<string | null> {
+    if (asked === null) return null;
     const { ApiVersion, MinAPIVersion } = await this.#deps.engine.docker(signal).version();
     if (minorOf(asked) > minorOf(ApiVersion)) return ApiVersion;
     return minorOf(asked) < minorOf(MinAPIVersion) ? MinAPIVersion : asked;

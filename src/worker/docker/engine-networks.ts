@@ -16,10 +16,10 @@ import {
 import { familyOf } from "../../model/text/ip.ts";
 import { CLUSTER_LABEL, TASK_LABEL } from "../core/container-config.ts";
 
-const RESTARTED = ["always", "unless-stopped"];
+const RESTARTING_POLICIES = ["always", "unless-stopped"];
 /** An Engine looks for plugins in its own /run/docker/plugins. */
 const NO_PLUGIN = `plugin "${NETWORK_DRIVER}" not found`;
-const BLIND_ENGINE =
+const NO_PLUGIN_ADVICE =
   "the Docker Engine of this node does not find swarmd's network plugin, because it runs rootless, " +
   "as a snap or in a container: overlay networks and published ports need an Engine that runs as " +
   "root on the host itself";
@@ -48,7 +48,7 @@ interface ContainerAnswer {
 export class EngineNetworks {
   readonly #options: EngineNetworksOptions;
   readonly #engine: DockerEngine;
-  readonly #making = new Map<string, Promise<string>>();
+  readonly #creating = new Map<string, Promise<string>>();
 
   constructor(options: EngineNetworksOptions, deps: { readonly engine: DockerEngine }) {
     this.#options = options;
@@ -57,12 +57,12 @@ export class EngineNetworks {
 
   /** Returns the Engine's id of the network. Creates the network if it is missing. */
   ensure(network: OverlayNetwork, signal: AbortSignal): Promise<string> {
-    const making = remembered(this.#making, network.id, () => {
+    const creating = remembered(this.#creating, network.id, () => {
       // The creation is shared between callers, so no single caller may abort it.
       const own = new AbortController().signal;
-      return this.#ensure(network, own).finally(() => this.#making.delete(network.id));
+      return this.#ensure(network, own).finally(() => this.#creating.delete(network.id));
     });
-    return withSignal(making, signal);
+    return withSignal(creating, signal);
   }
 
   /**
@@ -111,13 +111,12 @@ export class EngineNetworks {
     const network = (await this.#list(signal)).map(({ Id }) => Id);
     const filters = { network, status: ["exited"] };
     const started: string[] = [];
-    for (const { Id } of network.length === 0
-      ? []
-      : await docker.listContainers({ all: true, filters })) {
+    const exited = network.length === 0 ? [] : await docker.listContainers({ all: true, filters });
+    for (const { Id } of exited) {
       const container = docker.getContainer(Id);
       const found = await unlessRefused(container.inspect());
-      if (!found?.State.Error || !RESTARTED.includes(found.HostConfig.RestartPolicy?.Name ?? ""))
-        continue;
+      if (!found?.State.Error) continue;
+      if (!RESTARTING_POLICIES.includes(found.HostConfig.RestartPolicy?.Name ?? "")) continue;
       // A new failure replaces the error that `docker inspect` shows.
       if (await unlessRefused(container.start().then(() => true)))
         started.push(found.Name.slice(1));
@@ -125,6 +124,7 @@ export class EngineNetworks {
     return started;
   }
 
+  /** Lists the cluster's networks on the Engine, each with the endpoints of its running containers. */
   async records(signal: AbortSignal): Promise<readonly EngineRecord[]> {
     const docker = this.#engine.docker(signal);
     const records: EngineRecord[] = [];
@@ -213,7 +213,7 @@ export class EngineNetworks {
       return (await this.#engine.docker(signal).createNetwork(body)).id;
     } catch (error) {
       if (!errorMessage(error).includes(NO_PLUGIN)) throw error;
-      throw new SwarmError("failed_precondition", BLIND_ENGINE, {}, error);
+      throw new SwarmError("failed_precondition", NO_PLUGIN_ADVICE, {}, error);
     }
   }
 }

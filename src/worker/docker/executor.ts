@@ -44,7 +44,7 @@ import {
 } from "../core/container-view.ts";
 import { HOSTS_FILE, hostsFile } from "../core/hosts-file.ts";
 import type { LogRecord } from "../core/log-frames.ts";
-import { isDeafOnInternal, RESOLVER_FILE, resolverFile } from "../core/resolver-file.ts";
+import { dropsDnsOnInternal, RESOLVER_FILE, resolverFile } from "../core/resolver-file.ts";
 import type { TaskFile, TaskWork } from "../core/task-work.ts";
 import { goneNote, volumeMissing, volumeNote } from "../core/volume-check.ts";
 import type {
@@ -79,7 +79,7 @@ import {
   reconnectNetworks,
   withFirstNetworkByName,
 } from "./container-networks.ts";
-import { askContainer } from "./container-question.ts";
+import { checkContainer } from "./container-question.ts";
 import { hasDatabase } from "./database-files.ts";
 import { EngineInfo } from "./engine-info.ts";
 import { passesHealthCheck } from "./health-check.ts";
@@ -123,7 +123,7 @@ export interface DockerExecutorOptions {
   readonly clusterId: string;
 }
 
-/** Wraps the create and start steps of a task whose volumes have a standby. `names` fail over together. */
+/** Wraps the create and start steps of a task whose volumes have a standby. `names` are those volumes. */
 export interface TaskStandbys {
   /** May remove the container, and create it again. */
   create(
@@ -182,7 +182,7 @@ export class DockerExecutor implements Executor {
    * Containers that this process has created and fully connected, but not yet started, with their
    * networks.
    */
-  readonly #complete = new Map<string, PreparedNetworks>();
+  readonly #fullyConnected = new Map<string, PreparedNetworks>();
   /** Whether containers can use all files that swarmd writes (see `separatesFiles`). */
   #sharesFiles = false;
   /** Whether `watch` was called before. On the first call, the cached Engine version is still valid. */
@@ -282,7 +282,7 @@ export class DockerExecutor implements Executor {
   }
 
   /** Sets `imageCopy` if this node has only a manager's copy of the task's image. */
-  async #withCopy(work: TaskWork, signal: AbortSignal): Promise<TaskWork> {
+  async #withImageCopy(work: TaskWork, signal: AbortSignal): Promise<TaskWork> {
     const imageCopy = await this.#images.onlyCopyOf(readService(work.assigned.spec).image, signal);
     return imageCopy === null ? work : { ...work, imageCopy };
   }
@@ -326,7 +326,7 @@ export class DockerExecutor implements Executor {
     { hostHasIpv6 = false }: PreparedNetworks,
     containerId: string | null,
   ): readonly TaskFile[] {
-    if (!this.#sharesFiles || hasOwn(work, HOSTS_FILE)) return [];
+    if (!this.#sharesFiles || mountsPath(work, HOSTS_FILE)) return [];
     const file = hostsFile(work, { containerId, hostHasIpv6 });
     return file === null ? [] : [file];
   }
@@ -338,10 +338,10 @@ export class DockerExecutor implements Executor {
     signal: AbortSignal,
   ): Promise<readonly TaskFile[]> {
     const { container } = readService(work.assigned.spec);
-    if (resolver === undefined || hasOwn(work, RESOLVER_FILE)) return [];
-    const isDeaf = isInternal && isDeafOnInternal(await this.#engine.release(signal));
-    if (!isDeaf && !this.#sharesFiles) return [];
-    return [resolverFile(resolver, { isDeaf, isReadOnly: container.ReadOnly === true })];
+    if (resolver === undefined || mountsPath(work, RESOLVER_FILE)) return [];
+    const engineDropsDns = isInternal && dropsDnsOnInternal(await this.#engine.release(signal));
+    if (!engineDropsDns && !this.#sharesFiles) return [];
+    return [resolverFile(resolver, { engineDropsDns, isReadOnly: container.ReadOnly === true })];
   }
 
   create(work: TaskWork, signal: AbortSignal): Promise<CreatedContainer> {
@@ -364,9 +364,9 @@ export class DockerExecutor implements Executor {
       if ("id" in adoption) return adoption;
       const { body, notes } = await this.#configure(work, prepared, null, signal);
       const created = await this.#createOrFind(taskName(task), task.id, { body, prepared }, signal);
-      const unfilled = await this.#copyToVolumes(task, signal);
-      if (!created.existed) this.#complete.set(created.id, prepared);
-      return withNotes(created, [...adoption.notes, ...notes, ...unfilled]);
+      const copyNotes = await this.#copyToVolumes(task, signal);
+      if (!created.existed) this.#fullyConnected.set(created.id, prepared);
+      return withNotes(created, [...adoption.notes, ...notes, ...copyNotes]);
     } catch (error) {
       if (isSwarmError(error, "unavailable")) throw error;
       await this.#files.remove(task.id);
@@ -409,7 +409,7 @@ export class DockerExecutor implements Executor {
       ? await withFirstNetworkByName(this.#engine.docker(signal), prepared)
       : prepared;
     const asked = await this.#logLimits.apply(
-      containerConfig(await this.#withCopy(work, signal), mounts, networks),
+      containerConfig(await this.#withImageCopy(work, signal), mounts, networks),
       logLimitBytes,
     );
     const volumeNotes = await this.#volumeNotes(asked, task, signal);
@@ -417,7 +417,7 @@ export class DockerExecutor implements Executor {
     // volume.
     const { body = asked, notes = [] } =
       (await this.#projectFiles?.prepare(work, asked, signal)) ?? {};
-    return { body, notes: [volumeNotes, ...notes] };
+    return { body, notes: [...volumeNotes, ...notes] };
   }
 
   /** Fills volumes from images. Failures become notes: another service's image must not stop this task. */
@@ -452,7 +452,7 @@ export class DockerExecutor implements Executor {
     { HostConfig }: ContainerCreateBody,
     { knownVolumes = [], requiredVolumes = [] }: Pick<Task, "knownVolumes" | "requiredVolumes">,
     signal: AbortSignal,
-  ): Promise<string> {
+  ): Promise<readonly string[]> {
     const notes: string[] = [];
     for (const { Type, Source = "", VolumeOptions } of HostConfig.Mounts ?? []) {
       const asked = VolumeOptions?.DriverConfig;
@@ -466,11 +466,14 @@ export class DockerExecutor implements Executor {
       if (found === null && isKnown) notes.push(goneNote(Source));
       if (found === null || asked === undefined) continue;
       const here = { name: found.Driver, options: found.Options ?? {} };
-      notes.push(
-        volumeNote(Source, { name: asked.Name ?? "", options: asked.Options ?? {} }, here),
+      const note = volumeNote(
+        Source,
+        { name: asked.Name ?? "", options: asked.Options ?? {} },
+        here,
       );
+      if (note !== null) notes.push(note);
     }
-    return notes.filter(note => note !== "").join("; ");
+    return notes;
   }
 
   /** Creates the container, or returns the one that an attempt before a crash has already created. */
@@ -515,18 +518,18 @@ export class DockerExecutor implements Executor {
   }
 
   async #start(containerId: string, work: TaskWork, signal: AbortSignal): Promise<void> {
-    const prepared = this.#complete.get(containerId) ?? (await this.#prepare(work, signal));
-    const isComplete = this.#complete.delete(containerId);
+    const prepared = this.#fullyConnected.get(containerId) ?? (await this.#prepare(work, signal));
+    const isFullyConnected = this.#fullyConnected.delete(containerId);
     // Rewrite the files even for a new container: /etc/hosts needs its id, the default host name.
     await this.#writeFiles(work, prepared, containerId, signal);
-    if (!isComplete) {
+    if (!isFullyConnected) {
       // The container has run before, or a crash of the Engine or swarmd may have interrupted its setup.
       const found = await this.#container(containerId, signal, INSPECT_TIMEOUT_MS).inspect();
       const docker = this.#engine.docker(signal, CREATE_TIMEOUT_MS);
       await reconnectNetworks(docker, found, prepared.endpoints);
       await this.#copyToVolumes(work.assigned.task, signal);
     }
-    await this.#projectFiles?.fill(await this.#withCopy(work, signal), signal);
+    await this.#projectFiles?.fill(await this.#withImageCopy(work, signal), signal);
     try {
       await this.#container(containerId, signal, START_TIMEOUT_MS).start();
     } catch (error) {
@@ -536,7 +539,7 @@ export class DockerExecutor implements Executor {
   }
 
   ask(pid: number, target: CheckTarget, signal: AbortSignal): Promise<void> {
-    return askContainer(pid, target, this.#clock, signal);
+    return checkContainer(pid, target, this.#clock, signal);
   }
 
   async passesHealthCheck(containerId: string, signal: AbortSignal): Promise<boolean> {
@@ -605,19 +608,19 @@ export class DockerExecutor implements Executor {
     // removal is repeated.
     await this.#files.remove(taskId);
     await this.#projectFiles?.finish(taskId);
-    this.#complete.delete(containerId);
+    this.#fullyConnected.delete(containerId);
     if (containerId === "") return;
-    const isSound = await this.#keepLog(containerId, taskId, signal).then(
+    const isUndamaged = await this.#keepLog(containerId, taskId, signal).then(
       () => true,
       (error: unknown) => (isEngineFault(error) ? false : Promise.reject(error)),
     );
     // Keep the anonymous volumes of a damaged container, because somebody may still want their data.
-    await this.#remove(containerId, signal, isSound && !keepsVolumes);
+    await this.#remove(containerId, signal, isUndamaged && !keepsVolumes);
   }
 
   /**
-   * Returns a function that removes an ended task's container. Null for others, or with anonymous
-   * volumes.
+   * Returns a function that removes an exited task's container, to free disk space. Null for any other
+   * container, and for one with anonymous volumes, which may hold data.
    */
   earlyRemovalOf(item: Docker.ContainerInfo): ((signal: AbortSignal) => Promise<void>) | null {
     const found = item.Labels[CLUSTER_LABEL] === this.#clusterId ? foundContainer(item) : null;
@@ -703,7 +706,7 @@ function withNotes(created: CreatedContainer, notes: readonly string[]): Created
 }
 
 /** Whether the service itself mounts something at this path. */
-function hasOwn({ assigned, files }: TaskWork, path: string): boolean {
+function mountsPath({ assigned, files }: TaskWork, path: string): boolean {
   const { mounts } = readService(assigned.spec);
   return (
     files.some(({ target }) => target === path) || mounts.some(({ Target }) => Target === path)
@@ -724,6 +727,7 @@ function containerEvent(
   if (action === "disconnect") return { kind: "disconnected", containerId: container };
   if (attributes[CLUSTER_LABEL] !== clusterId) return null;
   if (taskId === undefined || (action === "kill" && (signal ?? SIGKILL) === SIGKILL)) return null;
-  const kind = action === "kill" ? "stopping" : action === "start" ? "started" : "changed";
-  return { kind, taskId, containerId: actor?.ID ?? "" };
+  const containerId = actor?.ID ?? "";
+  if (action === "kill") return { kind: "stopping", taskId, containerId };
+  return { kind: action === "start" ? "started" : "changed", taskId, containerId };
 }

@@ -3,7 +3,7 @@ import { errorMessage, SwarmError } from "../../base/errors.ts";
 import { RUNTIME_REQUIREMENT } from "../../model/service/options/container-options.ts";
 
 /** The Engine's errors for a missing GPU, or another device that only the Engine's drivers can detect. */
-const REFUSALS: readonly RegExp[] = [
+const MISSING_DEVICE_ERRORS: readonly RegExp[] = [
   /could not select device driver/,
   /unresolvable CDI devices/,
   /nvidia-container-cli: (?:device|initialization) error/,
@@ -14,8 +14,9 @@ const MISSING_MAX = 256;
 const UNLISTED_RUNTIME = /[./]/;
 
 /**
- * Remembers which requirements of tasks (hostRequirements) this host does not meet, until it meets
- * them. The node's description contains them, so managers send such tasks to other nodes.
+ * Remembers which requirements of tasks this host does not meet, until it meets them. A *requirement* is a
+ * string from `hostRequirements` that names a device, a runtime or a GPU. The node's description lists the
+ * missing ones, so managers send such tasks to other nodes.
  */
 export class HostRequirements {
   readonly #missing = new Set<string>();
@@ -74,7 +75,8 @@ export class HostRequirements {
   async learn(requirements: readonly string[], error: unknown): Promise<void> {
     const text = errorMessage(error);
     const uncheckable = requirements.filter(requirement => !isCheckable(requirement));
-    if (uncheckable.length === 0 || !REFUSALS.some(refusal => refusal.test(text))) return;
+    if (uncheckable.length === 0 || !MISSING_DEVICE_ERRORS.some(pattern => pattern.test(text)))
+      return;
     const named = uncheckable.filter(requirement =>
       text.includes(requirement.replace(/^GPU /, "")),
     );

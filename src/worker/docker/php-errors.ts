@@ -2,7 +2,7 @@ import type { IncomingMessage } from "node:http";
 import { KIB } from "../../base/units.ts";
 import { PHP } from "../../model/service/known-programs.ts";
 
-/** How much of a page is searched. A page that gets further than this has begun to work. */
+/** How much of a page is searched. If an error comes later than this, the page counts as working. */
 const SEARCHED_CHARS = 16 * KIB;
 
 /** Whether a response with status 200 is a PHP error page. Reads the body only if PHP has sent it. */

@@ -10,8 +10,8 @@ const REQUEST_LINE = /^([A-Z]+) (?:\/v(\d+\.\d+))?(\/[^ ?]*)([^ ]*) HTTP\/1\.[01
 /** The head of an HTTP/1 request, and the part of the body that arrived with it. */
 export interface RequestHead {
   readonly method: string;
-  /** API version; empty if the request has none. */
-  readonly version: string;
+  /** API version; null if the request has none. */
+  readonly version: string | null;
   /** Without version and query. */
   readonly path: string;
   readonly query: string;
@@ -38,7 +38,7 @@ export async function readRequestHead(stream: Duplex): Promise<RequestHead> {
 }
 
 export function formatRequestHead(head: RequestHead): Buffer {
-  const version = head.version === "" ? "" : `/v${head.version}`;
+  const version = head.version === null ? "" : `/v${head.version}`;
   const line = `${head.method} ${version}${head.path}${head.query} HTTP/1.1`;
   const text = [line, ...head.headers].join(LINE_END) + HEAD_END;
   return Buffer.concat([Buffer.from(text, "latin1"), head.body]);
@@ -48,7 +48,7 @@ function parse(text: string, body: Buffer): RequestHead {
   const [line = "", ...headers] = text.split(LINE_END);
   const match = REQUEST_LINE.exec(line);
   if (match === null) throw malformed("its first line is wrong");
-  const [, method = "", version = "", path = "", query = ""] = match;
+  const [, method = "", version = null, path = "", query = ""] = match;
   return { method, version, path, query, headers, body };
 }
 

@@ -15,7 +15,7 @@ import {
 import { connectTcp } from "../../system/sockets/network-namespace.ts";
 import { showsPhpError } from "./php-errors.ts";
 
-/** The client address that checks claim (RFC 5737). Programs often give localhost more rights. */
+/** The client address in `X-Forwarded-For`. It is not localhost, to which programs often give more rights. */
 const CLIENT = "192.0.2.1";
 /** Browsers give up after this many. */
 const REDIRECTS_MAX = 20;
@@ -41,7 +41,7 @@ export function requestSite(
   return finalAnswer(() => connectTcp(namespacePath, endpoint, signal), check, signal);
 }
 
-/** Follows the redirects that stay on the route. Any other redirect is an answer. */
+/** Requests the site, and follows redirects that the proxy would send to the same service and route. */
 export async function finalAnswer(
   connect: () => Promise<Socket>,
   check: SiteCheck,
@@ -87,8 +87,8 @@ function redirectTarget(
 }
 
 /**
- * The redirect target for display, without parts that can hold a token: password, query, the label's
- * path.
+ * The redirect target for display, without the parts that can hold a token: the password, the query, and
+ * the path if it repeats the check's own path.
  */
 function shownTarget({ path }: SiteCheck, { protocol, host, pathname }: URL): string {
   const [asked = path] = path.split("?");

@@ -16,8 +16,8 @@ interface StatsAnswer {
 }
 
 /**
- * Asks the kernel, and the Engine only if the kernel does not know the container: the Engine needs up to
- * a second for each. Returns null if the container has ended.
+ * Reads a container's CPU and memory usage from its cgroup, or else from the Engine, which needs up to a
+ * second for each. Returns null if the container has ended.
  */
 export async function readContainerUsage(
   engine: DockerEngine,

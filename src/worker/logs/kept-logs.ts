@@ -50,7 +50,7 @@ export class KeptLogs {
   constructor(dir: string, deps: KeptLogsDeps) {
     this.#dir = dir;
     this.#deps = deps;
-    void this.#inTurn(() => this.#load());
+    void this.#enqueue(() => this.#load());
   }
 
   readonly answers: Answerers<"kept-logs" | "kept-log"> = {
@@ -76,7 +76,7 @@ export class KeptLogs {
       const lines = await withDeadline(clock, "reading the log", READ_TIMEOUT_MS, signal, inner =>
         lastLines(read, inner),
       );
-      await this.#inTurn(() => this.#store(task, lines));
+      await this.#enqueue(() => this.#store(task, lines));
     } catch (error) {
       signal.throwIfAborted();
       // Some log drivers cannot be read.
@@ -90,12 +90,12 @@ export class KeptLogs {
   /** Removes expired logs until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
     for (;;) {
-      await this.#inTurn(() => this.#trim());
+      await this.#enqueue(() => this.#trim());
       await sleep(this.#deps.clock, EXPIRE_EVERY_MS, signal);
     }
   }
 
-  #inTurn(change: () => Promise<void>): Promise<void> {
+  #enqueue(change: () => Promise<void>): Promise<void> {
     this.#work = this.#work.then(change).catch((error: unknown) => {
       this.#deps.logger.warn("cannot keep logs of removed tasks", { error: errorMessage(error) });
     });

@@ -11,18 +11,23 @@ import { mergeArrivals, mergeSorted } from "./merge.ts";
 /** Time between two checks whether a followed task has started. */
 const CONTAINER_POLL_MS = 200;
 
-/** The part of a container's log that belongs to one task. It ends where that of the next task begins. */
+/**
+ * The part of a container's log that belongs to one task. Several tasks can use one container in turn
+ * (shared-containers.ts), and each part ends where the next begins.
+ */
 export interface ContainerRun {
   readonly taskId: string;
   readonly sinceMs: number;
 }
 
+/** The container with a task's log. `pending`: it has not started yet. `none`: there never will be one. */
+export type TaskLogSource = { readonly containerId: string } | "pending" | "none";
+
 export interface TaskLogDeps {
   readonly executor: Pick<Executor, "logs">;
   readonly clock: Clock;
   readonly nodeId: string;
-  /** The task's container. Empty until it has started, null if there never will be one. */
-  readonly sourceOf: (taskId: string) => string | null;
+  readonly sourceOf: (taskId: string) => TaskLogSource;
   /** The runs in the task's container so far, the oldest first. */
   readonly runsOf: (taskId: string) => readonly ContainerRun[];
   /** The task's name for users. */
@@ -45,9 +50,12 @@ export async function* readTaskLogs(
   signal.addEventListener("abort", stop, { once: true });
   if (signal.aborted) stop();
   const problems: string[] = [];
-  const asked = subscription.taskIds.filter(taskId => deps.sourceOf(taskId) !== null);
+  const asked = subscription.taskIds.filter(taskId => deps.sourceOf(taskId) !== "none");
   // Read each container once, even if several tasks have used it, so that no line is repeated.
-  const readings = groupBy(asked, taskId => deps.sourceOf(taskId) || taskId);
+  const readings = groupBy(asked, taskId => {
+    const source = deps.sourceOf(taskId);
+    return typeof source === "object" ? source.containerId : taskId;
+  });
   const sources = [...readings.values()].map(taskIds =>
     readableLog(taskIds, subscription, reading.signal, deps, problems),
   );
@@ -95,6 +103,7 @@ function noteOf(taskId: string, text: string, { clock, nodeId }: TaskLogDeps): L
   return { taskId, nodeId, stream: "stderr", timestampNs, data, attrs: {} };
 }
 
+/** Reads the log of the container that these tasks share, and labels each line with its task. */
 async function* containerLog(
   taskIds: readonly string[],
   { options }: LogSubscription,
@@ -102,18 +111,19 @@ async function* containerLog(
   deps: TaskLogDeps,
 ): AsyncGenerator<LogMessage, void> {
   const [someId = ""] = taskIds;
-  let containerId = deps.sourceOf(someId);
-  const isLate = containerId === "";
-  while (containerId === "" && options.follow) {
+  let source = deps.sourceOf(someId);
+  const wasPending = source === "pending";
+  while (source === "pending" && options.follow) {
     await sleep(deps.clock, CONTAINER_POLL_MS, signal);
-    containerId = deps.sourceOf(someId);
+    source = deps.sourceOf(someId);
   }
-  if (containerId === null || containerId === "") return;
+  if (source === "none" || source === "pending") return;
+  const { containerId } = source;
   const runs = deps.runsOf(someId);
   const isAsked = ({ taskId }: ContainerRun): boolean => taskIds.includes(taskId);
   const [first, last] = [runs.findIndex(isAsked), runs.findLastIndex(isAsked)];
   // The oldest known task also gets the lines of earlier tasks that have left the history.
-  const startMs = first === 0 && !isLate ? 0 : (runs[first]?.sinceMs ?? 0);
+  const startMs = first === 0 && !wasPending ? 0 : (runs[first]?.sinceMs ?? 0);
   const part = { ...options, sinceMs: Math.max(options.sinceMs, startMs) };
   const read = (how: LogReadOptions): AsyncIterable<LogRecord> =>
     deps.executor.logs(containerId, how, signal);
@@ -122,7 +132,7 @@ async function* containerLog(
     const { nodeId } = deps;
     for await (const record of next ? recordsBefore(next, part, read) : read(part)) {
       const { stream, timestampNs, data, attrs } = record;
-      const run = runs.length > 1 ? runs.findLast(own => isIn(own, record)) : undefined;
+      const run = runs.length > 1 ? runs.findLast(own => isSinceStartOf(own, record)) : undefined;
       const { taskId = someId } = run !== undefined && isAsked(run) ? run : (runs[first] ?? {});
       yield { taskId, nodeId, stream, timestampNs, data, attrs };
     }
@@ -132,7 +142,7 @@ async function* containerLog(
   }
 }
 
-function isIn({ sinceMs }: ContainerRun, { timestampNs }: LogRecord): boolean {
+function isSinceStartOf({ sinceMs }: ContainerRun, { timestampNs }: LogRecord): boolean {
   return BigInt(timestampNs) >= BigInt(sinceMs) * BIG_NS_PER_MS;
 }
 
@@ -145,7 +155,7 @@ async function* recordsBefore(
   const { tail } = options;
   let newest: LogRecord[] = [];
   for await (const record of read({ ...options, follow: false, tail: -1 })) {
-    if (isIn(next, record)) break;
+    if (isSinceStartOf(next, record)) break;
     if (tail < 0) yield record;
     else if (newest.push(record) > 2 * tail) newest = newest.slice(newest.length - tail);
   }

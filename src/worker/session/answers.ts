@@ -30,7 +30,7 @@ const MAX_AT_ONCE = 16;
 /** Time-out of a request, unless its kind has a longer one. */
 const LIMIT_MS = 20_000;
 
-/** Answers the questions of one session, and stops when it ends. */
+/** Answers the requests (`Question`) that managers send over one session, and aborts them when it ends. */
 export class Answers {
   readonly #source: AnswerSource;
   readonly #clock: Clock;

@@ -11,14 +11,18 @@ export interface AssignmentIntakeDeps {
   readonly onBroken: (error: unknown) => void;
 }
 
-/** Passes the assignments of one session to the agent, in order and complete. */
+/**
+ * Passes the assignments of one session to the agent, in order, and joins those that span several
+ * messages. It also tracks up to which sequence number they are *programmed*, that is, in the kernel's
+ * routes and rules.
+ */
 export class AssignmentIntake {
   readonly #deps: AssignmentIntakeDeps;
   #applying: Promise<void> = Promise.resolve();
-  #gathered: AssignmentChange[] = [];
+  #partialChanges: AssignmentChange[] = [];
   #sequence = 0;
-  #programmed = 0;
-  #said = 0;
+  #programmedSequence = 0;
+  #reportedSequence = 0;
 
   constructor(deps: AssignmentIntakeDeps) {
     this.#deps = deps;
@@ -34,16 +38,16 @@ export class AssignmentIntake {
     }
     this.#sequence = message.resultsIn;
     for (const json of message.changesJson) {
-      this.#gathered.push(JSON.parse(json) as AssignmentChange);
+      this.#partialChanges.push(JSON.parse(json) as AssignmentChange);
     }
     if (!message.last) return;
-    const changes = this.#gathered;
-    this.#gathered = [];
+    const changes = this.#partialChanges;
+    this.#partialChanges = [];
     this.#applying = this.#applying
       .then(() => this.#deps.agent.applyAssignments(changes, message.complete))
       .then(() => {
         const isWaitedFor = message.complete || changes.some(isOverlayChange);
-        this.#follow(message.resultsIn, isWaitedFor).catch(this.#deps.onBroken);
+        this.#reportWhenProgrammed(message.resultsIn, isWaitedFor).catch(this.#deps.onBroken);
       })
       .catch(this.#deps.onBroken);
   }
@@ -53,9 +57,9 @@ export class AssignmentIntake {
    * call.
    */
   takeProgrammed(): number | null {
-    if (this.#programmed <= this.#said) return null;
-    this.#said = this.#programmed;
-    return this.#programmed;
+    if (this.#programmedSequence <= this.#reportedSequence) return null;
+    this.#reportedSequence = this.#programmedSequence;
+    return this.#programmedSequence;
   }
 
   /** Resolves when no assignments are being applied. */
@@ -67,9 +71,9 @@ export class AssignmentIntake {
    * Tells the leader once the kernel is programmed. Tasks on other nodes may wait for that before they
    * stop.
    */
-  async #follow(sequence: number, isWaitedFor: boolean): Promise<void> {
+  async #reportWhenProgrammed(sequence: number, isWaitedFor: boolean): Promise<void> {
     await this.#deps.agent.programmed();
-    this.#programmed = Math.max(this.#programmed, sequence);
+    this.#programmedSequence = Math.max(this.#programmedSequence, sequence);
     if (!isWaitedFor) return;
     const programmed = this.takeProgrammed();
     if (programmed !== null) this.#deps.onProgrammed(programmed);

@@ -33,6 +33,7 @@ interface Route {
   readonly via?: string;
 }
 
+/** Lets a node that cannot reach the leader have its session relayed by another manager (a *detour*). */
 export interface Detours {
   readonly dial: (route: Required<Route>) => DispatcherClient;
   /** Rejects unless the manager answers on a direct connection. */
@@ -73,32 +74,32 @@ export class SessionClient {
   /** The route to try next, after a redirect or a failed direct connection. */
   #leaderHint: Route | null = null;
   /** The manager of the previous attempt, which is the first choice as a relay. */
-  #guide = "";
-  #connectedTo = "";
+  #previousManager: string | null = null;
+  #connectedTo: string | null = null;
   /** The manager of the last session. */
-  #lost = "";
+  #lostManager: string | null = null;
   /** Index of the manager to try first. */
   #first = 0;
   #session: ManagerSession | null = null;
   /** Set while this node is leaving. No session opens until `stay`. */
-  #left: Deferred<void> | null = null;
+  #leaving: Deferred<void> | null = null;
   readonly #opened = newDeferred<void>();
-  /** The error message while another host is connected as this node. Otherwise empty. */
-  problem = "";
+  /** The error message while another host is connected as this node. Otherwise null. */
+  problem: string | null = null;
 
   constructor(options: SessionOptions, deps: SessionDeps) {
     this.#options = options;
     this.#deps = deps;
   }
 
-  /** The manager to which this node is connected; empty if there is none. */
-  get manager(): string {
+  /** The manager to which this node is connected; null if there is none. */
+  get manager(): string | null {
     return this.#connectedTo;
   }
 
   /** Whether the present session or the one before it was with the manager at this address. */
   wasServedBy(addr: string): boolean {
-    return addr === this.#connectedTo || addr === this.#lost;
+    return addr === this.#connectedTo || addr === this.#lostManager;
   }
 
   /** Resolves when the first session has opened. */
@@ -111,8 +112,8 @@ export class SessionClient {
    * session until `stay`, so that the node gets no new tasks.
    */
   async sayLeaving(): Promise<void> {
-    this.#left ??= newDeferred();
-    if (this.#connectedTo !== "") await this.#session?.sayLeaving();
+    this.#leaving ??= newDeferred();
+    if (this.#connectedTo !== null) await this.#session?.sayLeaving();
     this.#session?.end();
   }
 
@@ -120,57 +121,60 @@ export class SessionClient {
    * Tells the manager that this daemon ends and starts again soon, so that the tasks stay on this node.
    */
   async sayRestarting(): Promise<void> {
-    if (this.#connectedTo !== "") await this.#session?.sayRestarting();
+    if (this.#connectedTo !== null) await this.#session?.sayRestarting();
   }
 
+  /** Tells the leader that this node's daemon, a manager, is about to stop. */
   sayStopping(): void {
-    if (this.#connectedTo !== "") this.#session?.sayStopping();
+    if (this.#connectedTo !== null) this.#session?.sayStopping();
   }
 
   /** Leaving has failed: connect to the leader again. */
   stay(): void {
-    this.#left?.resolve();
-    this.#left = null;
+    this.#leaving?.resolve();
+    this.#leaving = null;
   }
 
   async run(signal: AbortSignal): Promise<void> {
     const { clock, rng } = this.#deps;
     const backoff = new Backoff(RECONNECT, rng);
     let attempt = 0;
-    let silences = 0;
+    let timeouts = 0;
     while (!signal.aborted) {
-      if (this.#left !== null) {
-        await withSignal(this.#left.promise, signal).catch(() => undefined);
+      if (this.#leaving !== null) {
+        await withSignal(this.#leaving.promise, signal).catch(() => undefined);
         continue;
       }
       const route = this.#leaderHint ?? { addr: this.#nextAddr(attempt) };
       if (route.via === undefined) attempt += 1;
-      const outcome = await this.#serve(route, welcomeTimeoutMs(silences), signal, () => {
+      const outcome = await this.#serve(route, welcomeTimeoutMs(timeouts), signal, () => {
         attempt = 0;
-        silences = 0;
+        timeouts = 0;
         backoff.reset();
       });
       if (outcome === "over") break;
       const { spreadMs, wasSilent } = outcome;
-      if (this.#connectedTo !== "") this.#lost = this.#connectedTo;
-      else if (wasSilent) silences += 1;
-      this.#connectedTo = "";
+      if (this.#connectedTo !== null) this.#lostManager = this.#connectedTo;
+      else if (wasSilent) timeouts += 1;
+      this.#connectedTo = null;
       this.#deps.outbox.requeue();
       const next = this.#routeAfter(route, outcome);
       this.#leaderHint = next;
-      this.#guide = route.addr;
+      this.#previousManager = route.addr;
       // Add jitter, because all nodes lose a dead leader at the same moment.
-      const apartMs = randomInt(rng, spreadMs + 1);
-      const pauseMs = next !== null && (attempt <= 2 || next.via) ? 0 : backoff.nextMs();
-      const waitMs = Math.max(apartMs, pauseMs);
+      const jitterMs = randomInt(rng, spreadMs + 1);
+      // Follow the first redirects, and try a relay, without a backoff.
+      const isImmediate = next !== null && (attempt <= 2 || next.via);
+      const retryMs = isImmediate ? 0 : backoff.nextMs();
+      const waitMs = Math.max(jitterMs, retryMs);
       if (waitMs > 0) await sleep(clock, waitMs, signal).catch(() => undefined);
     }
-    this.#connectedTo = "";
+    this.#connectedTo = null;
   }
 
   /** Sends the description at once, because it has changed. */
   async describeNow(): Promise<void> {
-    if (this.#connectedTo !== "") await this.#session?.describeNow();
+    if (this.#connectedTo !== null) await this.#session?.describeNow();
   }
 
   /** Leases an address on an attachable network. Throws `unavailable` without a session. */
@@ -190,17 +194,21 @@ export class SessionClient {
   #routeAfter(route: Route, { redirectedTo, wasHeard }: SessionEnd): Route | null {
     const { addr, via } = route;
     const isNew = redirectedTo !== addr || via !== undefined;
-    if (redirectedTo !== "" && isNew) return { addr: redirectedTo };
+    if (redirectedTo !== null && isNew) return { addr: redirectedTo };
     const { detours, managers } = this.#deps;
-    if (wasHeard || via !== undefined || route !== this.#leaderHint || !detours) return null;
-    const relay = [this.#guide, ...managers()].find(
-      manager => ![addr, this.#options.addr].includes(manager),
-    );
+    const isLeaderUnreachable = route === this.#leaderHint && via === undefined && !wasHeard;
+    if (!isLeaderUnreachable || !detours) return null;
+    const candidates = [this.#previousManager, ...managers()].filter(manager => manager !== null);
+    const relay = candidates.find(manager => ![addr, this.#options.addr].includes(manager));
     return relay === undefined ? null : { addr, via: relay };
   }
 
   /** Ends a relayed session as soon as a direct connection works again. */
-  async #awaitDirectWay(session: ManagerSession, addr: string, signal: AbortSignal): Promise<void> {
+  async #endWhenDirectWorks(
+    session: ManagerSession,
+    addr: string,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { clock, detours, logger } = this.#deps;
     while (!signal.aborted) {
       try {
@@ -228,26 +236,26 @@ export class SessionClient {
     try {
       session = this.#newSession(route, welcomeMs, onOpen);
       this.#session = session;
-      if (via !== undefined) void this.#awaitDirectWay(session, addr, ended.signal);
+      if (via !== undefined) void this.#endWhenDirectWorks(session, addr, ended.signal);
       await session.run(signal);
       return session;
     } catch (error) {
       const failure = toError(error);
       if (signal.aborted) return "over";
       logger.debug("session ended", { manager: addr, error: failure.message });
-      if (isNodeCopied(failure)) this.#refused(failure);
+      if (isNodeCopied(failure)) this.#recordCloneError(failure);
       if (isNodeRemoved(failure)) {
         this.#deps.onRemoved();
         return "over";
       }
       const { spreadMs = 0, wasSilent = false, wasHeard = false } = session ?? {};
-      return { redirectedTo: "", spreadMs, wasSilent, wasHeard };
+      return { redirectedTo: null, spreadMs, wasSilent, wasHeard };
     } finally {
       ended.abort();
     }
   }
 
-  #refused({ message }: SwarmError): void {
+  #recordCloneError({ message }: SwarmError): void {
     if (this.problem !== message) this.#deps.logger.error(message);
     this.problem = message;
   }
@@ -256,7 +264,7 @@ export class SessionClient {
     const { dial, detours, logger } = this.#deps;
     const onWelcome = (): void => {
       this.#connectedTo = addr;
-      this.problem = "";
+      this.problem = null;
       this.#opened.resolve();
       onOpen();
       logger.info("session open", { manager: addr, ...(via && { via }) });
@@ -268,7 +276,7 @@ export class SessionClient {
   }
 
   #leader(): ManagerSession {
-    if (this.#session !== null && this.#connectedTo !== "") return this.#session;
+    if (this.#session !== null && this.#connectedTo !== null) return this.#session;
     throw new SwarmError("unavailable", "no manager answers");
   }
 
@@ -277,16 +285,16 @@ export class SessionClient {
     if (addrs.length === 0) throw new SwarmError("failed_precondition", "no manager is known");
     // The list starts with the last known leader. After a lost session, try that manager last, and
     // start at a random other manager, because all nodes lose a dead leader at the same moment.
-    const others = addrs.filter(addr => addr !== this.#lost);
-    if (attempt === 0 && this.#lost !== "")
+    const others = addrs.filter(addr => addr !== this.#lostManager);
+    if (attempt === 0 && this.#lostManager !== null)
       this.#first = randomInt(this.#deps.rng, Math.max(1, others.length));
-    const turned = others.map((_, i) => others[(this.#first + i) % others.length] ?? "");
-    const order = others.length < addrs.length ? [...turned, this.#lost] : turned;
+    const rotated = others.map((_, i) => others[(this.#first + i) % others.length] ?? "");
+    const order = [...rotated, ...addrs.filter(addr => addr === this.#lostManager).slice(0, 1)];
     return order[attempt % order.length] ?? "";
   }
 }
 
 /** Time-outs grow (3, 6, 12 s) to spare busy managers, whichever manager did not answer. */
-function welcomeTimeoutMs(silences: number): number {
-  return backoffMs(WELCOME_TIMEOUT, silences);
+function welcomeTimeoutMs(timeouts: number): number {
+  return backoffMs(WELCOME_TIMEOUT, timeouts);
 }

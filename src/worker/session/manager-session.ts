@@ -26,6 +26,7 @@ import { StatusSender } from "./status-sender.ts";
 const MAX_SILENT_BEATS = 3;
 /** Lower limit of that number. It applies in large clusters, where heartbeats are rare. */
 const MIN_SILENT_BEATS = 2;
+/** Fewer than `MAX_SILENT_BEATS` are awaited if they would take longer than this. */
 const LONG_SILENCE_MS = 8_000;
 const DESCRIBE_EVERY_MS = 20_000;
 const ANSWER_WAIT_MS = 1_000;
@@ -60,7 +61,11 @@ export interface ManagerSessionDeps {
   readonly logger: Logger;
 }
 
-/** One session with one manager, starting with the hello. */
+/**
+ * One session with one manager: a gRPC stream that begins with the node's "hello" and the manager's
+ * "welcome" or a redirect. It then carries assignments, statuses, heartbeats and requests. `SessionClient`
+ * creates one for each attempt to connect.
+ */
 export class ManagerSession {
   readonly leases: LeaseCalls;
   readonly #options: ManagerSessionOptions;
@@ -80,7 +85,8 @@ export class ManagerSession {
   /** The description that the manager has. */
   #description = "";
   #isStopping = false;
-  redirectedTo = "";
+  /** The leader's address, if the session has ended with a redirect to it. */
+  redirectedTo: string | null = null;
   /** A message has arrived. */
   wasHeard = false;
   /** The session ended because the manager was silent. */
@@ -202,7 +208,7 @@ export class ManagerSession {
         this.#deps.onManagers(body.value.addrs, parseRole(body.value.role), body.value.renew);
         return;
       case "redirect":
-        this.redirectedTo = body.value.leaderAddr;
+        this.redirectedTo = body.value.leaderAddr || null;
         this.#ended.resolve();
         return;
       case "heartbeat":

@@ -7,11 +7,11 @@ import type { StatusOutbox } from "./status-outbox.ts";
 /** States that are reported within this time share one message. */
 const GATHER_MS = 5;
 /** Intermediate states that nobody waits for. They are delayed, to share a message with the next state. */
-const PASSING_STATES: ReadonlySet<TaskState> = new Set(["accepted", "preparing", "starting"]);
-const PASSING_GATHER_MS = 50;
+const TRANSIENT_STATES: ReadonlySet<TaskState> = new Set(["accepted", "preparing", "starting"]);
+const TRANSIENT_GATHER_MS = 50;
 /** In large clusters, states are batched for this share of `spreadMs`, to spare the manager messages. */
 const GATHER_SHARE = 0.005;
-const PASSING_GATHER_SHARE = 0.1;
+const TRANSIENT_GATHER_SHARE = 0.1;
 
 export interface StatusSenderDeps {
   readonly outbox: StatusOutbox;
@@ -34,7 +34,7 @@ export class StatusSender {
     this.#deps = deps;
   }
 
-  /** Sets `spreadMs` from the manager's welcome. */
+  /** Sets the jitter from the manager's welcome, which grows with the size of the cluster. */
   setSpread(spreadMs: number): void {
     this.#spreadMs = spreadMs;
   }
@@ -42,9 +42,9 @@ export class StatusSender {
   /** Sends states that are due, and from now on new ones. */
   start(): void {
     this.#deps.outbox.onReport(({ status }) => {
-      const passing = PASSING_STATES.has(status.state);
-      const leastMs = passing ? PASSING_GATHER_MS : GATHER_MS;
-      const share = passing ? PASSING_GATHER_SHARE : GATHER_SHARE;
+      const isTransient = TRANSIENT_STATES.has(status.state);
+      const leastMs = isTransient ? TRANSIENT_GATHER_MS : GATHER_MS;
+      const share = isTransient ? TRANSIENT_GATHER_SHARE : GATHER_SHARE;
       this.#schedule(Math.max(leastMs, this.#spreadMs * share));
     });
     this.#flush();

@@ -86,7 +86,7 @@ t.test("invalid labels of checks are refused", async t => {
   }
 });
 
-const answers = fc.array(fc.constantFrom("", "refused"), { maxLength: 30 });
+const answers = fc.array(fc.constantFrom(null, "refused"), { maxLength: 30 });
 const limits = fc.record({
   successes: fc.integer({ min: 1, max: 4 }),
   failures: fc.integer({ min: 1, max: 4 }),
@@ -99,10 +99,10 @@ t.test("a check changes its result only after enough equal answers in a row", as
       given.forEach((error, i) => {
         const before = now.isGood;
         now = tally(now, error, check);
-        const needed = error === "" ? check.successes : check.failures;
+        const needed = error === null ? check.successes : check.failures;
         const last = given.slice(Math.max(0, i + 1 - needed), i + 1);
         const isEnough = last.length === needed && last.every(one => one === error);
-        const expected = isEnough ? error === "" : before;
+        const expected = isEnough ? error === null : before;
         if (now.isGood !== expected) throw new Error(`${given} at ${i}: ${now.isGood}`);
       });
     }),
@@ -113,17 +113,17 @@ t.test("a check changes its result only after enough equal answers in a row", as
 t.test("the startup check comes first, and a failed check is named", async t => {
   const labels = { ...READY, "swarmd.startup": "tcp://:1", "swarmd.live": "tcp://:2" };
   const checks = checksOf(labels);
-  const good: Tally = { isGood: true, inRow: 1, error: "" };
+  const good: Tally = { isGood: true, inRow: 1, error: null };
   const bad: Tally = { isGood: false, inRow: 3, error: "refused" };
   const none: Tallies = { startup: NO_ANSWERS, ready: NO_ANSWERS, live: NO_ANSWERS };
   t.same(dueKinds(checks, none), ["startup"]);
-  t.same(checkStatusOf(checks, none), { isReady: false, isLive: true, why: "" });
+  t.same(checkStatusOf(checks, none), { isReady: false, isLive: true, why: null });
   const started = { ...none, startup: good };
   t.same(dueKinds(checks, started), ["ready", "live"]);
   t.same(checkStatusOf(checks, { ...started, ready: good }), {
     isReady: true,
     isLive: true,
-    why: "",
+    why: null,
   });
   const targets = { startup: "tcp://:1", ready: "http://:8080", live: "tcp://:2" };
   for (const kind of CHECK_KINDS) {

@@ -8,7 +8,7 @@ import {
   hostNetworks,
   MAX_HOST_NETWORKS,
 } from "../../../src/model/state/host-networks.ts";
-import { isDeafOnInternal, resolverFile } from "../../../src/worker/core/resolver-file.ts";
+import { dropsDnsOnInternal, resolverFile } from "../../../src/worker/core/resolver-file.ts";
 import { parseRouteTable } from "../../../src/worker/docker/host-networks.ts";
 import { controlRig } from "../../support/control-rig.ts";
 import { aNode } from "../../support/rows.ts";
@@ -114,19 +114,19 @@ t.test("some Engines do not answer for internal networks", async t => {
     "26.1.3",
     "x",
   ];
-  t.same(versions.filter(isDeafOnInternal), ["23.0.11", "25.0.5", "26.1.2"]);
+  t.same(versions.filter(dropsDnsOnInternal), ["23.0.11", "25.0.5", "26.1.2"]);
 });
 
 t.test("the resolver file of a task", async t => {
   const asked = { nameserver: "10.0.1.1", search: ["lan", "corp.test"], options: ["timeout:2"] };
-  const textOf = (isDeaf: boolean): string =>
-    new TextDecoder().decode(resolverFile(asked, { isDeaf, isReadOnly: false }).data);
+  const textOf = (engineDropsDns: boolean): string =>
+    new TextDecoder().decode(resolverFile(asked, { engineDropsDns, isReadOnly: false }).data);
   const rest = "search lan corp.test\noptions timeout:2 ndots:0\n";
   t.equal(textOf(false), `nameserver 10.0.1.1\nnameserver 127.0.0.11\n${rest}`);
   t.equal(textOf(true), `nameserver 10.0.1.1\n${rest}`);
   const none = resolverFile(
     { ...asked, search: [], options: [] },
-    { isDeaf: true, isReadOnly: true },
+    { engineDropsDns: true, isReadOnly: true },
   );
   t.equal(new TextDecoder().decode(none.data), "nameserver 10.0.1.1\noptions ndots:0\n");
   t.equal(none.isWritable, false);

@@ -362,11 +362,15 @@ t.test("a loss of power is not a failure of a container", async t => {
   const endedNow = (exitCode: number) => ({ finishedAtMs: clock.nowMs(), exitCode });
   clock.advance(3_000);
   const [lost, done] = [endedNow(255), endedNow(0)];
-  outage.back();
-  t.equal(outage.covers(lost), true, "the container was lost with its Engine");
-  t.equal(outage.covers(done), false, "a container with exit code 0 has ended by itself");
+  outage.recordBack();
+  t.equal(outage.hasInterrupted(lost), true, "the container was lost with its Engine");
+  t.equal(outage.hasInterrupted(done), false, "a container with exit code 0 has ended by itself");
   clock.advance(1_000);
-  t.equal(outage.covers(endedNow(255)), false, "later, the same exit code is that of the program");
+  t.equal(
+    outage.hasInterrupted(endedNow(255)),
+    false,
+    "later, the same exit code is that of the program",
+  );
 });
 
 t.test("an Engine that stopped while swarmd did not run has ended its containers", async t => {
@@ -375,29 +379,29 @@ t.test("an Engine that stopped while swarmd did not run has ended its containers
   const agoMs = (ms: number): number => clock.nowMs() - ms;
   const polite = { finishedAtMs: agoMs(60_000), exitCode: 0 };
   const later = { finishedAtMs: agoMs(20_000), exitCode: 0 };
-  outage.answeredBy({ startedAtMs: 0, keepsContainers: false });
+  outage.recordEngine({ startedAtMs: 0, keepsContainers: false });
   t.equal(
-    outage.covers(polite),
+    outage.hasInterrupted(polite),
     false,
     "while the start of the Engine is unknown, the container has ended by itself",
   );
-  outage.answeredBy({ startedAtMs: agoMs(30_000), keepsContainers: false });
-  t.equal(outage.covers(polite), true);
+  outage.recordEngine({ startedAtMs: agoMs(30_000), keepsContainers: false });
+  t.equal(outage.hasInterrupted(polite), true);
   t.equal(
-    outage.covers(later),
+    outage.hasInterrupted(later),
     false,
     "a container that ended after the Engine's start has ended by itself",
   );
-  outage.answeredBy({ startedAtMs: agoMs(30_000), keepsContainers: true });
-  t.equal(outage.covers(polite), false, "an Engine with live-restore ends no container");
+  outage.recordEngine({ startedAtMs: agoMs(30_000), keepsContainers: true });
+  t.equal(outage.hasInterrupted(polite), false, "an Engine with live-restore ends no container");
   t.equal(
-    outage.covers({ ...polite, exitCode: 255 }),
+    outage.hasInterrupted({ ...polite, exitCode: 255 }),
     true,
     "the exit code 255 means that the container was lost",
   );
-  outage.lost();
-  t.equal(outage.covers({ finishedAtMs: clock.nowMs(), exitCode: 0 }), false);
-  t.equal(outage.covers({ finishedAtMs: clock.nowMs(), exitCode: 255 }), true);
+  outage.recordLost();
+  t.equal(outage.hasInterrupted({ finishedAtMs: clock.nowMs(), exitCode: 0 }), false);
+  t.equal(outage.hasInterrupted({ finishedAtMs: clock.nowMs(), exitCode: 255 }), true);
 });
 
 t.test("a clock that is corrected after the start interrupts no container", async t => {
@@ -410,13 +414,13 @@ t.test("a clock that is corrected after the start interrupts no container", asyn
   };
   const outage = new EngineOutage({ bootedAtMs: clock.nowMs() - 10_000 }, { clock });
   const before = { finishedAtMs: virtual.nowMs() - 60_000, exitCode: 0 };
-  outage.answeredBy({ startedAtMs: clock.nowMs() - 5_000, keepsContainers: false });
-  outage.back();
+  outage.recordEngine({ startedAtMs: clock.nowMs() - 5_000, keepsContainers: false });
+  outage.recordBack();
   aheadMs = 0;
   virtual.advance(60_000);
-  t.equal(outage.covers({ finishedAtMs: virtual.nowMs(), exitCode: 0 }), false);
+  t.equal(outage.hasInterrupted({ finishedAtMs: virtual.nowMs(), exitCode: 0 }), false);
   t.equal(
-    outage.covers(before),
+    outage.hasInterrupted(before),
     true,
     "a container that ended before the host's start was lost with it",
   );
@@ -428,18 +432,18 @@ t.test("an Engine that fails again hides no container of its first failure", asy
   clock.advance(60_000);
   const ended = { finishedAtMs: clock.nowMs(), exitCode: 0 };
   for (let failures = 0; failures < 2; failures += 1) {
-    outage.lost();
+    outage.recordLost();
     clock.advance(60_000);
-    outage.back();
+    outage.recordBack();
     t.equal(
-      outage.covers(ended),
+      outage.hasInterrupted(ended),
       true,
       "a container that was not inspected since the outage was lost with the Engine",
     );
     clock.advance(1_000);
   }
   clock.advance(60_000);
-  t.equal(outage.covers({ finishedAtMs: clock.nowMs(), exitCode: 0 }), false);
+  t.equal(outage.hasInterrupted({ finishedAtMs: clock.nowMs(), exitCode: 0 }), false);
 });
 
 t.test("an Engine that answers late keeps no node from its manager", async t => {

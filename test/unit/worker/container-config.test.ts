@@ -447,10 +447,10 @@ t.test("placeholders", async t => {
 
 t.test("a volume with other options is reported", async t => {
   const nfs = (host: string) => ({ name: "local", options: { type: "nfs", o: `addr=${host}` } });
-  t.equal(volumeNote("data", nfs("a"), nfs("a")), "");
+  t.equal(volumeNote("data", nfs("a"), nfs("a")), null);
   t.equal(
     volumeNote("data", { name: "", options: {} }, nfs("a")),
-    "",
+    null,
     "a service that asks for no driver gets no note",
   );
   t.match(volumeNote("data", nfs("b"), nfs("a")), /keeps them \(other values of o\): /);

@@ -4,7 +4,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from "node:n
 import t, { type Test } from "tap";
 import { realClock } from "../../../src/system/real.ts";
 import { connectToContainer } from "../../../src/worker/docker/container-port.ts";
-import { askContainer } from "../../../src/worker/docker/container-question.ts";
+import { checkContainer } from "../../../src/worker/docker/container-question.ts";
 import { eventually } from "../../support/eventually.ts";
 
 const signal = new AbortController().signal;
@@ -68,7 +68,7 @@ t.test("an answer is good, bad, late or missing", async t => {
   t.teardown(() => web.closeAllConnections());
   const port = await portOf(t, web);
   const ask = (scheme: "http" | "tcp", path: string, timeoutMs = 60_000): Promise<string> =>
-    askContainer(
+    checkContainer(
       process.pid,
       { scheme, port, path, headers: {}, timeoutMs },
       realClock,

@@ -212,7 +212,7 @@ t.test("a node reports that another host uses its identity", async t => {
   t.match(rig.session.problem, /^another host is connected as this node: w1 \(10\.77\.0\.1:2377\)/);
   await rig.elapse(60_000);
   rig.stream.say({ $case: "welcome", value: { sessionId: "s2", heartbeatMs: 1_000, spreadMs: 0 } });
-  t.equal(rig.session.problem, "");
+  t.equal(rig.session.problem, null);
 });
 
 t.test("the agent learns about its first session", async t => {
@@ -239,7 +239,7 @@ t.test("a node that leaves opens no session, unless it stays", async t => {
   await leaving;
   await rig.elapse(60_000);
   t.equal(rig.streams.length, 1);
-  t.equal(rig.session.manager, "");
+  t.equal(rig.session.manager, null);
   rig.session.stay();
   await rig.elapse(60_000);
   t.equal(rig.streams.length, 2);

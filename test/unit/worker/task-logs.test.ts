@@ -19,7 +19,7 @@ t.test("an unreadable log is named, and the others appear", async t => {
     executor: { logs: logOf },
     clock: new VirtualClock(),
     nodeId: "n1",
-    sourceOf: taskId => taskId,
+    sourceOf: taskId => ({ containerId: taskId }),
     runsOf: taskId => [{ taskId, sinceMs: 0 }],
     nameOf: taskId => `web.1.${taskId}`,
   };
@@ -56,7 +56,7 @@ t.test("tasks that have had one container share its log, and no line comes twice
     },
     clock: new VirtualClock(),
     nodeId: "n1",
-    sourceOf: () => "container",
+    sourceOf: () => ({ containerId: "container" }),
     // The task that has created the container has left the history.
     runsOf: () => ["a", "b", "c"].map((taskId, at) => ({ taskId, sinceMs: (at + 1) * 10_000 })),
     nameOf: taskId => taskId,

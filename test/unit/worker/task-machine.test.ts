@@ -42,7 +42,7 @@ const RUNNING: ContainerView = { ...CREATED, phase: "running", pid: 7 };
 const EXITED: ContainerView = { ...CREATED, phase: "exited", finishedAtMs: 5 };
 const REMOVING: ContainerView = { ...CREATED, phase: "removing" };
 
-const READY: CheckStatus = { isReady: true, isLive: true, why: "" };
+const READY: CheckStatus = { isReady: true, isLive: true, why: null };
 const WAITING: CheckStatus = { ...READY, isReady: false, why: "swarmd.ready tcp://:1: refused" };
 const DEAD: CheckStatus = { isReady: false, isLive: false, why: "swarmd.live tcp://:1: refused" };
 
@@ -64,12 +64,12 @@ function given(g: Given): MachineInput {
     checks: READY,
     stopReason: null,
     failure: g.failure ?? null,
-    trouble: "",
+    lastingError: null,
     pulled: true,
-    pullError: "",
-    note: "",
+    pullError: null,
+    note: null,
     interrupted: false,
-    mayRestart: false,
+    awaitsRestart: false,
     engineLost: false,
     ...g.more,
   };
@@ -123,7 +123,7 @@ t.test("each situation has a step", async t => {
       {
         state: "preparing",
         failure: failed("create", "temporary"),
-        more: { trouble: "boom" },
+        more: { lastingError: "boom" },
       },
       "-> preparing:  | boom",
     ],
@@ -133,7 +133,7 @@ t.test("each situation has a step", async t => {
         state: "running",
         container: null,
         failure: failed("inspect", "temporary"),
-        more: { trouble: "boom" },
+        more: { lastingError: "boom" },
       },
       `-> running:  | ${UNKNOWN}boom`,
     ],
@@ -310,7 +310,7 @@ t.test("each situation has a step", async t => {
     ["done", { state: "running", container: EXITED }, "-> complete: finished"],
     [
       "stopped by others, perhaps for a restart",
-      { state: "running", container: EXITED, more: { mayRestart: true } },
+      { state: "running", container: EXITED, more: { awaitsRestart: true } },
       "wait",
     ],
     [
@@ -525,12 +525,12 @@ const anyInput: fc.Arbitrary<MachineInput> = fc.record({
       message: fc.constant("boom"),
     }),
   ) as fc.Arbitrary<StepFailure | null>,
-  trouble: fc.constantFrom("", "boom"),
+  lastingError: fc.constantFrom(null, "boom"),
   pulled: fc.boolean(),
-  pullError: fc.constantFrom("", "registry is down"),
-  note: fc.constantFrom("", "a volume has other options"),
+  pullError: fc.constantFrom(null, "registry is down"),
+  note: fc.constantFrom(null, "a volume has other options"),
   interrupted: fc.boolean(),
-  mayRestart: fc.boolean(),
+  awaitsRestart: fc.boolean(),
   engineLost: fc.boolean(),
   damage: fc.constantFrom(undefined, undefined, "torn"),
 });
@@ -543,11 +543,11 @@ const anyMain: fc.Arbitrary<MainTask | null> = fc.constantFrom(
 
 t.test("a task comes to rest when nothing changes any more", async t => {
   assertProperty(
-    fc.property(anyInput, anyMain, fc.boolean(), (input, main, isCutOff) => {
+    fc.property(anyInput, anyMain, fc.boolean(), (input, main, hasStaleNetwork) => {
       let now = input;
       for (let i = 0; i < TASK_STATES.length; i++) {
         const { status, stopReason, step } =
-          main === null ? decide(now) : decideCompanion(now, main, isCutOff);
+          main === null ? decide(now) : decideCompanion(now, main, hasStaleNetwork);
         if (step.kind !== "again") return;
         const next = status === null ? now.status : { ...status, timestampMs: 1 };
         now = { ...now, status: next, stopReason: stopReason ?? now.stopReason };

@@ -5,7 +5,7 @@ import { groupBy } from "../../../base/group-by.ts";
 import { type Access, accessOf } from "../../../model/project-files/file-traits.ts";
 import { isAtOrBelow, NO_MANIFEST, parentOf } from "../../../model/project-files/fill-plan.ts";
 import { replaceFile } from "../../../system/files/durable.ts";
-import { mayTake, type Owners, type Writer } from "../../../worker/core/file-owner.ts";
+import { mayTakeOwnership, type Owners, type Writer } from "../../../worker/core/file-owner.ts";
 import type { Directory } from "./directory.ts";
 import { setOwner } from "./new-files.ts";
 import { OWN_PREFIX, storedManifest } from "./volume-manifest.ts";
@@ -48,7 +48,7 @@ export async function claimPath(
   const { uid, service, isPrivileged } = writer;
   const [before, from] = [await storedOwners(root), await uidAt(root, path)];
   if (from === null || access.uid !== undefined) return;
-  const takes = !isPrivileged && from !== uid && mayTake(writer, from, before);
+  const takes = !isPrivileged && from !== uid && mayTakeOwnership(writer, from, before);
   if (takes) await handOver(root, path, { from, writer, access });
   const owners = new Map(
     [...before].map(([id, all]) => [id, all.filter(other => other !== service)]),
