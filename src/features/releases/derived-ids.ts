@@ -4,7 +4,10 @@ const RADIX = 36;
 /** The counter is in the leading characters, because users and device names use prefixes of ids. */
 const COUNTED_CHARS = 3;
 
-/** Derives the ids of all new objects of a request from the request's one random id. */
+/**
+ * Derives the ids of all new objects of a request from the request's random id, by counting up its first
+ * characters: `a09xyz` gives `a0axyz`, `a0bxyz` and so on. A repeated request therefore gets the same ids.
+ */
 export function idsFrom(id: string): IdSource {
   let next = Number.parseInt(id.slice(0, COUNTED_CHARS), RADIX);
   return {

@@ -17,7 +17,12 @@ import type { StateView } from "../../../model/state/view.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
 import { mountedNames } from "../../../model/volumes/users.ts";
 
-/** What `compose down` leaves of a project (docs/design/releases.md). */
+/**
+ * `compose down` removes a project's services and networks, but keeps its releases, and appends a release
+ * with a `Down` record. The next deployment or rollback uses that record to bring the project back
+ * (docs/design/releases.md). A recreated network has a new id, so the ids in the stored specs must be
+ * translated.
+ */
 
 /**
  * For this long after a `down`, sites answer with 503, and a failed deployment returns to the earlier
@@ -35,9 +40,9 @@ export function removedSpecs(view: StateView, stack: string): readonly NamedSpec
 
 /** The record of a `compose down`. It inherits the networks and pulled images of the previous `down`. */
 export function newDown(view: StateView, stack: string, removed: readonly NamedSpec[]): Down {
-  const used = targetsIn(releasesOf(view, stack).flatMap(({ services }) => services));
+  const used = networkIdsIn(releasesOf(view, stack).flatMap(({ services }) => services));
   const networks = [
-    ...goneNetworks(view, stack).filter(({ id }) => used.has(id)),
+    ...removedNetworks(view, stack).filter(({ id }) => used.has(id)),
     ...networksOf(view, stack).map(({ id, spec }) => ({ id, spec })),
   ];
   const pulled = [...removedSpecs(view, stack), ...removed].flatMap(({ Name, Labels }) => {
@@ -60,7 +65,7 @@ export function changesSinceDown(
     .sort();
 }
 
-/** Whether these specs are those that had worked until the project went down, and its data is unchanged. */
+/** Whether these specs only restart the release that worked before the `down`, on unchanged data. */
 export function repeatsLastRelease(
   view: StateView,
   stack: string,
@@ -84,8 +89,8 @@ export function missingNetworks(
   stack: string,
   specs: readonly NamedSpec[],
 ): readonly Network["spec"][] {
-  const [used, moved] = [targetsIn(specs), newNetworkIds(view, stack)];
-  const missing = goneNetworks(view, stack).filter(({ id }) => used.has(id) && !moved.has(id));
+  const [used, newIds] = [networkIdsIn(specs), newNetworkIds(view, stack)];
+  const missing = removedNetworks(view, stack).filter(({ id }) => used.has(id) && !newIds.has(id));
   return missing.map(({ spec }) => spec);
 }
 
@@ -94,27 +99,27 @@ export function onPresentNetworks(
   view: StateView,
   { stack, services }: Pick<Release, "stack" | "services">,
 ): readonly NamedSpec[] {
-  const moved = newNetworkIds(view, stack);
-  if (moved.size === 0 || ![...targetsIn(services)].some(id => moved.has(id))) return services;
-  return services.map(spec => withTargets(spec, id => moved.get(id) ?? id));
+  const newIds = newNetworkIds(view, stack);
+  if (newIds.size === 0 || ![...networkIdsIn(services)].some(id => newIds.has(id))) return services;
+  return services.map(spec => withTargets(spec, id => newIds.get(id) ?? id));
 }
 
 /**
  * Clears `isRecent` after `RECENT_DOWN_MS`, and writes the ids of recreated networks into the releases.
- * Otherwise the releases would differ from the same services after the `down`.
+ * With the old ids, a service would seem to have changed just because its network was recreated.
  */
 export function planDown(view: StateView, releases: readonly Release[], nowMs: number): Plan {
   const last = lastDownOf(releases);
   if (last === undefined) return EMPTY_PLAN;
-  const moved = newNetworkIds(view, last.stack);
+  const newIds = newNetworkIds(view, last.stack);
   const endMs = last.createdAtMs + RECENT_DOWN_MS;
   const isRecent = last.down?.isRecent === true && nowMs < endMs;
   const patches = (release: Release): readonly Change[] => {
-    const services = moved.size === 0 ? release.services : onPresentNetworks(view, release);
+    const services = newIds.size === 0 ? release.services : onPresentNetworks(view, release);
     const down = release.down && {
       ...release.down,
       isRecent: isRecent && release === last,
-      networks: release.down.networks.map(({ id, spec }) => ({ id: moved.get(id) ?? id, spec })),
+      networks: release.down.networks.map(({ id, spec }) => ({ id: newIds.get(id) ?? id, spec })),
     };
     const isSame = services === release.services && deepEqual(down, release.down);
     return isSame ? [] : [patchOf("releases", release, { services, ...(down && { down }) })];
@@ -132,14 +137,14 @@ function networksOf(view: StateView, stack: string): readonly Network[] {
   return [...view.table("networks").all()].filter(({ spec }) => stackOf(spec.Labels) === stack);
 }
 
-function goneNetworks(view: StateView, stack: string): Down["networks"] {
+function removedNetworks(view: StateView, stack: string): Down["networks"] {
   const networks = downOf(view, stack)?.networks ?? [];
   return networks.filter(({ id }) => view.table("networks").get(id) === undefined);
 }
 
 /** Maps the id of each removed network to the id of the stack's present network with the same name. */
 function newNetworkIds(view: StateView, stack: string): ReadonlyMap<string, string> {
-  const gone = goneNetworks(view, stack);
+  const gone = removedNetworks(view, stack);
   const present = gone.length === 0 ? [] : networksOf(view, stack);
   return new Map(
     gone.flatMap(({ id, spec }) =>
@@ -148,6 +153,6 @@ function newNetworkIds(view: StateView, stack: string): ReadonlyMap<string, stri
   );
 }
 
-function targetsIn(specs: readonly NamedSpec[]): ReadonlySet<string> {
+function networkIdsIn(specs: readonly NamedSpec[]): ReadonlySet<string> {
   return new Set(specs.flatMap(spec => readService(spec).networks.map(({ Target }) => Target)));
 }

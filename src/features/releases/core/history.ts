@@ -29,7 +29,14 @@ import { repeatsLastRelease } from "./down.ts";
 import { keptReleases } from "./kept-releases.ts";
 import { releaseProgressOf } from "./progress.ts";
 
-/** The releases of a stack, and how its services differ from them. */
+/**
+ * Appends releases to the history of a stack, and compares the running services with the last release.
+ *
+ * An *outside change* is a change that made no release, such as `docker service update`. The next release
+ * first records such changes as a separate release with the origin `outside`. A spec is *proven* once a
+ * service has been seen working with it. The `watched` services of a release are those that must work for
+ * the release to succeed.
+ */
 
 /** Releases deleted per transaction. A whole week's releases can expire at once, and would not fit. */
 const FORGOTTEN_AT_ONCE = 10;
@@ -44,10 +51,9 @@ export function changesBetween(
 ): readonly string[] {
   const [old, now] = [byName(before), byName(after)];
   return [...new Set([...old.keys(), ...now.keys()])].sort().flatMap(name => {
-    const [a, b] = [old.get(name), now.get(name)];
-    return a !== undefined && b !== undefined && sameVersion(a, b)
-      ? []
-      : changeLine(stack, a && b ? withStateOf(a, b) : a, b);
+    const [was, is] = [old.get(name), now.get(name)];
+    if (was === undefined || is === undefined) return changeLine(stack, was, is);
+    return sameVersion(was, is) ? [] : changeLine(stack, withStateOf(was, is), is);
   });
 }
 
@@ -64,8 +70,8 @@ export interface OutsideChanges {
 }
 
 /**
- * What other clients have done since the current release. After a rollback, deployment steps such as
- * migrations do not count, because it leaves them as they are.
+ * What other clients have changed since the current release, or null. After an automatic rollback, steps
+ * such as migrations are ignored, because the rollback leaves their specs as they are.
  */
 export function outsideChanges(view: StateView, stack: string): OutsideChanges | null {
   const releases = releasesOf(view, stack);
@@ -106,8 +112,11 @@ function unprovenOf({ view, nowMs }: Moment, specs: readonly NamedSpec[]) {
 }
 
 /**
- * Turns the changes of other clients into a release. It is judged at once, because a rollback returns
- * to it only if it works. `neverWorked` are the services that no release has seen working.
+ * Turns the outside changes into a release, or returns null if there are none. Its state is decided at
+ * once, because a rollback returns to it only if it works. `earlier` in the result has the last proven
+ * specs of the services that do not work now.
+ *
+ * @param neverWorked - the services that no release has seen working.
  */
 function outsideRelease(moment: Moment, stack: string, neverWorked: readonly string[]) {
   const outside = outsideChanges(moment.view, stack);
@@ -126,6 +135,9 @@ function outsideRelease(moment: Moment, stack: string, neverWorked: readonly str
   );
   const { name: service = "", progress } =
     unproven.find(entry => entry.progress?.state === "failed") ?? {};
+  let state: ReleaseState = "deployed";
+  if (progress) state = "failed";
+  else if (unproven.length > 0) state = "replaced";
   const release: NewRelease = {
     origin: "outside",
     by: outside.by,
@@ -133,7 +145,7 @@ function outsideRelease(moment: Moment, stack: string, neverWorked: readonly str
     services,
     watched: unproven.map(({ name }) => name),
     changes: outside.changes,
-    state: progress ? "failed" : unproven.length > 0 ? "replaced" : "deployed",
+    state,
     ...(progress && { failure: { service, reason: progress.text, jobs: [] } }),
   };
   const proven = releases.findLast(({ state }) => state === "deployed")?.services ?? [];
@@ -242,7 +254,10 @@ function stateAfterDown(releases: readonly Release[], isProven: boolean): Releas
   return down?.isRecent && fallbackOf(releases) ? "replaced" : "down";
 }
 
-/** The history of the current data, once the changes from outside have become a release. */
+/**
+ * The history of the project's data, and the outside release `found` with the fingerprint of its code. If
+ * there is such a release, the history names it as the release that has the data.
+ */
 function withHistory(
   { view, nowMs }: Moment,
   stack: string,

@@ -76,7 +76,7 @@ function releaseFinding(
     return { level: "urgent", text: `${name} failed`, detail, command };
   if (state !== "rolled back") return redirectFinding(view, release);
   const broken = release.watched.filter(service =>
-    hasFailedToReturn(view, release, service, nowMs),
+    failsAfterRollback(view, release, service, nowMs),
   );
   if (broken.length === 0)
     return { level: "warning", text: `${name} was rolled back`, detail, command };
@@ -89,7 +89,10 @@ function releaseFinding(
   };
 }
 
-/** Reports that a site has begun to redirect. It is only a note, because it may have moved on purpose. */
+/**
+ * Reports that a site has begun to redirect. This is only a note, because the site may have moved on
+ * purpose.
+ */
 function redirectFinding(view: StateView, release: Release): Omit<Finding, "kind"> | null {
   const { stack, number, sites: { redirects = [] } = {} } = release;
   if (redirects.length === 0) return null;
@@ -110,8 +113,8 @@ export function undoNotes({ stack, number, dataBefore }: Release): readonly stri
 }
 
 /**
- * What the user can do if the rollback fails too. The failed release may have changed the data, but a
- * restore is never the suggested command, because it discards writes.
+ * What the user can do if the services still fail after the automatic rollback. The failed release may
+ * have changed the data, but a restore is never the suggested command, because it discards writes.
  */
 function remediesOf(
   view: StateView,
@@ -119,19 +122,19 @@ function remediesOf(
   broken: readonly string[],
 ): { readonly sentences: readonly string[]; readonly command: string } {
   const { number, services, failure } = release;
-  const back = undoNotes(release);
+  const undoAdvice = undoNotes(release);
   const hasSameImage = (name: string): boolean =>
     readService(services.find(({ Name }) => Name === name)).image ===
     readService(view.serviceByName(name)?.spec).image;
   if (failure && broken.includes(failure.service) && broken.every(hasSameImage))
-    return { sentences: back, command: `swarmd logs ${failure.service}` };
+    return { sentences: undoAdvice, command: `swarmd logs ${failure.service}` };
   const again =
     `If the old version of ${listed(broken)} cannot read the data, ` +
     `deploy release ${number} again`;
-  return { sentences: [again, ...back], command: rollbackCommand(release) };
+  return { sentences: [again, ...undoAdvice], command: rollbackCommand(release) };
 }
 
-function hasFailedToReturn(
+function failsAfterRollback(
   view: StateView,
   { failure }: Release,
   name: string,
@@ -168,6 +171,7 @@ function overdueUpdates(view: StateView): readonly Problem[] {
   });
 }
 
+/** A release that may have caused a fault. */
 export interface Suspect {
   readonly release: Release;
   /** The good release before it. */
@@ -179,8 +183,8 @@ export function suspectFor(view: StateView, service: Service): Suspect | null {
   const releases = releasesOf(view, stackOf(service.spec.Labels));
   const [release, before] = [releases.at(-1), fallbackOf(releases)];
   if (release?.state !== "deployed" || before === undefined) return null;
-  const isReturn = release.origin === "rollback" || release.origin === "restore";
-  return isReturn ? null : { release, before };
+  const isRollbackOrRestore = release.origin === "rollback" || release.origin === "restore";
+  return isRollbackOrRestore ? null : { release, before };
 }
 
 /** Adds the release to the problem of a crash loop that began soon after the release changed the service. */

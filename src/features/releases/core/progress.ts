@@ -9,6 +9,11 @@ import type { StateView } from "../../../model/state/view.ts";
 import { rollbackCommand } from "../../../model/text/compose-commands.ts";
 import { mayExcuseUnhealthy } from "../../../orchestrator/core/migrations.ts";
 
+/**
+ * Tells how far a release that is being deployed has got. A *verdict* (`verdictOf`) says whether one
+ * service works; this file translates it into `ready`, `waiting` or `failed` for the release.
+ */
+
 export interface ReleaseProgress extends Omit<ServiceProgress, "name"> {
   readonly wakeAtMs?: number | undefined;
   /** The service is unhealthy or late, but the release keeps waiting because data may be migrating. */
@@ -25,7 +30,8 @@ export function releaseProgressOf(
   const verdict = verdictOf(view, service, nowMs, watchedForMs);
   const { state, reason: text, condition, wakeAtMs, unready } = verdict;
   if (unready !== undefined && mayExcuseUnhealthy(view, unready)) {
-    // An unhealthy task is overdue only after its site was checked, because errors there still fail it.
+    // A task that fails its health check becomes overdue only when `judgeUnhealthy` has checked its site
+    // and set `awaitsMigration`. Until then, errors of the site can still make the task fail.
     const isOverdue = unready.awaitsMigration ?? unready.status.health === undefined;
     return { state: "waiting", text, isOverdue };
   }
@@ -34,7 +40,10 @@ export function releaseProgressOf(
   return { state: works(verdict) ? "ready" : "waiting", text, wakeAtMs };
 }
 
-/** What the release still waits for after its deadline. */
+/**
+ * The first service that the release still waits for after its deadline, and why. Undefined if there is
+ * none.
+ */
 export function overdueOf(
   view: StateView,
   { stack, state, sites, watched }: Release,

@@ -79,7 +79,7 @@ export class ReleasePlanner implements Planner, PlannerCache {
     if (last === undefined) return EMPTY_PLAN;
     if (!isDown(last) && isRemoved(view, last)) return { ...EMPTY_PLAN, changes: forget(releases) };
     const ofDown = planDown(view, releases, ctx.nowMs);
-    const plan = stopsServices(view, stack) ? EMPTY_PLAN : planResult(view, releases, last, ctx);
+    const plan = stopsServices(view, stack) ? EMPTY_PLAN : planOutcome(view, releases, last, ctx);
     const wakeAtMs = earliest(plan.wakeAtMs, ofDown.wakeAtMs);
     return { ...plan, changes: [...ofDown.changes, ...plan.changes], wakeAtMs };
   }
@@ -90,15 +90,16 @@ export function forget(releases: readonly Release[]): readonly Change[] {
   return releases.map(({ id }) => ({ op: "delete", table: "releases", id }));
 }
 
-function planResult(
+/** Decides whether the last release has succeeded, has failed, or must wait longer. */
+function planOutcome(
   view: StateView,
   releases: readonly Release[],
   last: Release,
   ctx: PlanContext,
 ): Plan {
-  if (last.state === "rolled back") return planLateReturns(view, releases, ctx);
+  if (last.state === "rolled back") return planLateRollbacks(view, releases, ctx);
   if (last.state !== "deploying") return EMPTY_PLAN;
-  const results = resultsOf(view, last, ctx);
+  const results = watchedProgress(view, last, ctx);
   const failed = results.filter(({ state }) => state === "failed");
   // A service that only waits for a dependency is not the cause.
   const cause = failed.find(({ service }) => !service.startWait) ?? failed[0];
@@ -131,9 +132,10 @@ function planResult(
 
 /** Whether the services of a release work now. A release that has failed may start working later. */
 export function isWorking(view: StateView, release: Release, nowMs: number): boolean {
-  return resultsOf(view, release, { nowMs }).every(({ state }) => state === "ready");
+  return watchedProgress(view, release, { nowMs }).every(({ state }) => state === "ready");
 }
 
+/** Whether the stack has no services left, as after `docker stack rm`. */
 function isRemoved(view: StateView, { stack, services }: Release): boolean {
   const hasService = services.some(
     spec => stackOf(view.serviceByName(spec.Name)?.spec.Labels) === stack,
@@ -145,7 +147,7 @@ function isRemoved(view: StateView, { stack, services }: Release): boolean {
  * The progress of each watched service. A service that another client has changed since is left out, unless
  * only an external secret has a new version: then it still runs the release's code.
  */
-function resultsOf(
+function watchedProgress(
   view: StateView,
   release: Release,
   { nowMs, watchedForMs }: Pick<PlanContext, "nowMs" | "watchedForMs">,
@@ -163,7 +165,8 @@ function resultsOf(
   });
 }
 
-function stepsOf(view: StateView, { watched }: Release): readonly Service[] {
+/** The release's watched services that do their work once, such as migrations. */
+function watchedSteps(view: StateView, { watched }: Release): readonly Service[] {
   return watched
     .flatMap(name => view.serviceByName(name) ?? [])
     .filter(service => roleOf(view, service) === "step");
@@ -174,11 +177,16 @@ function startedJobs(view: StateView, release: Release): readonly string[] {
     view
       .tasksOfService(id)
       .some(task => task.createdAtMs >= release.createdAtMs && task.status.containerId !== "");
-  return stepsOf(view, release)
+  return watchedSteps(view, release)
     .filter(hasStarted)
     .map(({ spec }) => spec.Name);
 }
 
+/**
+ * Rolls the stack back after its last release has failed. Only a `compose up` is rolled back, and only if
+ * there is a release to return to. Otherwise the release is marked as failed, and the services stay as
+ * they are. If images or networks are missing, `prepareRollbacks` gets them first (`wayBack`).
+ */
 function planFailure(
   view: StateView,
   releases: readonly Release[],
@@ -196,7 +204,7 @@ function planFailure(
   });
   if (target === undefined || last.origin !== "compose up") return failInPlace(failure.reason);
   // The rollback waits for running jobs, but not for a job that is still pulling, which may be the failure.
-  const runs = stepsOf(view, last).flatMap(step => runsOfStep(view, step));
+  const runs = watchedSteps(view, last).flatMap(step => runsOfStep(view, step));
   if (runs.some(({ status }) => status.state !== "preparing")) return EMPTY_PLAN;
   const complete = stepsBackTo(view, withOutsideChanges(releases, target), nowMs, last);
   const { steps: all, keptImages } = withoutRiskyDowngrades(view, complete, culprits);
@@ -236,7 +244,7 @@ function planFailure(
 }
 
 /** Rolls back a service that had kept its new image, if the release's update of that service fails later. */
-function planLateReturns(
+function planLateRollbacks(
   view: StateView,
   releases: readonly Release[],
   { nowMs, ids }: PlanContext,
@@ -244,7 +252,7 @@ function planLateReturns(
   const [last, target] = [releases.at(-1), currentOf(releases)];
   if (last?.failure?.keptImages === undefined || target === undefined) return EMPTY_PLAN;
   const { keptImages: earlier } = last.failure;
-  const kept = resultsOf(view, { ...last, watched: earlier }, { nowMs }).map(
+  const kept = watchedProgress(view, { ...last, watched: earlier }, { nowMs }).map(
     ({ service }) => service,
   );
   const failed = kept.flatMap(({ spec, updateStatus }) =>

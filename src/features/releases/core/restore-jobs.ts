@@ -23,13 +23,18 @@ import { isEnding, isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { runsOfStep } from "../../../orchestrator/core/stop-order.ts";
 import { runningJobs } from "./running-jobs.ts";
 
-/** A restore waits for the project's jobs while the services still run, and then ends the remaining jobs. */
+/**
+ * What the restore of a project does about work in progress. Before the services stop, the restore waits
+ * for running jobs (`planJobWait`). While they stop, it ends the remaining runs (`endRuns`) and shortens
+ * long grace periods (`planShortGrace`). The planners in restore-planners.ts call these functions.
+ */
 
 /**
- * The longest wait for scheduled jobs. Their runs may follow without a gap, and their writes are
- * discarded.
+ * The longest wait for scheduled jobs. There is a limit because one run may follow another without a gap,
+ * and the restore discards their writes anyway.
  */
 const SCHEDULE_WAIT_MAX_MS = 2 * MS_PER_MINUTE;
+/** The shortened grace period, for services that only use the data of other services. */
 const CLIENT_GRACE_MS = 30_000;
 
 /** The plan that waits for the project's jobs. Null if the services can stop now. */
@@ -73,8 +78,8 @@ function hasHealthyRun(view: StateView, service: Service): boolean {
 }
 
 /**
- * The unfinished jobs of `compose run`. They have the current code, and can reach the database without
- * mounting a volume.
+ * The unfinished jobs of `compose run`. They must not outlast the restore: they run the current code, and
+ * can reach the database without mounting a volume.
  */
 function unfinishedOneOffs(view: StateView, stack: string): readonly Service[] {
   const mayRun = ({ desiredState, status }: Task): boolean =>

@@ -50,7 +50,10 @@ function stacksInRestore(view: StateView): readonly string[] {
   return moves.size === 0 ? [] : moves.unordered().flatMap(({ project }) => project?.stack ?? []);
 }
 
-/** Commits the parts of a switched restore. The first part goes last, because its end starts the services. */
+/**
+ * Ends the moves of a restore once the services have their new specs (the step `switched`). A restore has
+ * one move, called a part, for each node. The first part ends last, because its end starts the services.
+ */
 function planCommit(view: StateView, stack: string): readonly Change[] {
   const moves = restoreMovesOf(view, stack);
   const parts = moves.filter(isUnderWay);

@@ -7,6 +7,15 @@ import { type Restore, readRestores } from "../../../model/volumes/project-resto
 import { hostOf } from "../../../model/volumes/standbys.ts";
 import { lossOf } from "../../../orchestrator/core/move-planner.ts";
 
+/**
+ * Describes the restores of a project for the API and for `swarmd status`. A restore consists of one move,
+ * called a *part*, for each node that has volumes of the project (docs/design/undo.md).
+ */
+
+/**
+ * The state that the API shows for each phase. `torn` is a restore that has failed half-way, and
+ * `accepted` is such a restore after a user has accepted its mixed data.
+ */
 const STATES: Readonly<Record<RestorePhase, RestoreProgress["state"]>> = {
   fetching: "running",
   waiting: "running",

@@ -17,17 +17,23 @@ import {
 import { patchMove } from "../../../orchestrator/core/move-planner.ts";
 
 /**
- * Starts the services of a restore that has ended, on the new data or on the old. After a failure
- * half-way, only a user or the next restore starts them.
+ * The last phase of a project's restore, which starts the stopped services again. A *partial* restore
+ * (`isTorn`) has failed after it began to replace data, so some volumes may have the restored data and
+ * others not.
+ */
+
+/**
+ * Starts the services of a restore that has ended: on the restored data if it succeeded, and on the old
+ * data if it failed. After a partial restore, only a user or the next restore starts them.
  */
 export function planStarts(view: StateView, stack: string, { nowMs }: PlanContext): Plan {
   const ended = restoreMovesOf(view, stack).filter(move => !isUnderWay(move));
   const partial = ended.filter(({ isTorn }) => isTorn);
   if (partial.length > 0) {
-    const by = starterOf(view, stack, partial);
-    return by === null
+    const consent = consentOf(view, stack, partial);
+    return consent === null
       ? EMPTY_PLAN
-      : { ...EMPTY_PLAN, changes: partial.map(move => acceptPartialRestore(move, by)) };
+      : { ...EMPTY_PLAN, changes: partial.map(move => acceptPartialRestore(move, consent.by)) };
   }
   const move = ended.find(({ stopped = [] }) => stopped.length > 0);
   if (move === undefined) return EMPTY_PLAN;
@@ -42,20 +48,24 @@ export function planStarts(view: StateView, stack: string, { nowMs }: PlanContex
 }
 
 /**
- * The user who has accepted the mixed data of a partial restore: empty if unknown, null if nobody has.
- * `compose start` records that consent itself. With another client, a user consents by starting all
- * services, or by removing them with their volumes.
+ * Who has accepted the mixed data of a partial restore, or null if nobody has. `by` is empty if the user
+ * is unknown. `compose start` records that consent itself. With another client, a user consents by
+ * starting all services, or by removing them with their volumes.
  */
-function starterOf(view: StateView, stack: string, partial: readonly VolumeMove[]): string | null {
+function consentOf(
+  view: StateView,
+  stack: string,
+  partial: readonly VolumeMove[],
+): { readonly by: string } | null {
   const [all, left] = [servicesOfStack(view, stack), leftStopped(view, stack)];
   const hasData = partial.some(({ names }) => names.some(name => homesOf(view, name).length > 0));
-  if (all.length === 0) return hasData ? null : "";
+  if (all.length === 0) return hasData ? null : { by: "" };
   const awaited = all.filter(({ spec }) =>
     left.length > 0 ? left.includes(spec.Name) : !readService(spec).isJob,
   );
   const [first] = awaited;
   if (first === undefined || awaited.some(({ spec }) => isStopped(spec))) return null;
-  return authorOf(first)?.by ?? "";
+  return { by: authorOf(first)?.by ?? "" };
 }
 
 function stillStopped(view: StateView, names: readonly string[]): readonly Service[] {

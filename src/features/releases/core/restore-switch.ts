@@ -38,7 +38,12 @@ import { changeLines, type Step, stepChanges } from "./steps.ts";
 import { stepsWithData } from "./undo-steps.ts";
 
 /**
- * The middle of a project's restore: its services stop, and get the specs that belong to the restored data.
+ * The middle of a project's restore: the services stop, and then *switch* to the specs that belong to the
+ * restored data (docs/design/undo.md).
+ *
+ * A restore has one move, called a *part*, for each node. A part first downloads the data into temporary
+ * volumes, called stages (step `filled`), and then swaps them with the real volumes (step `installed`).
+ * The first part also records what concerns the whole restore, such as the names of the stopped services.
  */
 
 interface OpenRestore extends Restore, PlanContext {
@@ -65,7 +70,10 @@ function stopAndSwitch(restore: OpenRestore): readonly Change[] {
   return hasStopped && isReady ? switchServices(restore) : stops;
 }
 
-/** Why the restore must fail, or null. After the first order to install, a node that is down is awaited. */
+/**
+ * Why the restore must fail, or null. Once any node has been told to install its data, a node that is down
+ * no longer fails the restore: the restore waits for it.
+ */
 function failureOf(restore: OpenRestore): string | null {
   const { view, parts, stack, returnsTo } = restore;
   const mayWait = ({ toId }: VolumeMove): boolean =>
@@ -180,8 +188,8 @@ function switchServices(restore: OpenRestore): readonly Change[] {
 }
 
 /**
- * Marks the completed jobs that the next deployment must run again, and unmarks those that the data has
- * seen.
+ * Marks a completed job as undone if the restored data lacks its work, so that the next deployment runs it
+ * again. Removes the mark if the restored data has that work.
  */
 function jobMarks(restore: OpenRestore, steps: readonly Step[]): readonly Change[] {
   const { view, stack, history } = restore;
@@ -197,6 +205,7 @@ function jobMarks(restore: OpenRestore, steps: readonly Step[]): readonly Change
     );
 }
 
+/** Appends the release that records the restore, unless an earlier plan has already done so. */
 function releaseChanges(
   restore: OpenRestore,
   steps: readonly Step[],

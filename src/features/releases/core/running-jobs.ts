@@ -19,15 +19,16 @@ export function runningJobs(view: StateView, stack: string): readonly string[] {
 }
 
 /** Whether the task waits for a node, or for the end of its restart delay. */
-function isNext({ desiredState, status }: Task): boolean {
+function isAboutToStart({ desiredState, status }: Task): boolean {
   if (desiredState === "ready") return true;
   return desiredState === "complete" && compareTaskStates(status.state, "assigned") < 0;
 }
 
 /**
- * Guards changes against jobs. While a job runs, it throws `job-running`, and clients retry later.
- * Otherwise it adds empty patches of the jobs' next tasks, as many as fit. If such a task starts during
- * the commit, either its start or the transaction fails.
+ * Returns the changes, protected against running jobs. While a job runs, this throws `job-running`, and
+ * clients retry later. Otherwise it adds an empty patch for each task of a job that is about to start, as
+ * many as fit. A patch checks the task's version, so if the task starts during the commit, either its
+ * start or this transaction fails.
  */
 export function guardedAgainstJobs(
   view: StateView,
@@ -38,7 +39,7 @@ export function guardedAgainstJobs(
   if (job === undefined) {
     const guards = servicesOfStack(view, stack)
       .filter(({ spec }) => declaredRole(spec) === "step")
-      .flatMap(({ id }) => view.tasksOfService(id).filter(isNext))
+      .flatMap(({ id }) => view.tasksOfService(id).filter(isAboutToStart))
       .slice(0, MAX_CHANGES_PER_TRANSACTION - changes.length)
       .map(task => patchOf("tasks", task, {}));
     return [...guards, ...changes];

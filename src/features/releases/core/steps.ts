@@ -29,8 +29,12 @@ import type { StateView } from "../../../model/state/view.ts";
 import { outcomeOfJob } from "../../../orchestrator/core/jobs.ts";
 import { onPresentNetworks } from "./down.ts";
 
-/** A deployment or rollback as a list of steps, one for each service that changes. */
+/**
+ * A deployment or rollback as a list of `Step`s, one for each service that changes. The role `"step"` of a
+ * service is something else: a service that does its work once, such as a migration.
+ */
 
+/** The mode of a job that exists but does not run. */
 export const NO_RUNS = { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 0 } } as const;
 
 /** What happens to one service. Without `before` it is new, and without `after` it is removed. */
@@ -57,6 +61,7 @@ export interface StepOptions {
   readonly rollback?: string;
 }
 
+/** The changes that carry out a step: an update in place, or else a removal, a creation or both. */
 export function stepChanges(step: Step, moment: Moment, options: StepOptions): readonly Change[] {
   const { before, after } = step;
   if (before !== undefined && after !== undefined && isUpdate(step)) {
@@ -69,9 +74,10 @@ export function stepChanges(step: Step, moment: Moment, options: StepOptions): r
     const taken = new Set(
       others.flatMap(other => readService(other.after).ports).map(publishedKey),
     );
+    // Release the published ports that another service gets in the same transaction.
     const ports = before.endpoint.ports.filter(port => !taken.has(publishedKey(port)));
-    const givesUp = ports.length < before.endpoint.ports.length;
-    const update = { spec: after, updateStatus, ...(givesUp && { ports }) };
+    const releasesPorts = ports.length < before.endpoint.ports.length;
+    const update = { spec: after, updateStatus, ...(releasesPorts && { ports }) };
     return updateServiceChanges(before, update, moment);
   }
   const fields = { pendingDelete: true };

@@ -4,7 +4,14 @@ import type { DataBefore, Release } from "../../../model/state/release-rows.ts";
 import { currentOf } from "../../../model/state/releases.ts";
 import type { Service } from "../../../model/state/rows.ts";
 
-/** Which saved data `rollback --data` means, if only one choice is reasonable. */
+/**
+ * Decides which saved data `compose rollback --data` (an *undo*) returns to.
+ *
+ * A *save point* is the data as it was saved just before new code ran, in a release or a `compose run`.
+ * For example, the backup before release 8 is a save point with the `target` 7 and the `holder` 8. If
+ * release 8 fails and release 9 tries again, release 7 has a second save point, whose data release 8 may
+ * have changed. An undo discards writes, so it chooses by itself only if one save point is clearly meant.
+ */
 
 /** Data that was saved before other code ran. */
 export interface SavePoint {
@@ -13,7 +20,9 @@ export interface SavePoint {
   readonly target: Release;
   /** The release that records the save point. */
   readonly holder: Release;
+  /** The release or run before which the data was saved. */
   readonly precedes: OtherCode;
+  /** Code other than the target's that had already run on this data, such as a failed release. */
   readonly others: readonly OtherCode[];
 }
 
@@ -40,7 +49,7 @@ function attemptsBetween(target: Release, holder: Release): readonly OtherCode[]
   return holder.number > target.number + 1 ? [{ kind: "release", number: target.number + 1 }] : [];
 }
 
-/** The release number `to`. With 0, the release that the last one has replaced. */
+/** The release with the number `to`. If `to` is 0, the release that the last release has replaced. */
 export function undoTarget(releases: readonly Release[], to: number): Release | undefined {
   const wanted = to || releases.at(-1)?.dataBefore?.release;
   return wanted

@@ -13,6 +13,11 @@ import { hasCompleted } from "../../backups/core/project-record.ts";
 import { NO_RUNS, type Step, specsToRestore, stepsBackTo } from "./steps.ts";
 
 /**
+ * How the services change in an undo, which returns a project to an earlier release together with that
+ * release's data (`compose rollback --data`).
+ */
+
+/**
  * The steps back to a release together with its data. Unlike in a plain rollback, a migration that has
  * completed since is reset: its work is undone, so the next deployment must run it again.
  */
@@ -25,8 +30,8 @@ export function stepsWithData(
   const steps = stepsBackTo(view, target, nowMs);
   const undone = specsToRestore(view, target).flatMap((spec): Step | [] => {
     const before = view.serviceByName(spec.Name);
-    const isLeft = before !== undefined && steps.every(step => step.before !== before);
-    if (!isLeft || sameTasks(before.spec, spec)) return [];
+    const hasNoStep = before !== undefined && steps.every(step => step.before !== before);
+    if (!hasNoStep || sameTasks(before.spec, spec)) return [];
     // An unfinished global job would continue on the restored data, so place it on no node.
     if (readService(spec).mode === "global-job" && !hasCompleted(view, before, nowMs))
       return { before, after: placedNowhere(spec) };
@@ -37,8 +42,9 @@ export function stepsWithData(
 }
 
 /**
- * Keeps an undeclared step, such as a migration, from running again on data that already has its work.
- * If its current version is running or has failed, only the history distinguishes it from a server.
+ * Keeps a migration from running again on restored data that already has its work. This concerns ordinary
+ * services that the file does not declare as jobs. While such a service runs or fails, it looks like a
+ * server, and only the data's history shows that it does its work once.
  */
 function withoutRepeat(view: StateView, step: Step, history: DataHistory | undefined): Step {
   const { before, after } = step;

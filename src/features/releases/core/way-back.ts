@@ -11,7 +11,11 @@ import { missingNetworks } from "./down.ts";
 import { withOutsideChanges } from "./history.ts";
 import { specsToRestore } from "./steps.ts";
 
-/** Whether an automatic rollback must first fetch images or recreate networks. */
+/**
+ * An automatic rollback may have to wait until nodes have pulled the old images, and until networks that
+ * `compose down` has removed exist again. The failed release records that wait in its field `wayBack`.
+ * This file says what is needed, and ops/way-back.ts gets it.
+ */
 
 export function needsPreparation(
   view: StateView,

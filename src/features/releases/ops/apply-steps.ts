@@ -80,7 +80,7 @@ function checkHandover(
   for (const name of left) {
     const taker = view
       .servicesMounting(name)
-      .find(other => awaited.has(other) && takes(old, other, name));
+      .find(other => awaited.has(other) && newlyMounts(old, other, name));
     if (taker === undefined) continue;
     refusePlainly(
       `it gives volume ${name} to ${taker.spec.Name} and starts after it, so each would wait for ` +
@@ -89,8 +89,11 @@ function checkHandover(
   }
 }
 
-/** Whether the volume is new to the service. A spec that has never had a replica does not count. */
-function takes(
+/**
+ * Whether the service takes the volume over. It also does if its spec already names the volume, but no
+ * task has run with that spec yet.
+ */
+function newlyMounts(
   old: StateView,
   { id, spec, previousSpec, specVersion }: Service,
   volume: string,

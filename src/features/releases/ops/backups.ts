@@ -39,7 +39,7 @@ interface Named {
 }
 
 /** The project's volumes that are backed up. Throws if there are none, or too many to back up together. */
-export function theVolumes(view: StateView, stack: string): readonly string[] {
+export function requireProjectVolumes(view: StateView, stack: string): readonly string[] {
   theBucket(view);
   if (servicesOfStack(view, stack).length === 0)
     throw new SwarmError(
@@ -67,11 +67,16 @@ interface BackupRequest extends Named {
   readonly claim?: boolean;
 }
 
+/**
+ * Requests a backup of all volumes of the project, and returns their names. A deployment does this in two
+ * calls: with `prepare` while it still sends its images, and with `claim` when it is ready. A prepared
+ * backup that nobody claims is dropped.
+ */
 export async function requestProjectBackup(
   ctx: OperationContext,
   { name, prepare, claim }: BackupRequest,
 ): Promise<readonly string[]> {
-  const names = theVolumes(ctx.view, name);
+  const names = requireProjectVolumes(ctx.view, name);
   if (theBucket(ctx.view).isPaused)
     refusePlainly("this cluster writes nothing to the bucket before swarmd bucket resume");
   const hold = holdOnProject(ctx.view, name, "backup");
@@ -93,7 +98,8 @@ function prepareBackup(
 ): Promise<readonly string[]> {
   return againIfStale(async () => {
     if (!canPrepare(ctx.view, names)) return [];
-    // The patches check the rows' versions, so that another user's request never becomes droppable.
+    // The patches check the rows' versions. Otherwise they could mark another user's new request as
+    // unclaimed, and it would be dropped.
     const rows = names.flatMap(name => backupOf(ctx.view, name) ?? []);
     const fields = { isProjectRequested: true, isUnclaimed: true };
     await ctx.submit(rows.map(row => patchOf("backups", row, fields)));
@@ -102,8 +108,8 @@ function prepareBackup(
 }
 
 /**
- * Whether a backup can be prepared ahead. Not with a dump, which would be outdated by the release, nor
- * with a standby, which leaves nothing to prepare.
+ * Whether a backup can be prepared ahead of a release. It cannot if a service makes a dump, which would be
+ * outdated by then, or if a volume has a standby, which leaves nothing to prepare.
  */
 function canPrepare(view: StateView, names: readonly string[]): boolean {
   const isIdle = (name: string): boolean => {
@@ -113,13 +119,13 @@ function canPrepare(view: StateView, names: readonly string[]): boolean {
   const hasDump = (name: string): boolean =>
     usersOf(view, name).some(({ service }) => readService(service.spec).backup.before !== null);
   // COMPAT(0.4): nodes of that release do not wait for the leader's cue to copy.
-  const waits = (name: string): boolean =>
+  const canWaitForCue = (name: string): boolean =>
     homesOf(view, name).every(
       home => view.table("nodes").get(home.nodeId)?.description?.joinsBackups,
     );
   return (
     standbysOf(view, names).length === 0 &&
-    names.every(name => isIdle(name) && !hasDump(name) && waits(name))
+    names.every(name => isIdle(name) && !hasDump(name) && canWaitForCue(name))
   );
 }
 
@@ -162,7 +168,7 @@ export async function listProjectBackups(
   ctx: OperationContext,
   { name: stack }: Named,
 ): Promise<readonly ListedProjectBackup[]> {
-  const backups = projectBackups(await historiesOf(ctx, theVolumes(ctx.view, stack)));
+  const backups = projectBackups(await historiesOf(ctx, requireProjectVolumes(ctx.view, stack)));
   const releases = releasesOf(ctx.view, stack);
   const isIn = ({ volumes }: Listed, saved: DataBefore["volumes"] = []): boolean =>
     saved.some(
@@ -179,15 +185,17 @@ export async function listProjectBackups(
 }
 
 interface BackupPlan {
+  /** The release runs a job, or changes the image of a service with data. */
   readonly needsBackup: boolean;
+  /** The release needs a backup, or brings any other new code. */
   readonly wantsBackup?: boolean;
   readonly canPrepareBackup?: boolean;
   readonly notes: readonly string[];
 }
 
 /**
- * Whether a backup precedes a release or a run. None does in a restored cluster, such as a drill, which
- * writes nothing to the bucket.
+ * Whether a backup precedes a release or a run. There is no backup while backups are paused, as they are
+ * in a cluster that was restored for a drill.
  */
 export function backupPlan(view: StateView, stack: string, steps: readonly Step[]): BackupPlan {
   const bucket = bucketOf(view);
@@ -197,7 +205,7 @@ export function backupPlan(view: StateView, stack: string, steps: readonly Step[
   const wantsBackup =
     needsBackup || ofRelease.some(hasNewCode) || newRuns(view, stack, steps).length > 0;
   if (bucket === undefined || !wantsBackup) return none;
-  const without = (reason: string): BackupPlan => ({
+  const noBackupBecause = (reason: string): BackupPlan => ({
     needsBackup: false,
     notes: [`no backup precedes this release, because ${reason}`],
   });
@@ -206,13 +214,13 @@ export function backupPlan(view: StateView, stack: string, steps: readonly Step[
     const specs = steps.flatMap(({ after }) => (after && hasData(view, after) ? after : []));
     if (specs.length === 0) return none;
     const atMs = lastCommonBackup(view, specs.flatMap(keptVolumesOf));
-    if (atMs === null) return without("the project is down");
+    if (atMs === null) return noBackupBecause("the project is down");
     const command = undoCommand(stack, undefined, atMs);
     const note = `the project is down. To return to its last backup afterwards: ${command}`;
     return { needsBackup: false, notes: [note] };
   }
   if (volumesOfProject(view, stack).length === 0) return none;
-  if (bucket.isPaused) return without("backups are paused: see swarmd bucket status");
+  if (bucket.isPaused) return noBackupBecause("backups are paused: see swarmd bucket status");
   const names = volumesOfProject(view, stack);
   const canPrepareBackup = names.length <= PROJECT_VOLUMES_MAX && canPrepare(view, names);
   return { needsBackup, wantsBackup, canPrepareBackup, notes: [] };
@@ -287,8 +295,8 @@ function putsDataAtRisk(view: StateView, steps: readonly Step[]): boolean {
 }
 
 /**
- * The backup of `moment`, for a new release. Throws `backup-outdated` if another backup or release
- * followed.
+ * Describes the project's backup with the id `moment`, for the field `dataBefore` of a new release. Throws
+ * `backup-outdated` if another backup or release has followed it.
  */
 export function dataBeforeRelease(
   view: StateView,

@@ -51,6 +51,7 @@ export async function findForeignContainers(
   );
 }
 
+/** The container names that the stack has after the request, with a note for each name that is taken. */
 export function grantContainerNames(
   view: StateView,
   stack: string,
@@ -61,14 +62,14 @@ export function grantContainerNames(
   const before = containerNamesOf(view, stack) ?? {};
   const sent = new Set(Services.map(({ Name }) => Name));
   const exists = (service: string): boolean => sent.has(service) || !!view.serviceByName(service);
-  const asked = Object.entries(wanted).filter(([service]) => exists(service));
-  const replaced = new Set([...Remove, ...asked.map(([service]) => service)]);
+  const requested = Object.entries(wanted).filter(([service]) => exists(service));
+  const replaced = new Set([...Remove, ...requested.map(([service]) => service)]);
   const names = new Map(Object.entries(before).filter(([service]) => !replaced.has(service)));
   const notes: string[] = [];
-  for (const [service, name] of asked.filter(([, text]) => text !== "")) {
-    const isOwn = Object.values(before).includes(name);
+  for (const [service, name] of requested.filter(([, text]) => text !== "")) {
+    const hadName = Object.values(before).includes(name);
     const without = `${unscoped(stack, service)} runs without its container_name`;
-    const owner = isOwn ? null : otherOwner(view, stack, name);
+    const owner = hadName ? null : otherOwner(view, stack, name);
     const holder = [...names].find(([, taken]) => taken === name)?.[0];
     const foreign = foreignContainers.find(found => found.name === name);
     if (owner !== null || holder !== undefined) {
@@ -76,7 +77,7 @@ export function grantContainerNames(
       continue;
     }
     // A project that moves in from docker compose gets the name as soon as its old container is gone.
-    const isGranted = foreign === undefined || isOwn || foreign.project === stack;
+    const isGranted = foreign === undefined || hadName || foreign.project === stack;
     if (isGranted) names.set(service, name);
     if (foreign === undefined) continue;
     notes.push(
@@ -87,6 +88,7 @@ export function grantContainerNames(
   return { names: Object.fromEntries(names), notes };
 }
 
+/** The other project that has this container name, or null. */
 function otherOwner(view: StateView, stack: string, name: string): string | null {
   const releases = view.table("releases").unordered();
   const stacks = new Set(releases.map(release => release.stack));

@@ -20,7 +20,10 @@ export function keptVolumesOf(spec: NamedSpec): readonly string[] {
   return keepsData({ spec }) ? [...mountedNames({ id: "", spec }).keys()] : [];
 }
 
-/** Refuses a volume of another project, unless the file calls it external or the project has it already. */
+/**
+ * Refuses a volume of another project, unless the compose file declares it as external, or this project
+ * already mounts it.
+ */
 export function checkOwners(view: StateView, stack: string, { Services }: NamedRequest): void {
   for (const name of new Set(Services.flatMap(claimedVolumes))) {
     const users = view.servicesMounting(name);
@@ -75,8 +78,9 @@ export async function locateKeptVolumes(
     if (home !== undefined) return hostOfVolume(view, home);
     const old = copies.find(({ nodeId }) => recordOn(view, nodeId, name)?.isSuperseded);
     if (old !== undefined) refuseOldCopy(old.host, name);
-    const unknown = view.volumesNamed(name).every(row => isDormant(view, row)) ? copies : [];
-    const local = unknown.filter(({ obstacle }) => obstacle === "").map(({ host }) => host);
+    // Without a record in the state, the copies that the Engines report decide.
+    const unrecorded = view.volumesNamed(name).every(row => isDormant(view, row)) ? copies : [];
+    const local = unrecorded.filter(({ obstacle }) => obstacle === "").map(({ host }) => host);
     if (local.length > 1) {
       refusePlainly(
         `volume ${name} exists on ${local.join(" and ")}. Choose the one with the data: ` +
@@ -89,7 +93,7 @@ export async function locateKeptVolumes(
         `volume ${name} is declared as external, but no host has it: docker volume create ${name}`,
       );
     }
-    return unknown[0]?.host ?? "";
+    return unrecorded[0]?.host ?? "";
   };
   return { volumes: Object.fromEntries(names.map(name => [name, hostFor(name)])), blockers };
 }

@@ -79,6 +79,12 @@ import { chooseHost, createPaths, onHost, pathNotes } from "./one-host.ts";
 import { partedDataNotes, separateFailoverNotes } from "./parted-data.ts";
 import { provenanceFields } from "./provenance.ts";
 
+/**
+ * The operation behind `swarmd compose up` and `compose run`. The client calls it twice: first with
+ * `isPlan`, to show what would change, and then to deploy. A `Step` is the change of one service
+ * (core/steps.ts).
+ */
+
 export interface DeployArgs extends Provenance {
   readonly name: string;
   /** Random. New objects get their ids from it. */
@@ -92,7 +98,7 @@ export interface DeployArgs extends Provenance {
   readonly takesOver: boolean;
   /** Deploys even while a job of the stack runs. */
   readonly interruptsJobs?: boolean;
-  /** The moment of the project's backup that precedes the release. 0: none. */
+  /** The `moment` (the id) of the project's backup that precedes the release, or 0 if there is none. */
   readonly backup?: number;
 }
 
@@ -188,6 +194,7 @@ export async function deployProject(
     changes.length > 0 && !isRun && args.interruptsJobs !== true
       ? guardedAgainstJobs(ctx.view, stack, writes)
       : writes;
+  // Fail now if a job is running, before networks and secrets are created.
   guardJobs(plan, []);
   await putObjects(ctx, request, ids);
   await createPaths(ctx, place);
@@ -221,6 +228,7 @@ interface PlannedRelease {
   readonly writes: readonly Change[];
 }
 
+/** Computes the steps and the writes of the deployment, without submitting them. */
 async function planRelease(ctx: OperationContext, deployment: Deployment): Promise<PlannedRelease> {
   const { stack, ids, isRun, live, backup } = deployment;
   checkDataIsWhole(live.view, stack);
@@ -263,6 +271,7 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
   return { outcome, steps, writes: [...writes, ...history.changes] };
 }
 
+/** The field's value in the newest release that has it and was not rolled back. */
 function lastRecorded(
   view: StateView,
   stack: string,
@@ -280,8 +289,9 @@ function isStart({ before, after }: Step): boolean {
 }
 
 /**
- * Refuses a second writer of a volume that another user has deployed meanwhile, for example by renaming
- * a service. Builds and the wait for a job take minutes.
+ * Refuses to give a volume a second writer because of a service that was deployed after this client read
+ * the stack (`Known`). Builds and the wait for a job take minutes, in which another user may rename a
+ * service.
  */
 function checkWriters(view: StateView, { stack, request }: Deployment): void {
   if (request.Known === undefined) return;
@@ -373,7 +383,7 @@ function stepFor(dryRun: OperationContext, sent: NamedSpec, deployment: Deployme
   const after = withRegistryAuth(read(allowed, ref), allowed.registryAuth || authOf(before.spec));
   if (readService(after).isCompose && sameTasks(before.spec, after)) {
     if (request.Recreate?.includes(name)) return { before, after: recreated(after) };
-    if (isStuck(live, before) || hasNewDependency(view, name, deployment))
+    if (needsRestart(live, before) || hasRestartingDependency(view, name, deployment))
       return { before, after: restarted(after) };
   }
   // COMPAT(0.3): services of that release lack the label, and get it only with another change.
@@ -402,10 +412,10 @@ function withExposed(view: StateView, spec: NamedSpec, ports: string): NamedSpec
 }
 
 /**
- * Whether the service must restart although nothing has changed. docker compose also starts what has
- * failed.
+ * Whether the service must restart although its spec is unchanged. Like docker compose, a deployment
+ * restarts a service that has failed.
  */
-function isStuck({ view, nowMs }: OperationContext, service: Service): boolean {
+function needsRestart({ view, nowMs }: OperationContext, service: Service): boolean {
   // A restore has undone the job's work.
   if (isUndone(service)) return true;
   return !service.startWait && releaseProgressOf(view, service, nowMs).state === "failed";
@@ -415,7 +425,7 @@ function isStuck({ view, nowMs }: OperationContext, service: Service): boolean {
  * Whether a dependency with `restart: true` gets new tasks. As with docker compose, that does not
  * cascade.
  */
-function hasNewDependency(
+function hasRestartingDependency(
   planned: StateView,
   name: string,
   { request, live }: Deployment,

@@ -5,8 +5,9 @@ import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
 
 /**
- * Warns of a proxy such as Traefik that finds its sites through Docker's socket, and so misses those on
- * other hosts. The note names only the shared network, because the user may not see the other project.
+ * Warns if the stack shares a network with a *watcher* of another project: a proxy such as Traefik that
+ * finds its sites through Docker's socket, and so misses the containers on other hosts. The note names
+ * only the shared network, because the user may not be allowed to see the other project.
  */
 export function watcherNotes(view: StateView, stack: string): readonly string[] {
   const own = new Set(

@@ -9,7 +9,7 @@ import { type Change, patchOf } from "../../../model/state/change.ts";
 import { hostnameOf, type Service } from "../../../model/state/rows.ts";
 import { isTerminal } from "../../../model/state/task-state.ts";
 
-/** A week. The timers of nodes overflow at 24 days. */
+/** The longest grace period, a week. A limit is needed because the timers of nodes overflow at 24 days. */
 const SECONDS_MAX = 604_800;
 
 export interface GraceArgs {
@@ -19,7 +19,10 @@ export interface GraceArgs {
   readonly seconds: number;
 }
 
-/** Overrides the grace period of the services' current tasks, for the change that follows right after. */
+/**
+ * Gives the services' current tasks `seconds` to stop, instead of their usual grace period. A client calls
+ * this just before the change that stops the tasks, to implement its flag `-t`.
+ */
 export async function giveGrace(
   ctx: OperationContext,
   { name: stack, services: names, seconds }: GraceArgs,

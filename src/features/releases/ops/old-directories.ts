@@ -21,9 +21,13 @@ import { homesOf } from "../../../model/volumes/homes.ts";
 import { readyNodes } from "../../volumes/ops/volume-reports.ts";
 import { locateKeptVolumes } from "./data-places.ts";
 
-/** Finds the data that `docker compose` has for a project outside its named volumes. */
+/**
+ * Finds the data of a project that moves in from `docker compose`. Besides named volumes, the old
+ * containers may have data in bind mounts and anonymous volumes. Under swarmd, these become named volumes,
+ * so the client must first copy each such *old directory* into its volume.
+ */
 
-/** COMPAT(0.5): nodes of that release refuse the request with these texts, and without an error code. */
+/** COMPAT(0.5): nodes of that release refuse the request with these messages, and without an error code. */
 const CANNOT_LOOK = /older swarmd|does not support the request/;
 
 interface FoundData {
@@ -77,15 +81,15 @@ export async function locateData(
       const mount = successorOf(old, stack, request.Services) ?? {};
       const volume = mount.Source?.replace("{{.Task.Slot}}", old.number) ?? "";
       // After a failed attempt, the old containers may have kept writing, so the volume may be behind.
-      const isBehind =
+      const volumeLacksData =
         volumes[volume] === "" ||
         homesOf(view, volume).some(home => home.updatedAtMs < old.ranAtMs);
-      const isWanted = unused.has(volume) && volume !== old.volume && isBehind;
+      const needsCopy = unused.has(volume) && volume !== old.volume && volumeLacksData;
       const follows = filesOf(mount) !== null && !isSeed(mount.VolumeOptions?.Labels ?? {});
       const service = tasks.find(task => taskName(task) === old.container)?.serviceName;
-      if (isWanted)
+      if (needsCopy)
         directories.push({ volume, host, path: old.source, follows, ...(service && { service }) });
-      if (old.isRunning && service === undefined && (isWanted || paths.includes(old.source)))
+      if (old.isRunning && service === undefined && (needsCopy || paths.includes(old.source)))
         running.set(`container ${old.container} on ${host}`, old.source);
     }
   }

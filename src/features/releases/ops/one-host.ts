@@ -12,14 +12,17 @@ import { hostnameOf, type Node } from "../../../model/state/rows.ts";
 import { takesTasks } from "../../../scheduler/core/filters.ts";
 import { keptVolumesOf } from "./data-places.ts";
 
-/*
- * Ties a service to one host if it uses a host path, the host's network or its Engine. The service gets a
- * constraint on the host's name. After `compose down`, the data on the hosts shows which host it was.
+/**
+ * Ties services to one host if they use a host path, the host's network or its Engine. The client lists
+ * them in `OnOneHost`, and each gets a constraint on the host's name. The host is, in this order: the host
+ * that the services are already tied to, the home of their volumes, or the host that has data in their
+ * paths. So a project returns to its host after `compose down` too.
  */
 
 export interface OneHost {
   /** Empty if no service is tied to a host. */
   readonly host: string;
+  /** The host paths that are missing there, and that the deployment creates. */
   readonly newPaths: readonly string[];
 }
 
@@ -27,10 +30,11 @@ export function onHost(spec: NamedSpec, host: string): NamedSpec {
   return withConstraint(spec, `${HOST_KEY}==${host}`);
 }
 
-function boundPaths(specs: readonly NamedSpec[], isWritten = false): readonly string[] {
+/** The sources of the bind mounts. With `onlyWritable`, read-only mounts are left out. */
+function boundPaths(specs: readonly NamedSpec[], onlyWritable = false): readonly string[] {
   return specs
     .flatMap(spec => readService(spec).mounts)
-    .filter(({ Type, ReadOnly }) => Type === "bind" && !(isWritten && ReadOnly))
+    .filter(({ Type, ReadOnly }) => Type === "bind" && !(onlyWritable && ReadOnly))
     .map(({ Source = "" }) => Source);
 }
 
@@ -52,24 +56,26 @@ export async function chooseHost(
   // Only admins may mount paths of hosts, and learn which exist.
   const paths = isLimited(ctx.person) ? [] : HostPaths.filter(path => isIn(bound, path));
   const earlier = earlierHost(present);
-  const namesakes = view.nodesByHostname(earlier ?? "");
-  const stays =
+  const nodesWithThatName = view.nodesByHostname(earlier ?? "");
+  const keepsHost =
     earlier !== undefined &&
-    (namesakes.length > 0 ? namesakes.every(fits) : awaitsRemoved(earlier, specs, present));
+    (nodesWithThatName.length > 0
+      ? nodesWithThatName.every(fits)
+      : awaitsRemoved(earlier, specs, present));
   const homes = new Set(specs.flatMap(keptVolumesOf).flatMap(name => volumes[name] || []));
-  if (!stays && homes.size > 1) {
+  if (!keepsHost && homes.size > 1) {
     refusePlainly(
       `${names} must run on one host, but their volumes are on ${[...homes].join(" and ")}. ` +
         "Bring them together first: swarmd volume move",
     );
   }
-  const [known] = stays ? [earlier] : homes;
-  const choices = nodes.filter(node => known === undefined || hostnameOf(node) === known);
-  const asked = stays ? paths.filter(path => !isIn(wasBound, path)) : paths;
-  if (stays && asked.length === 0) return { host: earlier, newPaths: [] };
-  if (choices.length === 0 && nodes.length > 0 && !stays && earlier !== undefined) {
+  const [neededHost] = keepsHost ? [earlier] : homes;
+  const choices = nodes.filter(node => neededHost === undefined || hostnameOf(node) === neededHost);
+  const asked = keepsHost ? paths.filter(path => !isIn(wasBound, path)) : paths;
+  if (keepsHost && asked.length === 0) return { host: earlier, newPaths: [] };
+  if (choices.length === 0 && nodes.length > 0 && !keepsHost && earlier !== undefined) {
     refusePlainly(
-      `${names} cannot leave ${known} without their volumes. First untie each service that has one: ` +
+      `${names} cannot leave ${neededHost} without their volumes. First untie each service that has one: ` +
         `swarmd service update --constraint-rm ${HOST_KEY}==${earlier} SERVICE. Then: swarmd volume move`,
     );
   }
@@ -79,9 +85,9 @@ export async function chooseHost(
 }
 
 /**
- * Whether the services keep waiting for a removed host, which may join again with the data. Only its
- * name is known, so they stop if the file has a constraint that excludes this name, or any other new
- * one.
+ * Whether the services keep waiting for a removed host, which may join again with the data. Only the
+ * host's name is known. So they stop waiting if the file has a constraint that excludes this name, or a
+ * new constraint on anything else, which cannot be checked.
  */
 function awaitsRemoved(
   host: string,

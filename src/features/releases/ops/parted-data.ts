@@ -10,7 +10,10 @@ import { standbyGroups } from "../../../model/volumes/standbys.ts";
 import { usersOf } from "../../../model/volumes/users.ts";
 import { keptVolumesOf } from "./data-places.ts";
 
-/** Warns of a deployment after which services run without the data that the project had. */
+/**
+ * Warns if a deployment separates services from their data: a kept volume is no longer mounted, or a
+ * database gets a data directory that is different or in no volume.
+ */
 export function partedDataNotes(
   before: StateView,
   after: StateView,

@@ -11,6 +11,12 @@ import { scoped } from "../../../model/state/stack-names.ts";
 import type { SlotVolume } from "../../../model/state/volume-rows.ts";
 import { homesOf, hostOfVolume } from "../../../model/volumes/homes.ts";
 
+/**
+ * A compose file can mount a path of the project, such as `./uploads`. swarmd keeps each such path in a
+ * *path volume*. This operation asks the nodes what these volumes hold, so that the client can plan which
+ * files a deployment replaces (docs/design/project-files.md).
+ */
+
 /** Matches the name of a path's volume, without the stack's prefix. */
 const PATH_NAME = /^[a-z0-9-]+-[0-9a-f]{6}$/;
 /** The timeout of a request without content, for which a node only reads the manifest. */
@@ -36,6 +42,8 @@ export async function pathVolumesOf(
   const homes = [...new Set(names)].sort().flatMap(name => homesOf(ctx.view, name).slice(0, 1));
   const asked = content === "" ? {} : { offset: 0 };
   const first = await Promise.all(homes.map(home => viewOf(ctx, home, asked)));
+  // Collect the paths whose volumes are empty or no longer mounted. Their data may be in the volume of an
+  // enclosing path instead, such as `./app/uploads` in `./app`.
   const unused = first.flatMap((view): readonly InnerPath[] => {
     if (view === null) return [];
     const isEmpty = typeof view.facts === "object" && view.facts.holds === "nothing";
@@ -43,7 +51,7 @@ export async function pathVolumesOf(
     const times = rows.filter(({ name }) => name === view.name).map(row => row.createdAtMs);
     return [{ path: pathOf(view), sinceMs: Math.min(...times) }];
   });
-  // Ask again about nested paths, which only the first answers reveal.
+  // Ask the enclosing volumes whether they have files at those paths.
   const views = await Promise.all(
     homes.map((home, i) => {
       const view = first[i] ?? null;
@@ -59,7 +67,10 @@ function pathOf(view: PathVolumeView | null): string {
   return typeof view?.facts === "object" ? view.facts.path : "";
 }
 
-/** Asks the volume's node about it. Null if the volume is gone. */
+/**
+ * Asks the volume's node about it. Null if the volume is gone. If the node does not answer, `facts` is a
+ * string with the reason.
+ */
 async function viewOf(
   ctx: OperationContext,
   home: SlotVolume,

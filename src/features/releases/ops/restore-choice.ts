@@ -32,15 +32,23 @@ import {
   type SavePoint,
   undoTarget,
 } from "../core/undo-choice.ts";
-import { historiesOf, theVolumes } from "./backups.ts";
+import { historiesOf, requireProjectVolumes } from "./backups.ts";
 import { keptVolumesOf } from "./data-places.ts";
 import { noServicesText } from "./down.ts";
 
-/** Which data, and which release, the restore of a project brings back. */
+/**
+ * Chooses which data, and which release, the restore of a project brings back. `compose restore` chooses
+ * by time, and `compose rollback --data` by release. A *save point* is the data that was saved just before
+ * new code ran (core/undo-choice.ts). If several choices are reasonable, the user gets a list of commands.
+ */
 
 /** The copy of a backup that is still on its node, because the bucket does not have it yet. */
 export type LocalSource = UnsentCopy & { readonly name: string };
 
+/**
+ * Where the data of one volume comes from: a backup in the bucket, data that an earlier restore has set
+ * aside, or the local copy of a backup.
+ */
 export type Source = Chosen | ReplacedVolume | LocalSource;
 
 export interface Choice extends Pick<DataBefore, "atMs" | "isOneMoment"> {
@@ -50,12 +58,13 @@ export interface Choice extends Pick<DataBefore, "atMs" | "isOneMoment"> {
   readonly history: DataHistory | undefined;
   readonly notes: readonly string[];
   /**
-   * Set if another choice is equally reasonable. It lists the choices, and the user must name one by
-   * time.
+   * Set if another choice is equally reasonable. The message lists the choices, and the user must repeat
+   * the command with the time of one of them.
    */
   readonly question?: string;
 }
 
+/** One entry in the list of choices that the user gets. */
 interface Offer {
   /** The release to return to. Absent if the services are unchanged. */
   readonly release?: number;
@@ -85,7 +94,7 @@ export async function chooseByTime(
   stack: string,
   atMs: number | null,
 ): Promise<Choice> {
-  const histories = await historiesOf(ctx, theVolumes(ctx.view, stack));
+  const histories = await historiesOf(ctx, requireProjectVolumes(ctx.view, stack));
   const backups = projectBackups(histories);
   const backup = backupAt(backups, atMs);
   if (backup === undefined) {
@@ -112,6 +121,7 @@ export async function chooseByTime(
   ];
   const choice = { ...(await fromBucket(ctx, stack, backup)), notes };
   const { text, rival } = warnings.find(entry => entry.rival !== undefined) ?? {};
+  // A `rival` is an earlier backup that may be better, because data seems to have been lost after it.
   const earlier = rival && backupAt(backups, rival.atMs + 1);
   if (earlier === undefined) return choice;
   const lines = [
@@ -148,6 +158,7 @@ function backupCode(releases: readonly Release[], backup: Listed): string | unde
   return release && releaseCode(releases, release);
 }
 
+/** Warns if the backup was made while other code ran than the services have now. */
 function releaseNotes(releases: readonly Release[], backup: Listed): readonly string[] {
   const [current, code] = [currentOf(releases), backupCode(releases, backup)];
   if (current === undefined || code === releaseCode(releases, current)) return [];

@@ -48,11 +48,11 @@ export function describeRestore(
   const present = services.map(({ spec }) => spec);
   const specs = target?.services ?? present;
   const later = releasesOf(view, stack).filter(({ number }) => target && number > target.number);
-  const isLeft = (place: string): boolean => sources.every(({ name }) => name !== place);
-  const staying = [...writablePlaces(specs)].filter(isLeft);
+  const isNotRestored = (place: string): boolean => sources.every(({ name }) => name !== place);
+  const staying = [...writablePlaces(specs)].filter(isNotRestored);
   const added = [
     ...writablePlaces([...present, ...later.flatMap(release => release.services)]),
-  ].filter(place => isLeft(place) && !staying.includes(place));
+  ].filter(place => isNotRestored(place) && !staying.includes(place));
   // Saved data without a history is from the end of its release, when its jobs had run.
   const unseen = target && !history ? [] : jobsMissingFromData(view, specs, history);
   const notes = [
@@ -109,8 +109,8 @@ function historyNotes({ sources, history }: Choice): readonly string[] {
 }
 
 /**
- * The note for a volume that a later release has added. It may have imported data, so only users remove
- * it.
+ * The note for a volume or path that a later release has added. The restore does not remove it, because it
+ * may hold imported data.
  */
 function addedNote(view: StateView, place: string): readonly string[] {
   const text = `${place} came with a later release, and keeps its present data. A retry will find that`;

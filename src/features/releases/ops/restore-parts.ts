@@ -29,6 +29,7 @@ const MEASURE_WAIT_MS = 3_000;
 export interface Part {
   readonly node: Node;
   readonly sources: readonly (Source & { readonly bytes: number })[];
+  /** Gets the permits to replace the volumes' data from `mayDestroy`, or throws its refusal. */
   readonly askGuard: () => readonly Permit[];
 }
 
@@ -89,8 +90,10 @@ async function partFor(ctx: OperationContext, node: Node, own: readonly Source[]
   const report = await reportOf(ctx, node, all, all.length > own.length ? MEASURE_WAIT_MS : 0);
   const foundOf = (name: string) => report.volumes.find(volume => volume.name === name);
   const sources = own.map(source => {
+    // A backup in the bucket knows its size.
     if ("id" in source) return source;
-    // An estimate will do, because the node checks its room again before it copies.
+    // For the local copy of a backup, an estimate will do: the node checks its room again before it
+    // copies.
     if (!("keptAs" in source))
       return {
         ...source,

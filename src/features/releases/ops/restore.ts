@@ -64,6 +64,7 @@ export interface ProjectRestoreArgs extends Pick<Provenance, "user"> {
   readonly isPlan: boolean;
 }
 
+/** Plans or starts `compose restore` (`to` is null), or an undo, which also returns to an earlier release. */
 export async function restoreProject(
   ctx: OperationContext,
   args: ProjectRestoreArgs,
@@ -73,8 +74,8 @@ export async function restoreProject(
   const old = managerWithout(view, PROJECT_RESTORE_FEATURE);
   if (old !== null) refusePlainly(runsOlder(`manager ${old}`));
   const lastRelease = args.lastRelease || (releasesOf(view, stack).at(-1)?.number ?? 0);
-  checkUnchanged(view, stack, lastRelease);
-  if (to === null) checkJudged(view, stack);
+  checkNoNewRelease(view, stack, lastRelease);
+  if (to === null) checkNotDeploying(view, stack);
   const lastUndo = partialRestoreOf(view, stack)
     ? undefined
     : undoInEffect(releasesOf(view, stack), dataHistory(view, stack, ctx.nowMs));
@@ -102,7 +103,7 @@ export async function restoreProject(
     if (!isPlan) {
       if (args.ifOff) await checkHostsAreOff(ctx, silentHosts);
       await againIfStale(() => {
-        checkUnchanged(view, stack, lastRelease);
+        checkNoNewRelease(view, stack, lastRelease);
         for (const source of choice.sources) checkStillLocal(view, source);
         return ctx.submit(startChanges(ctx, args, choice, parts));
       });
@@ -137,6 +138,7 @@ function oldestTime({ atMs, sources }: Choice): number {
   return Math.min(atMs, ...sources.flatMap(source => ("atMs" in source ? source.atMs : [])));
 }
 
+/** The result of an undo that was already carried out, and so changes nothing. */
 function repeatedUndo(
   { restored, returnsTo = 0 }: Release,
   lastRelease: number,
@@ -152,7 +154,7 @@ function checkStillLocal(view: StateView, source: Source): void {
   if (backupOf(view, source.name)?.unsent?.atMs !== source.atMs) throw stillUploading(source.name);
 }
 
-function checkUnchanged(view: StateView, stack: string, lastRelease: number): void {
+function checkNoNewRelease(view: StateView, stack: string, lastRelease: number): void {
   checkNotRestoring(view, stack);
   const number = releasesOf(view, stack).at(-1)?.number ?? 0;
   if (number !== lastRelease)
@@ -165,7 +167,7 @@ function checkUnchanged(view: StateView, stack: string, lastRelease: number): vo
  * Refuses a data-only restore during a deployment. It would replace the release, which then could not
  * roll back automatically.
  */
-function checkJudged(view: StateView, stack: string): void {
+function checkNotDeploying(view: StateView, stack: string): void {
   const releases = releasesOf(view, stack);
   const last = releases.at(-1);
   const mayGoBack = releases.some(({ state }) => state === "deployed");
@@ -204,6 +206,7 @@ function backupField(source: Source): NonNullable<MoveFields["backups"]>[number]
   return { snapshot: source.id, ...(source.length && { length: source.length }), keptAs: "" };
 }
 
+/** The transaction that starts the restore. It creates one move for each part. */
 function startChanges(
   ctx: OperationContext,
   { name: stack, id, interruptsJobs, user = "" }: ProjectRestoreArgs,
@@ -214,6 +217,7 @@ function startChanges(
   const isAll = volumesOfProject(ctx.view, stack).every(name =>
     choice.sources.some(source => source.name === name),
   );
+  // Record in the data's history which period of writes the restore discards.
   const gap = { fromMs: oldestTime(choice), toMs: ctx.nowMs, isWhole: isAll && choice.isOneMoment };
   const { by } = provenanceFields(ctx, { user });
   const project = {

@@ -30,6 +30,11 @@ import { reserveImages } from "./lost-images.ts";
 import { provenanceFields } from "./provenance.ts";
 import { earlierSecretNotes, jobsMissingFromData } from "./restore-notes.ts";
 
+/**
+ * The operation behind a rollback that a user asks for. It changes only specs, and leaves the data as it
+ * is. Automatic rollbacks are in core/release-planner.ts.
+ */
+
 export interface RollbackArgs extends Pick<Provenance, "user"> {
   readonly name: string;
   /** Random. Services that return get their ids from it. */
@@ -42,28 +47,30 @@ export interface RollbackArgs extends Pick<Provenance, "user"> {
 }
 
 /**
- * The default target. It undoes what has happened last: a change from outside, or else the current release.
+ * The default target of a rollback, which takes back what has happened last. If another client has changed
+ * a service since the current release (an *outside change*), the target is the current release. Otherwise
+ * it is the last working release before it.
  */
 function previousOf({ view, nowMs }: OperationContext, stack: string): Release | undefined {
   const releases = releasesOf(view, stack);
   const current = currentOf(releases);
   if (current === undefined) return undefined;
-  const found = releases.find(
+  const outside = releases.find(
     release => release.origin === "outside" && release.number === current.number - 1,
   );
   // Unproven changes from outside that precede the release, and that the release has not touched.
-  const left = (found?.services ?? []).filter(spec => {
+  const unproven = (outside?.services ?? []).filter(spec => {
     const service = view.serviceByName(spec.Name);
-    return found?.watched.includes(spec.Name) && service && sameService(service.spec, spec);
+    return outside?.watched.includes(spec.Name) && service && sameService(service.spec, spec);
   });
   // A new version of an external secret is a change from outside, but a rollback does not undo it.
   const isChanged =
     outsideChanges(view, stack) !== null &&
     stepsBackTo(view, current, nowMs).some(
-      ({ after }) => !left.some(spec => spec.Name === after?.Name),
+      ({ after }) => !unproven.some(spec => spec.Name === after?.Name),
     );
   // Return to the release from outside only if that starts nothing unproven.
-  if (!isChanged && left.length === found?.watched.length) return found;
+  if (!isChanged && unproven.length === outside?.watched.length) return outside;
   // Skip restores, which have changed no service.
   const lastChange = releases.findLast(
     release =>
@@ -112,16 +119,16 @@ function downgradeWarnings({ view }: OperationContext, target: Release): readonl
   );
 }
 
-interface PlannedReturn {
+interface PlannedRollback {
   readonly steps: readonly Step[];
   readonly writes: readonly Change[];
 }
 
-async function planReturn(
+async function planRollback(
   ctx: OperationContext,
   target: Release,
   ids: IdSource,
-): Promise<PlannedReturn> {
+): Promise<PlannedRollback> {
   const { view, nowMs, person } = ctx;
   checkDataIsWhole(view, target.stack);
   const steps = stepsBackTo(view, target, nowMs);
@@ -170,12 +177,12 @@ export async function rollBackStack(
   const warned = warnings.length > 0 && { warnings };
   const ids = idsFrom(args.id);
   const needsNetworks = missingNetworks(view, stack, target.services).length > 0;
-  const trial = needsNetworks ? await dryRunContext(ctx) : ctx;
-  await restoreNetworks(trial, target, ids);
-  const plan = await planReturn(trial, target, ids);
+  const planCtx = needsNetworks ? await dryRunContext(ctx) : ctx;
+  await restoreNetworks(planCtx, target, ids);
+  const plan = await planRollback(planCtx, target, ids);
   if (isPlan) return { release: 0, returnsTo, changes: changeLines(stack, plan.steps), ...warned };
   const attempt = async (): Promise<RollbackOutcome> => {
-    const { steps, writes } = await planReturn(ctx, target, ids);
+    const { steps, writes } = await planRollback(ctx, target, ids);
     const changes = changeLines(stack, steps);
     if (steps.length === 0) return { release: 0, returnsTo, changes, ...warned };
     const changed = steps.flatMap(({ after }) => after ?? []);

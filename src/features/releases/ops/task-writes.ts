@@ -5,9 +5,9 @@ import { pathMountsOf } from "../../../model/project-files/path-mounts.ts";
 import { specOfTask } from "../../../model/state/view.ts";
 
 export interface TaskWrite {
-  /** Of the mount. */
+  /** The target of the mount in the container. */
   readonly target: string;
-  /** Relative to it: the file, or the directory with all written files. */
+  /** The written file, or the directory that contains all written files, relative to `target`. */
   readonly path: string;
 }
 
@@ -17,7 +17,7 @@ export async function writesOfTask(
   { ref, withinMs }: { readonly ref: string; readonly withinMs: number },
 ): Promise<readonly TaskWrite[]> {
   const task = findTask(ctx.view, ref);
-  const mounts = pathMountsOf(specOfTask(ctx.view, task)?.spec).filter(one => one.takesOutput);
+  const mounts = pathMountsOf(specOfTask(ctx.view, task)?.spec).filter(mount => mount.takesOutput);
   const writes = mounts.map(async ({ volume: name, subpath, target }) => {
     const question = { kind: "recent-writes", name, subpath, withinMs } as const;
     const { paths } = await askNode(askerOf(ctx), task.nodeId, question, ctx.signal);

@@ -19,7 +19,10 @@ export interface WayBackDeps extends DutyDeps {
   readonly ids: IdSource;
 }
 
-/** Runs on the leader. It fetches the images and creates the networks that automatic rollbacks wait for. */
+/**
+ * Runs on the leader. It fetches the images and creates the networks that automatic rollbacks wait for.
+ * Then it sets the release's `wayBack` to `ready` or `blocked`, and `ReleasePlanner` continues.
+ */
 export async function prepareRollbacks(deps: WayBackDeps, signal: AbortSignal): Promise<void> {
   const { store, carrier: asker, clock, ids } = deps;
   const { view } = store;

@@ -17,7 +17,11 @@ import {
 import { type StateView, specOfTask } from "../../../model/state/view.ts";
 import type { DutyDeps } from "../../../state/on-changes.ts";
 
-/** Asks tasks, through their nodes, what their sites answer. */
+/**
+ * Has nodes send HTTP requests (*checks*) to their tasks, and returns the statuses. A *site* is a host
+ * name, optionally with a path, that the reverse proxy routes to a service. The leader uses these answers
+ * to judge releases, updates and replicas (docs/design/sites.md).
+ */
 
 /** Only this many tasks of a large service are asked. */
 const TASKS_ASKED = 3;
@@ -43,7 +47,9 @@ export function canBeAsked(view: StateView, { nodeId }: Task): boolean {
   return node?.status.state === "ready" && node.description?.checksSites === true;
 }
 
-/** What the task answers to the checks. Null if its node does not tell, which says nothing about the task. */
+/**
+ * What the task answers to the checks. Null if its node does not reply, which says nothing about the task.
+ */
 export async function askTask(
   { store, carrier, limitMs = ANSWER_MS }: AskDeps,
   task: Task,

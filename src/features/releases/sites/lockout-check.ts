@@ -13,12 +13,15 @@ import { askTask, canBeAsked, type SitesDeps } from "./answers.ts";
 import { isSuspicious, lockoutStatus } from "./core/lockout.ts";
 
 /** The interval between checks. A site that only redirects is always suspicious, and must not be flooded. */
-const PAUSE_MS = 25_000;
+const CHECK_INTERVAL_MS = 25_000;
 
 /** What each host has last seen of a site, by route. */
 export type ResponsesBySite = ReadonlyMap<string, readonly LastResponses[]>;
 
-/** Records whether a site of the service locks its visitors out, for `swarmd status`. */
+/**
+ * Records whether a site of the service locks its visitors out, for `swarmd status`. A site does so if it
+ * answers nearly all requests with 400 or an endless redirect (core/lockout.ts).
+ */
 export async function checkLockout(
   deps: SitesDeps,
   id: string,
@@ -43,7 +46,7 @@ export async function checkLockout(
   const lockout = found.find(result => result !== null) ?? null;
   if (!deepEqual(lockout, known))
     await store.submit([{ op: "patch", table: "services", id, fields: { lockout } }], signal);
-  if (lockout === null) await sleep(clock, PAUSE_MS, signal);
+  if (lockout === null) await sleep(clock, CHECK_INTERVAL_MS, signal);
 }
 
 function sitesToCheck(
@@ -52,7 +55,8 @@ function sitesToCheck(
   responses: ResponsesBySite,
 ): readonly string[] {
   if (isStopped(spec)) return [];
-  // Also use the records of releases, because hosts forget a quiet site.
+  // Only a site that has once served visitors is checked. Hosts forget a quiet site, so the records of
+  // releases count too.
   const succeeded = releasesOf(view, stackOf(spec.Labels)).flatMap(
     ({ sites }) => sites?.succeeded ?? [],
   );
@@ -65,8 +69,8 @@ function sitesToCheck(
 }
 
 /**
- * Checks exactly this host name, because a program may refuse only one of its names. Null without a
- * check.
+ * The status that a task returns for exactly this host name, because a program may refuse only one of its
+ * names. Null if the site has no check.
  */
 async function askSite(
   deps: SitesDeps,

@@ -25,9 +25,9 @@ interface Page {
 }
 
 /**
- * Notices a checked page that turns from 2xx to 404, as when an application server runs but its
- * application has not started. Any command or reboot can cause that, so it checks after each start of a
- * task.
+ * Notices when the page that swarmd checks for a site turns from 2xx to 404, as when an application server
+ * runs but its application has not started. Any command or reboot can cause that, so `watchSites` calls
+ * `check` after each start of a task. The result is stored as the service's `lockout`.
  */
 export class PageWatch {
   readonly #deps: SitesDeps;
@@ -62,6 +62,7 @@ export class PageWatch {
     }
   }
 
+  /** Checks the service's sites once. Returns false if they must be checked again. */
   async #ask(
     service: Service,
     health: Map<string, SiteHealth>,

@@ -33,10 +33,17 @@ import { askLatestTraffic, type LatestTraffic, trafficOf } from "../../edge/core
 import { askStack, type CheckResult } from "./answers.ts";
 import type { JudgeDeps } from "./update-judge.ts";
 
+/**
+ * The last part of a release: when its services work, its sites are checked, and the results are compared
+ * with those from before the release. Each result that matters is a `Finding`, whose effect is to `wait`,
+ * to `warn`, to `fail` the release so that it is rolled back, or to `blame` it, which reports a failure
+ * without a rollback (docs/design/sites.md).
+ */
+
 const CHANGED_SUFFIX = ", unlike before the release";
 export const SILENT_HOST_NOTE = "a host has not told whether the sites answer";
 
-export function isReturn({ origin }: Release): boolean {
+export function isRollbackOrRestore({ origin }: Release): boolean {
   return origin === "rollback" || origin === "restore";
 }
 
@@ -163,11 +170,12 @@ function errorsOf(traffic: SeenTraffic | null, ageMs: number, shareBefore?: numb
     : errorsSince(traffic, { ageMs, shareBefore });
 }
 
+/** How the site behaved before the release, which decides how bad its present answer is. */
 function baselineOf(release: Release, site: string, status: number): Baseline {
   const { answered = [], succeeded = [] } = release.sites ?? {};
   if (succeeded.includes(site) && isAnswer(status)) return "succeeded";
   if (answered.includes(site)) return "answered";
-  return isReturn(release) ? "returning" : "failed";
+  return isRollbackOrRestore(release) ? "returning" : "failed";
 }
 
 /** What the answer of one site means for a release. */
@@ -185,6 +193,7 @@ const SILENT_HOST: Finding = {
   reason: SILENT_HOST_NOTE,
 };
 
+/** Writes the findings into the release's `sites`. `isOpen` stays true while any finding says to wait. */
 function withFindings(
   { overdue: _earlier, ...sites }: ReleaseSites,
   findings: readonly Finding[],

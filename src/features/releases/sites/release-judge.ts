@@ -9,7 +9,7 @@ import type { StateView } from "../../../model/state/view.ts";
 import { stopsServices } from "../../../model/volumes/project-restores.ts";
 import { isWorking } from "../core/release-planner.ts";
 import { answeredSites, askStack, sitesOfStack } from "./answers.ts";
-import { isReturn, ReleaseEnding, SILENT_HOST_NOTE } from "./release-ending.ts";
+import { isRollbackOrRestore, ReleaseEnding, SILENT_HOST_NOTE } from "./release-ending.ts";
 import type { JudgeDeps } from "./update-judge.ts";
 
 /** A short interval, because the user's command is waiting for the release's result. */
@@ -22,8 +22,9 @@ export function awaitsJudgement(view: StateView, { stack, state, sites }: Releas
 }
 
 /**
- * Asks the sites of a project at the start of a release, and again at its end. A new backend or a migration
- * can break a site whose own service has not changed.
+ * Checks the sites of a project at the start of a release, and again when its services work. Both results
+ * go into the release's `sites`, on which `ReleasePlanner` acts. All sites are checked, because a new
+ * backend or a migration can break a site whose own service has not changed.
  */
 export async function judgeRelease(
   deps: JudgeDeps,
@@ -46,7 +47,7 @@ export async function judgeRelease(
     }
     const sites = await (before
       ? ending.judge(release, before, signal)
-      : atStart(deps, release, signal));
+      : askBaseline(deps, release, signal));
     if (sites !== null && store.view.table("releases").get(id)?.state === "deploying")
       await store.submit([{ op: "patch", table: "releases", id, fields: { sites } }], signal);
     if (sites === null || (before && sites.isOpen)) {
@@ -57,19 +58,24 @@ export async function judgeRelease(
   }
 }
 
-async function atStart(
+/**
+ * Finds out which sites answer before the release takes effect, and what share of their requests fail.
+ * Null if a node has not replied.
+ */
+async function askBaseline(
   deps: JudgeDeps,
   release: Release,
   signal: AbortSignal,
 ): Promise<ReleaseSites | null> {
   // A rollback or restore must not fail, so its sites count as new, and their errors are only warnings.
-  if (isReturn(release))
+  if (isRollbackOrRestore(release))
     return { answered: [], succeeded: lastSucceeded(deps, release), errorShares: {}, isOpen: true };
   const all = await askStack(deps, release.stack, signal);
   if (all === null) return null;
   const shares = all.map(({ service: { id, spec } }) => {
     const seen = deps.traffic.of(id);
-    // With a share of 1, the release is blamed for no errors.
+    // If the traffic is unknown, assume that all requests failed before, so that no error is blamed on the
+    // release.
     return [spec.Name, seen === null ? 1 : knownShare(seen)];
   });
   const sitesWith = (isCounted: (status: number) => boolean): readonly string[] =>

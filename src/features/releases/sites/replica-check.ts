@@ -14,7 +14,10 @@ import { ejectionsOf, type ReplicaResult } from "./core/ejections.ts";
 const ASKED_AT_ONCE = 8;
 const POLL_MS = 5_000;
 
-/** Checks each replica of a site, and ejects those that fail from its traffic. Ends when none is ejected. */
+/**
+ * Checks each replica of a site, and ejects those that fail: the reverse proxy then sends them no traffic.
+ * Repeats until no replica is ejected.
+ */
 export async function watchReplicas(
   deps: SitesDeps,
   id: string,
@@ -43,8 +46,8 @@ async function checkReplicas(
   const { store } = deps;
   const { view } = store;
   const tasks = view.tasksOfService(service.id).filter(task => isServing(view, task));
-  // A closed connection fails only within one version: if that is on purpose, all replicas do it, and
-  // none is ejected.
+  // A closed connection counts as a failure only if all replicas run the same version. If that version
+  // closes connections on purpose, all replicas fail, and so none is ejected.
   const isOneVersion = tasks.every(task =>
     sameTasks(specOfTask(view, task)?.spec ?? service.spec, service.spec),
   );

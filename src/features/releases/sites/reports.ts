@@ -26,7 +26,11 @@ import { lastStartMs } from "../../edge/core/disturbance.ts";
 import { askLatestTraffic, askTraffic, trafficOf } from "../../edge/core/site-traffic.ts";
 import { askService } from "./answers.ts";
 
-/** The operation that reports the condition of the sites that may depend on some services. */
+/**
+ * The operation that checks the sites that may depend on some services. A command calls it after changing
+ * these services, to tell whether it has broken a site. With `patient`, sites get longer for their answer,
+ * and the errors of real visitors are reported too.
+ */
 
 /** Longer than the nodes may take to ask a task and to read their traffic. */
 const SITES_TIMEOUT_MS = SLOW_ANSWER_MS + 15_000;

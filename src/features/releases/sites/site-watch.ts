@@ -22,8 +22,9 @@ import { hasNewVersion, UpdateJudge } from "./update-judge.ts";
 const RETRY_MS = 1_000;
 
 /**
- * Runs on the leader, and judges sites by their answers (docs/design/sites.md). The old version must be asked
- * before its tasks stop, so each judgement begins with the commit of its change.
+ * Runs on the leader, and starts all checks of sites: for releases, updates, unhealthy tasks, replicas and
+ * traffic (docs/design/sites.md). A check starts as soon as its change is committed, because the old
+ * version must be asked before its tasks stop.
  */
 export async function watchSites(deps: SitesDeps, signal: AbortSignal): Promise<void> {
   const { store, clock, logger } = deps;

@@ -10,7 +10,10 @@ import { ReleaseCounts } from "./core/release-counts.ts";
 import type { ResponsesBySite } from "./lockout-check.ts";
 
 const POLL_MS = 10_000;
-/** Limits the checks that a backlog causes, because open requests are often just long, such as WebSockets. */
+/**
+ * If open requests pile up, the replicas are checked at most this often. Such requests are often harmless,
+ * such as WebSockets.
+ */
 const BACKLOG_CHECK_INTERVAL_MS = 20_000;
 
 export interface TrafficWatchDeps extends SitesDeps {
@@ -73,11 +76,8 @@ export class TrafficWatch {
     for (const [id, { total, isPilingUp }] of this.#traffic) {
       const service = view.table("services").get(id);
       const hasErrors = total.errors !== (before?.get(id)?.total.errors ?? 0);
-      if (
-        service === undefined ||
-        !(hasErrors || (isPilingUp && !this.#replicasCheckedAtMs.has(id)))
-      )
-        continue;
+      const isBacklogCheckDue = isPilingUp && !this.#replicasCheckedAtMs.has(id);
+      if (service === undefined || !(hasErrors || isBacklogCheckDue)) continue;
       this.#replicasCheckedAtMs.set(id, this.#polledAtMs);
       this.#deps.checkReplicas(service);
     }

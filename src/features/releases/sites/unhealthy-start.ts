@@ -12,8 +12,9 @@ import type { JudgeDeps } from "./update-judge.ts";
 const POLL_MS = 2_000;
 
 /**
- * Follows a new task that fails its health check while data may be migrating. If its site gives errors, it
- * has failed. Otherwise it is overdue, and keeps running.
+ * Watches a new task that fails its health check, possibly because it is migrating its data. If its site
+ * gives errors too, the task gets `siteFailure`, which fails the update. Otherwise it gets
+ * `awaitsMigration` and keeps running, because stopping a migration half-way could damage the data.
  */
 export async function judgeUnhealthy(
   deps: JudgeDeps,

@@ -41,6 +41,7 @@ export function hasNewVersion(view: StateView, service: Service): boolean {
   );
 }
 
+/** Whether the task's node holds it back: the task does not count as running until its sites answer. */
 function isGated({
   awaitedAnswers = [],
   runningSinceMs,
@@ -53,8 +54,9 @@ function isGated({
 }
 
 /**
- * Follows one update of a site's service. Nodes hold new tasks back until they answer. The judge requires
- * answers only for sites that the old version has answered, and decides when a task has failed.
+ * Watches one update of a service that has sites. A node holds a new task back until the task answers the
+ * checks in its `awaitedAnswers`. This class drops the checks that the old version did not answer either,
+ * and sets `siteFailure` on a task that keeps failing the others.
  */
 export class UpdateJudge {
   readonly #deps: JudgeDeps;
@@ -63,6 +65,7 @@ export class UpdateJudge {
   readonly #health = new Map<string, SiteHealth>();
   /** The sites that the old version has answered. Null until that is known. */
   #answered: readonly string[] | null;
+  /** The share of requests that failed before the update. */
   #shareBefore: number | undefined;
 
   constructor(service: Service, deps: JudgeDeps) {
@@ -135,8 +138,8 @@ export class UpdateJudge {
   }
 
   /**
-   * Fails a canary whose visitors get errors. Visitors decide only in a canary period, which users opt
-   * into.
+   * Fails the canary, the only task with the new version, if visitors get errors. Their errors can fail an
+   * update only during the canary phase, which users opt into.
    */
   async #judgeCanary(service: Service, signal: AbortSignal): Promise<void> {
     const { store, clock, traffic } = this.#deps;

@@ -1,4 +1,12 @@
-/** The result of checking a replica. `fails` takes two failures in a row, or one if it is already ejected. */
+/**
+ * Decides which replicas of a site are *ejected*: taken out of the reverse proxy's rotation because they
+ * fail their checks. An ejected replica keeps running, and gets traffic again when it answers.
+ */
+
+/**
+ * The result of checking a replica. It is `fails` after two failed checks in a row, or after one if the
+ * replica is already ejected.
+ */
 export type ReplicaResult =
   { readonly state: "answers" | "unknown" } | { readonly state: "fails"; readonly reason: string };
 
@@ -14,10 +22,12 @@ export interface Replica {
  * and never more than half of them: the others must carry the load.
  */
 export function ejectionsOf(replicas: readonly Replica[]): ReadonlyMap<string, string | null> {
-  const knowsActiveReplica = replicas.some(
+  const hasCheckedActiveReplica = replicas.some(
     ({ result, ejection }) => result.state !== "unknown" && ejection === null,
   );
-  const allFail = knowsActiveReplica && replicas.every(({ result }) => result.state !== "answers");
+  const allFail =
+    hasCheckedActiveReplica && replicas.every(({ result }) => result.state !== "answers");
+  // At the limit, the replicas that are already ejected come first.
   const ejected = new Set(
     replicas
       .filter(replica => !allFail && reasonToEject(replica) !== null)

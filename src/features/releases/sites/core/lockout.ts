@@ -13,9 +13,10 @@ import {
 } from "../../../../model/state/site-check.ts";
 
 /**
- * Decides whether a site locks its visitors out. Their statuses alone do not tell: a broken client gets
- * 400 from a healthy site, and a monitor gets one redirect after another. So swarmd's own check must
- * agree.
+ * Decides whether a site *locks its visitors out*: it runs, but answers nearly all of them with 400 or an
+ * endless redirect, for example because it does not accept its host name. The visitors' statuses alone do
+ * not prove that: a broken client gets 400 from a healthy site, and a monitor gets one redirect after
+ * another. So swarmd's own request must get the same result.
  */
 
 /** Whether nearly all responses are 400 or redirects. Null if the hosts have seen too few. */
@@ -37,9 +38,10 @@ export function lockoutStatus(
   known: number | null,
 ): number | null {
   const suspicion = isSuspicious(hosts);
-  if (checked === BAD_REQUEST || checked === REDIRECT_LOOP)
-    return (suspicion ?? known !== null) ? checked : null;
-  // Neither silence, 404 nor a server error is a recovery.
+  // With too few visitors to tell, the previous result stands.
+  const isLockedOut = suspicion ?? known !== null;
+  if (checked === BAD_REQUEST || checked === REDIRECT_LOOP) return isLockedOut ? checked : null;
+  // A known lockout lasts if the site now gives no answer, 404 or a server error.
   if (checked === NO_ANSWER) return known;
   if (checked === NOT_FOUND && known !== null) return checked;
   if (checked !== null && isErrorStatus(checked)) return known === null ? null : checked;
