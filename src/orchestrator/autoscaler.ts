@@ -41,8 +41,10 @@ export async function measureLoads(
     const scale = activeScale(service.spec);
     return measuredTasks(view, service, nowMs).map(({ id, nodeId }) => ({ id, nodeId, scale }));
   });
-  const using = tasks.filter(({ scale }) => scale?.goals.some(({ kind }) => kind !== "metric"));
-  const serving = groupBy(
+  const needingUsage = tasks.filter(({ scale }) =>
+    scale?.goals.some(({ kind }) => kind !== "metric"),
+  );
+  const metricTasksByNode = groupBy(
     tasks.flatMap(({ id, nodeId, scale }) =>
       scale?.metric ? { id, nodeId, source: scale.metric } : [],
     ),
@@ -50,11 +52,16 @@ export async function measureLoads(
   );
   const questionFor = (nodeId: string): Question<"task-metrics"> => ({
     kind: "task-metrics",
-    tasks: (serving.get(nodeId) ?? []).map(({ id, source }) => ({ taskId: id, source })),
+    tasks: (metricTasksByNode.get(nodeId) ?? []).map(({ id, source }) => ({ taskId: id, source })),
   });
   const [usage, metrics] = await Promise.all([
-    askAll(carrier, [...new Set(using.map(({ nodeId }) => nodeId))], { kind: "usage" }, signal),
-    askAll(carrier, [...serving.keys()], questionFor, signal),
+    askAll(
+      carrier,
+      [...new Set(needingUsage.map(({ nodeId }) => nodeId))],
+      { kind: "usage" },
+      signal,
+    ),
+    askAll(carrier, [...metricTasksByNode.keys()], questionFor, signal),
   ]);
   // Ignore values that a node reports for tasks of other nodes.
   const ownOf = <T extends { readonly taskId: string }>(nodeId: string, items: readonly T[]) =>
@@ -80,12 +87,12 @@ export async function runAutoscaler(deps: AutoscalerDeps, signal: AbortSignal): 
       await untilScaled(store, signal);
       continue;
     }
-    const scene = { view: store.view, nowMs: clock.nowMs() };
-    const loads = await measureLoads(scene, services, carrier, signal);
+    const moment = { view: store.view, nowMs: clock.nowMs() };
+    const loads = await measureLoads(moment, services, carrier, signal);
     for (const id of ids) {
       const history = histories.get(id) ?? new AdviceHistory();
       histories.set(id, history);
-      await step(deps, id, { loads, history }, signal);
+      await scaleService(deps, id, { loads, history }, signal);
     }
   }
 }
@@ -101,7 +108,7 @@ async function untilScaled(store: StateStore, signal: AbortSignal): Promise<void
   await withSignal(found.promise, signal).finally(stop);
 }
 
-async function step(
+async function scaleService(
   { store, clock, logger }: AutoscalerDeps,
   id: string,
   { loads, history }: { readonly loads: Loads; readonly history: AdviceHistory },

@@ -8,6 +8,7 @@ import { parseDurationMs } from "../model/text/durations.ts";
 /** Five fields, six with seconds first, or a name such as @daily. */
 const FIELDS = /^(?:@[a-z]+|\S+(?:\s+\S+){4,5})$/i;
 const MIN_PERIOD_MS = 1_000;
+/** The limit of entries in each cache below. A full cache is emptied. */
 const MAX_KNOWN = 1_000;
 
 /**

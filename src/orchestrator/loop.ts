@@ -71,9 +71,10 @@ class Batch {
 }
 
 /**
- * The leader's planning loop. Commits mark keys as dirty. The loop plans dirty keys, checks the plans and
- * submits them in limited batches. If a plan is refused, its key is planned again. One round runs at a
- * time, and a plan can ask for a later wake-up. The loop stores nothing about the cluster between rounds.
+ * The leader's planning loop. A planner divides its work by keys, such as service ids, and each commit marks
+ * the keys that it concerns as dirty. The loop plans dirty keys, checks the plans and submits them in
+ * limited batches. If a plan is refused, its key is planned again. One round runs at a time, and a plan can
+ * ask for a later wake-up. The loop stores nothing about the cluster between rounds.
  */
 export class PlannerLoop {
   readonly #debounceMs: number;
@@ -82,7 +83,7 @@ export class PlannerLoop {
   readonly #stalls: Stalls;
   readonly #watch: Watch;
   #queue: WorkQueue;
-  #poke: Deferred<void> | null = null;
+  #wakeSignal: Deferred<void> | null = null;
   #sliceStartMs = 0;
   /** Time that planning took in the last round. */
   #planningMs = 0;
@@ -111,7 +112,7 @@ export class PlannerLoop {
     try {
       this.#markAll();
       while (!signal.aborted) {
-        await this.#work(signal);
+        await this.#untilWork(signal);
         await sleep(clock, this.#pauseMs(), signal);
         await this.#round(signal);
       }
@@ -135,12 +136,13 @@ export class PlannerLoop {
       this.#markAll();
       return;
     }
-    planners.forEach((planner, i) => {
+    planners.forEach((planner, plannerIndex) => {
       try {
-        for (const event of events) this.#queue.mark(i, planner.keysOf(event, store.view));
+        for (const event of events)
+          this.#queue.mark(plannerIndex, planner.keysOf(event, store.view));
       } catch (error) {
         this.#report(planner, "*", "cannot tell what a commit concerns", errorMessage(error));
-        this.#queue.mark(i, planner.allKeys(store.view));
+        this.#queue.mark(plannerIndex, planner.allKeys(store.view));
       }
     });
     if (this.#queue.hasDirty) this.#wakeUp();
@@ -149,30 +151,30 @@ export class PlannerLoop {
   #markAll(): void {
     const { planners, store } = this.#deps;
     this.#caches.reset(store.view);
-    planners.forEach((planner, i) => {
-      this.#queue.mark(i, planner.allKeys(store.view));
+    planners.forEach((planner, plannerIndex) => {
+      this.#queue.mark(plannerIndex, planner.allKeys(store.view));
     });
     this.#wakeUp();
   }
 
   #wakeUp(): void {
-    this.#poke?.resolve();
-    this.#poke = null;
+    this.#wakeSignal?.resolve();
+    this.#wakeSignal = null;
   }
 
   /** Resolves when a key is dirty or due. */
-  async #work(signal: AbortSignal): Promise<void> {
+  async #untilWork(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
     for (;;) {
       this.#queue.wake(this.#hasJumped() ? Number.POSITIVE_INFINITY : clock.nowMs());
       if (this.#queue.hasDirty) return;
-      this.#poke = newDeferred();
+      this.#wakeSignal = newDeferred();
       const untilMs = Math.max(0, this.#queue.nextWakeMs - clock.nowMs());
       const timer = clock.setTimer("planner wake-up", Math.min(untilMs, MAX_TIMER_MS), () =>
         this.#wakeUp(),
       );
       try {
-        await withSignal(this.#poke.promise, signal);
+        await withSignal(this.#wakeSignal.promise, signal);
       } finally {
         timer.cancel();
       }
@@ -189,20 +191,21 @@ export class PlannerLoop {
   async #round(signal: AbortSignal): Promise<void> {
     this.#sliceStartMs = this.#deps.clock.monoMs();
     this.#planningMs = 0;
-    for (const [i, planner] of this.#deps.planners.entries()) {
+    for (const [plannerIndex, planner] of this.#deps.planners.entries()) {
       let batch = new Batch();
-      for (const key of this.#queue.take(i)) {
+      for (const key of this.#queue.take(plannerIndex)) {
         if (this.#stalls.needsPause) {
-          batch = await this.#flush(i, batch, signal);
+          batch = await this.#flush(plannerIndex, batch, signal);
           await this.#stalls.pause(signal);
         }
-        const alone = planner.keysAreIndependent !== true || this.#queue.hasFailed(i, key);
-        if (alone) batch = await this.#flush(i, batch, signal);
-        batch = await this.#planKey(i, key, batch, signal);
-        if (alone) batch = await this.#flush(i, batch, signal);
-        await this.#yield(signal);
+        const needsOwnBatch =
+          planner.keysAreIndependent !== true || this.#queue.hasFailed(plannerIndex, key);
+        if (needsOwnBatch) batch = await this.#flush(plannerIndex, batch, signal);
+        batch = await this.#planKey(plannerIndex, key, batch, signal);
+        if (needsOwnBatch) batch = await this.#flush(plannerIndex, batch, signal);
+        await this.#yieldIfSliceIsUsed(signal);
       }
-      await this.#flush(i, batch, signal);
+      await this.#flush(plannerIndex, batch, signal);
     }
   }
 
@@ -210,36 +213,41 @@ export class PlannerLoop {
    * Plans one key into the batch, and submits batches as they fill. Returns the batch to continue
    * with.
    */
-  async #planKey(i: number, key: string, batch: Batch, signal: AbortSignal): Promise<Batch> {
-    const plan = this.#plan(i, key);
+  async #planKey(
+    plannerIndex: number,
+    key: string,
+    batch: Batch,
+    signal: AbortSignal,
+  ): Promise<Batch> {
+    const plan = this.#plan(plannerIndex, key);
     if (plan === null) return batch;
-    this.#queue.setWake(i, key, plan.wakeAtMs);
-    if (plan.changes.length === 0) this.#queue.succeed(i, key);
-    const independent = this.#deps.planners[i]?.changesAreIndependent === true;
+    this.#queue.setWake(plannerIndex, key, plan.wakeAtMs);
+    if (plan.changes.length === 0) this.#queue.succeed(plannerIndex, key);
+    const independent = this.#deps.planners[plannerIndex]?.changesAreIndependent === true;
     const inFlight: Promise<Batch>[] = [];
     let current = batch;
     for (const change of plan.changes) {
       if (current.add(key, change)) continue;
       if (independent) {
-        inFlight.push(this.#flush(i, current, signal));
+        inFlight.push(this.#flush(plannerIndex, current, signal));
         if (inFlight.length >= MAX_BATCHES_IN_FLIGHT) await allOf(inFlight.splice(0));
         current = new Batch();
         current.add(key, change);
         continue;
       }
-      current = await this.#flush(i, current, signal);
+      current = await this.#flush(plannerIndex, current, signal);
       // If the beginning of a plan was refused, the rest is void: the key will be planned again.
-      if (this.#queue.hasFailed(i, key)) return current;
+      if (this.#queue.hasFailed(plannerIndex, key)) return current;
       current.add(key, change);
     }
     if (inFlight.length === 0) return current;
-    await allOf([...inFlight, this.#flush(i, current, signal)]);
+    await allOf([...inFlight, this.#flush(plannerIndex, current, signal)]);
     return new Batch();
   }
 
   /** Returns null if the planner threw an error or its plan breaks a rule. */
-  #plan(i: number, key: string): Plan | null {
-    const planner = this.#deps.planners[i];
+  #plan(plannerIndex: number, key: string): Plan | null {
+    const planner = this.#deps.planners[plannerIndex];
     if (planner === undefined) return null;
     const { store, clock, ids } = this.#deps;
     const startMs = clock.monoMs();
@@ -261,14 +269,14 @@ export class PlannerLoop {
       const faults = checkPlan(store.view, plan.changes);
       if (faults.length > 0) {
         this.#report(planner, key, "a plan breaks the rules and is dropped", faults);
-        this.#retryLater(i, key);
+        this.#retryLater(plannerIndex, key);
         return null;
       }
       if (plan.notes.length > 0) this.#deps.onNotes?.(planner.name, plan.notes);
       return plan;
     } catch (error) {
       this.#report(planner, key, "a planner failed", errorMessage(error));
-      this.#retryLater(i, key);
+      this.#retryLater(plannerIndex, key);
       return null;
     } finally {
       const tookMs = clock.monoMs() - startMs;
@@ -280,31 +288,31 @@ export class PlannerLoop {
   /**
    * Submits the batch and returns an empty one. If that fails, its keys are planned again later.
    */
-  async #flush(i: number, batch: Batch, signal: AbortSignal): Promise<Batch> {
+  async #flush(plannerIndex: number, batch: Batch, signal: AbortSignal): Promise<Batch> {
     if (batch.changes.length === 0) return batch;
     try {
       await this.#deps.store.submit(batch.changes, signal);
-      for (const key of batch.keys) this.#queue.succeed(i, key);
+      for (const key of batch.keys) this.#queue.succeed(plannerIndex, key);
     } catch (error) {
       if (signal.aborted) throw error;
-      this.#onRefused(i, batch, error);
+      this.#onRefused(plannerIndex, batch, error);
     }
     this.#sliceStartMs = this.#deps.clock.monoMs();
     return new Batch();
   }
 
-  #onRefused(i: number, batch: Batch, error: unknown): void {
+  #onRefused(plannerIndex: number, batch: Batch, error: unknown): void {
     const stale = isStale(error);
-    const fields = { planner: this.#deps.planners[i]?.name, error: errorMessage(error) };
+    const fields = { planner: this.#deps.planners[plannerIndex]?.name, error: errorMessage(error) };
     if (stale) this.#deps.logger.debug("a plan is stale and is computed again", fields);
     else this.#deps.logger.warn("a plan was not committed", fields);
-    for (const key of batch.keys) this.#retryLater(i, key);
+    for (const key of batch.keys) this.#retryLater(plannerIndex, key);
   }
 
-  #retryLater(i: number, key: string): void {
-    const failures = this.#queue.fail(i, key);
+  #retryLater(plannerIndex: number, key: string): void {
+    const failures = this.#queue.fail(plannerIndex, key);
     const delayMs = backoffMs(RETRY, failures - 1);
-    this.#queue.setWake(i, key, this.#deps.clock.nowMs() + delayMs);
+    this.#queue.setWake(plannerIndex, key, this.#deps.clock.nowMs() + delayMs);
   }
 
   #report(planner: Planner, key: string, message: string, detail: string | string[]): void {
@@ -312,7 +320,7 @@ export class PlannerLoop {
     this.#deps.logger.error(message, { planner: planner.name, key, detail: shown });
   }
 
-  async #yield(signal: AbortSignal): Promise<void> {
+  async #yieldIfSliceIsUsed(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
     if (clock.monoMs() - this.#sliceStartMs < MAX_SLICE_MS) return;
     await sleep(clock, 0, signal);

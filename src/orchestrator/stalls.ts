@@ -48,9 +48,10 @@ interface Stall {
 }
 
 /**
- * Keeps a slow plan from blocking one leader after the other. A manager that a plan has stalled pauses
- * all planning before it tries again, and answers requests meanwhile, so that users can remove the
- * cause. One object serves all terms of a manager.
+ * Keeps a slow plan from blocking one leader after the other. A stall is a plan that blocks the event loop
+ * for so long that the manager loses its leadership. When that manager leads again, it pauses all planning
+ * for a while and only answers requests, so that users can remove the cause. One object serves all terms of
+ * a manager.
  */
 export class Stalls {
   readonly #deps: StallsDeps;

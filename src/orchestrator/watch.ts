@@ -36,7 +36,7 @@ export class Watch {
     return this.#jumps;
   }
 
-  /** See `PlanContext.watchedForMs`. */
+  /** The watched time so far: for this node, or for the cluster if `nodeId` is empty. */
   forMs(nodeId: string): number {
     this.jumps();
     const steadyMs = this.#clock.monoMs() - this.#beganAtMonoMs;

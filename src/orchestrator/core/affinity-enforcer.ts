@@ -115,19 +115,19 @@ function placementKey(task: Task | null): string {
   return `${occupiesNode(task)} ${isUnplaced(task)} ${Boolean(task.relocation)}`;
 }
 
-/** The tasks of the service that must leave their nodes, by id, with a rule that they break. */
+/** The tasks of the service that must leave their nodes, by id, each with a rule (`Bond`) that it breaks. */
 function misplacedTasks(view: StateView, service: Service): ReadonlyMap<string, Bond> {
   const misplaced = new Map<string, Bond>();
-  const bonds = bondsOf(view, service).filter(bond => mustYield(view, bond));
+  const bonds = bondsOf(view, service).filter(bond => mustMoveFor(view, bond));
   if (bonds.length === 0 || reasonToStay(view, service.spec) !== null) return misplaced;
   const tasks = view.tasksOfService(service.id).filter(task => isPresent(view, task));
   // Tasks that are already leaving sort last and keep leaving. Of the others, the oldest stays.
   tasks.sort((a, b) => Number(!b.relocation) - Number(!a.relocation) || compareByAge(a, b));
   for (const bond of bonds) {
-    const breaks = breakTest(view, service, bond);
+    const violates = violationTest(view, service, bond);
     for (const { id, nodeId } of tasks) {
       const node = nodeOf(view, nodeId);
-      if (node !== undefined && !misplaced.has(id) && breaks(node)) misplaced.set(id, bond);
+      if (node !== undefined && !misplaced.has(id) && violates(node)) misplaced.set(id, bond);
     }
   }
   return misplaced;
@@ -137,17 +137,22 @@ function misplacedTasks(view: StateView, service: Service): ReadonlyMap<string, 
  * Whether this service must move to meet a hard rule. The service that declares the rule moves. For an
  * "apart" rule, the other service moves if the declaring one cannot.
  */
-function mustYield(view: StateView, { kind, isSoft, isReverse, other }: Bond): boolean {
+function mustMoveFor(view: StateView, { kind, isSoft, isReverse, other }: Bond): boolean {
   if (isSoft || other === undefined) return false;
   return !isReverse || (kind === "apart" && reasonToStay(view, other.spec) !== null);
 }
 
 /** Returns a test of whether a task on a node breaks the rule. It has state: call it once per task. */
-function breakTest(view: StateView, service: Service, bond: Bond): (node: Node) => boolean {
+function violationTest(view: StateView, service: Service, bond: Bond): (node: Node) => boolean {
   const placeOf = placeReader(bond.unit);
   if (bond.other?.id === service.id) {
     const seen = new Set<string>();
-    return node => seen.size === seen.add(placeOf(node)).size;
+    return node => {
+      const place = placeOf(node);
+      const isTaken = seen.has(place);
+      seen.add(place);
+      return isTaken;
+    };
   }
   const others = view.tasksOfService(bond.other?.id ?? "");
   const placesOf = (tasks: readonly Task[]) => new Set(nodesOfTasks(view, tasks).map(placeOf));

@@ -7,7 +7,10 @@ import { stackOf } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { ServiceDraft } from "./draft.ts";
 
-/** The requests that a task of a new version must answer. They cover the sites of the old version. */
+/**
+ * The HTTP requests that a new task must answer before it counts as ready. Only the sites (host names and
+ * paths) that the old version served are checked. `key` is the task's slot, and `version` its spec version.
+ */
 export function answersToAwait(
   draft: ServiceDraft,
   key: string,
@@ -18,14 +21,15 @@ export function answersToAwait(
   if (version !== specVersion || siteChecks(view, spec).length === 0 || isReturning(view, service))
     return [];
   // An added replica has no earlier tasks, so use those of slot 1.
-  const hasPast = draft.slot(key)?.tasks.some(task => task.runningSinceMs > 0);
-  const { tasks = [] } = draft.slot(hasPast ? key : "1") ?? {};
-  const ran = tasks.flatMap(
+  const hasRunBefore = draft.slot(key)?.tasks.some(task => task.runningSinceMs > 0);
+  const { tasks = [] } = draft.slot(hasRunBefore ? key : "1") ?? {};
+  const earlierSpecs = tasks.flatMap(
     task => (task.runningSinceMs > 0 && draft.specOf(task.specVersion)) || [],
   );
   // During an update, search all earlier tasks: the last one may already be new, such as a lost canary.
-  const past = service.updateStatus?.state === "updating" ? ran : ran.slice(-1);
-  const old = past.findLast(other => !sameTasks(other, spec));
+  const candidates =
+    service.updateStatus?.state === "updating" ? earlierSpecs : earlierSpecs.slice(-1);
+  const old = candidates.findLast(other => !sameTasks(other, spec));
   return old === undefined ? [] : siteChecks(view, spec, siteKeys(view, old));
 }
 

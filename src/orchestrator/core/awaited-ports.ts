@@ -7,6 +7,11 @@ import { isTerminal, ranMs } from "../../model/state/task-state.ts";
 import type { ServiceDraft, Slot } from "./draft.ts";
 import { isUp } from "./nodes.ts";
 
+/**
+ * A new task counts as ready only once it listens on the ports on which its predecessor listened. So an
+ * update needs no health check to avoid refused connections. `createInSlot` stores these ports in the task.
+ */
+
 /** A task that ended within this time without opening a port may still have been starting. */
 const SLOW_START_MS = 2 * MS_PER_MINUTE;
 
@@ -49,17 +54,20 @@ function predecessorIn({ view, service }: ServiceDraft, { tasks, wanted }: Slot)
 /** The ports on which a new task must listen before it is ready, in either order of an update. */
 export function portsToAwait(draft: ServiceDraft, key: string, version: number): readonly number[] {
   const own = draft.slot(key);
-  const model = own === undefined || isOpening(draft, own) ? (servingSlot(draft) ?? own) : own;
-  if (model === undefined) return [];
-  const listening = predecessorIn(draft, model)?.status.listening;
+  const referenceSlot =
+    own === undefined || isOpening(draft, own) ? (servingSlot(draft) ?? own) : own;
+  if (referenceSlot === undefined) return [];
+  const listening = predecessorIn(draft, referenceSlot)?.status.listening;
   if (listening === undefined) return [];
   const spec = draft.specOf(version);
   const ports = portsToTakeOver(readService(spec), listening);
   // Wait only for ports that earlier tasks of this spec have opened. Otherwise a rollback would wait for
   // a port that only the newer program opens.
-  const alike = model.tasks.filter(
+  const tasksOfSameSpec = referenceSlot.tasks.filter(
     task => showsPorts(task) && sameTasks(draft.specOf(task.specVersion), spec),
   );
-  if (alike.length === 0) return ports;
-  return ports.filter(port => alike.some(({ status }) => status.listening?.includes(port)));
+  if (tasksOfSameSpec.length === 0) return ports;
+  return ports.filter(port =>
+    tasksOfSameSpec.some(({ status }) => status.listening?.includes(port)),
+  );
 }

@@ -11,6 +11,11 @@ import { canaryPolicyOf } from "./policy.ts";
 import { isAway } from "./restart.ts";
 import { bySettling, measureCanary, type Progress, type SlotResult } from "./update-progress.ts";
 
+/**
+ * With `swarmd.update.canary`, an update first replaces a single task, the canary. The other slots keep the
+ * old spec until the canary has run for the given time. Until then, the new spec is "unproven".
+ */
+
 export interface CanaryStep {
   readonly policy: UpdatePolicy;
   readonly progress: Progress;
@@ -36,13 +41,14 @@ export function canaryStep(
   const { state, isOnTrial = false } = draft.service.updateStatus ?? {};
   const isOver = state === "updating" && !isOnTrial;
   const [first] = results.filter(result => isEvidence(draft.view, result)).sort(bySettling);
-  const hasPassed =
-    first !== undefined &&
-    (isOver ? elapsedMs(draft.nowMs, first.settledAtMs ?? 0) : draft.nowMs - first.watchedFromMs) >=
-      policy.monitorMs &&
-    !isNotReady(first.task) &&
-    (first.failure === null || policy.failureAction === "continue");
-  return hasPassed ? null : { policy: { ...policy, parallelism: 0 }, progress };
+  const waiting = { policy: { ...policy, parallelism: 0 }, progress };
+  if (first === undefined) return waiting;
+  const observedMs = isOver
+    ? elapsedMs(draft.nowMs, first.settledAtMs ?? 0)
+    : draft.nowMs - first.watchedFromMs;
+  const isAcceptable = first.failure === null || policy.failureAction === "continue";
+  const hasPassed = observedMs >= policy.monitorMs && !isNotReady(first.task) && isAcceptable;
+  return hasPassed ? null : waiting;
 }
 
 /**

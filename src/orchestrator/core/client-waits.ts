@@ -7,13 +7,18 @@ import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 import type { ServiceDraft, Slot } from "./draft.ts";
 
 /**
- * Lets clients wait for the successor of a task that is stopped while it serves. The wait is stored on
- * the successor. So it ends if the successor crashes, and clients of a stopped service do not wait.
+ * Plans client waits. While a serving task is being replaced, nodes hold back new connections to its ports
+ * instead of refusing them. The wait is stored on the successor. So it ends if the successor crashes, and
+ * clients of a stopped service do not wait.
  */
 export function planClientWaits(draft: ServiceDraft): void {
   for (const slot of draft.slots()) {
     for (const task of slot.wanted) {
-      const wait = remainder(draft, task, newWait(draft, slot, task) ?? task.clientWait ?? null);
+      const wait = remainingWait(
+        draft,
+        task,
+        newWait(draft, slot, task) ?? task.clientWait ?? null,
+      );
       if (wait !== (task.clientWait ?? null)) draft.setClientWait(task, wait);
       if (wait !== null) draft.wakeAt(wait.untilMs);
     }
@@ -51,16 +56,16 @@ function newWait(draft: ServiceDraft, { tasks }: Slot, successor: Task): ClientW
 function isOptional({ view, service }: ServiceDraft): boolean {
   const { hostRoutes, traefikRoutes } = readService(service.spec);
   if (hostRoutes.length + traefikRoutes.length > 0) return false;
-  const uses = servicesAfter(view, service).flatMap(({ spec }) =>
+  const dependencies = servicesAfter(view, service).flatMap(({ spec }) =>
     readService(spec).startsAfter.filter(
       ({ name }) => findDependency(full => view.serviceByName(full), spec, name)?.id === service.id,
     ),
   );
-  return uses.length > 0 && uses.every(({ optional }) => optional);
+  return dependencies.length > 0 && dependencies.every(({ optional }) => optional);
 }
 
 /** What is left of the wait. Null once it has timed out, or the task serves on all its ports. */
-function remainder(
+function remainingWait(
   { view, nowMs }: ServiceDraft,
   task: Task,
   wait: ClientWait | null,

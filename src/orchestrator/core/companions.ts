@@ -14,7 +14,7 @@ import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { holdBackUnproven } from "./canary.ts";
 import { ServiceDraft, type Slot, wantedOf } from "./draft.ts";
-import { endEarlier } from "./jobs.ts";
+import { endEarlierRuns } from "./jobs.ts";
 import { mainTaskNode } from "./main-task.ts";
 import { isGone, nodeOf } from "./nodes.ts";
 import { MAX_NEW_TASKS_PER_PLAN } from "./replicated.ts";
@@ -24,9 +24,9 @@ import { withRunningSpec } from "./start-order-planner.ts";
 import { planUpdate } from "./update.ts";
 
 /**
- * Plans the tasks of companions (src/model/service/options/companion.ts): one for each task of the
- * main service, on the same node. Runs after the planner of services, because it follows that
- * planner's decisions.
+ * Plans the tasks of companions (src/model/service/options/companion.ts). A companion is a sidecar: it has
+ * one task for each task of its main service, on the same node. This planner runs after the service planner,
+ * because it follows that planner's decisions.
  */
 export const companionPlanner: Planner = {
   name: "companions",
@@ -48,7 +48,7 @@ function planCompanions(view: StateView, key: string, ctx: PlanContext): Plan {
   const main = mainOf(view, service);
   const running = withRunningSpec(view, service);
   const draft = new ServiceDraft(view, running, ctx);
-  endEarlier(draft);
+  endEarlierRuns(draft);
   holdBackUnproven(draft);
   planPairs(draft, main);
   // After an automatic rollback, plan the tasks for the old spec at once.
@@ -67,7 +67,7 @@ function mainOf(view: StateView, { spec }: Service): Service | undefined {
 
 function planPairs(draft: ServiceDraft, main: Service | undefined): void {
   const { view } = draft;
-  // A new service may have to wait for others.
+  // A new service that waits for its dependencies has `startWait.runs === 0`, and gets no tasks yet.
   const mayStart = draft.service.startWait?.runs !== 0;
   for (const slot of draft.slots()) endWithMain(draft, slot);
   const tasks = main === undefined ? [] : view.tasksOfService(main.id);
@@ -100,8 +100,9 @@ function withModeOf(
 ): readonly Change[] {
   const Mode = main?.spec.Mode;
   const scaledTo = main !== undefined && activeScale(main.spec) !== null ? replicasOf(main) : null;
-  const isOwn = (change: Change): boolean => change.op === "patch" && change.table === "services";
-  const earlier = changes.find(isOwn);
+  const isServicePatch = (change: Change): boolean =>
+    change.op === "patch" && change.table === "services";
+  const earlier = changes.find(isServicePatch);
   const fields = earlier?.op === "patch" && earlier.table === "services" ? earlier.fields : {};
   // An automatic rollback in this plan brings back an earlier mode.
   const planned = fields.spec ?? spec;
@@ -113,14 +114,14 @@ function withModeOf(
     ...(scaledTo !== own && { scaledTo }),
   };
   const change: Change = { op: "patch", table: "services", id, fields: next, ifVersion };
-  return [...changes.filter(other => !isOwn(other)), change];
+  return [...changes.filter(other => !isServicePatch(other)), change];
 }
 
 /** Stops the companion of a main task that has ended, and removes it once the main task is deleted. */
 function endWithMain(draft: ServiceDraft, slot: Slot): void {
   const main = draft.view.table("tasks").get(slot.key);
-  const isOther = main?.serviceName !== readService(draft.service.spec).main;
-  if (main !== undefined && !isOther && !hasEnded(draft.view, main)) return;
+  const isOfOtherService = main?.serviceName !== readService(draft.service.spec).main;
+  if (main !== undefined && !isOfOtherService && !hasEnded(draft.view, main)) return;
   for (const task of slot.tasks) {
     draft.setDesired(task, main === undefined ? "remove" : "shutdown");
   }
@@ -144,7 +145,7 @@ function placements(draft: ServiceDraft): readonly Change[] {
   const { view } = draft;
   return draft.slots().flatMap(slot => {
     const nodeId = mainTaskNode(view.table("tasks").get(slot.key));
-    if (nodeId === "") return [];
+    if (nodeId === null) return [];
     return wantedOf(slot)
       .filter(({ id }) => view.table("tasks").get(id)?.nodeId === "")
       .map(({ id }): Change => ({ op: "patch", table: "tasks", id, fields: { nodeId } }));

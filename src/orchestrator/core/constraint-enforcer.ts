@@ -22,8 +22,10 @@ export const constraintEnforcer: Planner = {
 
 function keysOf(event: RowEvent, view: StateView): readonly string[] {
   if (event.after === null) return [];
-  if (event.table === "nodes")
-    return event.before && samePlace(event.before, event.after) ? [] : [event.id];
+  if (event.table === "nodes") {
+    const isUnchanged = event.before !== null && samePlace(event.before, event.after);
+    return isUnchanged ? [] : [event.id];
+  }
   if (event.table !== "services" || event.before?.spec === event.after.spec) return [];
   // A task may have stayed only because its node met the constraints of the previous spec.
   return view.tasksOfService(event.id).flatMap(task => {

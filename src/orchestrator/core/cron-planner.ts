@@ -44,7 +44,7 @@ function planSchedule(view: StateView, key: string, ctx: PlanContext, read: Read
   if (service === undefined || service.pendingDelete) return EMPTY_PLAN;
   const schedule = scheduleIn(view, service.spec);
   const state = service.schedule ?? null;
-  if (schedule === null || state === null) return adopt(view, service, ctx.nowMs);
+  if (schedule === null || state === null) return syncScheduleState(view, service, ctx.nowMs);
   if (state.suspended) return EMPTY_PLAN;
   const times = read(schedule.expression, schedule.timezone);
   const wakeAtMs = nextDue(state, times, ctx.nowMs);
@@ -77,7 +77,7 @@ function planSchedule(view: StateView, key: string, ctx: PlanContext, read: Read
 }
 
 /** Updates the stored schedule after the cluster starts or stops following another tool's labels. */
-function adopt(view: StateView, service: Service, nowMs: number): Plan {
+function syncScheduleState(view: StateView, service: Service, nowMs: number): Plan {
   const schedule = nextScheduleState(view, service, service.spec, nowMs);
   if (deepEqual(schedule, service.schedule ?? null)) return EMPTY_PLAN;
   return { ...EMPTY_PLAN, changes: [patchOf("services", service, { schedule })] };

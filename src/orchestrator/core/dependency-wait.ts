@@ -61,20 +61,20 @@ function isStarting(
   if (previous !== undefined && tasks.some(task => mayHaveEndedToo(task, previous, nowMs)))
     return true;
   if (isAvailable(view, service, condition)) return false;
-  if (tasks.some(task => isOnItsWay(view, task))) return true;
+  if (tasks.some(task => isStartingNormally(view, task))) return true;
   // A replica that was lost together with its database starts after the failover.
   const hasCrashed = previous !== undefined && endedByItself(previous);
   return !hasCrashed && failoverTasks(view).some(({ serviceId }) => serviceId === service.id);
 }
 
-/** Whether the task may have been interrupted together with the second task, but is not reported yet. */
+/** Whether the same stop of an Engine may have ended both tasks, and only the second is reported so far. */
 function mayHaveEndedToo(task: Task, { status, nodeId, endedAtMs }: Task, nowMs: number): boolean {
   if (!wasInterrupted(status) || elapsedMs(nowMs, endedAtMs) >= REPORTS_MS) return false;
   return task.nodeId === nodeId && task.runningSinceMs > 0 && task.runningSinceMs <= endedAtMs;
 }
 
 /** Whether the task starts, or is about to get a successor, and nothing has gone wrong so far. */
-function isOnItsWay(view: StateView, task: Task): boolean {
+function isStartingNormally(view: StateView, task: Task): boolean {
   const { status, nodeId, fastFailures = 0, obstacle } = task;
   if (fastFailures > 0 || status.health !== undefined) return false;
   if (status.state === "new") return true;

@@ -9,7 +9,7 @@ import { nodeOf } from "./nodes.ts";
 type Difference = "none" | "placement" | "task";
 
 /**
- * Finds tasks that differ from the present spec of their service. Replicas, labels of the service
+ * Finds "dirty" tasks, which differ from the present spec of their service. Replicas, service labels
  * and update settings do not concern tasks. A new placement concerns only tasks whose node no
  * longer fits (SwarmKit orchestrator/task.go IsTaskDirty). Each version of the spec is compared
  * once, not for each task.

@@ -1,5 +1,6 @@
 import { assert } from "../../base/errors.ts";
 import { groupBy } from "../../base/group-by.ts";
+import { compareText } from "../../base/text.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { mayLeaveContainer } from "../../model/service/relocation.ts";
@@ -34,7 +35,7 @@ export interface Slot {
   /** Slot number in decimal, node id, or id of the main task. */
   readonly key: string;
   readonly slot: number;
-  /** The node for global services and companions, else empty. */
+  /** The node for global services and companions. Otherwise empty, as in `Task.nodeId`. */
   readonly nodeId: string;
   readonly mainTaskId?: string;
   /** Oldest first, without tasks that will be removed. */
@@ -164,9 +165,9 @@ export class ServiceDraft {
     const unwanted = (this.#slots.get(key)?.tasks ?? []).filter(
       task => !isWanted(task.desiredState),
     );
-    const remains = awaitsEnds(this.#service) ? mayRun : isEnding;
+    const mayStillRun = awaitsEnds(this.#service) ? mayRun : isEnding;
     return [...unwanted, ...this.#departingFrom(key)].some(
-      task => remains(this.view, task) && !this.#isLeftBehind(task, key),
+      task => mayStillRun(this.view, task) && !this.#isLeftBehind(task, key),
     );
   }
 
@@ -245,9 +246,10 @@ export class ServiceDraft {
   }
 
   /**
-   * The start of a period that is measured from `stampMs`: the stamp, or the start of the leader's
-   * unbroken watch (watch.ts) if that is later. A stamp in the future is replaced by the start of the
-   * watch.
+   * The start of a period that is measured from `stampMs`. Only time that this leader has watched counts
+   * (watch.ts), so the result is never before the start of the watch. For example, if a task started at
+   * 12:00 and this leader was elected at 12:03, its monitor period begins at 12:03. A stamp in the future is
+   * replaced by the start of the watch.
    */
   watchedFromMs(stampMs: number, nodeId = ""): number {
     const sinceMs = Math.max(0, this.nowMs - (this.#ctx.watchedForMs?.(nodeId) ?? Infinity));
@@ -282,13 +284,13 @@ export class ServiceDraft {
       if (original === undefined) changes.push({ op: "create", table: "tasks", row: task });
       else {
         const { desiredState, relocation, clientWait = null } = task;
-        const stays = relocation !== original.relocation && { relocation: null };
-        const waits = task.clientWait !== original.clientWait && { clientWait };
-        const fields = { desiredState, ...stays, ...waits };
+        const clearsRelocation = relocation !== original.relocation && { relocation: null };
+        const newClientWait = task.clientWait !== original.clientWait && { clientWait };
+        const fields = { desiredState, ...clearsRelocation, ...newClientWait };
         // Start a job's task only if its row is unchanged. A concurrent deployment may replace the job,
         // and would stop it half-way (running-jobs.ts).
-        const unchanged = desiredState === "complete" && { ifVersion: original.version };
-        changes.push({ op: "patch", table: "tasks", id, fields, ...unchanged });
+        const versionCheck = desiredState === "complete" && { ifVersion: original.version };
+        changes.push({ op: "patch", table: "tasks", id, fields, ...versionCheck });
       }
     }
     changes.push(...this.#reasons);
@@ -386,7 +388,7 @@ function newSlot(key: string, tasks: readonly Task[], kind: SlotKind): Slot {
 }
 
 function compareSlots(a: Slot, b: Slot): number {
-  return a.slot - b.slot || (a.key < b.key ? -1 : a.key > b.key ? 1 : 0);
+  return a.slot - b.slot || compareText(a.key, b.key);
 }
 
 /** Adds the slots of `tasks` to `into`. */

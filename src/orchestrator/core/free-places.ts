@@ -25,7 +25,8 @@ function takesRoom({ hostPorts, maxReplicas, nanoCpus, memoryBytes, generic }: D
 }
 
 /**
- * Counts how many more tasks of a service the scheduler could place. Resources of the service's own
+ * Counts how many more tasks of a service the scheduler could place. A "place" is room for one task on a
+ * node. Updates use this to learn whether a new task fits beside the old one. Resources of the service's own
  * stopping tasks count as free. Nodes are examined only when necessary.
  */
 export class FreePlaces {
@@ -36,7 +37,7 @@ export class FreePlaces {
   readonly limited: boolean;
   /** Tasks that keep their places; null until needed. */
   #staying: ReadonlySet<string> | null = null;
-  #unseen: Iterator<Node> | null = null;
+  #unexamined: Iterator<Node> | null = null;
   /** Free places on the nodes that were examined. */
   #found = 0;
   /** Places given to tasks that have no node yet. */
@@ -53,26 +54,23 @@ export class FreePlaces {
     this.limited = takesRoom(this.#demand) || bonds.some(({ isSoft }) => !isSoft);
   }
 
-  /**
-   * Whether there is a free place: on this node if one is given, as for global services, else
-   * anywhere.
-   */
-  has(nodeId: string): boolean {
+  /** Whether there is a free place on this node, or on any node if `nodeId` is null. */
+  has(nodeId: string | null): boolean {
     const staying = this.#stayingTasks();
-    if (nodeId === "") return this.#find(1, staying);
+    if (nodeId === null) return this.#find(1, staying);
     const node = this.#draft.view.table("nodes").get(nodeId);
     return node !== undefined && this.#placesOn(node, 1, staying) > 0;
   }
 
   /** Whether a node other than these has a place. */
-  hasBeside(nodeIds: ReadonlySet<string>): boolean {
+  hasOutside(nodeIds: ReadonlySet<string>): boolean {
     const nodes = this.#draft.view.table("nodes").unordered();
     return nodes.some(({ id }) => !nodeIds.has(id) && this.has(id));
   }
 
   /** Takes a place that no other task waits for. Returns false if there is none. */
-  take(nodeId: string): boolean {
-    if (nodeId !== "") return this.has(nodeId);
+  take(nodeId: string | null): boolean {
+    if (nodeId !== null) return this.has(nodeId);
     const staying = this.#stayingTasks();
     if (!this.#find(this.#taken + 1, staying)) return false;
     this.#taken += 1;
@@ -102,10 +100,10 @@ export class FreePlaces {
 
   /** Examines nodes until it has found `count` places. */
   #find(count: number, staying: ReadonlySet<string>): boolean {
-    this.#unseen ??= this.#draft.view.table("nodes").all()[Symbol.iterator]();
+    this.#unexamined ??= this.#draft.view.table("nodes").all()[Symbol.iterator]();
     const most = this.#draft.slots().length + this.#newSlots;
     while (this.#found < count) {
-      const next = this.#unseen.next();
+      const next = this.#unexamined.next();
       if (next.done === true) return false;
       this.#found += this.#placesOn(next.value, most, staying);
     }

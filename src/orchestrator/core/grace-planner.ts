@@ -13,8 +13,9 @@ import { elapsedMs } from "./elapsed.ts";
 const CHANGE_WITHIN_MS = MS_PER_MINUTE;
 
 /**
- * Clears the grace period that a command has set on tasks that it then did not stop. Otherwise, after an
- * `up -t 1` that left a database alone, a stop weeks later would kill the database.
+ * A command such as `compose up -t 1` stores its stop time-out on tasks (`Task.grace`). This planner clears
+ * it from the tasks that the command did not stop. Otherwise a stop weeks later would kill a database after
+ * one second. Keys are task ids.
  */
 export const gracePlanner: Planner = {
   name: "grace",
@@ -27,7 +28,8 @@ export const gracePlanner: Planner = {
   plan: (view, key, { nowMs }) => {
     const task = view.table("tasks").get(key);
     const service = view.table("services").get(task?.serviceId ?? "");
-    if (!task?.grace || service === undefined || isToEnd(view, service, task)) return EMPTY_PLAN;
+    if (!task?.grace || service === undefined || isDueToStop(view, service, task))
+      return EMPTY_PLAN;
     const leftMs = CHANGE_WITHIN_MS - elapsedMs(nowMs, task.grace.sinceMs);
     return service.specVersion === task.grace.specVersion && leftMs > 0
       ? { ...EMPTY_PLAN, wakeAtMs: nowMs + leftMs }
@@ -40,7 +42,7 @@ function withGrace(tasks: readonly Task[]): readonly string[] {
 }
 
 /** Whether the task is due to stop. It may still wait for its turn in an update, or for its dependents. */
-function isToEnd(view: StateView, service: Service, task: Task): boolean {
+function isDueToStop(view: StateView, service: Service, task: Task): boolean {
   if (!isWanted(task.desiredState) || service.pendingDelete || isStopped(service.spec)) return true;
   const { mode, replicas } = readService(service.spec);
   if (mode === "replicated" && task.slot > replicas) return true;

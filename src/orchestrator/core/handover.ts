@@ -37,7 +37,7 @@ export function formerWriter(view: StateView, service: Service): FormerWriter | 
       const volume = volumesOfTask(view, task).find(
         name =>
           isIn(names, name) &&
-          hasLeft(view, task, name) &&
+          isNoLongerMounted(view, task, name) &&
           !awaitsSharer(view, task, service, name) &&
           !own.some(other => isIn(volumesOfTask(view, other), name) && ranBeside(other, task)),
       );
@@ -75,12 +75,13 @@ function stopsAtOnce(view: StateView, service: Service): boolean {
 }
 
 /** The ids of the services that may wait for the end of this task. */
-export function heirsOf(view: StateView, task: Task): readonly string[] {
-  const left = volumesOfTask(view, task).filter(name => hasLeft(view, task, name));
+export function servicesAwaitingEndOf(view: StateView, task: Task): readonly string[] {
+  const left = volumesOfTask(view, task).filter(name => isNoLongerMounted(view, task, name));
   return servicesOfVolumes(view, left);
 }
 
-function hasLeft(view: StateView, { serviceId }: Task, volume: string): boolean {
+/** Whether the task's service was removed, or its current spec does not mount the volume. */
+function isNoLongerMounted(view: StateView, { serviceId }: Task, volume: string): boolean {
   const service = view.table("services").get(serviceId);
   return service === undefined || service.pendingDelete || !mountedNames(service).has(volume);
 }

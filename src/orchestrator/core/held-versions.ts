@@ -31,7 +31,7 @@ export class HeldVersions {
   }
 
   /** The spec for the successor of a task, or for a new slot. Undefined for the present spec. */
-  after(task: Task | undefined, nodeId: string): ServiceSpecVersion | undefined {
+  after(task: Task | undefined, nodeId: string | null): ServiceSpecVersion | undefined {
     const held = task === undefined ? this.#proven : this.#usable.get(task.specVersion);
     const node = nodeOf(this.#view, nodeId);
     const fits = node === undefined || readService(held?.spec).placement.meets(node);

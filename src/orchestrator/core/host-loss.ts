@@ -44,13 +44,13 @@ export function hostLosses(view: StateView, task: Task): number {
 }
 
 /** Why the successor of a task must wait, and until when. Infinity: until the host returns. */
-export interface LossPause {
+export interface LossBackoff {
   readonly untilMs: number;
   readonly reason: string;
 }
 
 /** The backoff before the task's successor, or null if it may start. The delay doubles up to a limit. */
-export function pauseAfterLoss(view: StateView, task: Task, nowMs: number): LossPause | null {
+export function backoffAfterLoss(view: StateView, task: Task, nowMs: number): LossBackoff | null {
   if ((task.hostLosses ?? 0) < LOSSES_WITHOUT_DELAY) return null;
   const losses = hostLosses(view, task);
   const node = nodeOf(view, task.nodeId);
@@ -63,10 +63,10 @@ export function pauseAfterLoss(view: StateView, task: Task, nowMs: number): Loss
     return { untilMs: Number.POSITIVE_INFINITY, reason };
   }
   const grownMs = Math.max(LEAST_DELAY_MS, delayMs) * 2 ** (losses - LOSSES_WITHOUT_DELAY);
-  const pauseMs = Math.min(maxDelayMs, grownMs, LONGEST_DELAY_MS);
-  const untilMs = lostMs + pauseMs;
+  const backoffMs = Math.min(maxDelayMs, grownMs, LONGEST_DELAY_MS);
+  const untilMs = lostMs + backoffMs;
   // The time may come from a leader whose clock was ahead.
   if (nowMs < lostMs || nowMs >= untilMs) return null;
-  const seconds = Math.round(pauseMs / MS_PER_S);
+  const seconds = Math.round(backoffMs / MS_PER_S);
   return { untilMs, reason: `${what}: its next start is delayed by ${seconds}s` };
 }

@@ -11,6 +11,11 @@ import { nodesOfGlobal } from "./global.ts";
 import { MAX_NEW_TASKS_PER_PLAN } from "./replicated.ts";
 import { createInSlot, isExhausted, planRestarts } from "./restart.ts";
 
+/**
+ * Plans jobs, whose tasks run until they complete, and the runs of services on a schedule. Each execution of
+ * a job is a "run", numbered by `jobIteration`.
+ */
+
 interface JobSize {
   readonly firstSlot: number;
   readonly concurrent: number;
@@ -41,7 +46,7 @@ function stateOf(draft: ServiceDraft, slot: Slot | undefined): SlotState {
  * Stops the tasks of earlier runs. A job keeps them as history, which the reaper limits. A service on a
  * schedule keeps the tasks of its recorded runs, and other services keep none.
  */
-export function endEarlier(draft: ServiceDraft): void {
+export function endEarlierRuns(draft: ServiceDraft): void {
   const { schedule, spec } = draft.service;
   const keepsAll = readService(spec).isJob && !isScheduled(draft.service);
   const runs = new Set(schedule?.runs.map(({ iteration }) => iteration));
@@ -75,7 +80,7 @@ export function planScheduledRun(draft: ServiceDraft): void {
   const kept = readService(service.spec).schedule?.kept ?? { complete: 0, failed: 0 };
   const end = { failed, atMs: draft.nowMs };
   draft.setService({ schedule: endRun(schedule, end, kept) });
-  endEarlier(draft);
+  endEarlierRuns(draft);
   if (failed) draft.note("service", service.id, "a scheduled run failed");
 }
 
@@ -158,11 +163,11 @@ export function outcomeOfJob(view: StateView, service: Service, nowMs: number): 
   if (states.includes("live")) return "running";
   // An undo has placed this global job on no node, so it has nothing to do.
   if (isPlacedNowhere(service.spec)) return "complete";
-  const isWhole =
+  const hasAllSlots =
     draft.kind === "number"
       ? states.filter(state => state !== "free").length >= jobSize(service).total
       : states.length > 0 &&
         [...nodesOfGlobal(draft).eligible].every(id => stateOf(draft, draft.slot(id)) !== "free");
-  if (!isWhole) return "running";
+  if (!hasAllSlots) return "running";
   return states.includes("given-up") ? "failed" : "complete";
 }

@@ -3,9 +3,9 @@ import { occupiesNode } from "../../model/state/serving.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { waitsText } from "../../model/state/wait-reasons.ts";
 
-/** The node to which a main task is assigned. Empty while it has none. */
-export function mainTaskNode(main: Task | undefined): string {
-  return main !== undefined && occupiesNode(main) ? main.nodeId : "";
+/** The node to which a main task is assigned. Null while it has none. */
+export function mainTaskNode(main: Task | undefined): string | null {
+  return main !== undefined && occupiesNode(main) ? main.nodeId : null;
 }
 
 /**
@@ -16,7 +16,7 @@ export function besideMain(view: StateView, task: Task): Task {
   const main = view.table("tasks").get(task.mainTaskId ?? "");
   if (main === undefined) return task;
   const nodeId = mainTaskNode(main);
-  const err = nodeId === "" ? waitsText(main) : "";
+  const err = nodeId === null ? waitsText(main) : "";
   const status = { ...task.status, state: "pending", message: "pending task scheduling" } as const;
-  return { ...task, nodeId, status: { ...status, err } };
+  return { ...task, nodeId: nodeId ?? "", status: { ...status, err } };
 }

@@ -14,6 +14,11 @@ import { createInSlot, isExhausted, isTurnOf, planRestarts } from "./restart.ts"
 import { homeOf } from "./slot-home.ts";
 
 /**
+ * The rules for stateful services, whose replicas ("members") have a fixed identity and their own volumes.
+ * They are removed and updated one at a time, from the highest slot down.
+ */
+
+/**
  * Plans the replicas of a stateful service: exactly the slots 1 to N. Removes extra ones one after
  * another, starting with the highest. Returns the slots that stay, because only they are updated.
  */
@@ -64,14 +69,14 @@ export function explainOrder(draft: ServiceDraft): void {
  * and write to volumes that are no longer tracked.
  */
 export function removableNow(view: StateView, tasks: readonly Task[]): readonly Task[] {
-  const now = tasks.filter(task => !hasStarted(task));
+  const removable = tasks.filter(task => !hasStarted(task));
   const started = tasks.filter(hasStarted);
   const slots = [...groupBy(started, ({ slot }) => slot)].sort(([a], [b]) => b - a);
   for (const [, own] of slots) {
-    now.push(...own);
+    removable.push(...own);
     if (own.some(task => isEnding(view, { ...task, desiredState: "remove" }))) break;
   }
-  return now;
+  return removable;
 }
 
 function hasStarted({ status }: Task): boolean {
@@ -87,7 +92,7 @@ function hasStarted({ status }: Task): boolean {
 export function nextToUpdate(
   draft: ServiceDraft,
   dirty: readonly Slot[],
-  free: number,
+  freeCapacity: number,
 ): readonly Slot[] {
   const { view } = draft;
   const isReady = (slot: Slot): boolean => wantedOf(slot).some(task => isServing(view, task));
@@ -98,7 +103,7 @@ export function nextToUpdate(
     const isBusy = slots.some(slot => isStarting(draft, slot));
     return isBusy ? broken : [...broken, ...unready.slice(-1)];
   }
-  return free > 0 && slots.every(isReady) ? dirty.slice(-1) : broken;
+  return freeCapacity > 0 && slots.every(isReady) ? dirty.slice(-1) : broken;
 }
 
 /** Whether a new task of the slot will run soon. False if the slot waits for a down or drained node. */

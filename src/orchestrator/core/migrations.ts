@@ -10,17 +10,19 @@ import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { writableKeptVolumes } from "../../model/volumes/users.ts";
 
 /**
- * A new version may convert its data before it serves, and the old version may then be unable to read it.
- * From outside, that looks like a broken program. So a deadline only reports such a task, and never stops it.
+ * Protects data migrations from rollbacks. A new version may convert its data before it serves, and the old
+ * version may then be unable to read it. From outside, a long migration looks like a broken program. So a
+ * task that misses its deadline and may be migrating is reported, but never stopped.
  */
 
 /** Whether a migration may explain why the task is not ready at its deadline. */
 export function mayAwaitMigration(view: StateView, { spec }: Service, task: Task): boolean {
-  const isGated = task.awaitedPorts !== undefined || task.awaitedAnswers !== undefined;
+  const awaitsChecks = task.awaitedPorts !== undefined || task.awaitedAnswers !== undefined;
   if (!isAlive(task)) return false;
   if (task.awaitsMigration) return true;
-  if (writableKeptVolumes(view, spec).length > 0) return isGated || readService(spec).isCompose;
-  return isGated && mayBeMigrating(view, stackOf(spec.Labels));
+  if (writableKeptVolumes(view, spec).length > 0)
+    return awaitsChecks || readService(spec).isCompose;
+  return awaitsChecks && mayBeMigrating(view, stackOf(spec.Labels));
 }
 
 /**
@@ -30,21 +32,25 @@ export function mayAwaitMigration(view: StateView, { spec }: Service, task: Task
  */
 export function mayExcuseUnhealthy(view: StateView, task: Task): boolean {
   const service = view.table("services").get(task.serviceId);
-  if (service === undefined || !readService(service.spec).isCompose || !runs(task)) return false;
+  if (service === undefined || !readService(service.spec).isCompose || !isProcessRunning(task))
+    return false;
   const releases = releasesOf(view, stackOf(service.spec.Labels));
   const last = releases.at(-1);
   // Only a deployment that can roll back, or a running update, acts on a failure.
-  const mayReturn = last?.state === "deploying" && fallbackOf(releases) !== undefined;
-  if (!mayReturn && service.updateStatus?.state !== "updating") return false;
+  const mayRollBack = last?.state === "deploying" && fallbackOf(releases) !== undefined;
+  if (!mayRollBack && service.updateStatus?.state !== "updating") return false;
   return (
-    task.awaitsMigration ?? (last?.services ?? []).some(({ Name }) => startsOnData(view, Name))
+    task.awaitsMigration ??
+    (last?.services ?? []).some(({ Name }) => isStartingOnKeptVolume(view, Name))
   );
 }
 
-function startsOnData(view: StateView, name: string): boolean {
+function isStartingOnKeptVolume(view: StateView, name: string): boolean {
   const service = view.serviceByName(name);
   if (service === undefined || writableKeptVolumes(view, service.spec).length === 0) return false;
-  return view.tasksOfService(service.id).some(task => runs(task) && task.runningSinceMs === 0);
+  return view
+    .tasksOfService(service.id)
+    .some(task => isProcessRunning(task) && task.runningSinceMs === 0);
 }
 
 /** Whether the release that is being deployed runs a new version of a service on a kept volume. */
@@ -61,11 +67,11 @@ export function mayBeMigrating(view: StateView, stack: string): boolean {
   });
 }
 
-function runs({ status, desiredState, siteFailure }: Task): boolean {
+function isProcessRunning({ status, desiredState, siteFailure }: Task): boolean {
   return status.pid > 0 && isWanted(desiredState) && !isTerminal(status.state) && !siteFailure;
 }
 
 /** Whether the task's process runs, and is healthy or excused by a migration. */
 function isAlive(task: Task): boolean {
-  return runs(task) && (isFit(task.status) || task.awaitsMigration === true);
+  return isProcessRunning(task) && (isFit(task.status) || task.awaitsMigration === true);
 }

@@ -18,8 +18,9 @@ import { isGone, nodeOf } from "./nodes.ts";
 const ENDED_KEPT_MS = 3_600_000;
 
 /**
- * Records when the tasks of a move have stopped, and fails moves whose nodes are lost. Keys are move ids.
- * This must be a planner, because no plan of the scheduler is being committed while a planner runs.
+ * Advances volume moves: records when their tasks have stopped, fails moves whose nodes are lost, and
+ * deletes old ones. Keys are move ids. As a planner, it never runs while a plan of the scheduler is being
+ * committed, so it cannot miss a task that is just getting a node.
  */
 export const movePlanner: Planner = {
   name: "moves",
@@ -54,18 +55,18 @@ function planMove(view: StateView, id: string, { nowMs }: PlanContext): Plan {
   return { ...EMPTY_PLAN, changes: [{ op: "delete", table: "moves", id }] };
 }
 
-/** Says which node of the move is down or removed. Empty if neither is. */
-export function lossOf(view: StateView, move: VolumeMove): string {
+/** Says which node of the move is down or removed. Null if neither is. */
+export function lossOf(view: StateView, move: VolumeMove): string | null {
   const lost = [move.fromId, move.toId].find(id => id !== "" && isGone(nodeOf(view, id)));
-  if (lost === undefined) return "";
+  if (lost === undefined) return null;
   const node = nodeOf(view, lost);
   return `node ${node === undefined ? `${lost} was removed` : `${hostnameOf(node)} is down`}`;
 }
 
 function stepOf(view: StateView, move: VolumeMove): readonly Change[] {
   // The moves of a project fail together, by their own planner.
-  const message = move.project ? "" : lossOf(view, move);
-  if (message !== "") return [patchMove(move, { phase: "failed", message })];
+  const message = move.project ? null : lossOf(view, move);
+  if (message !== null) return [patchMove(move, { phase: "failed", message })];
   const hasStopped = move.phase === "stopping" && interruptedTasks(view, move).length === 0;
   return hasStopped ? [patchMove(move, { phase: "stopped" })] : [];
 }

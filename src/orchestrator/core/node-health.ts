@@ -61,8 +61,10 @@ function planOrphans(view: StateView, nodeId: string, ctx: PlanContext): Plan {
   if (!isGone(node)) return { changes, wakeAtMs, notes: [] };
   for (const task of view.tasksOfNode(nodeId)) {
     const service = view.table("services").get(task.serviceId);
-    const isKept = task.stateful === true || (service !== undefined && awaitsEnds(service));
-    if (node !== undefined && isKept) continue;
+    const needsProofOfEnd =
+      task.stateful === true || (service !== undefined && awaitsEnds(service));
+    // A task with data is orphaned only if its node was removed, because its container may still run.
+    if (node !== undefined && needsProofOfEnd) continue;
     if (isTerminal(task.status.state)) {
       // The reaper deletes only tasks of services. This task held the address of a standalone container.
       if (task.serviceId === "") changes.push({ op: "delete", table: "tasks", id: task.id });

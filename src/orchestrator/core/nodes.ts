@@ -65,6 +65,6 @@ export function awaitsEnds(service: Pick<Service, "spec">): boolean {
   return stateful || (keepsData(service) && mayHaveLocalVolumes(service.spec));
 }
 
-export function nodeOf(view: StateView, nodeId: string): Node | undefined {
-  return nodeId === "" ? undefined : view.table("nodes").get(nodeId);
+export function nodeOf(view: StateView, nodeId: string | null): Node | undefined {
+  return nodeId ? view.table("nodes").get(nodeId) : undefined;
 }

@@ -16,7 +16,7 @@ import { ServiceIndex } from "./service-index.ts";
 /** An ended run is kept this long, so that its logs can be read after its client has gone. */
 const KEPT_MS = MS_PER_HOUR;
 
-/** Removes the one-off jobs that their clients have not removed. Keys are service ids. */
+/** Removes the jobs of `compose run` that their clients have left behind. Keys are service ids. */
 export class OneOffPlanner implements Planner {
   readonly name = "one-offs";
   readonly keysAreIndependent = true;

@@ -7,7 +7,11 @@ import type { StateView } from "../../model/state/view.ts";
 import { changesInterruption, interruptedServices, stopsTasks } from "../../model/volumes/moves.ts";
 import { nodeOf } from "./nodes.ts";
 
-/** The services whose turn in `stop-order.ts` or `resume-order.ts` may have come with this event. */
+/**
+ * The ids of the services that the service planner must plan again after this event, because they may now
+ * stop (stop-order.ts) or start (resume-order.ts). For example, a database that waits for its application to
+ * stop is planned again when the application's task ends.
+ */
 export function orderKeysOf(event: RowEvent, view: StateView): readonly string[] {
   if (event.table !== "moves")
     return changedServices(event, view)
@@ -23,6 +27,7 @@ export function orderKeysOf(event: RowEvent, view: StateView): readonly string[]
     .map(({ id }) => id);
 }
 
+/** The services whose change in this event others may be waiting for. */
 function changedServices(
   { table, id, before, after }: RowEvent,
   view: StateView,
@@ -36,6 +41,7 @@ function changedServices(
   return [...new Set(view.tasksOfNode(id).flatMap(({ serviceId }) => serviceOf(serviceId)))];
 }
 
+/** Whether the task has started, so that other services may wait for its end or its readiness. */
 function mayBeAwaited(task: Task | null): boolean {
   return (
     task !== null &&
@@ -43,6 +49,10 @@ function mayBeAwaited(task: Task | null): boolean {
   );
 }
 
+/**
+ * The services that may wait for this one: its dependencies that are due to stop, the services that a move
+ * stops together with it, and its dependents that have a prepared task.
+ */
 function waitingFor(view: StateView, service: Service): readonly Service[] {
   const isOnDrainedNode = ({ id }: Service): boolean =>
     view

@@ -13,6 +13,8 @@ import { isExhausted } from "./restart.ts";
 import { waitsInVain, waitText } from "./start-conditions.ts";
 import { taskProblemText } from "./task-words.ts";
 
+/** Computes the update status that Docker's clients see when a service will never converge. */
+
 /**
  * The update status to show for a service that will not get all its tasks without the user's help. Null
  * if the service has its tasks or may still get them.

@@ -11,7 +11,7 @@ import { mayComeBack, nodeOf } from "./nodes.ts";
 import { preparesFirst } from "./policy.ts";
 import { withRunningSpec } from "./start-order-planner.ts";
 
-/** Live tasks of a slot before and after the plan. */
+/** The number of live tasks in a slot before and after the plan. */
 interface Count {
   before: number;
   after: number;
@@ -70,7 +70,7 @@ function checkChange(
   after: Map<string, TaskPart | null>,
 ): string | null {
   if (change.op === "taskStatus") {
-    return checkStep(view, after, change.id, { status: change.status });
+    return checkTaskUpdate(view, after, change.id, { status: change.status });
   }
   if (change.table !== "tasks") return null;
   if (change.op === "delete") {
@@ -79,8 +79,8 @@ function checkChange(
     const alive = task !== null && isWanted(task.desiredState) && !isTerminal(task.status.state);
     return alive ? `task ${change.id} is deleted alive` : null;
   }
-  if (change.op === "patch") return checkStep(view, after, change.id, change.fields);
-  if (change.op === "update") return checkStep(view, after, change.row.id, change.row);
+  if (change.op === "patch") return checkTaskUpdate(view, after, change.id, change.fields);
+  if (change.op === "update") return checkTaskUpdate(view, after, change.row.id, change.row);
   after.set(change.row.id, change.row);
   return checkCreate(view, change.row);
 }
@@ -94,7 +94,7 @@ function current(
   return planned === undefined ? (view.table("tasks").get(id) ?? null) : planned;
 }
 
-function checkStep(
+function checkTaskUpdate(
   view: StateView,
   after: Map<string, TaskPart | null>,
   id: string,
@@ -111,7 +111,7 @@ function checkStep(
     return `task ${id}: state goes back from ${task.status.state} to ${next.status.state}`;
   }
   if (task.nodeId !== "" && next.nodeId !== task.nodeId) return `task ${id} moves to another node`;
-  return task.nodeId === next.nodeId ? null : checkPair(view, next);
+  return task.nodeId === next.nodeId ? null : checkCompanion(view, next);
 }
 
 function checkCreate(view: StateView, task: TaskPart): string | null {
@@ -120,11 +120,11 @@ function checkCreate(view: StateView, task: TaskPart): string | null {
   if (task.serviceId === "") return null;
   if (service === undefined) return `task ${task.id} is created for no service`;
   if (service.pendingDelete) return `task ${task.id} is created for a service on its way out`;
-  return checkPair(view, task);
+  return checkCompanion(view, task);
 }
 
 /** A companion starts only with a live main task, and on the same node. */
-function checkPair(view: StateView, { id, nodeId, mainTaskId }: TaskPart): string | null {
+function checkCompanion(view: StateView, { id, nodeId, mainTaskId }: TaskPart): string | null {
   if (mainTaskId === undefined) return null;
   const main = view.table("tasks").get(mainTaskId);
   if (main === undefined || isTerminal(main.status.state)) {
@@ -156,7 +156,8 @@ function checkService(
     if (isLeaving) continue;
     before += Math.min(1, count.before);
     total += Math.min(1, count.after);
-    if (count.after > Math.max(stateful || startsFirst || count.hasPair ? 2 : 1, count.before)) {
+    const allowed = stateful || startsFirst || count.hasPair ? 2 : 1;
+    if (count.after > Math.max(allowed, count.before)) {
       faults.push(`slot ${slot} of service ${serviceId} gets ${count.after} live tasks`);
     }
   }

@@ -70,7 +70,7 @@ function neverAssigned(task: Task): boolean {
 }
 
 /** Ends a task that no node has received. No node will report it, so the reaper records its end. */
-function retire(task: Task, nowMs: number): Change {
+function endUnassigned(task: Task, nowMs: number): Change {
   const message = "shut down before it was assigned";
   const status = { ...task.status, state: "shutdown", timestampMs: nowMs, message } as const;
   return { op: "taskStatus", id: task.id, status };
@@ -86,23 +86,23 @@ function isDead(view: StateView, task: Task): boolean {
 function planReaping(view: StateView, serviceId: string, ctx: PlanContext): Plan {
   const service = view.table("services").get(serviceId);
   const tasks = view.tasksOfService(serviceId);
-  const kept: Change[] = [];
-  const doomed = new Set<string>();
+  const updates: Change[] = [];
+  const toDelete = new Set<string>();
   for (const task of tasks) {
     const { id, desiredState } = task;
     if (desiredState === "remove") {
-      if (isDead(view, task)) doomed.add(id);
+      if (isDead(view, task)) toDelete.add(id);
     } else if (service === undefined) {
-      kept.push({ op: "patch", table: "tasks", id, fields: { desiredState: "remove" } });
+      updates.push({ op: "patch", table: "tasks", id, fields: { desiredState: "remove" } });
     } else if (desiredState === "shutdown" && neverAssigned(task)) {
-      kept.push(retire(task, ctx.nowMs));
+      updates.push(endUnassigned(task, ctx.nowMs));
     }
   }
   const history = service === undefined ? NO_HISTORY : expired(view, service, tasks, ctx.nowMs);
-  for (const id of history.ids) doomed.add(id);
-  const changes = kept.filter(change => !("id" in change) || !doomed.has(change.id));
-  for (const id of doomed) changes.push({ op: "delete", table: "tasks", id });
-  const rest = tasks.filter(task => !doomed.has(task.id));
+  for (const id of history.ids) toDelete.add(id);
+  const changes = updates.filter(change => !("id" in change) || !toDelete.has(change.id));
+  for (const id of toDelete) changes.push({ op: "delete", table: "tasks", id });
+  const rest = tasks.filter(task => !toDelete.has(task.id));
   for (const id of unusedSpecs(view, serviceId, service, rest)) {
     changes.push({ op: "delete", table: "serviceSpecs", id });
   }

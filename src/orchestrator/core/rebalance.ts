@@ -55,7 +55,7 @@ interface Replica {
 /**
  * Finds moves that spread the tasks of the services more evenly. A task moves if the scheduler would put
  * it on a node with fewer tasks of its service, or with as many but fewer tasks in total. Each move
- * lowers a sum of squares, so the search ends, and a second search finds nothing.
+ * makes the counts strictly more even, so the search ends, and a second search finds nothing.
  *
  * @param pause - lets other work run. The view may change meanwhile.
  */
@@ -139,7 +139,7 @@ class Mover {
     if (from === undefined) return false;
     if (this.#isNeededNear && serviceTasks(from, serviceId) === 1) return false;
     for (const claim of replica.claims) cluster.vacate(replica.nodeId, claim);
-    const best = this.#surveyNow().choose(replica.task.id) ?? from;
+    const best = this.#currentSurvey().choose(replica.task.id) ?? from;
     const gain =
       serviceTasks(from, serviceId) - serviceTasks(best, serviceId) || from.tasks - best.tasks;
     if (gain > 0) replica.nodeId = best.node.id;
@@ -147,7 +147,7 @@ class Mover {
     return gain > 0;
   }
 
-  #surveyNow(): Survey {
+  #currentSurvey(): Survey {
     const cluster = this.#cluster;
     const affinity = Affinity.of(this.#view, this.#service, id => cluster.nodesWith(id));
     const group = { ...this.#group, affinity };

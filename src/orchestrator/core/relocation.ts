@@ -37,21 +37,21 @@ export function staysBesideSuccessor(draft: ServiceDraft, successor: Task): bool
 
 /** Ends a rebalancing whose new tasks do not work. The tasks that have not moved yet stay. */
 export function cancelFailedMoves(draft: ServiceDraft): void {
-  const moving = draft.slots().flatMap(({ wanted }) => wanted.filter(hasDestination));
-  if (moving.length === 0) return;
-  const sinceMs = Math.max(...moving.map(({ relocation }) => relocation?.sinceMs ?? 0));
+  const rebalanced = draft.slots().flatMap(({ wanted }) => wanted.filter(hasDestination));
+  if (rebalanced.length === 0) return;
+  const sinceMs = Math.max(...rebalanced.map(({ relocation }) => relocation?.sinceMs ?? 0));
   const failed = draft
     .slots()
     .flatMap(slot => {
-      const left = slot.tasks.findLast(task => task.relocation?.sinceMs === sinceMs);
-      return left === undefined ? [] : successorsOf(slot, left);
+      const marked = slot.tasks.findLast(task => task.relocation?.sinceMs === sinceMs);
+      return marked === undefined ? [] : successorsOf(slot, marked);
     })
     .find(task => hasFailed(draft, task));
   const why = failed
     ? taskProblemText(draft.view, failed)
     : reasonToStay(draft.view, draft.service.spec);
   if (why === null) return;
-  for (const task of moving) draft.cancelRelocation(task);
+  for (const task of rebalanced) draft.cancelRelocation(task);
   draft.note("service", draft.service.id, `rebalancing stopped: ${why}`);
 }
 
@@ -60,14 +60,14 @@ function hasDestination({ relocation }: Task): boolean {
 }
 
 /**
- * The tasks that were created in the slot after `left` was marked for relocation. Row versions are
+ * The tasks that were created in the slot after `marked` was marked for relocation. Row versions are
  * compared too, because the clock of an earlier leader may have been ahead.
  */
-function successorsOf({ tasks }: Slot, left: Task): readonly Task[] {
-  const sinceMs = left.relocation?.sinceMs ?? 0;
+function successorsOf({ tasks }: Slot, marked: Task): readonly Task[] {
+  const sinceMs = marked.relocation?.sinceMs ?? 0;
   return tasks
-    .filter(task => compareByAge(left, task) < 0 && task.createdAtMs >= sinceMs)
-    .filter(task => task.endedAtMs === 0 || task.version > left.version);
+    .filter(task => compareByAge(marked, task) < 0 && task.createdAtMs >= sinceMs)
+    .filter(task => task.endedAtMs === 0 || task.version > marked.version);
 }
 
 function hasFailed(draft: ServiceDraft, task: Task): boolean {

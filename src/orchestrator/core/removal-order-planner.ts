@@ -49,10 +49,11 @@ export class RemovalOrderPlanner implements Planner {
     // Do not wait if a new service has this name, because clients would reach both services.
     const isReplaced = view.serviceByName(service.spec.Name) !== undefined;
     if (!isReplaced && circleThrough(view, service) === null) {
-      const after = servicesAfter(view, service);
-      if (after.some(other => other.pendingDelete && isLeft(view, other))) return EMPTY_PLAN;
-      const remains = after.some(other => !other.pendingDelete);
-      if (remains && elapsedMs(nowMs, service.updatedAtMs) < SETTLE_MS) {
+      const dependents = servicesAfter(view, service);
+      if (dependents.some(other => other.pendingDelete && mayStillRun(view, other)))
+        return EMPTY_PLAN;
+      const hasStayingDependents = dependents.some(other => !other.pendingDelete);
+      if (hasStayingDependents && elapsedMs(nowMs, service.updatedAtMs) < SETTLE_MS) {
         return { ...EMPTY_PLAN, wakeAtMs: service.updatedAtMs + SETTLE_MS };
       }
     }
@@ -66,7 +67,7 @@ export class RemovalOrderPlanner implements Planner {
  * Whether a container of this removed service may still run, or the service still waits for its own
  * dependents. Containers on nodes that are down do not count.
  */
-function isLeft(view: StateView, { id, isNeeded }: Service): boolean {
+function mayStillRun(view: StateView, { id, isNeeded }: Service): boolean {
   if (isNeeded === true) return true;
   return view.tasksOfService(id).some(task => isEnding(view, { ...task, desiredState: "remove" }));
 }

@@ -57,14 +57,14 @@ export function removeSlot(draft: ServiceDraft, slot: Slot): void {
 }
 
 function removeExtra(draft: ServiceDraft, occupied: readonly Slot[], replicas: number): void {
-  for (const slot of orderByWorth(draft, occupied).slice(replicas)) removeSlot(draft, slot);
+  for (const slot of inOrderOfKeeping(draft, occupied).slice(replicas)) removeSlot(draft, slot);
 }
 
-/** The node of the slot's only live task. Empty if there are none or several, or if the node is gone. */
-function nodeOfSlot(view: StateView, slot: Slot): string {
+/** The node of the slot's only live task. Null if there are none or several, or if the node is gone. */
+function nodeOfSlot(view: StateView, slot: Slot): string | null {
   const wanted = wantedOf(slot);
-  const nodeId = wanted.length === 1 ? (wanted[0]?.nodeId ?? "") : "";
-  return isGone(nodeOf(view, nodeId)) ? "" : nodeId;
+  const nodeId = wanted.length === 1 ? (wanted[0]?.nodeId ?? null) : null;
+  return isGone(nodeOf(view, nodeId)) ? null : nodeId;
 }
 
 /**
@@ -72,7 +72,7 @@ function nodeOfSlot(view: StateView, slot: Slot): string {
  * go to running slots, then to lower numbers. So scaling down thins out the fullest nodes (SwarmKit
  * replicated/services.go). Slots on no node, on several or on a lost one come last.
  */
-function orderByWorth({ view }: ServiceDraft, slots: readonly Slot[]): Slot[] {
+function inOrderOfKeeping({ view }: ServiceDraft, slots: readonly Slot[]): Slot[] {
   const isRunning = (slot: Slot): boolean => wantedOf(slot).some(task => isUp(view, task));
   const byState = [...slots].sort(
     (a, b) => Number(isRunning(b)) - Number(isRunning(a)) || a.slot - b.slot,
@@ -80,7 +80,7 @@ function orderByWorth({ view }: ServiceDraft, slots: readonly Slot[]): Slot[] {
   const copies = new Map<string, number>();
   const ranked = byState.map(slot => {
     const node = nodeOfSlot(view, slot);
-    if (node === "") return { slot, rank: Number.MAX_SAFE_INTEGER };
+    if (node === null) return { slot, rank: Number.MAX_SAFE_INTEGER };
     const rank = (copies.get(node) ?? 0) + 1;
     copies.set(node, rank);
     return { slot, rank };

@@ -22,14 +22,24 @@ import { portsToAwait } from "./awaited-ports.ts";
 import { dependencyWait } from "./dependency-wait.ts";
 import { type ServiceDraft, type Slot, slotKey, wantedOf } from "./draft.ts";
 import { FreePlaces, isUnplaced } from "./free-places.ts";
-import { hostLosses, pauseAfterLoss } from "./host-loss.ts";
+import { backoffAfterLoss, hostLosses } from "./host-loss.ts";
 import { isGone, isUp, keepsTasks, mayComeBack, nodeOf } from "./nodes.ts";
 import { updatePolicyOf } from "./policy.ts";
 import { failuresInARow, restartDelayMs, taskRestartPolicy } from "./restart-delay.ts";
 import { resumeWait } from "./resume-order.ts";
-import { isWithdrawn } from "./sick-hosts.ts";
+import { mustLeaveSickHost } from "./sick-hosts.ts";
 import { homeOf, isStarted, keptHomeOf, volumesOfNext } from "./slot-home.ts";
 import { outlastsDrain, stopsLater } from "./stop-order.ts";
+
+/**
+ * Creates the tasks of a slot, and replaces those that have ended or were lost. The planners of all modes
+ * call `planRestarts` and `createInSlot`.
+ *
+ * - A prepared task has the desired state "ready": its node gets it ready, but does not start it.
+ * - Promoting a prepared task lets it start.
+ * - A task is away if it was running on a node that is now down.
+ * - A stand-in is the prepared replacement of such a task.
+ */
 
 /**
  * A task with a fixed address cannot move before its lost predecessor releases the address. This is
@@ -91,10 +101,13 @@ export function isExhausted(draft: ServiceDraft, slot: Slot): boolean {
 function startsAtMs(view: StateView, task: Task, tasks: readonly Task[]): number {
   const policy = taskRestartPolicy(view, task);
   const before = tasks.findLast(other => compareByAge(other, task) < 0);
-  const last = before === undefined ? policy.delayMs : restartDelayMs(view, before);
+  const usualDelayMs = before === undefined ? policy.delayMs : restartDelayMs(view, before);
   // After fast failures, cap at the longest backoff, because the failed tasks may have been deleted.
   const hasGrown = (task.fastFailures ?? 0) > 0;
-  return Math.min(task.startAfterMs, task.createdAtMs + (hasGrown ? policy.maxDelayMs : last));
+  return Math.min(
+    task.startAfterMs,
+    task.createdAtMs + (hasGrown ? policy.maxDelayMs : usualDelayMs),
+  );
 }
 
 function mayStart(task: Task, startsMs: number, nowMs: number): boolean {
@@ -147,7 +160,7 @@ export function createInSlot(
   const task = draft.create({
     specVersion,
     slot: slot.slot,
-    nodeId,
+    nodeId: nodeId ?? "",
     ...(mainTaskId === undefined ? {} : { mainTaskId }),
     ...volumesOfNext(draft, slot.slot, nodeId, draft.specOf(specVersion)),
     ...(fastFailures > 0 ? { fastFailures } : {}),
@@ -199,7 +212,7 @@ function isVacant(draft: ServiceDraft, key: string): boolean {
 export function isTurnOf(draft: ServiceDraft, key: string): boolean {
   if (readService(draft.service.spec).oneOff === "waiting") return false;
   if (draft.kind === "main") return draft.view.table("tasks").get(key)?.desiredState !== "ready";
-  if (resumeWait(draft) !== "" || dependencyWait(draft, key) !== null) return false;
+  if (resumeWait(draft) !== null || dependencyWait(draft, key) !== null) return false;
   const before = readService(draft.service.spec).startsInOrder
     ? draft.slot(String(Number(key) - 1))
     : undefined;
@@ -222,15 +235,15 @@ export function planRestarts(draft: ServiceDraft, key: string, run: RunState): v
   dropStandIns(draft, key);
   for (const task of wantedOf(draft.slot(key))) {
     if (run === "complete" && task.status.state === "complete") continue;
-    if (isPaused(draft, key, task)) continue;
+    if (isInBackoff(draft, key, task)) continue;
     if (isAway(draft.view, task)) {
       planStandIn(draft, key, task, run);
       continue;
     }
     const ended = isTerminal(task.status.state);
-    const follows = !ended && (followsData(draft, task) || isWithdrawn(draft, task));
-    const lost = !ended && (follows || isLost(draft, task));
-    if (lost || ended) planRestart(draft, key, task, { lost, follows, run });
+    const isForced = !ended && (mustRestartForData(draft, task) || mustLeaveSickHost(draft, task));
+    const lost = !ended && (isForced || isLost(draft, task));
+    if (lost || ended) planRestart(draft, key, task, { lost, isForced, run });
   }
   planPromotions(draft, key, run);
 }
@@ -239,13 +252,13 @@ export function planRestarts(draft: ServiceDraft, key: string, run: RunState): v
  * Whether the successor of the task must wait, because hosts went down again and again after starts
  * in this slot. The task then shows the reason.
  */
-function isPaused(draft: ServiceDraft, key: string, task: Task): boolean {
+function isInBackoff(draft: ServiceDraft, key: string, task: Task): boolean {
   const hasSuccessor = wantedOf(draft.slot(key)).length > 1;
-  const pause = hasSuccessor ? null : pauseAfterLoss(draft.view, task, draft.nowMs);
-  if (pause === null) return false;
-  const err = withReason(pause.reason, task.status.err);
+  const backoff = hasSuccessor ? null : backoffAfterLoss(draft.view, task, draft.nowMs);
+  if (backoff === null) return false;
+  const err = withReason(backoff.reason, task.status.err);
   if (err !== task.status.err) draft.explain(task, err);
-  draft.wakeAt(pause.untilMs);
+  draft.wakeAt(backoff.untilMs);
   return true;
 }
 
@@ -263,7 +276,7 @@ function successorOf(draft: ServiceDraft, task: Task, slot: Slot): NewInSlot {
  * The other live tasks of the slot that can replace this task. With start-first, the old version serves
  * until the new version runs, so a task of an unproven version counts only once it runs.
  */
-function heirsOf(draft: ServiceDraft, task: Task, slot: Slot): readonly Task[] {
+function replacementsOf(draft: ServiceDraft, task: Task, slot: Slot): readonly Task[] {
   const others = wantedOf(slot).filter(({ id }) => id !== task.id);
   const isHeld = versionAfter(draft, task, slot) !== draft.service.specVersion;
   if (!isHeld || updatePolicyOf(draft.service).order !== "start-first") return others;
@@ -273,7 +286,7 @@ function heirsOf(draft: ServiceDraft, task: Task, slot: Slot): readonly Task[] {
 /**
  * Whether the task must be replaced because its data is being moved or chosen, or its slot has a new home.
  */
-function followsData(draft: ServiceDraft, task: Task): boolean {
+function mustRestartForData(draft: ServiceDraft, task: Task): boolean {
   // A companion ends with its main task.
   if (draft.kind !== "main" && occupiesNode(task)) {
     const move = interruptingMove(draft.view, task);
@@ -284,11 +297,11 @@ function followsData(draft: ServiceDraft, task: Task): boolean {
   }
   // A desired state never goes back to "ready", so a job that must now wait needs a new task.
   const awaitsStart = task.desiredState === "complete" && !mayHaveStarted(task);
-  if (awaitsStart && resumeWait(draft) !== "") return true;
+  if (awaitsStart && resumeWait(draft) !== null) return true;
   if (!draft.isStateful) return false;
   const home = homeOf(draft, task.slot);
-  if (isUnplaced(task)) return task.nodeId !== home;
-  return task.desiredState === "ready" && home !== "" && task.nodeId !== home;
+  if (isUnplaced(task)) return task.nodeId !== (home ?? "");
+  return task.desiredState === "ready" && home !== null && task.nodeId !== home;
 }
 
 /**
@@ -304,6 +317,7 @@ function isLost(draft: ServiceDraft, task: Task): boolean {
   return task.nodeId !== "" && (mayStay ? isGone(node) : !keepsTasks(node));
 }
 
+/** Whether a task that was taken over from swarm mode must start on its old node, which has its data. */
 function staysForFirstRun(
   view: StateView,
   { awaitsFirstRun, runningSinceMs, nodeId }: Task,
@@ -344,19 +358,26 @@ function planStandIn(draft: ServiceDraft, key: string, away: Task, run: RunState
  */
 function standInFor(draft: ServiceDraft, away: Task, slot: Slot | undefined): Task | undefined {
   if (slot === undefined) return undefined;
-  const heirs = heirsOf(draft, away, slot).filter(other => other.specVersion >= away.specVersion);
-  return heirs.find(other => !isAway(draft.view, other)) ?? heirs[0];
+  const replacements = replacementsOf(draft, away, slot).filter(
+    other => other.specVersion >= away.specVersion,
+  );
+  return replacements.find(other => !isAway(draft.view, other)) ?? replacements[0];
 }
 
 /** Drops stand-ins for a task whose node has returned. */
 function dropStandIns(draft: ServiceDraft, key: string): void {
   const wanted = wantedOf(draft.slot(key));
   if (wanted.length < 2) return;
-  const back = wanted.find(task => isUp(draft.view, task));
-  if (back === undefined || back.relocation || !keepsTasks(nodeOf(draft.view, back.nodeId))) return;
-  const isBeside = updatePolicyOf(draft.service).order !== "stop-first";
+  const returned = wanted.find(task => isUp(draft.view, task));
+  if (
+    returned === undefined ||
+    returned.relocation ||
+    !keepsTasks(nodeOf(draft.view, returned.nodeId))
+  )
+    return;
+  const mayOverlapInUpdate = updatePolicyOf(draft.service).order !== "stop-first";
   for (const task of wanted) {
-    const isUpdate = isBeside && task.specVersion !== back.specVersion;
+    const isUpdate = mayOverlapInUpdate && task.specVersion !== returned.specVersion;
     if (task.desiredState === "ready" && !isUpdate) draft.setDesired(task, "shutdown");
   }
 }
@@ -364,7 +385,7 @@ function dropStandIns(draft: ServiceDraft, key: string): void {
 interface RestartCause {
   readonly lost: boolean;
   /** The task only follows its data or leaves a sick host, so the restart policy does not apply. */
-  readonly follows: boolean;
+  readonly isForced: boolean;
   readonly run: RunState;
 }
 
@@ -376,7 +397,7 @@ function planRestart(draft: ServiceDraft, key: string, task: Task, cause: Restar
     draft.wakeAt(startsMs);
     return;
   }
-  const wanted = cause.follows || shouldRestart(draft.view, task, slot);
+  const wanted = cause.isForced || shouldRestart(draft.view, task, slot);
   draft.setDesired(task, "shutdown");
   const rest = draft.slot(key);
   if (!wanted || rest === undefined || hasNewer(draft, rest, task)) return;
@@ -396,7 +417,7 @@ function planRestart(draft: ServiceDraft, key: string, task: Task, cause: Restar
 function hasNewer(draft: ServiceDraft, slot: Slot, task: Task): boolean {
   const isWaiting = (other: Task): boolean =>
     isUnplaced(other) && other.specVersion === task.specVersion;
-  return heirsOf(draft, task, slot).some(
+  return replacementsOf(draft, task, slot).some(
     other => compareByAge(task, other) < 0 || isWaiting(other),
   );
 }
@@ -423,7 +444,7 @@ function promoteWhenDue(draft: ServiceDraft, task: Task, run: RunState): void {
     const { task: old, volume } = draft.formerWriter;
     draft.explain(task, waitReason("writer", { service: old.serviceName, volume }));
   } else if (task.status.state === "ready") {
-    const wait = resumeWait(draft) || dependencyWait(draft, key);
+    const wait = resumeWait(draft) ?? dependencyWait(draft, key);
     if (wait !== null) draft.explain(task, wait);
   }
 }

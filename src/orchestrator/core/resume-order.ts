@@ -24,17 +24,20 @@ import { stopsSlowly } from "../../model/volumes/slow-workers.ts";
 import type { ServiceDraft } from "./draft.ts";
 import { elapsedMs } from "./elapsed.ts";
 
-/** The order in which services start after a move or a restore (docs/design/interruptions.md). */
+/**
+ * Starts services in the order of their dependencies after a move or a restore has stopped them
+ * (docs/design/interruptions.md). A "step" is a service that does its work once, such as a migration.
+ */
 
 /** The longest wait for a dependency. A server must not stay down because its database fails a check. */
-const ORDER_MS = 2 * MS_PER_MINUTE;
+const WAIT_MAX_MS = 2 * MS_PER_MINUTE;
 
-/** Why the prepared tasks of the service must not start yet, for users. Empty if they may. */
-export function resumeWait(draft: ServiceDraft): string {
+/** Why the prepared tasks of the service must not start yet, for users. Null if they may. */
+export function resumeWait(draft: ServiceDraft): string | null {
   const { view, service } = draft;
   const moves = view.table("moves");
   const dependencies = moves.size === 0 ? [] : allDependencies(view, service);
-  if (dependencies.length === 0) return "";
+  if (dependencies.length === 0) return null;
   for (const move of moves.unordered().filter(keepsOrder)) {
     const interrupted = new Set(interruptedServices(view, move).map(({ id }) => id));
     if (!interrupted.has(service.id) && declaredRole(service.spec) !== "step") continue;
@@ -46,9 +49,10 @@ export function resumeWait(draft: ServiceDraft): string {
       services: `${awaited.service.spec.Name} ${CONDITION_TEXTS[awaited.condition]}`,
     });
   }
-  return "";
+  return null;
 }
 
+/** Whether the service must still wait for this dependency, which the move has interrupted. */
 function mustAwait(draft: ServiceDraft, dependency: FoundDependency, move: VolumeMove): boolean {
   const { view, service, nowMs } = draft;
   const role = declaredRole(service.spec);
@@ -60,11 +64,12 @@ function mustAwait(draft: ServiceDraft, dependency: FoundDependency, move: Volum
     .some(task => isWanted(task.desiredState) && reaches(view, task, dependency.condition));
   if (isBack) return false;
   if (role === "step" && !dependency.optional) return true;
-  const leftMs = ORDER_MS - elapsedMs(nowMs, move.updatedAtMs);
+  const leftMs = WAIT_MAX_MS - elapsedMs(nowMs, move.updatedAtMs);
   if (leftMs > 0) draft.wakeAt(nowMs + leftMs);
   return leftMs > 0;
 }
 
+/** Whether the service is a server that will run again after the move. */
 function startsAgain(
   view: StateView,
   service: Service,

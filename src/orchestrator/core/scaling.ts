@@ -66,21 +66,21 @@ export function advise(
     return { goal, values };
   });
   // A task that is not ready gets no requests, so its low load must not remove replicas.
-  const least = tasks.every(({ status }) => isFit(status)) ? 0 : present;
+  const minimum = tasks.every(({ status }) => isFit(status)) ? 0 : present;
   const needed = Math.max(
-    least,
+    minimum,
     ...readings.map(({ goal, values }) => neededFor(goal, values, present)),
   );
-  const wished = Math.min(withinRange(scale, needed), Math.max(2 * present, present + STEP_MAX));
+  const desired = Math.min(withinRange(scale, needed), Math.max(2 * present, present + STEP_MAX));
   const parts = readings.map(({ goal, values }) => readingText(goal, values, present));
-  let replicas = wished;
-  if (wished > present) {
-    replicas = present + roomFor(view, service, wished - present, nowMs);
+  let replicas = desired;
+  if (desired > present) {
+    replicas = present + roomFor(view, service, desired - present, nowMs);
     if (replicas === present) parts.push("no node has room for more");
-  } else if (wished < present && (hasOpenUpdate(service) || service.startWait)) {
+  } else if (desired < present && (hasOpenUpdate(service) || service.startWait)) {
     replicas = present;
     parts.push("fewer after the update");
-  } else if (wished < present) parts.push("fewer after five quiet minutes");
+  } else if (desired < present) parts.push("fewer after five quiet minutes");
   return { replicas, text: `${present} of ${scale.min}..${scale.max}: ${parts.join("; ")}` };
 }
 
@@ -135,7 +135,7 @@ function roomFor(view: StateView, service: Service, count: number, nowMs: number
   const draft = new ServiceDraft(view, service, { nowMs, ids: NO_IDS });
   const free = new FreePlaces(draft, count);
   let room = 0;
-  while (room < count && free.take("")) room += 1;
+  while (room < count && free.take(null)) room += 1;
   return room;
 }
 

@@ -19,8 +19,8 @@ import { holdBackUnproven } from "./canary.ts";
 import { planClientWaits } from "./client-waits.ts";
 import { ServiceDraft } from "./draft.ts";
 import { planGlobal } from "./global.ts";
-import { heirsOf } from "./handover.ts";
-import { endEarlier, planGlobalJob, planReplicatedJob, planScheduledRun } from "./jobs.ts";
+import { servicesAwaitingEndOf } from "./handover.ts";
+import { endEarlierRuns, planGlobalJob, planReplicatedJob, planScheduledRun } from "./jobs.ts";
 import { explainOrder, planMembers, removableNow } from "./members.ts";
 import { mayRun } from "./nodes.ts";
 import { orderKeysOf } from "./order-keys.ts";
@@ -53,7 +53,7 @@ function planService(view: StateView, key: string, ctx: PlanContext): Plan {
   const draft = new ServiceDraft(view, running, ctx);
   for (const task of outdatedNewTasks(view, service)) draft.setDesired(task, "remove");
   const stage = isScheduled(service) ? planScheduledRun : STAGES[mode];
-  endEarlier(draft);
+  endEarlierRuns(draft);
   if (isScheduled(service) || isJob) endRollback(draft);
   else holdBackUnproven(draft);
   if (hasStoppedContainers(draft)) draft.setService({ stoppedInVersion: service.specVersion });
@@ -102,7 +102,8 @@ function planRemoval(view: StateView, service: Service): Plan {
 }
 
 function keysOf(event: RowEvent, view: StateView): Iterable<string> {
-  if (event.table === "services") return [event.id, ...takersOf(event.before, event.after, view)];
+  if (event.table === "services")
+    return [event.id, ...usersOfAddedVolumes(event.before, event.after, view)];
   if (event.table === "tasks") return keysOfTask(event.before, event.after, view);
   if (event.table === "nodes") return keysOfNode(event.id, event.before, event.after, view);
   if (event.table === "volumes") {
@@ -123,7 +124,7 @@ function keysOf(event: RowEvent, view: StateView): Iterable<string> {
  * The ids of the services that use a volume which this change adds to the service. They may have been
  * waiting for its tasks as former writers (handover.ts).
  */
-function takersOf(
+function usersOfAddedVolumes(
   before: Service | null,
   after: Service | null,
   view: StateView,
@@ -141,7 +142,7 @@ function keysOfTask(before: Task | null, after: Task | null, view: StateView): I
   const task = after ?? before;
   if (task === null || task.serviceId === "") return [];
   if (before !== null && mayRun(view, before) && (after === null || !mayRun(view, after))) {
-    return [...servicesOfTask(task, view), ...heirsOf(view, task)];
+    return [...servicesOfTask(task, view), ...servicesAwaitingEndOf(view, task)];
   }
   if (before === null || after === null) return servicesOfTask(task, view);
   // Any status of a running task may show the ports that its clients wait for.
@@ -174,6 +175,7 @@ function servicesOfTask({ serviceId, serviceName }: Task, view: StateView): read
  */
 const STATEFUL_MILESTONES: readonly TaskState[] = ["assigned", "ready", "running"];
 
+/** Whether the task's new state can change a decision of this planner. */
 function isMilestone(task: Task, view: StateView): boolean {
   const { status, desiredState, serviceId, stateful, requiredVolumes } = task;
   if (stateful === true && STATEFUL_MILESTONES.includes(status.state)) return true;

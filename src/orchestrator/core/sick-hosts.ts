@@ -7,19 +7,23 @@ import { compareTaskStates } from "../../model/state/task-state.ts";
 import type { ServiceDraft, Slot } from "./draft.ts";
 import { FreePlaces } from "./free-places.ts";
 
-/** How the tasks of a service get around hosts with a condition (docs/design/conditions.md). */
+/**
+ * Moves tasks away from sick hosts: hosts with a condition, such as a failing disk
+ * (docs/design/conditions.md). A condition has effects. With "avoid", the host gets new tasks last. With
+ * "skip", updates do not wait for it.
+ */
 
 /** The planner polls for room on another host, because free room does not wake it. */
 const ROOM_POLL_MS = 5_000;
 
 /** Whether the task has not started on its sick host, and another host can run it. */
-export function isWithdrawn(draft: ServiceDraft, task: Task): boolean {
+export function mustLeaveSickHost(draft: ServiceDraft, task: Task): boolean {
   if (!occupiesNode(task) || !isUnder(draft.view, task.nodeId, "avoid")) return false;
   const { isJob, oneOff } = readService(draft.service.spec);
   // A job must not run twice, and a node reports "ready" before it starts a container.
-  const firstInDoubt = isJob ? "ready" : "running";
+  const firstUnsafeState = isJob ? "ready" : "running";
   const { state, pid } = task.status;
-  if (pid > 0 || oneOff !== null || compareTaskStates(state, firstInDoubt) >= 0) return false;
+  if (pid > 0 || oneOff !== null || compareTaskStates(state, firstUnsafeState) >= 0) return false;
   return draft.kind === "number" && fitsElsewhere(draft);
 }
 
@@ -36,7 +40,7 @@ export function awaitsRecovery(draft: ServiceDraft, { wanted }: Slot): boolean {
 function fitsElsewhere(draft: ServiceDraft): boolean {
   const { view, service, nowMs } = draft;
   if (!mayLeaveContainer(view, service.spec)) return false;
-  if (new FreePlaces(draft).hasBeside(nodesUnder(view, "avoid"))) return true;
+  if (new FreePlaces(draft).hasOutside(nodesUnder(view, "avoid"))) return true;
   draft.wakeAt(nowMs + ROOM_POLL_MS);
   return false;
 }

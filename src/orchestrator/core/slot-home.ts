@@ -26,29 +26,34 @@ import type { NewTask, ServiceDraft } from "./draft.ts";
 import { isGone, nodeOf } from "./nodes.ts";
 
 /**
- * The node on which the next task of a slot must run. Empty if any node will do. The slot of a
+ * Ties slots to the nodes that have their data. Such a node is the slot's "home". A volume is "kept" if its
+ * tasks must wait for its data instead of starting with an empty volume elsewhere.
+ */
+
+/**
+ * The node on which the next task of a slot must run. Null if any node will do. The slot of a
  * stateful service is tied to the node with its local volumes, and to a node that is down and may
  * still run a task of the slot.
  */
-export function homeOf(draft: ServiceDraft, slot: number): string {
-  if (!draft.isStateful) return "";
+export function homeOf(draft: ServiceDraft, slot: number): string | null {
+  if (!draft.isStateful) return null;
   const { view, service } = draft;
-  const tie = keptHomeOf(draft, slot);
-  if (tie !== "") return tie;
+  const keptHome = keptHomeOf(draft, slot);
+  if (keptHome !== null) return keptHome;
   const holder = draft.allInSlot(String(slot)).find(task => {
     if (!occupiesNode(task) || task.desiredState === "ready") return false;
     const node = nodeOf(view, task.nodeId);
     return node !== undefined && (isGone(node) || volumesOn(service, slot, node).length > 0);
   });
-  return holder?.nodeId ?? "";
+  return holder?.nodeId ?? null;
 }
 
-/** The node of the slot's kept volumes. Empty if they have none. */
-export function keptHomeOf({ view, service }: ServiceDraft, slot: number): string {
+/** The node of the slot's kept volumes. Null if they have none. */
+export function keptHomeOf({ view, service }: ServiceDraft, slot: number): string | null {
   const tie = tiesOf(view, service, slot).find(({ nodeId, name }) => {
     return nodeOf(view, nodeId) !== undefined && (keepsData(service) || isKept(view, name));
   });
-  return tie?.nodeId ?? "";
+  return tie?.nodeId ?? null;
 }
 
 /** Whether the task ever had a container. */
@@ -69,7 +74,7 @@ export function lastContainer(tasks: readonly Task[]): Task | undefined {
 export function volumesOfNext(
   draft: ServiceDraft,
   slot: number,
-  home: string,
+  home: string | null,
   spec: NamedSpec,
 ): Pick<NewTask, "knownVolumes" | "seeksVolumes"> {
   if (!draft.isStateful) return mustSeek(draft, slot, spec) ? { seeksVolumes: true } : {};
@@ -98,12 +103,13 @@ function mustSeek(draft: ServiceDraft, slot: number, spec: NamedSpec): boolean {
   const isShared = (name: string): boolean => mountedNames(service).get(name) === null;
   const hasOneHome = (name: string): boolean =>
     readService(service.spec).data === "prefer" && !(isSpread(service) && isShared(name));
-  const homed = names.filter(name => hasOneHome(name) || isKept(view, name));
+  const namesWithOneHome = names.filter(name => hasOneHome(name) || isKept(view, name));
   const own = draft.allInSlot(String(slot)).filter(({ serviceId }) => serviceId === service.id);
   const [last] = lastRuns(own);
-  if (last === undefined || nodeOf(view, last.nodeId) === undefined) return homed.length > 0;
+  if (last === undefined || nodeOf(view, last.nodeId) === undefined)
+    return namesWithOneHome.length > 0;
   const had = volumesOfTask(view, last);
-  return homed.some(name => !isIn(had, name) && homesOf(view, name).length === 0);
+  return namesWithOneHome.some(name => !isIn(had, name) && homesOf(view, name).length === 0);
 }
 
 /** Whether the task was started and has not ended. */

@@ -14,6 +14,11 @@ import { isKept, keepsData, namesOfSlot, withCompanions } from "../../model/volu
 import { awaitsEnds, isGone, keepsTasks, mayRun, nodeOf } from "./nodes.ts";
 import { lastContainer } from "./slot-home.ts";
 
+/**
+ * Releases a slot from its node at the user's request, so that its replica can start elsewhere without its
+ * data. `pinOf` says what ties the slot to the node, and `releaseChanges` removes those ties.
+ */
+
 /** The reasons why a slot stays on its node. */
 export interface SlotPin {
   /** Empty if the slot is free. */

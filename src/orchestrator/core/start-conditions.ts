@@ -19,6 +19,8 @@ import { ServiceDraft } from "./draft.ts";
 import { outcomeOfJob } from "./jobs.ts";
 import { isExhausted } from "./restart.ts";
 
+/** Decides whether the dependencies of a service (`swarmd.after`, `depends_on`) let it start or update. */
+
 /** The reason why a service must still wait, for users. Null if it may start. */
 export function waitText(view: StateView, service: Service, nowMs: number): string | null {
   const reasons = reasonsToWait(view, service, nowMs).map(({ text }) => text);

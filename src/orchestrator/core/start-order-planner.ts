@@ -41,14 +41,14 @@ export class StartOrderPlanner implements Planner {
     }
     if (event.table === "services") {
       const changed = [event.before, event.after].map(service => service?.spec.Name ?? "");
-      return [event.id, ...changed.flatMap(name => this.#after(view, name))];
+      return [event.id, ...changed.flatMap(name => this.#servicesAwaiting(view, name))];
     }
     if (event.table !== "tasks") return [];
     const task = event.after ?? event.before;
     const isNew = event.before === null && this.#waiting.has(task?.serviceId ?? "");
     return [
       ...(isNew ? [task?.serviceId ?? ""] : []),
-      ...this.#after(view, task?.serviceName ?? ""),
+      ...this.#servicesAwaiting(view, task?.serviceName ?? ""),
     ];
   }
 
@@ -74,7 +74,7 @@ export class StartOrderPlanner implements Planner {
   }
 
   /** Ids of the services that wait for the one with this name, also through jobs. */
-  #after(view: StateView, name: string): readonly string[] {
+  #servicesAwaiting(view: StateView, name: string): readonly string[] {
     if (this.#waiting.size === 0) return [];
     const names = new Set([name]);
     for (const other of names)
@@ -118,6 +118,7 @@ function isNew({ desiredState, status }: Task): boolean {
  * The service with the spec that its tasks have now. While an update waits, this is the old spec.
  */
 export function withRunningSpec(view: StateView, service: Service): Service {
+  // `runs` is the spec version that keeps running during the wait, or 0 if there is none.
   const runs = service.startWait?.runs ?? 0;
   const old = view.table("serviceSpecs").get(specRowId(service.id, runs));
   if (old === undefined) return service;
@@ -144,7 +145,7 @@ function withoutAddedReplicas(
 
 /** Tasks of an older spec version that have never started, because the service still waits. */
 export function outdatedNewTasks(view: StateView, service: Service): readonly Task[] {
-  if ((service.startWait?.runs ?? -1) !== 0) return [];
+  if (service.startWait?.runs !== 0) return [];
   const isOutdated = (task: Task): boolean =>
     task.specVersion !== service.specVersion && isNew(task);
   return view.tasksOfService(service.id).filter(isOutdated);

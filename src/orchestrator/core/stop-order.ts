@@ -10,7 +10,11 @@ import { interruptedServices, isInterruptedBy, keepsOrder } from "../../model/vo
 import { stopsSlowly } from "../../model/volumes/slow-workers.ts";
 import { isGone, isUp, nodeOf } from "./nodes.ts";
 
-/** What a service waits for before an interruption stops it (docs/design/interruptions.md). */
+/**
+ * Stops services in the order of their dependencies when a move, a drain or `compose stop` interrupts them
+ * (docs/design/interruptions.md). For example, a database keeps running until its application has ended. A
+ * "step" is a service that does its work once, such as a migration.
+ */
 
 /** The tasks of a step that a stop would interrupt half-way. Tasks on nodes that are down do not count. */
 export function runsOfStep(view: StateView, { id, spec }: Service): readonly Task[] {
@@ -43,7 +47,7 @@ export function stopsLater(view: StateView, service: Service, move: VolumeMove):
     .some(other => runningTasks(view, other).some(stops));
 }
 
-/** Whether the task stays on its drained node for now. */
+/** Whether the task stays on its drained node for now, to finish its work or to serve its dependents. */
 export function outlastsDrain(view: StateView, service: Service, task: Task): boolean {
   if (nodeOf(view, task.nodeId)?.spec.Availability !== "drain") return false;
   if (finishesInDrain(service) && mayHaveStarted(task)) return true;

@@ -13,7 +13,11 @@ import { keepsTasks, nodeOf } from "./nodes.ts";
 import { isAway, isExhausted } from "./restart.ts";
 import { keptHomeOf } from "./slot-home.ts";
 
-/** Reads from the tasks how far an update is. */
+/**
+ * Derives the progress of an update from the tasks, so that a new leader can continue it. A slot is "dirty"
+ * while it still needs a task of the new spec. Each updated slot is judged by its first new task, which has
+ * "settled" once it runs, has ended or has missed its deadline.
+ */
 
 /** The result of the first new task of a slot. */
 export interface SlotResult {
@@ -39,7 +43,7 @@ export interface Progress {
 }
 
 /** The progress of an update, judged by the tasks that have replaced others. */
-export function measure(
+export function measureProgress(
   draft: ServiceDraft,
   check: DirtyCheck,
   policy: UpdatePolicy,

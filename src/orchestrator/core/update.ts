@@ -37,7 +37,16 @@ import { createInSlot, isAway, isExhausted, planPromotions } from "./restart.ts"
 import { awaitsRecovery } from "./sick-hosts.ts";
 import { homeOf, keptHomeOf } from "./slot-home.ts";
 import { taskProblemText } from "./task-words.ts";
-import { bySettling, measure, type Progress, type SlotResult } from "./update-progress.ts";
+import { bySettling, measureProgress, type Progress, type SlotResult } from "./update-progress.ts";
+
+/**
+ * Rolling updates and rollbacks. Each plan of a service calls `planUpdate`, which does three things:
+ * 1. It ends the old task in each slot whose new task has taken over (`settleSlot`).
+ * 2. It pauses or rolls back if too many new tasks have failed (`actOnFailures`).
+ * 3. It creates new tasks in as many further slots as the parallelism allows (`advance`).
+ *
+ * Besides Docker's orders there is "prepare-first": the old task stops once the new one is ready to start.
+ */
 
 /** The time between two searches for a cycle of services that wait for each other's volumes. */
 const CYCLE_POLL_MS = 5_000;
@@ -64,19 +73,19 @@ export function isUpdating(service: Service): boolean {
 export function planUpdate(draft: ServiceDraft, updatable: ReadonlySet<string> | null): void {
   const policy = updatePolicyOf(draft.service);
   const check = new DirtyCheck(draft.view, draft.service);
-  const settling = { policy, free: new FreePlaces(draft) };
-  for (const { key } of inOrderOfPlaces(draft, check, settling)) {
+  const settleContext = { policy, free: new FreePlaces(draft) };
+  for (const { key } of finishedSlotsFirst(draft, check, settleContext)) {
     if (wantedOf(draft.slot(key)).length < 2) continue;
-    settleSlot(draft, check, settling, key);
+    settleSlot(draft, check, settleContext, key);
     // The remaining task may have waited only for those that were just ended.
     if (updatable === null || updatable.has(key)) planPromotions(draft, key, "running");
   }
   const state = draft.service.updateStatus?.state;
   if (state !== undefined && HALTED.has(state)) return;
-  const ofUpdate = (): readonly Slot[] =>
+  const updatableSlots = (): readonly Slot[] =>
     draft.slots().filter(slot => updatable === null || updatable.has(slot.key));
-  const slots = ofUpdate();
-  const progress = measure(draft, check, policy, slots);
+  const slots = updatableSlots();
+  const progress = measureProgress(draft, check, policy, slots);
   const running = isUpdating(draft.service);
   if (progress.dirty.length === 0 && !running) return;
   const canary = canaryStep(draft, check, slots);
@@ -93,7 +102,7 @@ export function planUpdate(draft: ServiceDraft, updatable: ReadonlySet<string> |
   // A canary phase is shown only if other slots wait for the canary, or if the phase has already begun.
   const isAwaited = (): boolean =>
     draft.service.updateStatus?.isOnTrial === true ||
-    measure(draft, check, policy, ofUpdate()).dirty.length > 0;
+    measureProgress(draft, check, policy, updatableSlots()).dirty.length > 0;
   const overdue = step.progress.results.find(({ isOverdue }) => isOverdue);
   showPhase(draft, canary !== null && isAwaited(), overdue?.task);
 }
@@ -117,10 +126,10 @@ function showPhase(draft: ServiceDraft, isCanaryPhase: boolean, overdue: Task | 
  * Orders the slots so that those whose new task already runs come first. Their old task is about to free
  * a place that other slots may need.
  */
-function inOrderOfPlaces(
+function finishedSlotsFirst(
   draft: ServiceDraft,
   check: DirtyCheck,
-  { free }: UpdateMeans,
+  { free }: UpdateContext,
 ): readonly Slot[] {
   const slots = draft.slots();
   if (!free.limited) return slots;
@@ -131,7 +140,7 @@ function inOrderOfPlaces(
 }
 
 /** The update settings, and the free places. */
-interface UpdateMeans {
+interface UpdateContext {
   readonly policy: UpdatePolicy;
   readonly free: FreePlaces;
 }
@@ -140,7 +149,12 @@ interface UpdateMeans {
  * Leaves one live task in the slot, or two during a start-first update, a rollback or a relocation. When
  * the new task runs, the others end.
  */
-function settleSlot(draft: ServiceDraft, check: DirtyCheck, means: UpdateMeans, key: string): void {
+function settleSlot(
+  draft: ServiceDraft,
+  check: DirtyCheck,
+  context: UpdateContext,
+  key: string,
+): void {
   // A task whose node is down keeps the slot together with its stand-in (restart.ts).
   const wanted = wantedOf(draft.slot(key)).filter(task => !isAway(draft.view, task));
   if (wanted.length < 2) return;
@@ -156,7 +170,7 @@ function settleSlot(draft: ServiceDraft, check: DirtyCheck, means: UpdateMeans, 
   const stays =
     beside !== undefined &&
     (check.isDirty(beside)
-      ? mayStayBeside(draft, means, best, beside)
+      ? mayStayBeside(draft, context, best, beside)
       : staysBesideSuccessor(draft, best));
   for (const task of wanted) {
     if (task !== best && !(stays && task === beside)) draft.setDesired(task, "shutdown");
@@ -169,11 +183,11 @@ function settleSlot(draft: ServiceDraft, check: DirtyCheck, means: UpdateMeans, 
  */
 function mayStayBeside(
   draft: ServiceDraft,
-  { policy, free }: UpdateMeans,
+  { policy, free }: UpdateContext,
   task: Task,
   old: Task,
 ): boolean {
-  if (policy.order === "stop-first" || isRunning(task) || onlyRestarts(draft, old)) return false;
+  if (policy.order === "stop-first" || isRunning(task) || reusesContainer(draft, old)) return false;
   if (isPrepared(task) && isDeadlocked(draft)) return false;
   const isOldUseful = draft.isStateful || isRunning(old);
   if (policy.order === "prepare-first" && (isPrepared(task) || !isOldUseful)) return false;
@@ -186,7 +200,7 @@ function mayStayBeside(
 }
 
 /** Whether the successor will reuse the task's container, so that the task must stop first. */
-function onlyRestarts(draft: ServiceDraft, { specVersion, nodeId }: Task): boolean {
+function reusesContainer(draft: ServiceDraft, { specVersion, nodeId }: Task): boolean {
   const { spec } = draft.service;
   const node = nodeOf(draft.view, nodeId);
   // COMPAT(0.7): its nodes create a container for each task.
@@ -290,7 +304,8 @@ function specToReturnTo({ view, service }: ServiceDraft): NamedSpec | null {
 
 /** Returns to the previous spec. This happens once, because a rollback has no previous spec. */
 function rollBack(draft: ServiceDraft, reason: string): void {
-  const [previousSpec, { spec }] = [specToReturnTo(draft), draft.service];
+  const previousSpec = specToReturnTo(draft);
+  const { spec } = draft.service;
   if (previousSpec === null) {
     setState(draft, "paused", pausedText("update", `${reason}; there is no previous spec`));
     return;
@@ -318,13 +333,14 @@ function rollBack(draft: ServiceDraft, reason: string): void {
   draft.note("service", draft.service.id, message);
 }
 
+/** Replaces the next dirty slots as far as parallelism and delay allow, or finishes the update. */
 function advance(
   draft: ServiceDraft,
-  means: UpdateMeans,
+  context: UpdateContext,
   progress: Progress,
   isCanaryPhase: boolean,
 ): void {
-  const { policy } = means;
+  const { policy } = context;
   let busy = 0;
   let lastMs = 0;
   for (const { settledAtMs, watchedFromMs, stuckAtMs } of progress.results) {
@@ -343,7 +359,7 @@ function advance(
   // Stateful replicas stop one at a time, so wait for a scale-down. It may also remove the canary.
   const isBlocked = draft.isStateful && isScalingDown(draft);
   const isRestart = progress.dirty.some(slot =>
-    wantedOf(slot).some(task => isUp(draft.view, task) && onlyRestarts(draft, task)),
+    wantedOf(slot).some(task => isUp(draft.view, task) && reusesContainer(draft, task)),
   );
   const parallelism = isRestart ? 1 : policy.parallelism;
   const limit = progress.dirty.length > 0 && isDeadlocked(draft) ? Infinity : parallelism;
@@ -353,7 +369,7 @@ function advance(
     ? nextToUpdate(draft, progress.dirty, free).filter(isDue)
     : idleFirst(draft.view, progress.dirty.filter(isDue)).slice(0, free);
   // Broken replicas of a stateful service exceed the parallelism, but not in a canary phase.
-  for (const slot of isCanaryPhase ? next.slice(0, free) : next) replaceSlot(draft, means, slot);
+  for (const slot of isCanaryPhase ? next.slice(0, free) : next) replaceSlot(draft, context, slot);
   if (progress.dirty.length === 0 && busy === 0 && !isCanaryPhase)
     finishUpdate(draft, policy, lastMs);
   const isIdle = progress.dirty.length > 0 && next.length === 0 && busy === 0;
@@ -395,31 +411,32 @@ function mayRunBeside({ view, isStateful }: ServiceDraft, task: Task): boolean {
 function awaitsImage(draft: ServiceDraft, task: Task): boolean {
   const had = imagesOf(readService(draft.specOf(task.specVersion)));
   return (
-    isRunning(task) &&
-    imagesOf(readService(draft.service.spec)).some(objectId => !had.includes(objectId))
+    isRunning(task) && imagesOf(readService(draft.service.spec)).some(image => !had.includes(image))
   );
 }
 
-function replaceSlot(draft: ServiceDraft, { policy, free }: UpdateMeans, slot: Slot): void {
+/**
+ * Creates the slot's new task, and stops its old tasks except one that may run until the new one is ready.
+ */
+function replaceSlot(draft: ServiceDraft, { policy, free }: UpdateContext, slot: Slot): void {
   const wanted = wantedOf(slot);
   // With prepare-first, the old task stays only while the new image may be missing.
   const isImageCheck = policy.order === "prepare-first" && !draft.isStateful;
   const old = bestOf(
     wanted
-      .filter(task => mayRunBeside(draft, task) && !onlyRestarts(draft, task))
+      .filter(task => mayRunBeside(draft, task) && !reusesContainer(draft, task))
       .filter(task => !isImageCheck || awaitsImage(draft, task)),
   );
   const tie = slot.nodeId || homeOf(draft, slot.slot) || keptHomeOf(draft, slot.slot);
-  const home =
-    tie || (isImageCheck && old && dependsOnData(draft.view, draft.service.spec) ? old.nodeId : "");
-  const isInTheWay = free.limited && old !== undefined && !free.take(home);
-  const first = policy.order !== "stop-first" && !(isInTheWay && free.fitsInPlaceOf(old));
+  const staysWithData = isImageCheck && old && dependsOnData(draft.view, draft.service.spec);
+  const home = tie ?? (staysWithData ? old.nodeId : null);
+  const lacksRoom = free.limited && old !== undefined && !free.take(home);
+  const mayOverlap = policy.order !== "stop-first" && !(lacksRoom && free.fitsInPlaceOf(old));
   // Keeping the old task must not push its successor to another host, or hold another service's port.
-  const staysInPlace =
-    !isInTheWay && (home === old?.nodeId || draft.view.table("nodes").size === 1);
+  const staysInPlace = !lacksRoom && (home === old?.nodeId || draft.view.table("nodes").size === 1);
   const mayWait =
     !isImageCheck || staysInPlace || draft.service.updateStatus?.state === "rollback_started";
-  const keep = first && mayWait ? old : undefined;
+  const keep = mayOverlap && mayWait ? old : undefined;
   for (const task of wanted) if (task !== keep) draft.setDesired(task, "shutdown");
   createInSlot(draft, { ...slot, specVersion: draft.service.specVersion }, 0, "running");
 }

@@ -38,8 +38,10 @@ import { groupBySlot, type Slot } from "./draft.ts";
 import { lastContainer } from "./slot-home.ts";
 
 /**
- * Records the local volumes that tasks have used, and which of them were left behind. Keys are service
- * ids. If two services write the same record, the version check refuses the second write.
+ * Records on which nodes the local volumes of tasks are. There is one record per volume and node. It is a
+ * "home" while that copy is in use, and "left behind" once the service has used a copy elsewhere. One of the
+ * services that mount the volume owns the record. Keys are service ids. If two services write the same
+ * record, the version check refuses the second write.
  */
 export const volumeRecorder: Planner = {
   name: "volume-records",
@@ -141,20 +143,21 @@ function planRecords(view: StateView, id: string): Plan {
   const { stateful, isGlobal, data } = readService(service.spec);
   const isAllowed = managerWithout(view, HOMES_FEATURE) === null;
   if (!stateful && (!isAllowed || !mayHaveLocalVolumes(service.spec))) return EMPTY_PLAN;
-  if (isGlobal || data === "disposable") return { ...EMPTY_PLAN, changes: forget(view, service) };
+  if (isGlobal || data === "disposable")
+    return { ...EMPTY_PLAN, changes: recordDeletions(view, service) };
   const known = new Map<Service, Runs>();
   const runsBy = (user: Service): Runs => remembered(known, user, () => runsOf(view, user));
   const runs = runsBy(service);
   const changes = [...new Set([...runs.keys(), ...mountedNames(service).keys()])].flatMap(name => {
     const nodes = runs.get(name) ?? new Map<string, Task>();
-    const isForeign = !keepsData(service) && isKeptElsewhere(view, name, nodes);
-    const used = isForeign ? new Map<string, Task>() : nodes;
+    const isUsedAwayFromHome = !keepsData(service) && isKeptElsewhere(view, name, nodes);
+    const used = isUsedAwayFromHome ? new Map<string, Task>() : nodes;
     const others = isAllowed ? view.volumesNamed(name).filter(row => !used.has(row.nodeId)) : [];
     return [
-      ...[...used.values()].flatMap(task => record(view, service, task, name)),
+      ...[...used.values()].flatMap(task => recordHome(view, service, task, name)),
       ...others.flatMap(row => {
-        const isLeft = used.size > 0 && isHome(row) && isBehind(view, service, row, runsBy);
-        return isLeft ? leaveChanges(view, row) : withKind(view, service, row);
+        const isLeft = used.size > 0 && isHome(row) && isLeftBehindBy(view, service, row, runsBy);
+        return isLeft ? leaveChanges(view, row) : kindChanges(view, service, row);
       }),
     ];
   });
@@ -185,7 +188,7 @@ function isKeptElsewhere(view: StateView, name: string, nodes: ReadonlyMap<strin
 }
 
 /** Deletes the records of the service's volumes, unless they are remote, kept, or note lost writes. */
-function forget(view: StateView, service: Service): readonly Change[] {
+function recordDeletions(view: StateView, service: Service): readonly Change[] {
   return [...mountedNames(service).keys()]
     .flatMap(name => view.volumesNamed(name))
     .filter(row => row.serviceName === service.spec.Name && readVolume(row).state !== "remote")
@@ -215,7 +218,12 @@ function ownerOf(view: StateView, { serviceName, name }: SlotVolume): Service | 
 }
 
 /** Makes the task's node a home of the volume. */
-function record(view: StateView, service: Service, task: Task, name: string): readonly Change[] {
+function recordHome(
+  view: StateView,
+  service: Service,
+  task: Task,
+  name: string,
+): readonly Change[] {
   const { nodeId, slot } = task;
   const serviceName = service.spec.Name;
   const kind = kindOf(service);
@@ -241,7 +249,7 @@ function record(view: StateView, service: Service, task: Task, name: string): re
 }
 
 /** Whether the data of this home is no longer used, now that the service has used a copy elsewhere. */
-function isBehind(
+function isLeftBehindBy(
   view: StateView,
   service: Service,
   home: SlotVolume,
@@ -259,7 +267,7 @@ function isBehind(
 }
 
 /** Updates the record's kind to match the labels of its owner, even while no task uses the volume. */
-function withKind(view: StateView, service: Service, volume: SlotVolume): readonly Change[] {
+function kindChanges(view: StateView, service: Service, volume: SlotVolume): readonly Change[] {
   const { version, createdAtMs, updatedAtMs, kind, ...row } = volume;
   const { state, owner } = readVolume(volume);
   const isOwn = row.serviceName === service.spec.Name && state !== "remote";

@@ -55,7 +55,7 @@ export function restoresOf(view: StateView, stack: string): readonly RestoreProg
 /** Why a restore whose services are stopped is stuck, and what a user can do. Null if it is not stuck. */
 export function whyStalled(view: StateView, parts: readonly VolumeMove[]): string | null {
   for (const move of parts.filter(({ phase, step }) => phase === "stopped" && step === "filled")) {
-    const why = lossOf(view, move) || move.message;
+    const why = lossOf(view, move) ?? move.message;
     if (why !== "")
       return `${why}. It continues when that is fixed. To give up: swarmd volume cancel ${move.names[0]}`;
   }

@@ -78,7 +78,7 @@ function failureOf(restore: OpenRestore): string | null {
   const { view, parts, stack, returnsTo } = restore;
   const mayWait = ({ toId }: VolumeMove): boolean =>
     isIrreversible(parts) && nodeOf(view, toId) !== undefined;
-  const loss = parts.map(move => (mayWait(move) ? "" : lossOf(view, move))).find(Boolean);
+  const loss = parts.map(move => (mayWait(move) ? null : lossOf(view, move))).find(Boolean);
   if (loss !== undefined || returnsTo === undefined) return loss ?? null;
   if (targetOf(restore) === undefined) return `${stack} no longer has release ${returnsTo}`;
   try {

@@ -236,7 +236,7 @@ function cancellation(
   parts: readonly VolumeMove[],
 ): readonly Change[] {
   const isStuck = parts.some(
-    move => move.step === "filled" && (move.message !== "" || lossOf(view, move) !== ""),
+    move => move.step === "filled" && (move.message !== "" || lossOf(view, move) !== null),
   );
   if (isIrreversible(parts) && !isStuck) refuse("the restore is about to end");
   return failParts(view, parts, `canceled by ${by}`);
