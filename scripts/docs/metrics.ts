@@ -1,4 +1,4 @@
-import { ManagerRecord } from "../../src/daemon/node/manager-record.ts";
+import { ManagerCounters } from "../../src/daemon/node/manager-counters.ts";
 import { bucketFamilies } from "../../src/features/backups/core/metric-families.ts";
 import { trafficFamilies } from "../../src/features/edge/core/metric-families.ts";
 import { standbyFamilies } from "../../src/features/standby/core/metric-families.ts";
@@ -16,7 +16,7 @@ export function allFamilies(): readonly Family[] {
   return [
     ...clusterFamilies(),
     ...logFamilies(),
-    ...new ManagerRecord().families(1),
+    ...new ManagerCounters().families(1),
     ...ownFamilies(),
     ...minuteFamilies(
       (["site", "service", "host"] as const).map(kind => ({

@@ -112,7 +112,7 @@ function apiAddress(raw: Raw): string {
  * Returns what is wrong with the `http-…` settings, or null. Metrics reveal the names of services and
  * nodes, so any address other than loopback requires mutual TLS.
  */
-function httpFault(config: DaemonConfig): string | null {
+function httpSettingsProblem(config: DaemonConfig): string | null {
   const { httpAddr, httpCert, httpKey, httpClientCa } = config;
   const address = parseHttpAddress(httpAddr);
   const filesGiven = [httpCert, httpKey, httpClientCa].filter(file => file !== "").length;
@@ -281,7 +281,7 @@ export async function loadConfig(sources: ConfigSources): Promise<DaemonConfig> 
     httpClientCa: get("httpClientCa"),
     genericResources: get("genericResources"),
   };
-  const unsafe = httpFault(config);
+  const unsafe = httpSettingsProblem(config);
   if (unsafe !== null) faults.push(unsafe);
   if (faults.length > 0) {
     throw new SwarmError("invalid_argument", `invalid configuration:\n  ${faults.join("\n  ")}`);

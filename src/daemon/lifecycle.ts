@@ -26,7 +26,7 @@ import type { DaemonConfig } from "./config.ts";
 import { MembershipFiles } from "./disk/membership-files.ts";
 import type { NodeState } from "./disk/node-state.ts";
 import { AddressWatch } from "./membership/address-watch.ts";
-import { askAdmission, takeBackAdmission } from "./membership/admission.ts";
+import { requestJoinCertificate, undoJoin } from "./membership/admission.ts";
 import { refuseEngineInSwarm } from "./membership/engine-swarm.ts";
 import { foundCluster, newFounding } from "./membership/founding.ts";
 import { networksOfHost } from "./membership/host-networks.ts";
@@ -70,7 +70,11 @@ export interface LifecycleDeps
   readonly interfaces?: () => Promise<Interfaces>;
 }
 
-/** Takes the daemon into and out of clusters, one change at a time. */
+/**
+ * Takes the daemon into and out of clusters: init, join, leave, restore and unlock, and the restart of
+ * the node when its address changes (a "move"). Only one such change runs at a time. While the host is in
+ * a cluster, this class owns the `RunningNode`.
+ */
 export class Lifecycle implements NodeLifecycle {
   readonly #config: DaemonConfig;
   readonly #runDir: string;
@@ -103,8 +107,8 @@ export class Lifecycle implements NodeLifecycle {
       // Follow changes only if the setting names an interface. Otherwise the node could switch to
       // another interface while its own is briefly down.
       state: () => {
-        const follows = this.#changing === null && isInterface(this.#config.advertiseAddr);
-        return follows ? (this.#running?.node.state ?? null) : null;
+        const followsChanges = this.#changing === null && isInterface(this.#config.advertiseAddr);
+        return followsChanges ? (this.#running?.node.state ?? null) : null;
       },
       interfaces: () => this.#interfaces(),
       moved: (state, interfaces) => movedState(state, this.#config, interfaces),
@@ -169,8 +173,8 @@ export class Lifecycle implements NodeLifecycle {
 
   /** Starts the node again at its new address. Its containers keep running. */
   #move(): Promise<void> {
-    return this.#change("move", async () => {
-      const running = this.#mustBeIn();
+    return this.#runExclusively("move", async () => {
+      const running = this.#requireRunning();
       await running.end("this host has another address");
       await this.#resume(running.node.state);
     }).catch((error: unknown) => this.#fatal.reject(error));
@@ -216,12 +220,13 @@ export class Lifecycle implements NodeLifecycle {
       members === undefined || members.length === 0
         ? node.state.managers.map(addr => ({ nodeId: "", addr }))
         : members.map(({ nodeId, addr }) => ({ nodeId, addr }));
+    const stateInCluster = this.#changing === null ? "active" : "pending";
     return {
-      localNodeState: node.removed ? "error" : this.#changing === null ? "active" : "pending",
+      localNodeState: node.removed ? "error" : stateInCluster,
       nodeId: identity.nodeId,
       nodeAddr: hostPart(node.state.advertiseAddr),
       isManager: identity.role === "manager",
-      error: node.problem,
+      error: node.problem ?? "",
       warnings: node.worker?.warnings ?? [],
       remoteManagers,
     };
@@ -248,12 +253,13 @@ export class Lifecycle implements NodeLifecycle {
     return this.#identity.locked || this.#identity.unlockKey !== null;
   }
 
-  get clusterId(): string {
-    return this.#running === null ? "" : this.#identity.current().clusterId;
+  /** Null outside a cluster. */
+  get clusterId(): string | null {
+    return this.#running === null ? null : this.#identity.current().clusterId;
   }
 
   init(request: InitRequest, signal: AbortSignal): Promise<string> {
-    return this.#change("init", async () => {
+    return this.#runExclusively("init", async () => {
       if (request.forceNewCluster && this.#running !== null) {
         const { node } = this.#running;
         const { forceNewGroup } = await import("./membership/new-cluster.ts");
@@ -262,7 +268,7 @@ export class Lifecycle implements NodeLifecycle {
       if (request.forceNewCluster && this.#locked !== null) {
         throw new SwarmError("unavailable", NODE_STATE_TEXT.locked);
       }
-      this.#mustBeOut();
+      this.#requireNoCluster();
       const addresses = await this.#resolve(request);
       // As Docker does, start a new cluster if there is no state to recover.
       if (request.forceNewCluster) this.#deps.logger.warn("no cluster state found: starting empty");
@@ -290,15 +296,15 @@ export class Lifecycle implements NodeLifecycle {
   }
 
   join(request: JoinRequest, signal: AbortSignal): Promise<void> {
-    return this.#change("join", async () => {
-      this.#mustBeOut();
+    return this.#runExclusively("join", async () => {
+      this.#requireNoCluster();
       const addresses = await this.#resolve(request);
       const managers = request.remoteAddrs.map(addr => formatHostPort(parseHostPort(addr)));
       const local = this.#localEngine();
       local.engineInfo.prefetch();
       const allowed = this.#checkEngine(request, signal);
       const host = { advertiseAddr: addresses.advertiseAddr, allowed };
-      const identity = await askAdmission(request, host, signal, this.#deps);
+      const identity = await requestJoinCertificate(request, host, signal, this.#deps);
       const state: NodeState = { format: 1, ...addresses, raftId: 0, raftJoined: false, managers };
       const inTime = await this.#allOrNothing(async () => {
         try {
@@ -308,8 +314,8 @@ export class Lifecycle implements NodeLifecycle {
           await running.becameReady(signal);
           return true;
         } catch (error) {
-          await this.#end();
-          await takeBackAdmission(managers, identity, this.#deps);
+          await this.#stopNode();
+          await undoJoin(managers, identity, this.#deps);
           throw error;
         }
       });
@@ -318,7 +324,7 @@ export class Lifecycle implements NodeLifecycle {
   }
 
   leave(force: boolean, signal: AbortSignal): Promise<void> {
-    return this.#change("leave", async () => {
+    return this.#runExclusively("leave", async () => {
       const running = this.#running;
       if (this.#locked !== null) return this.#leaveLocked(force, signal);
       if (running === null) throw new SwarmError("unavailable", NOT_IN);
@@ -326,7 +332,7 @@ export class Lifecycle implements NodeLifecycle {
       if (manager !== null && !force) {
         throw new SwarmError("failed_precondition", removalAdvice(manager.raft));
       }
-      const exit = await this.#checkedPoolExit(force, signal);
+      const poolExit = await this.#checkedPoolExit(force, signal);
       try {
         await withDeadline(this.#deps.clock, "leaving the cluster", LEAVE_WAIT_MS, signal, limit =>
           running.node.endTasks(limit),
@@ -337,21 +343,25 @@ export class Lifecycle implements NodeLifecycle {
         this.#deps.logger.warn("leaving by force", { error: errorMessage(error) });
       }
       await running.node.leaveGroup();
-      await this.#forget();
-      await exit?.run(signal);
+      await this.#eraseMembership();
+      await poolExit?.run(signal);
     });
   }
 
   async finishLeaving(signal: AbortSignal): Promise<boolean> {
-    const exit = await this.#checkedPoolExit(true, signal);
-    if (exit === null) return false;
-    await this.#change("leave", () => {
-      this.#mustBeOut();
-      return exit.run(signal);
+    const poolExit = await this.#checkedPoolExit(true, signal);
+    if (poolExit === null) return false;
+    await this.#runExclusively("leave", () => {
+      this.#requireNoCluster();
+      return poolExit.run(signal);
     });
     return true;
   }
 
+  /**
+   * Prepares to move this host's volumes out of the pool, the storage that standbys use. Returns null if
+   * there is nothing to move, and throws if the host may not leave.
+   */
   #checkedPoolExit(force: boolean, signal: AbortSignal): Promise<PoolExit | null> {
     const deps = { ...this.#deps, ...this.#localEngine(), ids: new RngIdSource(this.#deps.rng) };
     return PoolExit.prepare({ runDir: join(this.#runDir, "volumes"), force }, deps, signal);
@@ -363,14 +373,14 @@ export class Lifecycle implements NodeLifecycle {
    */
   async #leaveLocked(force: boolean, signal: AbortSignal): Promise<void> {
     if (!force) throw new SwarmError("unavailable", LOCKED_LEAVE);
-    const exit = await this.#checkedPoolExit(force, signal);
+    const poolExit = await this.#checkedPoolExit(force, signal);
     const node = this.#identity.lockedName;
     const { engineSocket } = this.#config;
     if (node !== null) await removeLeftContainers(node, engineSocket, signal, this.#deps);
     // The user has interrupted the command, so the node stays.
     signal.throwIfAborted();
-    await this.#forget();
-    await exit?.run(signal);
+    await this.#eraseMembership();
+    await poolExit?.run(signal);
   }
 
   async backup(passphrase: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
@@ -385,8 +395,8 @@ export class Lifecycle implements NodeLifecycle {
     file: AsyncIterable<Uint8Array>,
     signal: AbortSignal,
   ): Promise<string> {
-    return this.#change("restore", async () => {
-      this.#mustBeOut();
+    return this.#runExclusively("restore", async () => {
+      this.#requireNoCluster();
       await this.#checkEngine({}, signal);
       const { readRestorable } = await import("./membership/new-cluster.ts");
       const make = await readRestorable(this.#nodeControl(), request, file, signal);
@@ -402,7 +412,7 @@ export class Lifecycle implements NodeLifecycle {
     access: BucketAccess,
     signal: AbortSignal,
   ): Promise<RestoredCluster> {
-    this.#mustBeOut();
+    this.#requireNoCluster();
     const images = new ImageStore(this.#localEngine().engine, this.#deps);
     const deps = { store: images, clock: this.#deps.clock };
     const restore = (file: AsyncIterable<Uint8Array>): Promise<string> =>
@@ -413,18 +423,18 @@ export class Lifecycle implements NodeLifecycle {
 
   /** Decrypts the keys on disk and starts the manager. */
   unlock(key: string, signal: AbortSignal): Promise<void> {
-    return this.#change("unlock", async () => {
+    return this.#runExclusively("unlock", async () => {
       if (this.#locked === null) throw new SwarmError("already_exists", "swarm is not locked");
       const unlockKey = parseUnlockKey(key);
       // If this fails, the node stays locked.
       const state = await this.#followAddresses(this.#locked);
-      this.#mustBeOpen();
+      this.#requireNotClosed();
       this.#identity.unlock(unlockKey);
       this.#locked = null;
       this.#establish(this.#start(state, "restart"));
       // Without a quorum, the manager starts later. The node is unlocked in any case.
       const { role } = this.#identity.current();
-      if (role === "manager") await this.#mustBeIn().becameManager(signal);
+      if (role === "manager") await this.#requireRunning().becameManager(signal);
     });
   }
 
@@ -442,7 +452,7 @@ export class Lifecycle implements NodeLifecycle {
       if (this.#running !== null) this.#establish(this.#running);
       return made;
     } catch (error) {
-      await this.#forget().catch((second: unknown) => {
+      await this.#eraseMembership().catch((second: unknown) => {
         const fields = { error: errorMessage(second) };
         this.#deps.logger.error("could not clean up after the failed attempt", fields);
       });
@@ -457,24 +467,24 @@ export class Lifecycle implements NodeLifecycle {
       stateFile: this.#files.stateFile,
       dataDir: this.#config.dataDir,
       addresses: request => this.#resolve(request),
-      stop: () => this.#end(),
+      stop: () => this.#stopNode(),
       start: state => {
-        const isKnown = this.#running !== null;
+        const isExistingNode = this.#running !== null;
         const running = this.#start(state, "restart");
         // A node that is still being restored is established only after success, by `#allOrNothing`.
-        if (isKnown) this.#establish(running);
+        if (isExistingNode) this.#establish(running);
         return running;
       },
     };
   }
 
-  #mustBeIn(): RunningNode {
+  #requireRunning(): RunningNode {
     if (this.#running === null) throw new SwarmError("unavailable", NOT_IN);
     return this.#running;
   }
 
   /** Throws after `close`. A node that started then would be cut off, uncleanly, when the process exits. */
-  #mustBeOpen(): void {
+  #requireNotClosed(): void {
     if (this.#isClosed)
       throw new SwarmError("unavailable", "the daemon is stopping: try again when it runs");
   }
@@ -484,7 +494,7 @@ export class Lifecycle implements NodeLifecycle {
     await refuseEngineInSwarm(this.#config.engineSocket, signal, this.#deps);
   }
 
-  #mustBeOut(): void {
+  #requireNoCluster(): void {
     const isIn = this.#running !== null || this.#locked !== null;
     if (isIn) throw new SwarmError("unavailable", ALREADY_IN);
   }
@@ -496,7 +506,7 @@ export class Lifecycle implements NodeLifecycle {
   }
 
   #start(state: NodeState, mode: StartMode, local = this.#localEngine()): RunningNode {
-    this.#mustBeOpen();
+    this.#requireNotClosed();
     this.#running = new RunningNode({ config: this.#config, runDir: this.#runDir, state }, mode, {
       ...this.#deps,
       ...local,
@@ -511,18 +521,18 @@ export class Lifecycle implements NodeLifecycle {
    * failure to become a manager is retried instead of being reported to the user.
    */
   #establish(running: RunningNode): void {
-    running.node.bePatient();
+    running.node.retryFromNowOn();
     running.failed.catch((error: unknown) => this.#fatal.reject(error));
   }
 
-  async #end(): Promise<void> {
+  async #stopNode(): Promise<void> {
     await this.#running?.end("this node leaves the cluster");
   }
 
   /** Leaves the cluster and removes its data from the disk. */
-  async #forget(): Promise<void> {
+  async #eraseMembership(): Promise<void> {
     const running = this.#running;
-    await this.#end();
+    await this.#stopNode();
     this.#running = null;
     const state = running?.node.state ?? this.#locked;
     this.#locked = null;
@@ -530,8 +540,8 @@ export class Lifecycle implements NodeLifecycle {
     await freeImages(this.#localEngine().engine, this.#deps);
   }
 
-  async #change<T>(what: MembershipChange, work: () => Promise<T>): Promise<T> {
-    this.#mustBeOpen();
+  async #runExclusively<T>(what: MembershipChange, work: () => Promise<T>): Promise<T> {
+    this.#requireNotClosed();
     if (this.#changing !== null) {
       throw new SwarmError(
         "unavailable",

@@ -53,7 +53,7 @@ const EXIT = {
 } as const;
 
 /** After these codes, systemd does not start the daemon again (packaging/swarmd.service). */
-const FINAL: ReadonlySet<number> = new Set([EXIT.usage, EXIT.dataLoss]);
+const CODES_WITHOUT_RESTART: ReadonlySet<number> = new Set([EXIT.usage, EXIT.dataLoss]);
 
 function exitCodeOf(error: unknown): number {
   if (isSwarmError(error, "invalid_argument")) return EXIT.usage;
@@ -119,7 +119,7 @@ export async function runDaemon(argv: readonly string[]): Promise<number> {
     const reason = errorMessage(error);
     process.stderr.write(`swarmd: ${reason}\n`);
     const code = exitCodeOf(error);
-    if (FINAL.has(code)) await sockets?.refuseAll(`swarmd has exited: ${reason}`);
+    if (CODES_WITHOUT_RESTART.has(code)) await sockets?.refuseAll(`swarmd has exited: ${reason}`);
     return code;
   }
 }

@@ -44,7 +44,7 @@ export class KeyGuard {
       failure: "cannot encrypt the keys on disk",
       level: "error",
       step: async () =>
-        (await this.#isCurrent(signal)) ? this.#follow().then(() => null) : RETRY_MS,
+        (await this.#isCurrent(signal)) ? this.#applyUnlockKey().then(() => null) : RETRY_MS,
     };
     return onChanges(duty, this.#deps, signal);
   }
@@ -71,7 +71,7 @@ export class KeyGuard {
    * Encrypts the node's key and the log's key with the cluster's unlock key. The order of the steps
    * matters: after a crash at any point, one unlock key must open both.
    */
-  async #follow(): Promise<void> {
+  async #applyUnlockKey(): Promise<void> {
     const { store, identity, sealer, logger } = this.#deps;
     const [cluster] = store.view.table("cluster").all();
     if (cluster === undefined) return;
@@ -79,11 +79,11 @@ export class KeyGuard {
     const current = identity.unlockKey;
     if (wanted === current && this.#isKeyFileClean) return;
     const dek = await loadDek(this.#raftDir, current);
-    const isChange = wanted !== current || (await isBetweenKeys(this.#raftDir));
+    const hasUnlockKeyChanged = wanted !== current || (await isBetweenKeys(this.#raftDir));
     if (wanted !== current) await wrapDek(this.#raftDir, dek, [current, wanted]);
     await identity.protect(wanted);
     // Rotate the log's key only now, because the old unlock key must never open the new key.
-    const next = isChange && wanted !== null ? nextDek(dek) : dek;
+    const next = hasUnlockKeyChanged && wanted !== null ? nextDek(dek) : dek;
     await wrapDek(this.#raftDir, next, [wanted]);
     sealer.rekey(next);
     this.#isKeyFileClean = true;

@@ -55,22 +55,22 @@ export async function ensureDataFormat(
     );
   }
   // Early data directories have format 1 but no format.json.
-  let at = found?.format ?? (migrations.length === 0 ? format : 1);
-  while (at < format) {
-    const migration = migrations.find(({ from }) => from === at);
+  let current = found?.format ?? (migrations.length === 0 ? format : 1);
+  while (current < format) {
+    const migration = migrations.find(({ from }) => from === current);
     if (migration === undefined) {
       throw new SwarmError(
         "failed_precondition",
-        `this swarmd cannot migrate the data directory ${dataDir} from format ${at}: start an ` +
+        `this swarmd cannot migrate the data directory ${dataDir} from format ${current}: start an ` +
           "intermediate version first",
       );
     }
-    deps.logger.info("migrating the data directory", { from: at, what: migration.what });
+    deps.logger.info("migrating the data directory", { from: current, what: migration.what });
     await migration.run(dataDir);
-    at += 1;
-    await writeRecord(path, { format: at, by: productVersion });
+    current += 1;
+    await writeRecord(path, { format: current, by: productVersion });
   }
-  if (found === null) await writeRecord(path, { format: at, by: productVersion });
+  if (found === null) await writeRecord(path, { format: current, by: productVersion });
 }
 
 async function readRecord(path: string): Promise<FormatRecord | null> {

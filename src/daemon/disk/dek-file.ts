@@ -8,10 +8,11 @@ import { unlockKeyBytes, wrongUnlockKey } from "../../tls/unlock-key.ts";
 
 /**
  * The content of `<raft dir>/dek`, which holds the data encryption key (DEK) of the Raft log. The file
- * has either the raw key, or this list of plain or encrypted copies. Each copy is the current key
- * followed by the earlier keys, which older log entries still need.
+ * has either the raw key, or this list of copies, called wraps. With autolock, a wrap is encrypted
+ * ("sealed") with the unlock key. Each wrap contains the current DEK followed by the earlier DEKs, which
+ * older log entries still need.
  *
- * While the unlock key changes, the list has one copy for the old unlock key and one for the new. So
+ * While the unlock key changes, the list has one wrap for the old unlock key and one for the new. So
  * after a crash, whichever opens the node's private key also opens the log.
  */
 interface WrappedDek {
@@ -21,7 +22,7 @@ interface WrappedDek {
 }
 
 const FILE = "dek";
-const PLACE = new TextEncoder().encode("swarmd raft data encryption key");
+const ASSOCIATED_DATA = new TextEncoder().encode("swarmd raft data encryption key");
 
 /** Returns a new random key, followed by the earlier keys in `dek`. */
 export function nextDek(dek: Uint8Array): Uint8Array {
@@ -61,7 +62,7 @@ export async function wrapDek(
   unlockKeys: readonly (string | null)[],
 ): Promise<void> {
   const wraps = unlockKeys.map(unlockKey => {
-    const key = unlockKey === null ? dek : sealerOf(unlockKey).seal(dek, PLACE);
+    const key = unlockKey === null ? dek : sealerOf(unlockKey).seal(dek, ASSOCIATED_DATA);
     return { sealed: unlockKey !== null, key: Buffer.from(key).toString("base64") };
   });
   const path = join(raftDir, FILE);
@@ -90,7 +91,7 @@ function unwrap(path: string, wrapped: WrappedDek, unlockKey: string | null): Ui
 
 function tryOpen(unlockKey: string, sealed: Uint8Array): Uint8Array | null {
   try {
-    return sealerOf(unlockKey).open(sealed, PLACE);
+    return sealerOf(unlockKey).open(sealed, ASSOCIATED_DATA);
   } catch {
     // This entry belongs to the other unlock key of an interrupted change.
     return null;

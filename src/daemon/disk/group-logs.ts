@@ -17,6 +17,11 @@ import { loadDek } from "./dek-file.ts";
 import { raftDirOf } from "./folders.ts";
 import { BUILDING, eraseNewGroups } from "./new-group.ts";
 
+/**
+ * Reads and writes Raft logs while no manager runs, for `--force-new-cluster` and for a restore. Both
+ * replace the old Raft group with a new one whose only member is this node.
+ */
+
 interface Deps {
   readonly identity: { readonly unlockKey: string | null };
   readonly clock: Clock;

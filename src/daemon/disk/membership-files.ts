@@ -40,8 +40,8 @@ export class MembershipFiles {
   /** Reads the membership. If there is none, removes any leftovers and returns null. */
   async load(): Promise<NodeState | null> {
     const state = await this.stateFile.load();
-    if (state === null || state.leaving === true || isUnfounded(state)) {
-      await this.#clearRemains(state);
+    if (state === null || state.leaving === true || isInterruptedInit(state)) {
+      await this.#clearLeftovers(state);
       return null;
     }
     if (!this.#identity.locked && !this.#identity.present) {
@@ -84,7 +84,7 @@ export class MembershipFiles {
    * Removes the leftovers of an interrupted init, join or leave. Throws data_loss for a log without
    * `node.json`, which none of these explains.
    */
-  async #clearRemains(state: NodeState | null): Promise<void> {
+  async #clearLeftovers(state: NodeState | null): Promise<void> {
     // An interrupted restore may have left a log but no certificate. That log contains a cluster's keys.
     if (state === null && !this.#identity.present) return eraseNewGroups(this.#dataDir);
     if (state === null && existsSync(raftDirOf(this.#dataDir)))
@@ -98,7 +98,7 @@ export class MembershipFiles {
  * Whether `init` was interrupted before the cluster was established. No other node belongs to that
  * cluster or knows about it, so it is safe to discard.
  */
-function isUnfounded({ raftId, raftJoined, managers, advertiseAddr }: NodeState): boolean {
+function isInterruptedInit({ raftId, raftJoined, managers, advertiseAddr }: NodeState): boolean {
   return raftId !== 0 && !raftJoined && managers.every(addr => addr === advertiseAddr);
 }
 

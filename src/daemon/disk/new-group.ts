@@ -4,9 +4,10 @@ import { syncPrivateDir } from "../../tls/private-files.ts";
 import { raftDirOf } from "./folders.ts";
 
 /*
- * The log of a new group is written beside the old one, to `raft.building`. When it is complete and
- * durable, it gets the name `raft.next-ID`. It replaces the old log when node.json contains this Raft
- * id. A crash before that moment leaves the old group, and a later one the new group.
+ * `--force-new-cluster` and a restore create a new Raft group, in which this node has a new Raft id. Its
+ * log is written beside the old log, to `raft.building`. When it is complete and durable, it is renamed
+ * to `raft.next-ID`. Writing that id to node.json is the commit point: a node that crashes earlier
+ * restarts in the old group, and one that crashes later in the new group.
  */
 export const BUILDING = "raft.building";
 const NEXT = /^raft\.next-(\d+)$/;

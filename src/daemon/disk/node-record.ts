@@ -1,6 +1,6 @@
 import type { NodeState, NodeStateFile } from "./node-state.ts";
 
-/** This node's membership, in memory and on disk. */
+/** Holds the content of `node.json` in memory while the node runs, and saves each change. */
 export class NodeRecord {
   readonly #file: NodeStateFile;
   #state: NodeState;

@@ -12,6 +12,12 @@ import { callLeader } from "../../rpc/leader-call.ts";
 import type { StateStore } from "../../state/ports.ts";
 import { requestJoin } from "./group-calls.ts";
 
+/**
+ * How a manager tells the leader its Raft id, its address and the features of the state that its release
+ * understands. It sends `Join` to enter the Raft group, and again whenever the group's record of it is
+ * out of date (`announce`).
+ */
+
 /** Time for a manager to reach the leader with `Join`. */
 const JOIN_GROUP_TIMEOUT_MS = 20_000;
 const ROW_POLL_MS = 20;
@@ -83,12 +89,12 @@ export async function isRecorded(
   };
   while (member() === undefined) await sleep(clock, ROW_POLL_MS, signal);
   if (!matches()) return false;
-  while (!(await isCurrent(raft, signal))) await sleep(clock, READ_RETRY_MS, signal);
+  while (!(await tryReadBarrier(raft, signal))) await sleep(clock, READ_RETRY_MS, signal);
   return matches();
 }
 
 /** Waits for a read barrier. Returns false without a quorum, when nobody could correct the record anyway. */
-async function isCurrent(raft: GroupRecord["raft"], signal: AbortSignal): Promise<boolean> {
+async function tryReadBarrier(raft: GroupRecord["raft"], signal: AbortSignal): Promise<boolean> {
   try {
     await raft.readBarrier(signal);
     return true;

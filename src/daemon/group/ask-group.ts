@@ -10,6 +10,13 @@ import { CLIENT_LIMITS, PeerChannel } from "../../rpc/peer-channel.ts";
 import type { Access } from "../../rpc/ports.ts";
 import type { StateStore } from "../../state/ports.ts";
 
+/**
+ * A manager may be removed from the Raft group, or "retired", while it is down or cut off. Raft does not
+ * tell it, because the others no longer talk to it. So it asks them with the `Ask` call, which needs no
+ * certificate: before it starts, and whenever it does not hear the whole group. Recovery uses the same
+ * call to find out which managers are alive.
+ */
+
 export const GROUP_ACCESS: Readonly<Record<string, Access>> = { ask: "anyone" };
 
 /** A manager that takes longer to answer counts as absent. */

@@ -60,13 +60,13 @@ async function join(
     throw new SwarmError("permission_denied", `node ${nodeId} is not a manager of this cluster`);
   }
   const member = deps.store.view.table("members").get(String(request.raftId));
-  const moves = member !== undefined && member.addr !== request.addr;
+  const changesAddress = member !== undefined && member.addr !== request.addr;
   // Accept a new address only once the node's session comes from there: the dispatcher refuses clones.
-  if (moves && node.description?.machine && node.status.addr !== request.addr) {
+  if (changesAddress && node.description?.machine && node.status.addr !== request.addr) {
     throw new SwarmError("unavailable", `node ${nodeId} is not connected from ${request.addr} yet`);
   }
   const { stateFeatures } = request;
-  const joined = deps.gate.admit(nodeId, stateFeatures);
+  const endAdmission = deps.gate.admit(nodeId, stateFeatures);
   try {
     const peer = { raftId: request.raftId, nodeId, addr: request.addr };
     await dialBack(deps, peer, context.signal);
@@ -77,7 +77,7 @@ async function join(
     }
     return await addToGroup(deps, peer, context.signal);
   } finally {
-    joined();
+    endAdmission();
   }
 }
 
@@ -149,18 +149,18 @@ function toGroupMember(member: {
  */
 function callerOf(deps: MembershipDeps, context: CallContext): string {
   if (deps.raft.status().role !== "leader") {
-    const leader = leaderAddrOf(deps.raft, deps.store.view);
+    const leader = leaderAddrOf(deps.raft, deps.store.view) ?? "";
     throw new SwarmError("not_leader", "this manager is not the leader", { leader });
   }
   if (context.peer === null) throw new SwarmError("unauthenticated", "no certificate");
   return context.peer.nodeId;
 }
 
-/** host:port of the leader's cluster port; empty without a leader. */
-export function leaderAddrOf(raft: RaftNode, view: StateView): string {
+/** host:port of the leader's cluster port; null without a leader. */
+export function leaderAddrOf(raft: RaftNode, view: StateView): string | null {
   const { leaderId } = raft.status();
   for (const member of view.table("members").all()) {
     if (member.raftId === leaderId) return member.addr;
   }
-  return "";
+  return null;
 }

@@ -44,7 +44,10 @@ export interface LeaderDeps extends Pick<NotifyDeps, "managers" | "call"> {
   readonly raft: RaftNode;
   readonly planners: () => readonly Planner[];
   readonly stalls?: Stalls;
-  /** Wraps the carrier of requests about volumes. By default they go straight over the nodes' sessions. */
+  /**
+   * A carrier delivers the leader's requests (`Question`) to nodes. This wraps the one for requests about
+   * volumes, which by default go straight over the nodes' sessions.
+   */
   readonly carrier?: (sessions: QuestionCarrier) => QuestionCarrier;
   readonly cluster: BackupRunDeps["cluster"];
   readonly catalog: BackupRunDeps["catalog"] & SuccessionDeps["catalog"];
@@ -56,7 +59,11 @@ export interface LeaderDeps extends Pick<NotifyDeps, "managers" | "call"> {
   readonly logger: Logger;
 }
 
-/** The work that only the leader does. Each run uses a new object. */
+/**
+ * Starts the work that only the leader does: the dispatcher, the planners and the background loops of all
+ * features. `Leadership` creates a new object for each run. `leaderlessMs` is how long this manager knew
+ * no leader before its term, and is infinite if it has known none since it started.
+ */
 export class LeaderDuties {
   readonly #deps: LeaderDeps;
   readonly #nodeId: string;
@@ -79,7 +86,7 @@ export class LeaderDuties {
     const { raft, store, clock, ids, logger } = this.#deps;
     // Planning needs everything that earlier leaders committed.
     await raft.readBarrier(signal);
-    await founded(store, signal);
+    await untilClusterExists(store, signal);
     const group = new TaskGroup(signal);
     const audit = new CertificateAudit();
     const needsRenewal = (node: Node, cluster: Cluster): boolean =>
@@ -87,9 +94,9 @@ export class LeaderDuties {
     const options = { nodeId: this.#nodeId, isColdStart: !Number.isFinite(this.#leaderlessMs) };
     const dispatcher = new Dispatcher(options, { store, clock, ids, logger, needsRenewal });
     group.start("dispatcher", inner => dispatcher.run(inner));
-    const fullNodeId = raft.readOnly ? this.#nodeId : "";
+    const fullDisk = raft.readOnly ? { fullNodeId: this.#nodeId } : {};
     group.start("disks", inner =>
-      relieveDisks({ store, clock, logger, carrier: dispatcher, fullNodeId }, inner),
+      relieveDisks({ store, clock, logger, carrier: dispatcher, ...fullDisk }, inner),
     );
     group.start("image copies", inner =>
       spreadImages({ store, clock, logger, carrier: dispatcher }, inner),
@@ -160,6 +167,6 @@ export class LeaderDuties {
 }
 
 /** Resolves when the cluster's row exists. `init` writes it right after the first election. */
-function founded(store: StateStore, signal: AbortSignal): Promise<void> {
+function untilClusterExists(store: StateStore, signal: AbortSignal): Promise<void> {
   return untilState(store, ["cluster"], () => store.view.table("cluster").size > 0, signal);
 }

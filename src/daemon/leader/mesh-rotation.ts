@@ -10,7 +10,10 @@ import { type MeshState, meshOf } from "../../model/state/mesh.ts";
 import type { Cluster } from "../../model/state/rows.ts";
 import { type Duty, type DutyDeps, onChanges } from "../../state/on-changes.ts";
 
-/** Poll interval during a rotation. A task that ends can complete it, but tasks change too often to watch. */
+/**
+ * Poll interval during a rotation. The end of a task can complete a rotation, but the table of tasks
+ * changes too often to be watched.
+ */
 const RECHECK_MS = 5_000;
 
 export interface MeshRotationDeps extends DutyDeps {

@@ -14,12 +14,13 @@ import type { StateView } from "../../model/state/view.ts";
 import type { DutyDeps } from "../../state/on-changes.ts";
 
 const ROUND_MS = 20_000;
-const IN_DOUBT_MS = 3_000;
+/** The shorter interval between rounds while a link is suspect. */
+const RECHECK_MS = 3_000;
 /**
  * A link counts as broken after this many failed rounds in a row. A host that is busy, or has just made
  * its tunnels, may miss fewer.
  */
-const ROUNDS_TO_BLAME = 3;
+const ROUNDS_UNTIL_BROKEN = 3;
 /** Limits on `network doctor`, which starts programs on each host and does work for each pair of hosts. */
 const DOCTOR_EVERY_ROUNDS = 15;
 const DOCTOR_NODES_MAX = 50;
@@ -43,7 +44,7 @@ export async function watchNetwork(deps: NetworkWatchDeps, signal: AbortSignal):
   const { store, clock, logger, doctor } = deps;
   let suspects: Suspects = new Map();
   for (let round = 1; ; round += 1) {
-    await sleep(clock, suspects.size > 0 ? IN_DOUBT_MS : ROUND_MS, signal, "routine");
+    await sleep(clock, suspects.size > 0 ? RECHECK_MS : ROUND_MS, signal, "routine");
     try {
       if (needsDoctor(store.view, round)) await doctor(signal);
       else suspects = await probeRound(deps, round, suspects, signal);
@@ -60,10 +61,10 @@ export async function watchNetwork(deps: NetworkWatchDeps, signal: AbortSignal):
  */
 function needsDoctor(view: StateView, round: number): boolean {
   const nodes = view.table("nodes").unordered();
-  const hasOld = nodes.some(
+  const hasOlderNode = nodes.some(
     node => node.status.state === "ready" && !node.description?.probesLinks,
   );
-  if (!hasOld || nodes.length > DOCTOR_NODES_MAX) return false;
+  if (!hasOlderNode || nodes.length > DOCTOR_NODES_MAX) return false;
   return round % DOCTOR_EVERY_ROUNDS === 0 || brokenLinks(view).length > 0;
 }
 
@@ -87,7 +88,7 @@ async function probeRound(
     probed
       .filter(link => !link.works && !recorded.has(linkKey(link)))
       .map(link => ({ ...link, rounds: 1 + (before.get(linkKey(link))?.rounds ?? 0) }))
-      .filter(({ rounds }) => rounds < ROUNDS_TO_BLAME)
+      .filter(({ rounds }) => rounds < ROUNDS_UNTIL_BROKEN)
       .map(link => [linkKey(link), link]),
   );
   const changes = linkChanges(

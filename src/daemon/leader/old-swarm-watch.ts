@@ -22,9 +22,9 @@ export interface OldSwarmDeps extends DutyDeps {
 }
 
 /**
- * After a takeover, sets an alarm label if the old swarm gets a deployment or an active node. Runs on
- * the leader, which polls its own Engine, for as long as the old swarm is kept. The old swarm's API
- * still accepts deployments, but they never run.
+ * After a takeover (`swarmd up --from-swarm`), the old Docker swarm is kept for a while, with its nodes
+ * drained. Its API still accepts deployments, but they never run. So the leader polls its own Engine, and
+ * sets an alarm label on the cluster if the old swarm gets a deployment or an active node.
  */
 export function watchOldSwarm(deps: OldSwarmDeps, signal: AbortSignal): Promise<void> {
   const { store, logger } = deps;
@@ -32,13 +32,13 @@ export function watchOldSwarm(deps: OldSwarmDeps, signal: AbortSignal): Promise<
     const [cluster] = store.view.table("cluster").all();
     const labels = cluster?.spec.Labels ?? {};
     if (cluster === undefined || phaseOf(labels) !== "switched") return null;
-    const known = labels[ALARM_LABEL] ?? "";
+    const currentAlarm = labels[ALARM_LABEL] ?? "";
     const alarm = await alarmOf(deps, labels[SERVICES_LABEL], signal).catch((error: unknown) => {
       // This Engine may be restarting, or be a worker of the swarm.
       logger.debug("the old swarm does not answer", { error: errorMessage(error) });
-      return known;
+      return currentAlarm;
     });
-    if (alarm === known) return EVERY_MS;
+    if (alarm === currentAlarm) return EVERY_MS;
     const { id, spec, version: ifVersion } = cluster;
     const fields = { spec: { ...spec, Labels: { ...labels, [ALARM_LABEL]: alarm } } };
     await store.submit([{ op: "patch", table: "cluster", id, fields, ifVersion }], signal);
@@ -50,11 +50,13 @@ export function watchOldSwarm(deps: OldSwarmDeps, signal: AbortSignal): Promise<
 
 async function alarmOf(
   { engine }: OldSwarmDeps,
-  atSwitch: string | undefined,
+  fingerprintAtTakeover: string | undefined,
   signal: AbortSignal,
 ): Promise<Alarm> {
   const docker = engine.docker(signal, TIMEOUT_MS);
   const nodes: readonly SwarmNode[] = await docker.listNodes();
   if (nodes.some(({ Spec }) => Spec?.Availability === "active")) return "active";
-  return fingerprint(specsById(await docker.listServices())) === atSwitch ? "" : "deployed";
+  return fingerprint(specsById(await docker.listServices())) === fingerprintAtTakeover
+    ? ""
+    : "deployed";
 }

@@ -4,11 +4,13 @@ import type { Logger } from "../../base/logger.ts";
 import type { PlanMarker, RunningPlan } from "../../orchestrator/stalls.ts";
 
 /**
- * A file whose first line describes the running plan as JSON, or is empty. A process that the watchdog
- * kills cannot report what it was doing, so the line is written before each plan. That takes
- * microseconds, because `/run` is in memory. File errors are logged, and never stop the manager.
+ * Records which planner is running, so that the next process can tell which one hung if the watchdog
+ * kills this process. The file's first line is the running plan as JSON, or is empty. It is written
+ * before each plan, which takes microseconds because `/run` is in memory. File errors are logged, and
+ * never stop the manager.
  */
 export class PlanFile implements PlanMarker {
+  /** The plan that was running when the previous process ended, if any. */
   readonly leftBehind: RunningPlan | null = null;
   readonly #logger: Logger;
   #fd: number | null = null;

@@ -29,7 +29,7 @@ export class RoleManager {
 
   async #reconcile(signal: AbortSignal): Promise<null> {
     const { raft, logger } = this.#deps;
-    for (const member of this.#unwanted()) {
+    for (const member of this.#membersToRemove()) {
       logger.info("removing a manager from the Raft group", { node: member.nodeId });
       if (member.raftId === raft.raftId) await raft.transferLeadership(signal);
       else await raft.removeMember(member.raftId, signal);
@@ -37,7 +37,7 @@ export class RoleManager {
     return null;
   }
 
-  #unwanted(): Member[] {
+  #membersToRemove(): Member[] {
     const { view } = this.#deps.store;
     const nodes = view.table("nodes");
     return [...view.table("members").all()].filter(

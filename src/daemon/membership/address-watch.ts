@@ -23,7 +23,7 @@ export interface AddressWatchDeps {
 export class AddressWatch {
   readonly #deps: AddressWatchDeps;
   #timer: Timer | null = null;
-  #found: string | null = null;
+  #previousChange: string | null = null;
   #moving: Promise<void> = Promise.resolve();
   #stopped = false;
 
@@ -48,9 +48,9 @@ export class AddressWatch {
   async #poll(): Promise<void> {
     const interfaces = this.#deps.state() === null ? null : await this.#readInterfaces();
     if (this.#stopped) return;
-    const found = interfaces === null ? null : this.#newAddresses(interfaces);
-    const isLasting = found !== null && found === this.#found;
-    this.#found = found;
+    const change = interfaces === null ? null : this.#newAddresses(interfaces);
+    const isLasting = change !== null && change === this.#previousChange;
+    this.#previousChange = change;
     if (isLasting) this.#moving = this.#deps.move();
     await this.#moving;
   }

@@ -17,10 +17,10 @@ export interface AdmissionDeps {
 }
 
 /**
- * Requests a certificate with the join token, from the first address that answers. Nothing is requested if
- * `allowed` rejects.
+ * Requests a certificate with the join token, from the first address that answers. `host.allowed` is the
+ * caller's check that this host may join, which runs concurrently. If it rejects, nothing is requested.
  */
-export async function askAdmission(
+export async function requestJoinCertificate(
   request: JoinRequest,
   host: { readonly advertiseAddr: string; readonly allowed: Promise<void> },
   signal: AbortSignal,
@@ -43,7 +43,7 @@ export async function askAdmission(
 }
 
 /** Asks the cluster to remove a node whose join failed. Best effort. Call it after the node has stopped. */
-export async function takeBackAdmission(
+export async function undoJoin(
   addrs: readonly string[],
   admitted: Identity,
   deps: AdmissionDeps,

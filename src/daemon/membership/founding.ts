@@ -26,6 +26,11 @@ import { hostPart } from "../node/addresses.ts";
 import { nodeRow } from "../node/member-rows.ts";
 import type { RunningNode } from "../node/running-node.ts";
 
+/**
+ * The steps of `init`, which "founds" a cluster: `newFounding` creates its keys, and `foundCluster`
+ * writes its first rows once the new manager leads. That first manager is the founder.
+ */
+
 /** For a takeover: the old swarm shares the VXLAN port and counts its VNIs from 4096, so start far above. */
 const BESIDE_SWARM = { lastVni: 1_000_000 };
 

@@ -34,24 +34,25 @@ function followListening(state: NodeState, setting: string, interfaces: Interfac
   const { listening, listenAddr: present, advertiseAddr } = state;
   // COMPAT(0.1): release 0.1 did not record where the address came from.
   if (listening === undefined) return { ...state, listening: { setting, asked: true } };
-  const isNew = listening.setting !== setting;
-  if (!isNew && (listening.asked || isIP(hostPart(setting)) !== 0)) return state;
+  const hasSettingChanged = listening.setting !== setting;
+  if (!hasSettingChanged && (listening.asked || isIP(hostPart(setting)) !== 0)) return state;
   const resolve = (): string => resolveListenAddr(setting, interfaces);
-  const listenAddr = isNew ? resolve() : successor(present, resolve, interfaces);
+  const listenAddr = hasSettingChanged ? resolve() : keepOrResolve(present, resolve, interfaces);
   const next = { ...state, listenAddr, listening: { setting, asked: false } };
+  // The advertised port follows the listening port, unless the two differed before.
   if (portOf(advertiseAddr) !== portOf(present)) return next;
-  return advertise(next, prefix(advertiseAddr) + portOf(listenAddr));
+  return advertise(next, hostPrefix(advertiseAddr) + portOf(listenAddr));
 }
 
 function followAdvertised(state: NodeState, setting: string, interfaces: Interfaces): NodeState {
   const { advertised, advertiseAddr: present } = state;
-  const addr = addressNow(state, setting, interfaces);
+  const addr = currentAdvertiseAddr(state, setting, interfaces);
   if (addr === present) {
     if (advertised?.setting === setting) return state;
     return { ...state, advertised: { setting, asked: setting === "" } };
   }
   // If the node listened only on the old advertised address, it now listens on the new address.
-  const listenAddr = state.listenAddr.replace(prefix(present), prefix(addr));
+  const listenAddr = state.listenAddr.replace(hostPrefix(present), hostPrefix(addr));
   return advertise({ ...state, listenAddr, advertised: { setting, asked: false } }, addr);
 }
 
@@ -59,7 +60,7 @@ function followDataPath(state: NodeState, interfaces: Interfaces): NodeState {
   const { dataPathInterface: name, dataPathAddr: present } = state;
   if (name === undefined) return state;
   const resolve = (): string => resolveDataPathAddr(name, interfaces);
-  const dataPathAddr = successor(present, resolve, interfaces);
+  const dataPathAddr = keepOrResolve(present, resolve, interfaces);
   return { ...state, dataPathAddr };
 }
 
@@ -76,7 +77,7 @@ export function isInterface(setting: string): boolean {
 }
 
 /** The `host:` part of host:port. */
-function prefix(addr: string): string {
+function hostPrefix(addr: string): string {
   return addr.slice(0, addr.lastIndexOf(":") + 1);
 }
 
@@ -84,19 +85,19 @@ function portOf(addr: string): string {
   return addr.slice(addr.lastIndexOf(":") + 1);
 }
 
-function addressNow(state: NodeState, setting: string, interfaces: Interfaces): string {
+function currentAdvertiseAddr(state: NodeState, setting: string, interfaces: Interfaces): string {
   const { advertised, advertiseAddr, listenAddr } = state;
   const resolve = (): string => resolveAdvertiseAddr(setting, listenAddr, interfaces);
   if (advertised?.setting !== setting) return setting === "" ? advertiseAddr : resolve();
   // Keep an address that the user gave: behind NAT, no interface has it. Replace only a detected address.
-  return advertised.asked ? advertiseAddr : successor(advertiseAddr, resolve, interfaces);
+  return advertised.asked ? advertiseAddr : keepOrResolve(advertiseAddr, resolve, interfaces);
 }
 
 /**
  * Returns `present` as long as the host has that address, even if its interface has others too.
  * Otherwise returns the address that `resolve` finds, or `present` if it finds none.
  */
-function successor(present: string, resolve: () => string, interfaces: Interfaces): string {
+function keepOrResolve(present: string, resolve: () => string, interfaces: Interfaces): string {
   if (isLocal(hostPart(present), interfaces)) return present;
   try {
     const addr = resolve();

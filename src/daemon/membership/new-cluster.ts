@@ -18,6 +18,12 @@ import {
   type RecoverDeps,
 } from "./recover.ts";
 
+/**
+ * Runs `init --force-new-cluster` and a restore from a backup. Both make this node the only member of a
+ * new Raft group. `recover.ts` has the checks and writes the new log, and this file stops and starts the
+ * node around that.
+ */
+
 /** A single manager is elected at once, so this time only allows for slow disks. */
 const LEAD_WAIT_MS = 120_000;
 /** Clients send this if the user gives no listen address. */
@@ -46,7 +52,7 @@ export async function forceNewGroup(
 ): Promise<string> {
   const { manager } = node;
   if (manager === null) {
-    const why = node.problem === "" ? "" : ` (${node.problem})`;
+    const why = node.problem === null ? "" : ` (${node.problem})`;
     throw new SwarmError(
       "failed_precondition",
       `only a running manager can force a new cluster, and this node is not one${why}`,
@@ -67,7 +73,7 @@ export async function forceNewGroup(
   } finally {
     running = host.start(next);
   }
-  return lead(host, running, signal);
+  return untilLeading(host, running, signal);
 }
 
 /** Reads a whole backup and checks that it may be restored here. Returns a function that restores it. */
@@ -93,7 +99,7 @@ export async function readRestorable(
     };
     const prepared = await prepareRestoredGroup(options, host);
     await adopt(host, prepared);
-    return lead(host, host.start(prepared.state), signal);
+    return untilLeading(host, host.start(prepared.state), signal);
   };
 }
 
@@ -142,7 +148,7 @@ async function adopt(
 }
 
 /** Resolves with this node's id when it leads its group and answers. */
-async function lead(
+async function untilLeading(
   { identity, clock }: NodeControl,
   { node, failed }: RunningNode,
   signal: AbortSignal,

@@ -29,6 +29,12 @@ import type { Manager } from "../node/manager.ts";
 import { newRaftId } from "../node/manager-side.ts";
 import { nodeRow, receivedCluster } from "../node/member-rows.ts";
 
+/**
+ * Prepares a new Raft group of this node alone, either from its own log (`--force-new-cluster`) or from a
+ * backup, and checks first that the old group is really lost. `new-cluster.ts` then switches the node to
+ * it.
+ */
+
 /** Time for all external CAs of the cluster together. */
 const EXTERNAL_CA_TIMEOUT_MS = 20_000;
 
@@ -173,7 +179,7 @@ export async function checkClusterGone(
   );
 }
 
-interface Parts {
+interface NewGroupParts {
   readonly dataDir: string;
   readonly clusterId: string;
   readonly nodeId: string;
@@ -184,7 +190,7 @@ interface Parts {
   readonly access?: BucketAccess | undefined;
 }
 
-async function prepare(parts: Parts, deps: RecoverDeps): Promise<NodeState> {
+async function prepare(parts: NewGroupParts, deps: RecoverDeps): Promise<NodeState> {
   const { dataDir, clusterId, nodeId, state, old, row, isRestored = false, access } = parts;
   const raftId = newRaftId(deps.rng);
   const nowMs = deps.clock.nowMs();

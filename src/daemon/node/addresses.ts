@@ -20,7 +20,7 @@ const BAD_DATA_PATH =
   "data path address must be a non-zero IP address or network interface (without a port number)";
 /** `docker swarm init` and `swarmd init` send this if the user gives no listen address. */
 const CLIENTS_LISTEN_ADDR = `0.0.0.0:${DEFAULT_CLUSTER_PORT}`;
-const OF_CONTAINERS = /^(docker|br-|veth|virbr)/;
+const CONTAINER_INTERFACE = /^(docker|br-|veth|virbr)/;
 const LINK_LOCAL = /^(169\.254\.|fe80:)/i;
 
 interface HostPort {
@@ -53,7 +53,7 @@ function addressOfInterface(name: string, interfaces: Interfaces): string | null
 /** The error for an unknown interface: Docker's message, followed by the interfaces that would work. */
 function noInterface(problem: string, name: string, interfaces: Interfaces): SwarmError {
   const usable = Object.keys(interfaces).filter(
-    device => !OF_CONTAINERS.test(device) && addressOfInterface(device, interfaces) !== null,
+    device => !CONTAINER_INTERFACE.test(device) && addressOfInterface(device, interfaces) !== null,
   );
   const choices = usable.length === 0 ? "" : `, only ${usable.join(", ")}`;
   return new SwarmError(
@@ -107,7 +107,7 @@ export function resolveDataPathAddr(text: string, interfaces: Interfaces): strin
 function soleAddress(interfaces: Interfaces): string {
   const candidates: { readonly name: string; readonly address: string }[] = [];
   for (const [name, addresses] of Object.entries(interfaces)) {
-    if (OF_CONTAINERS.test(name)) continue;
+    if (CONTAINER_INTERFACE.test(name)) continue;
     const usable = addresses.filter(
       ({ internal, address }) => !internal && !LINK_LOCAL.test(address),
     );

@@ -61,7 +61,7 @@ export class StateCaBackend implements CaBackend {
   assertLeader(): void {
     const { raft, store } = this.#deps;
     if (raft.status().role === "leader") return;
-    const leader = leaderAddrOf(raft, store.view);
+    const leader = leaderAddrOf(raft, store.view) ?? "";
     throw new SwarmError("not_leader", "this manager is not the leader", { leader });
   }
 

@@ -90,7 +90,7 @@ export class ClusterNode {
   #tasksEnded: Promise<void> = Promise.resolve();
   readonly #workerOpen = newDeferred<WorkerSide>();
   /** Resolves when the cluster has a row for this node. */
-  readonly #known = newDeferred<void>();
+  readonly #registered = newDeferred<void>();
 
   constructor(options: ClusterNodeOptions, deps: ClusterNodeDeps) {
     this.#options = options;
@@ -146,10 +146,10 @@ export class ClusterNode {
     return this.#removed;
   }
 
-  /** What is wrong with the node now; empty if nothing is. */
-  get problem(): string {
+  /** What is wrong with the node now; null if nothing is. */
+  get problem(): string | null {
     if (this.#removed) return REMOVED;
-    return this.#managerSide.problem || this.#renewer.problem;
+    return this.#managerSide.problem ?? (this.#renewer.problem || null);
   }
 
   get nodeId(): string {
@@ -178,16 +178,16 @@ export class ClusterNode {
 
   /** Called by `init` once the first node's row is written, so that the worker may connect. */
   founded(): void {
-    this.#known.resolve();
+    this.#registered.resolve();
   }
 
   /**
    * Runs until the signal aborts. Rejects if only a restart helps, for example after a disk failure. A
    * new node (`start` is not "restart") also rejects if it cannot become a manager, because the user is
-   * waiting for the result. A restarted node, or any node after `bePatient`, retries instead.
+   * waiting for the result. A restarted node, or any node after `retryFromNowOn`, retries instead.
    */
   async run(signal: AbortSignal, start: StartMode): Promise<void> {
-    if (start !== "bootstrap") this.#known.resolve();
+    if (start !== "bootstrap") this.#registered.resolve();
     const group = new TaskGroup(signal);
     group.start("worker", inner => this.#runWorker(inner));
     group.start("images", inner => {
@@ -213,8 +213,8 @@ export class ClusterNode {
   }
 
   /** From now on, retries a failure to become a manager, because no user is waiting for the result. */
-  bePatient(): void {
-    this.#managerSide.bePatient();
+  retryFromNowOn(): void {
+    this.#managerSide.retryFromNowOn();
   }
 
   /** Tells the leader that this node is leaving, and stops its tasks. If that fails, the node stays. */
@@ -269,7 +269,7 @@ export class ClusterNode {
       },
       {
         clients: this.#clients,
-        known: this.#known.promise,
+        known: this.#registered.promise,
         managers: () => this.#managersToTry(),
         onManagers: (addrs, role, renew) => {
           if (renew) this.#renewer.renewSoon();
@@ -301,9 +301,10 @@ export class ClusterNode {
   /** The managers to fetch images from, without this node. The leader comes last, to reduce its load. */
   #managersForImages(): readonly string[] {
     const { advertiseAddr, managers } = this.state;
-    const leader = this.#worker?.manager ?? "";
+    const leader = this.#worker?.manager ?? null;
     const others = managers.filter(addr => addr !== advertiseAddr && addr !== leader);
-    return managers.includes(leader) && leader !== advertiseAddr ? [...others, leader] : others;
+    const isLeaderUsable = leader !== null && leader !== advertiseAddr && managers.includes(leader);
+    return isLeaderUsable ? [...others, leader] : others;
   }
 
   /** The managers to open a session with. A manager tries itself first, because it knows the leader. */
@@ -313,6 +314,7 @@ export class ClusterNode {
     return [advertiseAddr, ...managers.filter(addr => addr !== advertiseAddr)];
   }
 
+  /** Handles the leader's report of the managers' addresses and of this node's role. */
   #onManagers(addrs: readonly string[], role: NodeRole | null): void {
     if (role !== null) this.#renewer.roleIs(role);
     const same =

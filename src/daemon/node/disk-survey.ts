@@ -13,7 +13,7 @@ import { type DiskHolder, VOLUMES_NAMED_MAX } from "../../model/state/disk-holde
 /** Long, because the Engine visits every file of every volume. */
 const SURVEY_TIMEOUT_MS = 10 * MS_PER_MINUTE;
 /** After a survey, the next one waits this many times as long as the survey took. */
-const REST_FACTOR = 20;
+const BACKOFF_FACTOR = 20;
 
 /** The fields of `GET /system/df` that swarmd reads. An unknown size is -1. */
 interface EngineUsage {
@@ -35,12 +35,15 @@ export interface DiskSurveyDeps {
   readonly logger: Logger;
 }
 
-/** Finds out in the background what uses the space of a disk under pressure. */
+/**
+ * Finds out in the background what uses the space of a disk that is nearly full. The result is a list of
+ * "holders", such as the images, the build cache or a volume, each with its size.
+ */
 export class DiskSurvey {
   readonly #deps: DiskSurveyDeps;
   #holders: readonly DiskHolder[] = [];
   #surveyed: Disk | null = null;
-  #restsUntilMs = 0;
+  #nextSurveyAtMs = 0;
 
   constructor(deps: DiskSurveyDeps) {
     this.#deps = deps;
@@ -52,7 +55,7 @@ export class DiskSurvey {
       [this.#holders, this.#surveyed] = [[], null];
       return [];
     }
-    const dueMs = this.#restsUntilMs + (disk === this.#surveyed ? MS_PER_HOUR : 0);
+    const dueMs = this.#nextSurveyAtMs + (disk === this.#surveyed ? MS_PER_HOUR : 0);
     if (this.#deps.clock.monoMs() >= dueMs) void this.#survey(disk);
     return this.#holders;
   }
@@ -60,7 +63,7 @@ export class DiskSurvey {
   async #survey(disk: Disk): Promise<void> {
     const { engine, onChange, clock, logger } = this.#deps;
     const startMs = clock.monoMs();
-    this.#restsUntilMs = Number.POSITIVE_INFINITY;
+    this.#nextSurveyAtMs = Number.POSITIVE_INFINITY;
     try {
       this.#holders = holdersIn(
         await engine.docker(new AbortController().signal, SURVEY_TIMEOUT_MS).df(),
@@ -70,7 +73,7 @@ export class DiskSurvey {
     } catch (error) {
       logger.info("cannot tell what uses the disk", { error: errorMessage(error) });
     }
-    this.#restsUntilMs = clock.monoMs() + REST_FACTOR * (clock.monoMs() - startMs);
+    this.#nextSurveyAtMs = clock.monoMs() + BACKOFF_FACTOR * (clock.monoMs() - startMs);
   }
 }
 

@@ -8,7 +8,7 @@ import type { StateView } from "../../model/state/view.ts";
 import { newDueTimesReader } from "../../orchestrator/due-times.ts";
 import type { RaftDriver } from "../../raft/driver.ts";
 import type { ReplicatedStore } from "../../state/store.ts";
-import type { ManagerRecord } from "./manager-record.ts";
+import type { ManagerCounters } from "./manager-counters.ts";
 
 /** Caches the metrics of the state until the state changes. */
 export class StateCounts {
@@ -31,10 +31,11 @@ export class StateCounts {
 interface MeasuredParts {
   readonly raft: RaftDriver;
   readonly store: ReplicatedStore;
-  readonly record: ManagerRecord;
+  readonly record: ManagerCounters;
   readonly sessions: number | null;
 }
 
+/** All metrics of a manager. A family is a Prometheus metric with its samples. */
 export function managerFamilies(
   { raft, store, record, sessions }: MeasuredParts,
   counts: StateCounts,

@@ -70,16 +70,21 @@ export interface ManagerSideDeps extends ManagerDeps {
   readonly renewAt: (addr: string, signal: AbortSignal) => Promise<void>;
 }
 
-/** The manager part of a node. It exists while the node's certificate says `manager`. */
+/**
+ * Opens and closes this node's `Manager` as its role changes: a manager runs while the node's certificate
+ * says `manager`. It also joins the Raft group, survives a full disk, and notices if the group has
+ * removed ("retired") this manager.
+ */
 export class ManagerSide {
   readonly #config: DaemonConfig;
   readonly #deps: ManagerSideDeps;
   #manager: Manager | null = null;
-  #problem = "";
-  #patient = true;
+  #problem: string | null = null;
+  /** False while a user waits for `init` or `join`, and should get the first failure at once. */
+  #retriesFailures = true;
   /** The error to report while the disk refuses writes; null once the manager works again. */
   #diskRefusal: SwarmError | null = null;
-  readonly #told = new Map<string, Delivery>();
+  readonly #sentNotifications = new Map<string, Delivery>();
   #opened: Deferred<Manager> = newDeferred();
   readonly #ready: Deferred<void> = newDeferred();
 
@@ -99,9 +104,9 @@ export class ManagerSide {
     return this.#manager;
   }
 
-  /** The reason why this node cannot be a manager now; empty if there is none. */
-  get problem(): string {
-    return this.#problem || (this.#diskRefusal?.message ?? "");
+  /** The reason why this node cannot be a manager now; null if there is none. */
+  get problem(): string | null {
+    return this.#problem ?? this.#diskRefusal?.message ?? null;
   }
 
   /** Resolves when the manager has joined the group and knows the cluster. */
@@ -115,8 +120,8 @@ export class ManagerSide {
   }
 
   /** From now on, retries a failure to become a manager, because no user is waiting for the result. */
-  bePatient(): void {
-    this.#patient = true;
+  retryFromNowOn(): void {
+    this.#retriesFailures = true;
   }
 
   /** Rejects the callers that wait for the manager, because the node has failed. */
@@ -128,10 +133,10 @@ export class ManagerSide {
   /**
    * Runs a manager whenever the certificate says `manager`, until the signal aborts. A new node
    * (`start` is not "restart") rejects if it cannot become a manager, because the user is waiting for
-   * the result. A restarted node, or any node after `bePatient`, retries instead.
+   * the result. A restarted node, or any node after `retryFromNowOn`, retries instead.
    */
   async run(signal: AbortSignal, start: StartMode): Promise<void> {
-    this.#patient = start === "restart";
+    this.#retriesFailures = start === "restart";
     let mode = start;
     const { identity } = this.#deps;
     // A crash may have interrupted the cleanup after a demotion.
@@ -143,7 +148,7 @@ export class ManagerSide {
       if (signal.aborted) return;
       const { role } = identity.current();
       this.#deps.logger.info(`this node is a ${role} now`);
-      this.#patient = true;
+      this.#retriesFailures = true;
       await this.#forgetGroup(signal);
       mode = "restart";
     }
@@ -161,7 +166,7 @@ export class ManagerSide {
     };
     await this.#retry("remove the log of the former manager", forget, signal);
     this.#diskRefusal = null;
-    this.#problem = "";
+    this.#problem = null;
   }
 
   /**
@@ -186,8 +191,8 @@ export class ManagerSide {
           await record.save({ raftId: 0, raftJoined: false });
           continue;
         }
-        if (!this.#patient || !isDiskRefusal(error)) throw error;
-        this.#problem = "";
+        if (!this.#retriesFailures || !isDiskRefusal(error)) throw error;
+        this.#problem = null;
         this.#diskRefusal = refusalOf(error, this.#config.dataDir);
         logger.error(this.#diskRefusal.message, { error: errorMessage(error) });
         await this.#readUntilSpace(this.#diskRefusal, signal);
@@ -220,12 +225,12 @@ export class ManagerSide {
     group.start("requests", async inner => {
       while (manager.raft.status().role !== "leader") await nextLeader(manager.raft, inner);
       await this.#listen(manager, inner);
-      this.#serve(manager);
+      this.#publish(manager);
     });
     try {
       await group.ended();
     } finally {
-      await group.close().finally(() => this.#serve(null));
+      await group.close().finally(() => this.#publish(null));
     }
   }
 
@@ -239,7 +244,7 @@ export class ManagerSide {
     const admitted = newDeferred<void>();
     try {
       const manager = await this.#openManager(start);
-      const asking = this.#asking(manager);
+      const asking = this.#membershipQuery(manager);
       const retiredBy = await this.#retiredWhileAway(asking, signal);
       // Run the manager even if it was removed, because only `run` closes its files.
       group.start("manager", inner =>
@@ -255,9 +260,9 @@ export class ManagerSide {
           await this.#deps.record.save({ raftJoined: true });
         }
         this.#diskRefusal = null;
-        this.#serve(manager);
+        this.#publish(manager);
         admitted.resolve();
-        this.#patient = true;
+        this.#retriesFailures = true;
         await this.#keepAnnounced(manager, inner);
       });
       const demoted = this.#untilRole("worker", signal).then(() => null);
@@ -266,7 +271,7 @@ export class ManagerSide {
       return await firstOf([ended, demoted, retired]);
     } finally {
       // Stop serving last, so that this manager still answers while leadership is transferred.
-      await group.close().finally(() => this.#serve(null));
+      await group.close().finally(() => this.#publish(null));
     }
   }
 
@@ -278,12 +283,13 @@ export class ManagerSide {
     this.#opened.resolve(manager);
   }
 
-  #serve(manager: Manager | null): void {
+  /** Makes this manager available to the API. Null withdraws it. */
+  #publish(manager: Manager | null): void {
     this.#manager = manager;
     this.#deps.events.follow(manager?.events ?? null);
     this.#deps.credentials.follow(manager?.store ?? null);
     if (manager === null) return;
-    this.#problem = "";
+    this.#problem = null;
     this.#ready.resolve();
   }
 
@@ -298,7 +304,7 @@ export class ManagerSide {
   }
 
   /** Collects what is needed to ask the other managers whether this manager is still a member. */
-  #asking(manager: Manager): GroupAsking {
+  #membershipQuery(manager: Manager): GroupAsking {
     const { identity, clock } = this.#deps;
     const own = this.#state.advertiseAddr;
     const { raftId } = manager.raft;
@@ -341,7 +347,7 @@ export class ManagerSide {
       try {
         return await work();
       } catch (error) {
-        if (signal.aborted || !this.#patient) throw error;
+        if (signal.aborted || !this.#retriesFailures) throw error;
         this.#problem = `cannot ${what}: ${errorMessage(error)}`;
         this.#deps.logger.error(`cannot ${what}`, { error: errorMessage(error) });
       }
@@ -378,7 +384,7 @@ export class ManagerSide {
         tickMs,
         readOnly,
       },
-      { ...deps, told: this.#told, logger: logger.child({ part: "manager" }) },
+      { ...deps, told: this.#sentNotifications, logger: logger.child({ part: "manager" }) },
     );
   }
 
@@ -404,7 +410,7 @@ export class ManagerSide {
         return announce(request, manager, this.#state.managers, signal, this.#deps);
       };
       await this.#retry("tell the managers about this one", tell, signal);
-      this.#problem = "";
+      this.#problem = null;
       await changed;
     }
   }

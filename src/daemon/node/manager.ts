@@ -69,9 +69,9 @@ import { newLeaderPlanners } from "../leader/planners.ts";
 import { OPERATIONS, type Operations, SERVICE_CHECKS } from "../operations.ts";
 import { StateCaBackend } from "./ca-backend.ts";
 import { logLimitsOf, oldSnapshotsOf } from "./log-limits.ts";
+import { ManagerCounters } from "./manager-counters.ts";
 import { managerFamilies, StateCounts } from "./manager-metrics.ts";
-import { ManagerRecord } from "./manager-record.ts";
-import { NodeRights, takesRights } from "./node-rights.ts";
+import { mayRevokeRights, NodeRights } from "./node-rights.ts";
 import { tokenSource } from "./token-source.ts";
 
 /** Time for calls in progress when the daemon stops. */
@@ -113,10 +113,14 @@ export interface ManagerDeps {
   readonly logger: Logger;
 }
 
-/** The manager part of a node: the Raft log, the state, and the leader's duties while it leads. */
+/**
+ * One run of a manager: it builds and connects the Raft log, the state, the control operations, the
+ * services of the cluster port, and the leader's duties. `ManagerSide` decides when one is opened and
+ * closed.
+ */
 export class Manager {
   readonly raft: RaftDriver;
-  readonly record: ManagerRecord;
+  readonly record: ManagerCounters;
   readonly store: ReplicatedStore;
   readonly control: ForwardingClient<Operations>;
   readonly events: SwarmEventLog;
@@ -146,7 +150,7 @@ export class Manager {
     this.raft = raft;
     this.store = store;
     const { clusterId } = options;
-    const whose = { clusterId, nodeId, productVersion: PRODUCT_VERSION, passphrase: "" };
+    const backupOptions = { clusterId, nodeId, productVersion: PRODUCT_VERSION, passphrase: "" };
     const cacheDir = bucketCacheOf(options.dataDir);
     const catalog = new Catalog(cacheDir, clock, () => lastOrderOf(store.view));
     const cluster = new ClusterBackup(
@@ -154,7 +158,7 @@ export class Manager {
       {
         ...deps,
         view: store.view,
-        takeState: signal => takeBackup(whose, { raft, store, clock }, signal),
+        takeState: signal => takeBackup(backupOptions, { raft, store, clock }, signal),
       },
     );
     const managers: NotifyDeps["managers"] = () => service.status().managers;
@@ -219,11 +223,12 @@ export class Manager {
       clock,
       logger,
     });
-    const leaderAddr = (): string => leaderAddrOf(raft, view);
+    const leaderAddr = (): string | null => leaderAddrOf(raft, view);
     const rights = new NodeRights(store, {
       isCurrent: () => raft.status().role === "leader" && leadership.dispatcher !== null,
-      // Only a voter counts as led: a learner would not notice that its leader is silent.
-      isLed: () => leaderAddr() !== "" && raft.status().conf.voters.includes(raft.raftId),
+      // This holds only for a voter: a learner would not notice that its leader is silent.
+      hasKnownLeader: () =>
+        leaderAddr() !== null && raft.status().conf.voters.includes(raft.raftId),
     });
     this.rights = rights;
     this.#server = new RpcServer(
@@ -259,7 +264,7 @@ export class Manager {
     );
     server.addService(GroupService, groupHandlers({ raft, store }), GROUP_ACCESS);
     const dispatcher = (): Dispatcher | null => leadership.dispatcher;
-    const sessions = dispatcherHandlers({ dispatcher, leaderAddr });
+    const sessions = dispatcherHandlers({ dispatcher, leaderAddr: () => leaderAddr() ?? "" });
     server.addService(DispatcherService, sessions, DISPATCHER_ACCESS);
     server.onTunnel((socket, peer) => void this.tunnels.accept(socket, peer.nodeId));
     server.onRelay(socket => void relay(socket, { leaderAddr, clock, logger }));
@@ -307,7 +312,7 @@ export class Manager {
     const { clock, rng, logger } = deps;
     const raftDir = raftDirOf(options.dataDir);
     const sealer = new AesGcmSealer({ dek: await loadDek(raftDir, deps.identity.unlockKey) });
-    const record = new ManagerRecord();
+    const record = new ManagerCounters();
     const onSubmitted = (tookMs: number): void => record.submitted(tookMs);
     const store = new ReplicatedStore({ freezesRows: false }, { clock, logger, onSubmitted });
     const keepOldSnapshots = (): number => oldSnapshotsOf(store.view);
@@ -369,7 +374,7 @@ export class Manager {
     const endLeadership = this.#leadership.start(group.signal);
     const stopCommits = this.store.onCommit(commit => {
       if (this.#leadership.isActive) this.record.committed(commit);
-      if (commit.events.some(takesRights)) queueMicrotask(() => this.#server.recheck());
+      if (commit.events.some(mayRevokeRights)) queueMicrotask(() => this.#server.recheck());
       for (const event of commit.events) {
         const isDown = event.table === "nodes" && event.after?.status.state === "down";
         if (isDown) this.tunnels.onNodeDown(event.id);
@@ -416,7 +421,7 @@ interface ManagerParts {
   readonly store: ReplicatedStore;
   readonly raft: RaftDriver;
   readonly transport: GrpcRaftTransport;
-  readonly record: ManagerRecord;
+  readonly record: ManagerCounters;
   readonly sealer: AesGcmSealer;
 }
 

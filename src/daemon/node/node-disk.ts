@@ -69,10 +69,15 @@ export class NodeDisk {
     };
   }
 
-  /** What uses the disk's space. Only the Engine's disks are surveyed, because the survey asks the Engine. */
+  /**
+   * What uses the disk's space. The survey asks the Engine, so it runs only if one of the Engine's disks
+   * is short of space.
+   */
   async #holders(): Promise<readonly DiskHolder[]> {
-    const isOfEngine = lacksRoom((await this.measure(this.#deps.enginePaths())) ?? undefined);
-    return this.#survey.holdersOf(isOfEngine ? this.#reported : null);
+    const isEngineDiskShort = lacksRoom(
+      (await this.measure(this.#deps.enginePaths())) ?? undefined,
+    );
+    return this.#survey.holdersOf(isEngineDiskShort ? this.#reported : null);
   }
 
   /**

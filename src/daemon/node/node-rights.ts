@@ -12,12 +12,13 @@ const CLOCK_SKEW_MS = 10 * 60_000;
 /** A certificate that became valid this long before the state's time must already be in the state. */
 const SURELY_RECORDED_MS = CERT_BACKDATE_MS + CLOCK_SKEW_MS;
 
-/** How long a replaced certificate stays in `#late`. A node retries its renewal at least once a minute. */
-const LATE_MS = 3_600_000;
+/** How long a replaced certificate stays in `#invalidPredecessors`. A node retries its renewal at least once a minute. */
+const PREDECESSOR_KEPT_MS = 3_600_000;
 
 type NodeEvent = Extract<RowEvent, { readonly table: "nodes" }>;
 
-export interface Guidance {
+/** How far this manager can trust its copy of the state. */
+export interface StateFreshness {
   /**
    * Whether this manager leads, and its state contains everything that earlier leaders committed.
    */
@@ -26,7 +27,7 @@ export interface Guidance {
    * Whether this manager follows a leader that its state lists. If so, the state is or will soon be
    * current.
    */
-  readonly isLed: () => boolean;
+  readonly hasKnownLeader: () => boolean;
 }
 
 /**
@@ -39,41 +40,45 @@ export interface Guidance {
  */
 export class NodeRights {
   readonly #store: StateStore;
-  readonly #guidance: Guidance;
+  readonly #freshness: StateFreshness;
   /** The nodes whose deletion this process has seen. */
   readonly #removed = new Set<string>();
   /**
    * By node, the previous certificate if it was expired or not yet valid when it was renewed. If the
    * answer to the renewal was lost, that is the only certificate that the node has.
    */
-  readonly #late = new Map<string, { readonly pem: string; readonly untilMs: number }>();
-  #stateMs = 0;
+  readonly #invalidPredecessors = new Map<
+    string,
+    { readonly pem: string; readonly untilMs: number }
+  >();
+  /** The state's time: the leader's clock at the latest change that this manager has applied. */
+  #stateTimeMs = 0;
 
-  constructor(store: StateStore, guidance: Guidance) {
+  constructor(store: StateStore, freshness: StateFreshness) {
     this.#store = store;
-    this.#guidance = guidance;
+    this.#freshness = freshness;
     this.#readTime();
     store.onRestore(() => this.#readTime());
     store.onCommit(({ nowMs, events }) => {
-      this.#stateMs = Math.max(this.#stateMs, nowMs);
+      this.#stateTimeMs = Math.max(this.#stateTimeMs, nowMs);
       for (const event of events) this.#note(event, nowMs);
     });
   }
 
   /** Whether the node was removed. Only the leader answers true, because the node then stops its tasks. */
   isRemoved(nodeId: string): boolean {
-    return this.#guidance.isCurrent() && this.#store.view.table("nodes").get(nodeId) === undefined;
+    return this.#freshness.isCurrent() && this.#store.view.table("nodes").get(nodeId) === undefined;
   }
 
   /** Whether the node with this manager certificate is no longer a manager. */
   isDemoted(nodeId: string, certificate: Pick<Validity, "notBeforeMs">): boolean {
     const { view } = this.#store;
-    if (this.#guidance.isCurrent()) return effectiveRole(view, nodeId) !== "manager";
+    if (this.#freshness.isCurrent()) return effectiveRole(view, nodeId) !== "manager";
     const node = view.table("nodes").get(nodeId);
     if (node === undefined && this.#removed.has(nodeId)) return true;
     // Without a leader, trust the caller: it may be the leader, with the entries that made it a manager.
-    if (!this.#guidance.isLed()) return false;
-    if (node === undefined) return certificate.notBeforeMs + SURELY_RECORDED_MS < this.#stateMs;
+    if (!this.#freshness.hasKnownLeader()) return false;
+    if (node === undefined) return certificate.notBeforeMs + SURELY_RECORDED_MS < this.#stateTimeMs;
     if (effectiveRole(view, nodeId) === "manager" || node.certificatePem === "") return false;
     const { notBeforeMs } = validityOf(new X509Certificate(node.certificatePem));
     return certificate.notBeforeMs <= notBeforeMs;
@@ -87,23 +92,25 @@ export class NodeRights {
     );
   }
 
-  /** Whether this is the latest certificate issued to the node, or its predecessor in `#late`. */
+  /** Whether this is the latest certificate issued to the node, or its predecessor in `#invalidPredecessors`. */
   isLast(nodeId: string, certificate: X509Certificate): boolean {
     const { certificatePem = "" } = this.#store.view.table("nodes").get(nodeId) ?? {};
-    const late = this.#late.get(nodeId);
-    return [certificatePem, late && late.untilMs > this.#stateMs ? late.pem : ""].some(
-      pem => pem !== "" && new X509Certificate(pem).raw.equals(certificate.raw),
-    );
+    const predecessor = this.#invalidPredecessors.get(nodeId);
+    return [
+      certificatePem,
+      predecessor && predecessor.untilMs > this.#stateTimeMs ? predecessor.pem : "",
+    ].some(pem => pem !== "" && new X509Certificate(pem).raw.equals(certificate.raw));
   }
 
   #noteRenewal({ id, before, after }: NodeEvent, nowMs: number): void {
-    if (after === null) this.#late.delete(id);
+    if (after === null) this.#invalidPredecessors.delete(id);
     if (before === null || after === null || before.certificatePem === after.certificatePem) return;
     const { certificatePem: pem } = before;
     if (pem === "") return;
     const { notBeforeMs, notAfterMs } = validityOf(new X509Certificate(pem));
-    const isLate = notBeforeMs > nowMs || notAfterMs <= nowMs;
-    if (isLate) this.#late.set(id, { pem, untilMs: nowMs + LATE_MS });
+    const wasInvalid = notBeforeMs > nowMs || notAfterMs <= nowMs;
+    if (wasInvalid)
+      this.#invalidPredecessors.set(id, { pem, untilMs: nowMs + PREDECESSOR_KEPT_MS });
   }
 
   #note(event: RowEvent, nowMs: number): void {
@@ -116,12 +123,13 @@ export class NodeRights {
   #readTime(): void {
     const { view } = this.#store;
     const rows: RowMeta[] = [...view.table("cluster").all(), ...view.table("nodes").unordered()];
-    for (const { updatedAtMs } of rows) this.#stateMs = Math.max(this.#stateMs, updatedAtMs);
+    for (const { updatedAtMs } of rows)
+      this.#stateTimeMs = Math.max(this.#stateTimeMs, updatedAtMs);
   }
 }
 
 /** Whether the change can take away the rights of a manager or node. */
-export function takesRights(event: RowEvent): boolean {
+export function mayRevokeRights(event: RowEvent): boolean {
   if (event.table === "members") return event.after === null;
   if (event.table !== "nodes") return false;
   return event.after === null || event.after.spec.Role !== event.before?.spec.Role;

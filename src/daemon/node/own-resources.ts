@@ -7,15 +7,16 @@ import type { AgentPort } from "../../model/node/assignment.ts";
  * Throws an Error that says what is accepted.
  */
 export function readOwnResources(items: readonly string[]): readonly GenericResourceSpec[] {
-  const resources = items.map(readOne);
+  const resources = items.map(readResource);
   for (const [kind, same] of groupBy(resources, kindOf)) {
-    const isMixed = same.some(({ DiscreteResourceSpec }) => DiscreteResourceSpec !== undefined);
-    if (same.length > 1 && isMixed) throw new Error(`must have one number for ${kind}, or its ids`);
+    const hasNumber = same.some(({ DiscreteResourceSpec }) => DiscreteResourceSpec !== undefined);
+    if (same.length > 1 && hasNumber)
+      throw new Error(`must have one number for ${kind}, or its ids`);
   }
   return resources;
 }
 
-function readOne(item: string): GenericResourceSpec {
+function readResource(item: string): GenericResourceSpec {
   const [, Kind = "", value = ""] = /^([^=\s]+)=(\S+)$/.exec(item) ?? [];
   if (value === "") throw new Error(`must be KIND=NUMBER or KIND=ID, not '${item}'`);
   return /^\d{1,15}$/.test(value)

@@ -10,7 +10,10 @@ import { ClusterNode, type ClusterNodeDeps, type ClusterNodeOptions } from "./cl
 const READY_WAIT_MS = 5_000;
 const JOIN_WAIT_MS = 20_000;
 
-/** A running node of a cluster. */
+/**
+ * Runs a `ClusterNode` in the background, so that `Lifecycle` can wait for it, learn of its failure, and
+ * stop it.
+ */
 export class RunningNode {
   readonly node: ClusterNode;
   /** Rejects if the node cannot continue. */

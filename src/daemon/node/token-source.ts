@@ -43,8 +43,8 @@ export function tokenSource(deps: TokenSourceDeps): TokenSource {
             const text = `${NO_CROSS_SIGN}: ${errorMessage(error)}`;
             throw new SwarmError("internal", text, { rpc: "Internal" }, error);
           });
-      const vouch = present.keyPem === "" ? { crossSign } : {};
-      const next = await nextRoot(present, given, { clock, rng, ...vouch });
+      const externalSigner = present.keyPem === "" ? { crossSign } : {};
+      const next = await nextRoot(present, given, { clock, rng, ...externalSigner });
       await tryChange(present, next, rootProbeDeps(urlsOf, signal, deps));
       return next;
     },

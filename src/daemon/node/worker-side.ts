@@ -108,10 +108,14 @@ interface Parts {
   readonly dataPath: DataPath;
 }
 
-/** The worker part of a node: the agent, and its session with the leader. */
+/**
+ * The worker part, which every node has. It builds and connects all that runs on each host: the agent
+ * that runs tasks, its session with the leader, the overlay networks (`dataPath`), the reverse proxy
+ * (`edge`), volumes, standbys and the probes of the host's health.
+ */
 export class WorkerSide {
   readonly #agent: Agent;
-  readonly #known: Promise<void>;
+  readonly #registered: Promise<void>;
   readonly #session: SessionClient;
   readonly #dataPath: DataPath;
   readonly #edge: EdgeProxy;
@@ -132,7 +136,7 @@ export class WorkerSide {
   ) {
     const { engine, commands, clock, rng, logger } = deps;
     const { nodeId, clusterId } = options;
-    this.#known = deps.known;
+    this.#registered = deps.known;
     const outbox = new StatusOutbox();
     const files = taskFileStore(options.runDir, commands);
     this.#dataPath = dataPath;
@@ -205,7 +209,7 @@ export class WorkerSide {
         logger: logger.child({ part: "edge" }),
         ensureDir: () => edgeFolder.ensure(),
         onProblem: onChange,
-        isConnected: () => this.manager !== "",
+        isConnected: () => this.isConnected,
         hasTasks: port => dataPath.hasTasksAt(port),
       },
     );
@@ -333,12 +337,12 @@ export class WorkerSide {
     }
   }
 
-  /** The reason why this node cannot do all of a worker's work; empty if there is none. */
-  get problem(): string {
+  /** The reason why this node cannot do all of a worker's work; null if there is none. */
+  get problem(): string | null {
     if (this.#session.problem !== null) return this.#session.problem;
     const { problem } = this.#dataPath;
     if (problem !== "") return `no overlay networks on this node: ${problem}`;
-    return this.#dataPath.troubles().join("; ");
+    return this.#dataPath.troubles().join("; ") || null;
   }
 
   get failedProbes(): FailedProbes {
@@ -354,12 +358,17 @@ export class WorkerSide {
   get warnings(): readonly string[] {
     const clashes = clashesOf(this.#dataPath.networks(), this.#agent.hostNetworks);
     const texts = clashes.map(clash => `${clashText(clash)}: ${clashAdvice(clash)}`);
-    return [this.problem, ...this.#dataPath.warnings(), ...texts].filter(text => text !== "");
+    const problems = this.problem === null ? [] : [this.problem];
+    return [...problems, ...this.#dataPath.warnings(), ...texts].filter(text => text !== "");
   }
 
-  /** The manager to which this node is connected; empty if there is none. */
-  get manager(): string {
-    return this.#session.manager ?? "";
+  /** The manager to which this node is connected; null if there is none. */
+  get manager(): string | null {
+    return this.#session.manager;
+  }
+
+  get isConnected(): boolean {
+    return this.manager !== null;
   }
 
   /** Counters of this node's overlay networks; null if it has none. */
@@ -394,7 +403,7 @@ export class WorkerSide {
     });
     // Connects while the host is examined. The hello waits for the result.
     group.start("session", async inner => {
-      await withSignal(this.#known, inner);
+      await withSignal(this.#registered, inner);
       await this.#session.run(inner);
     });
     group.start("gateway bridge", inner => this.#makeBridge(inner));
@@ -425,8 +434,9 @@ export class WorkerSide {
   }
 
   /**
-   * Called before the daemon stops. Opens the gates of standbys for good, because they would close
-   * without the daemon. If the host shuts down, first sends the last writes to the standbys.
+   * Called before the daemon stops. A gate blocks the network of a task with a standby unless the daemon
+   * keeps renewing it, so this opens all gates permanently. If the host shuts down, it first sends the
+   * last writes to the standbys.
    */
   async settleStandbys({ shutsDown }: { readonly shutsDown: boolean }): Promise<void> {
     if (shutsDown) await this.#standbys.sendLastRounds();

@@ -16,8 +16,8 @@ import { joinStreams, readExactly } from "./stream.ts";
 const CONNECT_MS = 2_000;
 
 export interface RelayDeps {
-  /** The leader's address; empty if there is no leader. */
-  readonly leaderAddr: () => string;
+  /** The leader's address; null if there is no leader. */
+  readonly leaderAddr: () => string | null;
   readonly clock: Clock;
   readonly logger: Logger;
 }

@@ -310,8 +310,8 @@ t.test("a cluster of one manager goes on after its certificate has ended", async
     node = await host.open();
     await node.resumed();
     t.ok(node.node?.manager, "it can answer the requests that have waited for it");
-    await eventually(() => (node.node?.worker?.manager ?? "") !== "", { what });
-    t.equal(node.node?.problem, "", what);
+    await eventually(() => node.node?.worker?.isConnected === true, { what });
+    t.equal(node.node?.problem, null, what);
   }
   await node.close();
 });
@@ -326,8 +326,8 @@ t.test("a node comes back after its certificate has ended", async t => {
   const patch = { op: "patch", table: "nodes", id, fields: { certificatePem } } as const;
   await first.node?.manager?.store.submit([patch], never);
   const back = await host.open();
-  await eventually(() => (back.node?.worker?.manager ?? "") !== "", { what: "a session" });
-  t.equal(back.node?.problem, "");
+  await eventually(() => back.node?.worker?.isConnected === true, { what: "a session" });
+  t.equal(back.node?.problem, null);
   await back.close();
   await first.close();
 });
@@ -346,9 +346,9 @@ t.test("managers elect a leader after all their certificates have ended", async 
   await eventually(() => new Set(indexes()).size === 1, { what: "the same state on both" });
   await Promise.all(nodes.map(node => node.close()));
   const back = await Promise.all(hosts.map(host => host.open()));
-  const isServed = ({ node }: Lifecycle): boolean => (node?.worker?.manager ?? "") !== "";
+  const isServed = ({ node }: Lifecycle): boolean => node?.worker?.isConnected === true;
   await eventually(() => back.every(isServed), { what: "sessions of both" });
-  await eventually(() => back.every(({ node }) => node?.problem === ""), { what: "no problem" });
+  await eventually(() => back.every(({ node }) => node?.problem === null), { what: "no problem" });
   for (const node of back) await node.close();
 });
 

@@ -20,13 +20,16 @@ import { VirtualClock } from "../../support/virtual-clock.ts";
 const START_MS = Date.UTC(2026, 0, 1);
 const MINUTE_MS = 60_000;
 
-const FOLLOWER = { isCurrent: () => false, isLed: () => true };
+const FOLLOWER = { isCurrent: () => false, hasKnownLeader: () => true };
 
 /** The state of a cluster on one manager, with certificates of its nodes. */
 class Group {
   readonly clock = new VirtualClock(START_MS);
   readonly store = new MemoryStore(this.clock);
-  readonly leader = new NodeRights(this.store, { isCurrent: () => true, isLed: () => true });
+  readonly leader = new NodeRights(this.store, {
+    isCurrent: () => true,
+    hasKnownLeader: () => true,
+  });
   readonly follower = new NodeRights(this.store, FOLLOWER);
   readonly #ca: TestCa;
 
@@ -80,7 +83,7 @@ t.test("a follower refuses demoted managers, and accepts new ones", async t => {
   t.notOk(isDemoted(group.follower, first));
   group.setRole(worker, "worker");
   t.ok(isDemoted(group.follower, first));
-  const alone = new NodeRights(group.store, { ...FOLLOWER, isLed: () => false });
+  const alone = new NodeRights(group.store, { ...FOLLOWER, hasKnownLeader: () => false });
   t.notOk(
     isDemoted(alone, first),
     "without a leader the certificate is accepted: its owner may have been promoted and lead",
@@ -133,7 +136,7 @@ t.test("a follower refuses removed nodes, and learns about new ones", async t =>
 
 t.test("a follower without a leader refuses an unknown manager only with proof", async t => {
   const group = new Group(await TestCa.create());
-  const alone = new NodeRights(group.store, { ...FOLLOWER, isLed: () => false });
+  const alone = new NodeRights(group.store, { ...FOLLOWER, hasKnownLeader: () => false });
   // The leader's clock is wrong: it is ahead when it writes, or behind when it signs.
   const newLeader = await group.certificate("a".repeat(25), "manager");
   const removed = await group.join("b".repeat(25), "manager");

@@ -17,8 +17,8 @@ import t, { type Test } from "tap";
 import type { Clock } from "../../../src/base/clock.ts";
 import type { Logger } from "../../../src/base/logger.ts";
 import { loadConfig } from "../../../src/daemon/config.ts";
+import { ManagerCounters } from "../../../src/daemon/node/manager-counters.ts";
 import { StateCounts } from "../../../src/daemon/node/manager-metrics.ts";
-import { ManagerRecord } from "../../../src/daemon/node/manager-record.ts";
 import { isLoopback, parseHttpAddress } from "../../../src/metrics/core/address.ts";
 import { counter, exposition, family, gauge } from "../../../src/metrics/core/exposition.ts";
 import { healthOf, readinessOf } from "../../../src/metrics/core/health.ts";
@@ -272,7 +272,7 @@ t.test("a node without a cluster has no metrics of one", async t => {
 });
 
 t.test("a manager records changes of the leader and the starts of tasks", async t => {
-  const record = new ManagerRecord();
+  const record = new ManagerCounters();
   for (const leaderId of [0, 1, 1, 0, 2, 1]) {
     record.sawLeader({ role: "follower", term: 1, leaderId });
   }

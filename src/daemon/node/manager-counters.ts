@@ -9,7 +9,7 @@ const LATENCY_BOUNDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5,
 const DELAY_BOUNDS = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300];
 
 /** A manager's counters and histograms. Its other metrics are read from the state at each scrape. */
-export class ManagerRecord {
+export class ManagerCounters {
   readonly transactions = new Histogram(LATENCY_BOUNDS);
   readonly snapshots = new Histogram(LATENCY_BOUNDS);
   readonly schedulingDelays = new Histogram(DELAY_BOUNDS);
