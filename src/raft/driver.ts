@@ -51,8 +51,9 @@ const MAX_STUCK_ELECTIONS = 2;
 
 /**
  * One member of the Raft group. It connects the pure core with a disk, a network, a clock and a state
- * machine. One loop takes a Ready, sends the messages that need not wait, writes to disk, sends the
- * rest and advances. The state machine applies entries concurrently with that loop.
+ * machine. The core hands out its work in batches called `Ready` (see `core/types.ts`). One loop takes a
+ * Ready, sends the messages that need not wait, writes to disk, sends the rest, and tells the core that
+ * it is done. The state machine applies entries concurrently with that loop.
  */
 export class RaftDriver implements RaftNode {
   readonly #options: DriverOptions;
@@ -78,8 +79,8 @@ export class RaftDriver implements RaftNode {
   /** Resolves with the reason to wake up. */
   #wakeup: Deferred<"message" | "other"> | null = null;
   #woken = false;
-  #startedAlone = false;
-  #handling = false;
+  #hasCheckedOnlyVoter = false;
+  #isHandlingReady = false;
   /** Ticks since the current Ready was taken. */
   #ticksStuck = 0;
   #watchdogAtMs = Number.NEGATIVE_INFINITY;
@@ -156,7 +157,8 @@ export class RaftDriver implements RaftNode {
 
   get stalledMs(): number {
     const { electionTicks, tickMs } = this.#options;
-    const isStalled = this.#handling && this.#ticksStuck > MAX_STUCK_ELECTIONS * electionTicks;
+    const isStalled =
+      this.#isHandlingReady && this.#ticksStuck > MAX_STUCK_ELECTIONS * electionTicks;
     return isStalled ? this.#ticksStuck * tickMs : 0;
   }
 
@@ -247,7 +249,7 @@ export class RaftDriver implements RaftNode {
   async run(signal: AbortSignal): Promise<void> {
     if (this.readOnly === null) this.#connect();
     this.#ticker.start();
-    const pump = this.#pump();
+    const loop = this.#runLoop();
     this.#wake();
     try {
       await firstOf([aborted(signal), this.#failed.promise]);
@@ -257,7 +259,7 @@ export class RaftDriver implements RaftNode {
       this.#pending.rejectAll(unknownOutcome(errorMessage(error)));
       throw error;
     } finally {
-      await this.#stop(pump);
+      await this.#stop(loop);
     }
   }
 
@@ -282,14 +284,14 @@ export class RaftDriver implements RaftNode {
     }
   }
 
-  async #stop(pump: Promise<void>): Promise<void> {
+  async #stop(loop: Promise<void>): Promise<void> {
     const { storage, transport } = this.#deps;
     this.#proposals.close();
     this.#ticker.stop();
     this.#failover.stop();
     this.#stopping.abort(shuttingDown());
     this.#wake();
-    await pump;
+    await loop;
     this.#pending.rejectAll(unknownOutcome("this manager stopped before a quorum confirmed it"));
     this.#reads.rejectAll(shuttingDown());
     await transport.close();
@@ -307,8 +309,8 @@ export class RaftDriver implements RaftNode {
     try {
       step();
       // Announce a loss of leadership without waiting for a slow write: it need not be durable.
-      if (this.#ticksStuck > 0 && this.#handling && this.#core.status().role === "follower")
-        this.#observe();
+      if (this.#ticksStuck > 0 && this.#isHandlingReady && this.#core.status().role === "follower")
+        this.#announceLeadership();
       this.#wake(reason);
     } catch (error) {
       this.#failed.reject(error);
@@ -321,7 +323,7 @@ export class RaftDriver implements RaftNode {
     this.#wakeup = null;
   }
 
-  async #pump(): Promise<void> {
+  async #runLoop(): Promise<void> {
     try {
       while (!this.#stopping.signal.aborted) {
         this.#woken = false;
@@ -352,9 +354,9 @@ export class RaftDriver implements RaftNode {
   /** Processes a Ready in the order that the comment on `Ready` prescribes. */
   async #handle(ready: Ready): Promise<void> {
     this.#readies += 1;
-    this.#handling = true;
+    this.#isHandlingReady = true;
     this.#ticksStuck = 0;
-    this.#observe();
+    this.#announceLeadership();
     this.#send(ready.sendNow);
     // Messages leave the process at the end of the turn, so yield before preparing the write.
     if (ready.sendNow.length > 0 && ready.entries.length > 0) await this.#deps.nextTurn();
@@ -365,10 +367,10 @@ export class RaftDriver implements RaftNode {
       this.#applier.snapshot(ready.snapshot);
     }
     this.#core.advance(ready);
-    this.#handling = false;
+    this.#isHandlingReady = false;
     this.#applier.entries(ready.committed);
     this.#reads.confirmed(ready.readStates);
-    this.#campaignAlone();
+    this.#campaignIfOnlyVoter();
   }
 
   #send(messages: readonly Message[]): void {
@@ -380,7 +382,7 @@ export class RaftDriver implements RaftNode {
   }
 
   /** Reports a change of role, term or leader. */
-  #observe(): void {
+  #announceLeadership(): void {
     const before = this.#leadership;
     const { role, term, leaderId } = this.#core.status();
     if (role === before.role && term === before.term && leaderId === before.leaderId) return;
@@ -400,13 +402,13 @@ export class RaftDriver implements RaftNode {
   #onApplied(batch: AppliedBatch): void {
     this.#reads.applied();
     this.#snapshots.applied(batch);
-    this.#campaignAlone();
+    this.#campaignIfOnlyVoter();
   }
 
   /** If this member is the only voter, elects it at startup, as soon as its committed log is applied. */
-  #campaignAlone(): void {
-    if (this.#startedAlone || this.#applier.index < this.#initialCommit) return;
-    this.#startedAlone = true;
+  #campaignIfOnlyVoter(): void {
+    if (this.#hasCheckedOnlyVoter || this.#applier.index < this.#initialCommit) return;
+    this.#hasCheckedOnlyVoter = true;
     if (!isOnlyVoter(this.#core.status())) return;
     this.#core.campaign();
     this.#wake();

@@ -5,6 +5,8 @@ import { becomeLeader } from "./leader.ts";
 import type { RaftState } from "./state.ts";
 import { type Message, NO_ID } from "./types.ts";
 
+/** How a candidate and a pre-candidate handle messages. `step.ts` picks the table for the node's role. */
+
 /**
  * Wraps a handler of a leader's message. The sender has won this term, so this node first becomes its
  * follower.
@@ -18,11 +20,11 @@ function concede(handle: Handler): Handler {
 
 /**
  * Adopts the commit index from a vote response. Returns true if a committed membership change now waits
- * to be applied.
+ * to be applied, in which case the candidate gives up.
  *
- * A leader can commit its own removal, if its predecessor proposed it. Members that miss that commit
- * still count the removed node as a voter, and it rejects them forever because its log is longer. So
- * its rejections carry the commit index.
+ * This prevents a deadlock. Suppose leader A commits its own removal, which its predecessor proposed, and
+ * B misses that commit. B still counts A as a voter, and A rejects B forever because A's log is longer.
+ * So A's rejections carry the commit index, from which B learns of the removal.
  */
 function learnCommit({ log }: RaftState, { commit, logTerm }: Message): boolean {
   if (commit <= log.committed || !log.matches({ index: commit, term: logTerm })) return false;

@@ -3,6 +3,7 @@ import { TRANSFER_CONTEXT } from "./message.ts";
 import type { RaftState } from "./state.ts";
 import { type Message, NO_ID, type RaftId } from "./types.ts";
 
+/** The kind of election. `transfer` is a vote that the old leader has asked for, without a pre-vote. */
 export type Campaign = "pre-vote" | "vote" | "transfer";
 
 /** Counts a tick of a follower or candidate. Starts an election when the timer has run out. */
@@ -19,8 +20,9 @@ export function startElection(state: RaftState): void {
 }
 
 /**
- * Starts an election if this node may be a candidate. It may not until it has applied every committed
- * membership change, because it would count the votes of the old members.
+ * Starts an election if this node may be a candidate (`hup` is etcd/raft's name for this). It may not
+ * until it has applied every committed membership change, because it would count the votes of the old
+ * members.
  */
 export function hup(state: RaftState, campaign: Campaign): void {
   if (state.role === "leader" || !state.promotable) return;
@@ -77,8 +79,8 @@ export function inLease(state: RaftState): boolean {
  * while this node hears from no leader, or if the sender is its leader. They can never disrupt a live
  * leader.
  */
-export function awaitsStrangers(state: RaftState, stranger: RaftId): boolean {
-  return state.leaderId === stranger || !inLease(state);
+export function acceptsUnknownSender(state: RaftState, sender: RaftId): boolean {
+  return state.leaderId === sender || !inLease(state);
 }
 
 /**
@@ -88,16 +90,16 @@ export function awaitsStrangers(state: RaftState, stranger: RaftId): boolean {
 export function answerVote(state: RaftState, message: Message): void {
   const { from, index, logTerm, term } = message;
   const preVote = message.kind === "pre-vote";
-  const free =
+  const canVote =
     state.vote === from ||
     (state.vote === NO_ID && state.leaderId === NO_ID) ||
     (preVote && term > state.term);
   const reply = preVote ? "pre-vote-resp" : "vote-resp";
-  if (!free || !state.log.isUpToDate({ index, term: logTerm })) {
+  if (!canVote || !state.log.isUpToDate({ index, term: logTerm })) {
     // A node that cannot be elected has no other way to report its commit index (see `learnCommit`).
     const { committed: commit } = state.log;
-    const known = state.promotable ? {} : { commit, logTerm: state.log.term(commit) ?? 0 };
-    state.send(reply, from, { reject: true, ...known });
+    const commitHint = state.promotable ? {} : { commit, logTerm: state.log.term(commit) ?? 0 };
+    state.send(reply, from, { reject: true, ...commitHint });
     return;
   }
   // The answer has the request's term, because this node has not entered the term of a pre-vote.

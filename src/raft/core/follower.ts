@@ -3,6 +3,8 @@ import type { Handler, HandlerTable } from "./handler.ts";
 import type { RaftState } from "./state.ts";
 import { type Message, NO_ID, type SnapshotMeta } from "./types.ts";
 
+/** How a follower handles messages. A candidate uses the same handlers once it hears from a leader. */
+
 /** Appends a leader's entries, or rejects them with a hint of the index at which the logs may match. */
 export function handleAppend(state: RaftState, message: Message): void {
   const { from, index, logTerm, entries, commit } = message;

@@ -25,6 +25,11 @@ import {
   type RaftId,
 } from "./types.ts";
 
+/**
+ * How a leader handles ticks, proposals and messages. `replication.ts` has the functions that send and
+ * commit entries.
+ */
+
 type Refusal = Extract<ProposeResult, { ok: false }>["reason"];
 
 const NO_OP: Pick<Entry, "kind" | "data"> = { kind: "normal", data: new Uint8Array() };

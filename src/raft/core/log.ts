@@ -152,8 +152,8 @@ export class RaftLog {
    */
   maybeAppend(previous: LogPosition, entries: readonly Entry[], commit: number): boolean {
     if (!this.matches(previous)) return false;
-    const fresh = entries.findIndex(entry => !this.matches(entry));
-    if (fresh >= 0) this.append(entries.slice(fresh));
+    const firstNew = entries.findIndex(entry => !this.matches(entry));
+    if (firstNew >= 0) this.append(entries.slice(firstNew));
     this.commitTo(Math.min(commit, previous.index + entries.length));
     return true;
   }

@@ -4,6 +4,12 @@ import type { RaftId } from "./types.ts";
 import { type ConfChange, type ConfChangeSingle, type ConfState, NO_ID } from "./types.ts";
 
 /**
+ * Computes the membership after a change. A change of one voter takes effect directly. A larger one
+ * passes through a joint configuration, in which both the old voters (`outgoing`) and the new voters
+ * (`incoming`) need a majority. A learner gets the log, but does not count towards a quorum.
+ */
+
+/**
  * The members by role. No member is both voter and learner: a voter that is to become a learner
  * waits in `learnersNext` until the joint configuration ends.
  */

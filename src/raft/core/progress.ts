@@ -22,7 +22,9 @@ export interface ProgressLimits {
  */
 export class Progress {
   readonly inflights: Inflights;
+  /** The highest index that is known to be in the member's log. */
   match: number;
+  /** The index of the next entry to send. */
   next: number;
   state: ProgressState = "probe";
   learner: boolean;

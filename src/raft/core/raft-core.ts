@@ -1,6 +1,6 @@
 import { assert } from "../../base/errors.ts";
 import { encodeConfChange } from "./conf-change-codec.ts";
-import { awaitsStrangers, startElection, tickElection } from "./election.ts";
+import { acceptsUnknownSender, startElection, tickElection } from "./election.ts";
 import {
   afterMembershipChange,
   maybeAutoLeave,
@@ -88,7 +88,7 @@ export class RaftCore implements RaftCoreApi {
     if (LOCAL_KINDS.has(kind)) return false;
     if (to !== this.id || from === this.id || from === NO_ID) return true;
     if (this.#state.tracker.progress(from) !== undefined) return false;
-    return RESPONSE_KINDS.has(kind) || !awaitsStrangers(this.#state, from);
+    return RESPONSE_KINDS.has(kind) || !acceptsUnknownSender(this.#state, from);
   }
 
   propose(data: readonly Uint8Array[]): ProposeResult {

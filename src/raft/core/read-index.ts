@@ -23,7 +23,9 @@ export interface ConfirmedRead {
  */
 export class ReadIndexQueue {
   #waiting: ConfirmedRead[] = [];
+  /** How many reads were confirmed so far. The first waiting read has the next number. */
   #confirmed = 0;
+  /** By member, the highest read number that it has acknowledged. */
   readonly #acked = new Map<RaftId, number>();
   /**
    * Reads that arrived before the leader committed an entry of its own term. Until then its commit

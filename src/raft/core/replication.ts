@@ -70,8 +70,8 @@ export function broadcastHeartbeat(state: RaftState): void {
   for (const [id, progress] of state.tracker.members()) {
     if (id === state.id) continue;
     const commit = Math.min(progress.match, state.log.committed);
-    const isKnown = progress.recentlyActive && progress.hasAll(state.log.lastIndex);
-    const noAnswer = isKnown && context === "" && state.config.answerAllHeartbeats !== true;
+    const isUpToDate = progress.recentlyActive && progress.hasAll(state.log.lastIndex);
+    const noAnswer = isUpToDate && context === "" && state.config.answerAllHeartbeats !== true;
     state.send("heartbeat", id, { commit, context, noAnswer });
     progress.sentCommit(commit);
   }

@@ -2,6 +2,7 @@
  * The types of the Raft core, named as in the Raft paper and etcd/raft. Everything is plain data.
  * Indexes and terms are integers below 2^53. Ids are integers; 0 means "none".
  */
+
 export type RaftId = number;
 export const NO_ID: RaftId = 0;
 
@@ -69,6 +70,11 @@ export interface SnapshotMeta {
   readonly conf: ConfState;
 }
 
+/**
+ * The kinds of messages, named as in etcd/raft. `app` is the paper's AppendEntries, `snap` its
+ * InstallSnapshot, and `prop` a proposal. `hup` and `beat` tell the node itself to start an election or
+ * to send heartbeats. `timeout-now` tells the target of a leadership transfer to campaign at once.
+ */
 export const MESSAGE_KINDS = [
   "hup",
   "beat",

@@ -1,7 +1,10 @@
 import type { RaftId } from "../core/types.ts";
 import { type DriverContext, electionMs } from "./options.ts";
 
-/** A member whose disk is only slow answers within this many election timeouts. */
+/**
+ * A member counts as absent after this many election timeouts of silence. One whose disk is merely slow
+ * answers sooner.
+ */
 const SILENT_ELECTIONS = 10;
 
 /**

@@ -7,7 +7,7 @@ import type { DriverContext } from "./options.ts";
 /** Time for the other followers to notice the loss. Until then they reject a pre-vote. */
 const NOTICE_MS = 10;
 /** Voters campaign one after another, this far apart, so that pre-votes do not split. */
-const TURN_MS = 40;
+const STAGGER_MS = 40;
 const JITTER_MS = 20;
 const RETRY_MS = 150;
 const MAX_TRIES = 5;
@@ -34,7 +34,7 @@ export class Failover {
     this.#context.log.info("the leader's connection closed", { leader: raftId });
     core.step(newMessage("forget-leader", {}));
     this.#context.wake();
-    this.#arm(NOTICE_MS + this.#turn(raftId) * TURN_MS, 1);
+    this.#arm(NOTICE_MS + this.#rank(raftId) * STAGGER_MS, 1);
   }
 
   stop(): void {
@@ -43,7 +43,7 @@ export class Failover {
   }
 
   /** The position of this member among the remaining voters. */
-  #turn(lost: RaftId): number {
+  #rank(lost: RaftId): number {
     const { id, conf } = this.#context.core.status();
     const voters = conf.voters.filter(voter => voter !== lost).sort((a, b) => a - b);
     return Math.max(0, voters.indexOf(id));
@@ -65,6 +65,6 @@ export class Failover {
     if (leaderId !== NO_ID || role === "leader") return;
     core.campaign();
     this.#context.wake();
-    if (attempt < MAX_TRIES) this.#arm(RETRY_MS + this.#turn(NO_ID) * TURN_MS, attempt + 1);
+    if (attempt < MAX_TRIES) this.#arm(RETRY_MS + this.#rank(NO_ID) * STAGGER_MS, attempt + 1);
   }
 }

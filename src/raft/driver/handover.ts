@@ -4,7 +4,7 @@ import { NO_ID, type ProgressStatus, type RaftId } from "../core/types.ts";
 import { notLeader } from "./errors.ts";
 import type { DriverContext } from "./options.ts";
 
-interface Handing {
+interface Transfer {
   readonly to: RaftId;
   readonly done: Deferred<void>;
 }
@@ -12,7 +12,7 @@ interface Handing {
 /** Transfers leadership to another member (Raft dissertation 3.10). */
 export class Handover {
   readonly #context: DriverContext;
-  #handing: Handing | null = null;
+  #inProgress: Transfer | null = null;
 
   constructor(context: DriverContext) {
     this.#context = context;
@@ -39,10 +39,10 @@ export class Handover {
         new SwarmError("failed_precondition", `member ${target} cannot take over the leadership`),
       );
     }
-    this.#handing?.done.reject(new SwarmError("canceled", "leadership goes to another manager"));
+    this.#inProgress?.done.reject(new SwarmError("canceled", "leadership goes to another manager"));
     const done = newDeferred<void>();
     done.promise.catch(() => undefined);
-    this.#handing = { to: target, done };
+    this.#inProgress = { to: target, done };
     this.#context.wake();
     return withSignal(done.promise, signal);
   }
@@ -62,17 +62,17 @@ export class Handover {
   }
 
   leadershipLost(): void {
-    this.#handing?.done.resolve();
-    this.#handing = null;
+    this.#inProgress?.done.resolve();
+    this.#inProgress = null;
   }
 
   /** Rejects a transfer that the core has cancelled, which it does after an election timeout. */
   tick(): void {
-    if (this.#handing === null) return;
+    if (this.#inProgress === null) return;
     const { transferTarget, role } = this.#context.core.status();
     if (role !== "leader" || transferTarget !== NO_ID) return;
-    const { to, done } = this.#handing;
-    this.#handing = null;
+    const { to, done } = this.#inProgress;
+    this.#inProgress = null;
     done.reject(new SwarmError("unavailable", `member ${to} did not take over in time`));
   }
 }

@@ -2,10 +2,10 @@ import type { HardState, Ready } from "../core/types.ts";
 import type { RaftStorage } from "../storage/raft-storage.ts";
 
 /**
- * Writes the parts of a Ready that must be durable before the driver continues. A new commit index
- * alone waits for the next write, because a member learns it again after a crash. But the commit of a
- * membership change is written at once: if the stored index were two changes behind, two memberships
- * without a common quorum could act at the same time.
+ * Writes the parts of a Ready that must be durable before the driver continues. If only the commit index
+ * has changed, it is saved with the next write, because a member learns it again after a crash. The
+ * exception is the commit of a membership change, which is written at once: if the stored index were two
+ * changes behind, two memberships without a common quorum could act at the same time.
  */
 export class LogWriter {
   readonly #storage: RaftStorage;

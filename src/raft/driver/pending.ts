@@ -3,7 +3,10 @@ import type { Clock, Timer } from "../../base/clock.ts";
 import { SwarmError } from "../../base/errors.ts";
 import { unknownOutcome } from "./errors.ts";
 
-/** After a loss of leadership, the new leader often commits entries in flight within this time. */
+/**
+ * After a loss of leadership, callers wait this long before they get an unknown outcome, because the new
+ * leader often commits their entries.
+ */
 const GRACE_MS = 500;
 
 /** Receives the outcome of a proposed entry. Exactly one of its methods is called. */

@@ -29,12 +29,16 @@ interface Confirmed {
   readonly waiters: readonly Waiter[];
 }
 
-/** Linearizable reads without log writes (ReadIndex, Raft dissertation 6.4). */
+/**
+ * Linearizable reads without log writes (ReadIndex, Raft dissertation 6.4). A read passes through three
+ * lists: `#waiting` until a request is sent, `#asked` until a quorum confirms the leader's commit index,
+ * and `#confirmed` until this member has applied that index.
+ */
 export class Reads {
   readonly #context: DriverContext;
   readonly #appliedIndex: () => number;
   /** Distinguishes this driver's read requests from those made before a restart. */
-  readonly #run: string;
+  readonly #requestPrefix: string;
   readonly #aborts = new AbortWatch();
   #sequence = 0;
   #waiting: Waiter[] = [];
@@ -47,7 +51,7 @@ export class Reads {
   constructor(context: DriverContext, deps: { readonly appliedIndex: () => number }) {
     this.#context = context;
     this.#appliedIndex = deps.appliedIndex;
-    this.#run = `${context.core.id}.${context.rng.uint32()}`;
+    this.#requestPrefix = `${context.core.id}.${context.rng.uint32()}`;
   }
 
   barrier(signal: AbortSignal): Promise<void> {
@@ -75,7 +79,7 @@ export class Reads {
   flush(): void {
     if (this.#waiting.length === 0 || this.#asked.size > 0) return;
     this.#sequence += 1;
-    const request = `${this.#run}.${this.#sequence}`;
+    const request = `${this.#requestPrefix}.${this.#sequence}`;
     this.#asked.set(request, { waiters: this.#waiting, atMs: this.#context.clock.monoMs() });
     this.#waiting = [];
     this.#context.core.readIndex(request);

@@ -34,7 +34,9 @@ export async function loadMember(options: DriverOptions, deps: DriverDeps): Prom
   const stored = await storage.open(identity);
   try {
     const state =
-      stored === null ? await create(options, deps, identity) : checked(options, stored);
+      stored === null
+        ? await create(options, deps, identity)
+        : refuseBootstrapOver(options, stored);
     const { hardState, snapshot, entries } = state;
     if (snapshot !== null) {
       await stateMachine.restore(storage.readSnapshot(snapshot), snapshot.index);
@@ -54,7 +56,7 @@ export async function loadMember(options: DriverOptions, deps: DriverDeps): Prom
   }
 }
 
-function checked(options: DriverOptions, stored: StoredState): StoredState {
+function refuseBootstrapOver(options: DriverOptions, stored: StoredState): StoredState {
   if (options.start !== "bootstrap") return stored;
   throw new SwarmError(
     "failed_precondition",

@@ -7,12 +7,13 @@ export interface TickerOptions {
 }
 
 /**
- * Produces regular ticks from the monotonic clock. Missed ticks are dropped: a burst of them would
- * expire all time-outs before the queued messages are read. For the same reason, the first tick after a
- * pause (SIGSTOP, a frozen virtual machine) is dropped too.
+ * Produces regular ticks from the monotonic clock. Missed ticks are dropped: a burst of them would expire
+ * all time-outs before the queued messages are read. For the same reason, the first tick after a pause
+ * (SIGSTOP, a frozen virtual machine) is dropped too.
  *
- * The process does not wake up for ticks that have no effect. Those are delivered with the next tick
- * that has one, or by `catchUp`.
+ * The process does not wake up for "idle" ticks, which only advance a counter. If the next heartbeat is
+ * three ticks away, one timer is set for the third tick and delivers all three. `catchUp` delivers the
+ * idle ticks earlier if a message arrives.
  */
 export class Ticker {
   readonly #options: TickerOptions;

@@ -3,12 +3,15 @@ import { assert } from "../../base/errors.ts";
 /** Consecutive entries in one record, stored under the index of the first. */
 export interface Block {
   readonly first: number;
-  /** The checksum of the previous record, and that of this record, which covers the previous checksum. */
+  /**
+   * The chain value of the previous record. A record's chain value is its checksum, which also covers the
+   * previous record's checksum (see `record.ts`).
+   */
   readonly previousChain: number;
   readonly chain: number;
 }
 
-/** The blocks that make up the stored log, without a gap. */
+/** An index in memory of the blocks that make up the stored log, without a gap. It holds no entries. */
 export class BlockLog {
   #blocks: Block[] = [];
   #lastIndex = 0;
@@ -75,8 +78,8 @@ export class BlockLog {
 
   /** Removes the blocks that end before `index`. */
   dropBefore(index: number): void {
-    const holder = this.find(Math.min(index, this.#lastIndex));
-    const at = holder === undefined ? -1 : this.#blocks.indexOf(holder);
+    const containing = this.find(Math.min(index, this.#lastIndex));
+    const at = containing === undefined ? -1 : this.#blocks.indexOf(containing);
     if (at > 0) this.#blocks = this.#blocks.slice(at);
   }
 }

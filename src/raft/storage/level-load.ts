@@ -13,6 +13,11 @@ import { damaged, type StorageIdentity } from "./raft-storage.ts";
 import { decodeBlock, decodeMeta } from "./record.ts";
 import type { Sealer } from "./sealer.ts";
 
+/**
+ * Reads the log from LevelDB at the start, and verifies it. Entries are stored in blocks, whose checksums
+ * form a chain (`record.ts`), so that a lost or outdated block is detected.
+ */
+
 export type LogOperation =
   | { readonly type: "put"; readonly key: Uint8Array; readonly value: Uint8Array }
   | { readonly type: "del"; readonly key: Uint8Array };

@@ -51,18 +51,18 @@ export class Cursor {
 
 type ReadField = (cursor: Cursor, live: Set<number>) => boolean;
 
-const number: ReadField = cursor => cursor.varint() !== null;
+const skipNumber: ReadField = cursor => cursor.varint() !== null;
 
 /** The reader for each field, by tag. A reader returns false if its field is malformed. */
 const FIELDS: ReadonlyMap<number, ReadField> = new Map<number, ReadField>([
   [1, cursor => cursor.skipBytes()],
-  [2, number],
-  [3, number],
-  [4, number],
+  [2, skipNumber],
+  [3, skipNumber],
+  [4, skipNumber],
   [5, cursor => cursor.varint() !== null && cursor.skipBytes()],
   [6, tableDeleted],
   [7, tableAdded],
-  [9, number],
+  [9, skipNumber],
 ]);
 
 function tableDeleted(cursor: Cursor, live: Set<number>): boolean {

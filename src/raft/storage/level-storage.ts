@@ -84,7 +84,7 @@ export class LevelRaftStorage implements RaftStorage {
   readonly #newDb: (dir: string) => LogDb;
   #opened: LogDb | null = null;
   readonly #fs: Files;
-  readonly #files: SnapshotFiles;
+  readonly #snapshotFiles: SnapshotFiles;
   #watermark: Watermark | null = null;
   #blocks = new BlockLog();
   /** The format version on disk. The first write raises it to STORAGE_VERSION. */
@@ -94,7 +94,7 @@ export class LevelRaftStorage implements RaftStorage {
   #sequence = 0;
   #failure: SwarmError | null;
   /** The last write. The next one waits for it. */
-  #last: Promise<void> = Promise.resolve();
+  #lastWrite: Promise<void> = Promise.resolve();
   #appends = 0;
   #appendedEntries = 0;
   #appendedBytes = 0;
@@ -109,7 +109,7 @@ export class LevelRaftStorage implements RaftStorage {
     this.#newDb = newDb;
     this.#failure = options.readOnly ?? null;
     this.#fs = files;
-    this.#files = new SnapshotFiles({ dir: join(options.dir, "snap") }, { sealer, files });
+    this.#snapshotFiles = new SnapshotFiles({ dir: join(options.dir, "snap") }, { sealer, files });
   }
 
   get #db(): LogDb {
@@ -153,7 +153,7 @@ export class LevelRaftStorage implements RaftStorage {
   }
 
   async #load(expected: StorageIdentity): Promise<StoredState | null> {
-    await this.#files.prepare();
+    await this.#snapshotFiles.prepare();
     const path = join(this.#options.dir, "watermark");
     const { watermark, sequence } = await Watermark.open(path, {
       files: this.#fs,
@@ -173,7 +173,7 @@ export class LevelRaftStorage implements RaftStorage {
     this.#hardState = withCommitOf(log.snapshot?.meta ?? null, log.tail.hardState);
     this.#sequence = log.tail.sequence;
     const meta = log.snapshot?.meta ?? null;
-    if (!this.#options.readOnly) await this.#files.removeUnreferenced(meta);
+    if (!this.#options.readOnly) await this.#snapshotFiles.removeUnreferenced(meta);
     const { identity, entries } = log;
     return { identity, hardState: this.#hardState, snapshot: meta, entries };
   }
@@ -208,11 +208,11 @@ export class LevelRaftStorage implements RaftStorage {
 
   newSnapshot(meta: SnapshotMeta): Promise<SnapshotWriter> {
     const { readOnly } = this.#options;
-    return readOnly ? Promise.reject(readOnly) : this.#files.newWriter(meta);
+    return readOnly ? Promise.reject(readOnly) : this.#snapshotFiles.newWriter(meta);
   }
 
   readSnapshot(meta: SnapshotMeta): AsyncIterable<Uint8Array> {
-    return this.#files.read(meta);
+    return this.#snapshotFiles.read(meta);
   }
 
   stats(): StorageStats {
@@ -228,7 +228,7 @@ export class LevelRaftStorage implements RaftStorage {
   }
 
   async close(): Promise<void> {
-    await this.#last;
+    await this.#lastWrite;
     await this.#watermark?.close();
     this.#watermark = null;
     await this.#opened?.close();
@@ -236,7 +236,7 @@ export class LevelRaftStorage implements RaftStorage {
 
   /** Runs writes one after another. After a failure, all later ones fail. */
   #serially(write: () => Promise<void>): Promise<void> {
-    const run = this.#last.then(async () => {
+    const run = this.#lastWrite.then(async () => {
       if (this.#failure !== null) throw this.#failure;
       try {
         await write();
@@ -245,7 +245,7 @@ export class LevelRaftStorage implements RaftStorage {
         throw this.#failure;
       }
     });
-    this.#last = run.catch(() => undefined);
+    this.#lastWrite = run.catch(() => undefined);
     return run;
   }
 
@@ -278,7 +278,7 @@ export class LevelRaftStorage implements RaftStorage {
   }
 
   async #removeOldSnapshots(present: SnapshotMeta): Promise<void> {
-    await this.#files.removeOld(present, this.#options.keepOldSnapshots?.() ?? 0);
+    await this.#snapshotFiles.removeOld(present, this.#options.keepOldSnapshots?.() ?? 0);
   }
 
   /** Adds the operations that replace the whole log with a snapshot from the leader. */
@@ -311,9 +311,9 @@ export class LevelRaftStorage implements RaftStorage {
    * again.
    */
   async #cut(index: number, operations: LogOperation[]): Promise<readonly Entry[]> {
-    const holder = this.#blocks.find(index);
-    if (holder === undefined) return [];
-    const { first } = holder;
+    const containing = this.#blocks.find(index);
+    if (containing === undefined) return [];
+    const { first } = containing;
     let kept: readonly Entry[] = [];
     if (first < index) {
       const record = await this.#db.get(entryKey(first));

@@ -99,7 +99,7 @@ export class SnapshotFiles {
 
   /** Removes snapshots older than `current`, except the newest `keepOld` of them. */
   async removeOld(current: SnapshotMeta, keepOld: number): Promise<void> {
-    const older = (await this.#finals()).filter(name => name < fileName(current));
+    const older = (await this.#committedNames()).filter(name => name < fileName(current));
     for (const name of older.slice(0, Math.max(0, older.length - keepOld))) {
       await this.#fs.remove(join(this.#dir, name));
     }
@@ -108,12 +108,12 @@ export class SnapshotFiles {
   /** Removes snapshots newer than `current`. They were received and never used. */
   async removeUnreferenced(current: SnapshotMeta | null): Promise<void> {
     const limit = current === null ? "" : fileName(current);
-    for (const name of await this.#finals()) {
+    for (const name of await this.#committedNames()) {
       if (name > limit) await this.#fs.remove(join(this.#dir, name));
     }
   }
 
-  async #finals(): Promise<string[]> {
+  async #committedNames(): Promise<string[]> {
     return (await this.#fs.list(this.#dir)).filter(name => FINAL_NAME.test(name)).sort();
   }
 }

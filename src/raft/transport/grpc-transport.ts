@@ -54,13 +54,18 @@ function hasMoved(known: PeerInfo, now: PeerInfo): boolean {
   return known.nodeId === now.nodeId && known.addr !== now.addr && now.addr !== "";
 }
 
-/** `RaftTransport` over gRPC. Each pair of members has one stream in each direction. */
+/**
+ * `RaftTransport` over gRPC. Each pair of members has one stream in each direction: a `PeerSender` writes
+ * the outgoing one, and `Inbound` reads the incoming ones. A stream begins with a "hello", in which the
+ * sender states its ids and its address.
+ */
 export class GrpcRaftTransport implements RaftTransport {
   readonly #options: GrpcTransportOptions;
   readonly #deps: GrpcTransportDeps;
   readonly #inbound: Inbound;
   readonly #senders = new Map<RaftId, PeerSender>();
   readonly #packer = new EntryPacker();
+  /** Peers that have sent a hello, but are not known as members. */
   readonly #introduced = new Map<RaftId, PeerInfo>();
   /** Members that use another address than the one in the log. */
   readonly #moved = new Map<RaftId, Move>();
@@ -96,13 +101,13 @@ export class GrpcRaftTransport implements RaftTransport {
   }
 
   setPeers(peers: readonly PeerInfo[]): void {
-    const wanted = new Map(peers.map(peer => [peer.raftId, this.#whereNow(peer)]));
+    const wanted = new Map(peers.map(peer => [peer.raftId, this.#withCurrentAddress(peer)]));
     wanted.delete(this.#options.self.raftId);
     this.#members = new Set(wanted.keys());
     for (const [raftId, sender] of this.#senders) {
       if (wanted.get(raftId)?.addr === sender.peer.addr) continue;
       this.#senders.delete(raftId);
-      sender.linger();
+      sender.closeAfterFlush();
     }
     for (const peer of wanted.values()) this.#introduced.delete(peer.raftId);
     for (const peer of wanted.values()) this.#senderTo(peer);
@@ -135,7 +140,7 @@ export class GrpcRaftTransport implements RaftTransport {
   async probe(peer: PeerInfo, signal: AbortSignal): Promise<ProbeAnswer> {
     const client = this.#deps.dial(peer);
     try {
-      return await askWho(client, this.#options.clusterId, {
+      return await probeMember(client, this.#options.clusterId, {
         deadline: new Date(this.#deps.clock.nowMs() + PROBE_TIMEOUT_MS),
         signal,
       });
@@ -163,7 +168,7 @@ export class GrpcRaftTransport implements RaftTransport {
   close(): Promise<void> {
     this.#handler = null;
     this.#inbound.close();
-    for (const sender of this.#senders.values()) sender.linger();
+    for (const sender of this.#senders.values()) sender.closeAfterFlush();
     this.#senders.clear();
     return Promise.resolve();
   }
@@ -172,10 +177,10 @@ export class GrpcRaftTransport implements RaftTransport {
     const sender = this.#senders.get(peer.raftId);
     if (this.#members.has(peer.raftId)) {
       if (sender !== undefined && hasMoved(sender.peer, peer)) this.#follow(sender, peer);
-      else sender?.kick();
+      else sender?.reconnectNow();
       return;
     }
-    sender?.kick();
+    sender?.reconnectNow();
     if (this.#introduced.size >= MAX_INTRODUCED) return;
     this.#introduced.set(peer.raftId, peer);
   }
@@ -189,12 +194,12 @@ export class GrpcRaftTransport implements RaftTransport {
     this.#deps.log.info("a manager has moved", { peer: peer.raftId, from: addr, to: peer.addr });
     this.#moved.set(peer.raftId, { from: this.#moved.get(peer.raftId)?.from ?? addr, to: peer });
     this.#senders.delete(peer.raftId);
-    sender.linger();
+    sender.closeAfterFlush();
     this.#senderTo(peer);
   }
 
   /** The address in the log, unless the member has moved since. */
-  #whereNow(peer: PeerInfo): PeerInfo {
+  #withCurrentAddress(peer: PeerInfo): PeerInfo {
     const move = this.#moved.get(peer.raftId);
     if (move === undefined) return peer;
     if (move.from === peer.addr) return move.to;
@@ -234,12 +239,16 @@ export class GrpcRaftTransport implements RaftTransport {
   }
 }
 
-interface AskOptions {
+interface ProbeOptions {
   readonly deadline: Date;
   readonly signal: AbortSignal;
 }
 
-function askWho(client: RaftClient, clusterId: string, options: AskOptions): Promise<ProbeReply> {
+function probeMember(
+  client: RaftClient,
+  clusterId: string,
+  options: ProbeOptions,
+): Promise<ProbeReply> {
   return new Promise((resolve, reject) => {
     const { deadline, signal } = options;
     const onAbort = (): void => call.cancel();

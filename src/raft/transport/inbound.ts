@@ -21,7 +21,7 @@ import type { PeerInfo } from "../ports.ts";
 import { decodeMessage, metaFromWire } from "./codec.ts";
 import type { TransportHandler } from "./raft-transport.ts";
 import { Refusal } from "./refusal.ts";
-import { SnapshotReceiver, SnapshotRemains } from "./snapshot-receiver.ts";
+import { PartialSnapshotStore, SnapshotReceiver } from "./snapshot-receiver.ts";
 import { SNAPSHOT_IDLE_MS } from "./snapshot-sender.ts";
 
 /** Any incoming call of the Raft service. Its certificate identifies the peer. */
@@ -60,7 +60,7 @@ export class Inbound {
   readonly #options: InboundOptions;
   readonly #deps: InboundDeps;
   readonly #streams = new Map<RaftId, InboundStream>();
-  readonly #remains: SnapshotRemains;
+  readonly #partialSnapshots: PartialSnapshotStore;
   #handler: TransportHandler | null = null;
   received = 0;
   refused = 0;
@@ -68,7 +68,7 @@ export class Inbound {
   constructor(options: InboundOptions, deps: InboundDeps) {
     this.#options = options;
     this.#deps = deps;
-    this.#remains = new SnapshotRemains(deps);
+    this.#partialSnapshots = new PartialSnapshotStore(deps);
   }
 
   start(handler: TransportHandler): void {
@@ -77,7 +77,7 @@ export class Inbound {
 
   close(): void {
     this.#handler = null;
-    this.#remains.drop();
+    this.#partialSnapshots.drop();
     for (const { call } of this.#streams.values()) call.end();
     this.#streams.clear();
   }
@@ -104,11 +104,11 @@ export class Inbound {
   }
 
   async installSnapshot(call: ServerReadableStream<SnapshotChunk, unknown>): Promise<void> {
-    const watchdog = this.#watch(call);
+    const watchdog = this.#startIdleWatchdog(call);
     const receiver = new SnapshotReceiver(this.#options, {
-      remains: this.#remains,
+      remains: this.#partialSnapshots,
       check: message => this.#checkSnapshot(call, message),
-      open: message => this.#running().openSnapshot(message),
+      open: message => this.#requireHandler().openSnapshot(message),
     });
     try {
       for await (const chunk of call) {
@@ -127,18 +127,20 @@ export class Inbound {
   }
 
   probe(call: ServerUnaryCall<ProbeRequest, ProbeReply>): ProbeReply {
-    const handler = this.#running();
+    const handler = this.#requireHandler();
     if (call.request.clusterId !== this.#options.clusterId) throw this.#otherCluster();
     const { raftId, nodeId } = this.#options.self;
     const { clusterId } = this.#options;
     const { snapshot } = call.request;
     const { bytes, crc } =
-      snapshot === undefined ? { bytes: 0, crc: 0 } : this.#remains.of(metaFromWire(snapshot));
+      snapshot === undefined
+        ? { bytes: 0, crc: 0 }
+        : this.#partialSnapshots.of(metaFromWire(snapshot));
     const lastIndex = handler.lastIndex();
     return { raftId, nodeId, clusterId, lastIndex, snapshotBytes: bytes, snapshotCrc32c: crc };
   }
 
-  #running(): TransportHandler {
+  #requireHandler(): TransportHandler {
     if (this.#handler === null) throw new Refusal(status.UNAVAILABLE, "Raft is not running here");
     return this.#handler;
   }
@@ -148,7 +150,7 @@ export class Inbound {
   }
 
   #open(call: ServerDuplexStream<RaftBatch, RaftAck>, hello: RaftHello | undefined): InboundStream {
-    this.#running();
+    this.#requireHandler();
     const from = hello?.from;
     if (hello === undefined || from === undefined || from.raftId === 0) {
       throw new Refusal(status.INVALID_ARGUMENT, "a stream begins with a hello");
@@ -170,7 +172,7 @@ export class Inbound {
   }
 
   #receive(stream: InboundStream, batch: RaftBatch): void {
-    const handler = this.#running();
+    const handler = this.#requireHandler();
     stream.batches += 1;
     this.#deps.onHeard(stream.peer.raftId);
     for (const wire of batch.messages) {
@@ -204,7 +206,7 @@ export class Inbound {
   }
 
   #checkSnapshot(call: AnyCall, message: Message): void {
-    this.#running();
+    this.#requireHandler();
     if (message.kind !== "snap" || message.snapshot === null) {
       throw new Refusal(status.INVALID_ARGUMENT, "a snapshot is announced by a snap message");
     }
@@ -217,7 +219,10 @@ export class Inbound {
     }
   }
 
-  #watch(call: ServerReadableStream<SnapshotChunk, unknown>): { feed(): void; stop(): void } {
+  #startIdleWatchdog(call: ServerReadableStream<SnapshotChunk, unknown>): {
+    feed(): void;
+    stop(): void;
+  } {
     const arm = () =>
       this.#deps.clock.setTimer("raft snapshot", SNAPSHOT_IDLE_MS, () => {
         call.destroy(new Refusal(status.DEADLINE_EXCEEDED, "the sender stopped sending"));

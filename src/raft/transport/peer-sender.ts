@@ -116,7 +116,7 @@ export class PeerSender {
   }
 
   /** Reconnects now, skipping the backoff. Called when the peer is known to be running. */
-  kick(): void {
+  reconnectNow(): void {
     if (this.#closed || this.#connection !== null) return;
     this.#timer?.cancel();
     this.#connect();
@@ -130,7 +130,7 @@ export class PeerSender {
   }
 
   /** Sends the queued messages and closes. A peer that does not accept them gets `LINGER_MS` to do so. */
-  linger(): void {
+  closeAfterFlush(): void {
     this.#flush();
     if (this.#connection === null || this.#queue.size === 0) {
       this.#endGracefully();

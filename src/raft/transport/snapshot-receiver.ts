@@ -29,7 +29,7 @@ interface Kept extends SnapshotPart {
 /**
  * Keeps the beginning of one snapshot whose transfer broke, so that the next transfer can continue.
  */
-export class SnapshotRemains {
+export class PartialSnapshotStore {
   readonly #clock: Clock;
   readonly #log: Logger;
   #kept: Kept | null = null;
@@ -88,7 +88,7 @@ function isSame(a: SnapshotMeta, b: SnapshotMeta): boolean {
 }
 
 export interface SnapshotReceiverDeps {
-  readonly remains: SnapshotRemains;
+  readonly remains: PartialSnapshotStore;
   /** Throws a Refusal if the announcement has a wrong sender or is not for this member. */
   readonly check: (message: Message) => void;
   readonly open: (message: Message) => Promise<SnapshotSink>;

@@ -21,7 +21,7 @@ const MAX_TRIES = 3;
 /** The receiver must report what it has within this time. */
 const ASK_TIMEOUT_MS = 5_000;
 /** Refusals after which another attempt would have the same result. */
-const FINAL: ReadonlySet<unknown> = new Set([
+const PERMANENT_REFUSALS: ReadonlySet<unknown> = new Set([
   status.INVALID_ARGUMENT,
   status.NOT_FOUND,
   status.FAILED_PRECONDITION,
@@ -61,7 +61,7 @@ export async function sendSnapshot(
       await sendRest(job, part, { client, clock: deps.clock, signal });
       return;
     } catch (error) {
-      if (signal.aborted || tries >= MAX_TRIES || isFinal(error)) {
+      if (signal.aborted || tries >= MAX_TRIES || isPermanent(error)) {
         throw new SwarmError("unavailable", `snapshot not sent: ${errorMessage(error)}`, {}, error);
       }
     } finally {
@@ -71,9 +71,9 @@ export async function sendSnapshot(
   }
 }
 
-function isFinal(error: unknown): boolean {
+function isPermanent(error: unknown): boolean {
   if (isSwarmError(error)) return true;
-  return error instanceof Error && "code" in error && FINAL.has(error.code);
+  return error instanceof Error && "code" in error && PERMANENT_REFUSALS.has(error.code);
 }
 
 function askForPart(client: RaftClient, job: SnapshotJob, clock: Clock): Promise<SnapshotPart> {
