@@ -2,6 +2,7 @@ import { SwarmError } from "../base/errors.ts";
 import { nodeRemoved } from "../model/node/removed-node.ts";
 import type { Access, PeerIdentity } from "./ports.ts";
 
+/** What the server knows about a caller when it checks a call against the access rule of its method. */
 export interface CallerFacts {
   readonly peer: PeerIdentity | null;
   /** The node was removed from the cluster. */

@@ -265,19 +265,25 @@ function wrongPeer(
   own: Identity,
   expected: Expected,
 ): SwarmError | undefined {
-  const name = nodeNameOf(cert.subject);
   const role = expected.role ?? "manager";
-  const finding =
-    name === null
-      ? "its certificate is not a node certificate"
-      : name.clusterId !== own.clusterId
-        ? "it belongs to another cluster"
-        : name.role !== role
-          ? `it is node ${name.nodeId}, a ${name.role}`
-          : expected.nodeId !== undefined && expected.nodeId !== name.nodeId
-            ? `it is node ${name.nodeId}, not ${expected.nodeId}`
-            : null;
+  const finding = mismatchOf(cert, own.clusterId, role, expected.nodeId);
   if (finding === null) return undefined;
   const message = `${addr} answers, but not as the expected ${role}: ${finding}`;
   return new SwarmError("unavailable", message, { addr });
+}
+
+/** Says how the certificate differs from the expected one; null if it matches. */
+function mismatchOf(
+  cert: PeerCertificate,
+  clusterId: string,
+  role: NodeRole,
+  nodeId: string | undefined,
+): string | null {
+  const name = nodeNameOf(cert.subject);
+  if (name === null) return "its certificate is not a node certificate";
+  if (name.clusterId !== clusterId) return "it belongs to another cluster";
+  if (name.role !== role) return `it is node ${name.nodeId}, a ${name.role}`;
+  if (nodeId !== undefined && nodeId !== name.nodeId)
+    return `it is node ${name.nodeId}, not ${nodeId}`;
+  return null;
 }

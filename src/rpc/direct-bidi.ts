@@ -64,7 +64,7 @@ function serve(
   { open, failed }: CallScope,
 ): void {
   const { context, done } = open(call, true);
-  let over = false;
+  let hasEnded = false;
   let listener: DirectListener<unknown> | null = null;
   const fail = (error: unknown): void => {
     if (call.cancelled || call.destroyed) return;
@@ -72,8 +72,8 @@ function serve(
     call.emit("error", toGrpcStatus(error));
   };
   const end = (error?: unknown): void => {
-    if (over) return;
-    over = true;
+    if (hasEnded) return;
+    hasEnded = true;
     context.signal.removeEventListener("abort", onAbort);
     done();
     if (error === undefined) call.end();
@@ -83,7 +83,7 @@ function serve(
   const onAbort = (): void => end(context.signal.reason);
   context.signal.addEventListener("abort", onAbort, { once: true });
   const guarded = (fn: () => void): void => {
-    if (over) return;
+    if (hasEnded) return;
     try {
       fn();
     } catch (error) {
@@ -96,7 +96,7 @@ function serve(
         return call.writableLength;
       },
       send: message => {
-        if (!over) call.write(message);
+        if (!hasEnded) call.write(message);
       },
       end,
     };
@@ -104,6 +104,6 @@ function serve(
     listener = opened;
     call.on("data", message => guarded(() => opened.onMessage(message)));
     call.once("end", () => guarded(() => opened.onHalfClose()));
-    if (over) opened.onEnd();
+    if (hasEnded) opened.onEnd();
   });
 }

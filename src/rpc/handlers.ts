@@ -5,6 +5,11 @@ import { DirectBidi, toDirectHandler } from "./direct-bidi.ts";
 import { toGrpcStatus } from "./status.ts";
 import { type GrpcReadable, pump, readAll } from "./streams.ts";
 
+/**
+ * Adapts swarmd's handlers, which are async functions and generators, to the callbacks and streams of
+ * grpc-js.
+ */
+
 export type UnaryHandler<Req, Res> = (request: Req, context: CallContext) => Promise<Res>;
 export type ServerStreamHandler<Req, Res> = (
   request: Req,
@@ -81,7 +86,7 @@ export function toGrpcHandler(
   return (given: unknown, callback: sendUnaryData<unknown>) => {
     const call = given as AnyCall;
     const { context, done } = scope.open(call, method.requestStream);
-    void settle(async () => answer(call, context), call, scope)
+    void reportingFailure(async () => answer(call, context), call, scope)
       .then(
         value => callback(null, value),
         (error: unknown) => callback(toGrpcStatus(error)),
@@ -99,7 +104,7 @@ function stream(answer: Answer, call: AnyCall, scope: CallScope): void {
     }
     await pump(responses, call, context.signal);
   };
-  void settle(run, call, scope)
+  void reportingFailure(run, call, scope)
     .then(
       () => call.end(),
       (error: unknown) => {
@@ -109,7 +114,11 @@ function stream(answer: Answer, call: AnyCall, scope: CallScope): void {
     .finally(done);
 }
 
-async function settle<T>(run: () => Promise<T>, call: GrpcCall, scope: CallScope): Promise<T> {
+async function reportingFailure<T>(
+  run: () => Promise<T>,
+  call: GrpcCall,
+  scope: CallScope,
+): Promise<T> {
   try {
     return await run();
   } catch (error) {

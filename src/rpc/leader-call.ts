@@ -18,9 +18,9 @@ export interface LeaderCallOptions {
 }
 
 /**
- * Makes a call on the leader. It follows the address in `not_leader` answers, and tries the next
- * manager if one is unreachable. After a temporary failure, such as an election or a rate limit, it
- * starts a new round.
+ * Makes a call on the leader. In each round it tries the managers in turn, and follows the address in
+ * `not_leader` answers. After a temporary failure, such as an election or a rate limit, it starts a new
+ * round.
  */
 export async function callLeader<T>(
   call: (addr: string) => Promise<T>,
@@ -31,7 +31,7 @@ export async function callLeader<T>(
   const backoff = new Backoff(RETRY, deps.rng);
   for (;;) {
     options.signal.throwIfAborted();
-    const outcome = await oneRound(call, options);
+    const outcome = await tryManagers(call, options);
     if (outcome.ok) return outcome.value;
     const delayMs = backoff.nextMs();
     if (!isWorthRepeating(outcome.error, options) || deps.clock.monoMs() + delayMs > endMs) {
@@ -44,7 +44,7 @@ export async function callLeader<T>(
 type CallResult<T> =
   { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: SwarmError };
 
-async function oneRound<T>(
+async function tryManagers<T>(
   call: (addr: string) => Promise<T>,
   options: LeaderCallOptions,
 ): Promise<CallResult<T>> {
@@ -74,6 +74,6 @@ const REFUSALS: readonly ErrorCode[] = ["not_leader", "unavailable", "resource_e
 const UNKNOWN: readonly ErrorCode[] = ["unknown_outcome", "deadline_exceeded"];
 
 function isWorthRepeating(error: SwarmError, options: LeaderCallOptions): boolean {
-  const unknownToo = options.idempotent ?? false;
-  return REFUSALS.includes(error.code) || (unknownToo && UNKNOWN.includes(error.code));
+  const isIdempotent = options.idempotent ?? false;
+  return REFUSALS.includes(error.code) || (isIdempotent && UNKNOWN.includes(error.code));
 }

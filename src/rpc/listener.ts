@@ -90,7 +90,11 @@ function serverContext(credentials: Credentials): {
   };
 }
 
-/** A port that only accepts TLS, and asks for a client certificate. */
+/**
+ * A port that only accepts TLS, and asks for a client certificate. It limits connections and handshakes.
+ * A connection counts as a "stranger", with a lower limit per address, until `onConnection` accepts its
+ * certificate.
+ */
 export class TlsListener {
   readonly #addr: HostPort;
   readonly #limits: RpcLimits;
@@ -123,7 +127,9 @@ export class TlsListener {
       });
     });
     this.#tcp = createTcpServer({ noDelay: true }, socket => this.#onTcp(socket));
-    this.#stopWatching = deps.credentials.onChange(credentials => this.#swap(credentials));
+    this.#stopWatching = deps.credentials.onChange(credentials =>
+      this.#replaceCertificate(credentials),
+    );
   }
 
   /** Starts listening, and resolves with the port. Rejects with failed_precondition if binding fails. */
@@ -155,7 +161,7 @@ export class TlsListener {
     for (const tracked of [...this.#tracked.values()]) tracked.socket.destroy();
   }
 
-  #swap(credentials: Credentials): void {
+  #replaceCertificate(credentials: Credentials): void {
     try {
       this.#tls.setSecureContext(serverContext(credentials));
     } catch (error) {
@@ -259,14 +265,14 @@ function keyOf(socket: Socket): string {
   return `${socket.remoteAddress} ${socket.remotePort} ${socket.localAddress}`;
 }
 
+const LISTEN_REASONS: Readonly<Record<string, string>> = {
+  EADDRINUSE: "another program listens there, such as another swarmd or Docker itself",
+  EADDRNOTAVAIL: "this host has no such address",
+};
+
 function listenError(addr: HostPort, error: Error): SwarmError {
   const at = formatHostPort(addr);
   const errno = errnoOf(error);
-  const why =
-    errno === "EADDRINUSE"
-      ? "another program listens there, such as another swarmd or Docker itself"
-      : errno === "EADDRNOTAVAIL"
-        ? "this host has no such address"
-        : error.message;
+  const why = LISTEN_REASONS[errno] ?? error.message;
   return new SwarmError("failed_precondition", `cannot listen on ${at}: ${why}`, { errno }, error);
 }

@@ -3,15 +3,20 @@ import { grouped } from "../base/async.ts";
 import type { LogMessage } from "../model/node/assignment.ts";
 import type { LogLine } from "./gen/swarmd/v1/control.ts";
 
+/**
+ * Batches and converts the log lines of containers, which travel from nodes to managers for `docker
+ * service logs`.
+ */
+
 /** Log lines are batched up to this size, because a batch costs little more to send than a single line. */
 const MAX_BATCH_BYTES = 256 * 1024;
 /** The estimated size of a line's fields other than its data. */
 const LINE_OVERHEAD_BYTES = 100;
 
 /**
- * Groups the lines of logs that arrive together.
+ * Groups the log lines that arrive together.
  *
- * @param turn - see GroupOptions.
+ * @param turn - resolves in the next turn of the event loop (see `GroupOptions`).
  */
 export function batchesOf(
   lines: AsyncIterable<LogMessage>,
@@ -30,6 +35,7 @@ export function toLogLine(message: LogMessage): LogLine {
   return { taskId, nodeId, stderr: stream === "stderr", timestampNs, data: bytes, attrs };
 }
 
+/** Empty values for the top-level fields of a message that carries its lines in `lines`. */
 export const NO_LINE: LogLine = {
   taskId: "",
   nodeId: "",

@@ -30,7 +30,7 @@ export class NodeCredentials extends ChannelCredentials {
     this.#dialer = new TlsDialer({ ...options, protocol: ALPN_H2 }, deps);
     this.#relay =
       to === undefined
-        ? to
+        ? undefined
         : { dialer: new TlsDialer({ ...options, protocol: ALPN_RELAY }, deps), to };
     this.#deps = deps;
   }
@@ -63,6 +63,10 @@ export class NodeCredentials extends ChannelCredentials {
     return { socket, secure: true };
   }
 
+  /**
+   * With a relay, opens TLS to it and sends the leader's address. Returns the socket on which to speak
+   * TLS with the target.
+   */
   async #relayed(tcp: Socket): Promise<Socket> {
     if (this.#relay === undefined) return tcp;
     const outer = await this.#relay.dialer.secure(tcp);

@@ -20,7 +20,7 @@ import { connectError } from "./connect-errors.ts";
 import type { Method } from "./handlers.ts";
 import { TLS_BASE } from "./listener.ts";
 import { NodeCredentials } from "./node-credentials.ts";
-import { fromGrpcError, isServersWord } from "./status.ts";
+import { fromGrpcError, isFromSwarmd } from "./status.ts";
 import { readAll } from "./streams.ts";
 import { SERVER_NAME, type TlsDialerOptions } from "./tls-dialer.ts";
 
@@ -163,7 +163,7 @@ export class PeerChannel {
           else reject(this.explain(error));
         },
       );
-      this.#count(call);
+      this.#trackCall(call);
       signal.addEventListener("abort", onAbort, { once: true });
     });
   }
@@ -182,7 +182,7 @@ export class PeerChannel {
       new Metadata(),
       options.timeoutMs === undefined ? {} : { deadline: this.#clock.nowMs() + options.timeoutMs },
     );
-    this.#count(call);
+    this.#trackCall(call);
     let failure: SwarmError | null = null;
     call.on("error", (error: ServiceError) => {
       failure = this.explain(error);
@@ -203,7 +203,7 @@ export class PeerChannel {
     if (this.#calls === 0) this.#channel.close();
   }
 
-  #count(call: ClientUnaryCall | ClientReadableStream<unknown>): void {
+  #trackCall(call: ClientUnaryCall | ClientReadableStream<unknown>): void {
     this.#calls += 1;
     call.once("status", () => {
       this.#calls -= 1;
@@ -218,7 +218,7 @@ export class PeerChannel {
    */
   explain(error: ServiceError | null): SwarmError {
     if (error === null) return new SwarmError("internal", `${this.addr} sent an empty response`);
-    if (isServersWord(error)) return fromGrpcError(error);
+    if (isFromSwarmd(error)) return fromGrpcError(error);
     if (error.code === status.UNAVAILABLE && this.#failure !== null) {
       const { code, message, details } = this.#failure;
       return new SwarmError(code, message, details, error);
@@ -247,15 +247,15 @@ export class PeerChannel {
    * otherwise.
    */
   #watch(socket: { once(event: "close", listener: () => void): unknown }): void {
-    let begun = false;
+    let wasReady = false;
     const state = this.#channel.getConnectivityState(false);
     this.#channel.watchConnectivityState(state, Infinity, error => {
       if (error || this.#channel.getConnectivityState(false) !== connectivityState.READY) return;
-      begun = true;
+      wasReady = true;
       this.#failure = null;
     });
     socket.once("close", () => {
-      if (!begun) this.#failure = connectError(this.addr, "http2", new Error("closed"));
+      if (!wasReady) this.#failure = connectError(this.addr, "http2", new Error("closed"));
     });
   }
 }

@@ -4,8 +4,9 @@ import type { NodeName } from "../pki/core/names.ts";
 export type PeerIdentity = NodeName;
 
 /**
- * Who may call a method. A method without a rule is refused to everybody. "known" also admits a node
- * whose latest certificate has expired or is not valid yet.
+ * Who may call a method. A method without a rule is refused to everybody. `known node` and `known
+ * manager` also admit a node whose latest certificate has expired or is not valid yet, so that it can
+ * still renew the certificate or elect a leader.
  */
 export type Access = "anyone" | "known node" | "node" | "known manager" | "manager";
 

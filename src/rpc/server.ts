@@ -24,7 +24,7 @@ import { ALPN_H2, ALPN_HTTP, ALPN_RELAY, ALPN_TUNNEL, TlsListener } from "./list
 import type { Access, IdentitySource, PeerIdentity } from "./ports.ts";
 import { isBug, toGrpcStatus } from "./status.ts";
 
-const PLAIN_PROTOCOLS = [ALPN_TUNNEL, ALPN_HTTP, ALPN_RELAY];
+const RAW_PROTOCOLS = [ALPN_TUNNEL, ALPN_HTTP, ALPN_RELAY];
 
 export interface RpcServerOptions {
   /** host:port to listen on. Port 0 chooses a free port. */
@@ -54,9 +54,9 @@ export interface RpcServerDeps {
 }
 
 /** Takes over a node's connection that does not use gRPC. */
-type PlainHandler = (socket: TLSSocket, peer: PeerIdentity) => void;
+type RawHandler = (socket: TLSSocket, peer: PeerIdentity) => void;
 
-const ALWAYS: Validity = { notBeforeMs: 0, notAfterMs: Number.POSITIVE_INFINITY };
+const UNLIMITED_VALIDITY: Validity = { notBeforeMs: 0, notAfterMs: Number.POSITIVE_INFINITY };
 
 /** An open connection, for handlers and checks. */
 interface Connection {
@@ -65,7 +65,7 @@ interface Connection {
   readonly peer: PeerIdentity | null;
   readonly certificate: X509Certificate | null;
   /** Whether the certificate had expired, or was not valid yet, at the handshake. */
-  readonly isLate: boolean;
+  readonly hasInvalidDates: boolean;
   /** The certificate's validity period; unlimited if there is no certificate. */
   readonly validity: Validity;
   readonly remoteIp: string;
@@ -87,8 +87,9 @@ export function peerOf(call: Pick<GrpcCall, "metadata">): PeerIdentity | null {
 }
 
 /**
- * gRPC on the cluster port. `TlsListener` accepts and identifies connections. They go to one of two
- * grpc-js servers: one for members, and one with small limits for strangers.
+ * gRPC on the cluster port. `TlsListener` accepts connections, and this class identifies them by their
+ * certificate. They go to one of two grpc-js servers: one for the cluster's nodes, and one with small
+ * limits for "strangers", which have no certificate, such as hosts that want to join.
  */
 export class RpcServer {
   readonly #options: RpcServerOptions;
@@ -99,7 +100,7 @@ export class RpcServer {
   readonly #access = new Map<string, Access>();
   readonly #connections = new Set<Connection>();
   /** The handlers of connections without gRPC, by their protocol (ALPN). */
-  readonly #plainHandlers = new Map<string, PlainHandler>();
+  readonly #rawHandlers = new Map<string, RawHandler>();
   #listener: TlsListener | null = null;
   #sweep: Timer | null = null;
   #closing = false;
@@ -155,18 +156,18 @@ export class RpcServer {
   }
 
   /** Sets the handler of raw connections (`RpcClients.tunnel`). Without a handler they are refused. */
-  onTunnel(handler: PlainHandler): void {
-    this.#plainHandlers.set(ALPN_TUNNEL, handler);
+  onTunnel(handler: RawHandler): void {
+    this.#rawHandlers.set(ALPN_TUNNEL, handler);
   }
 
   /** Sets the handler of connections that speak HTTP/1.1 (`RpcClients.http`). */
-  onHttp(handler: PlainHandler): void {
-    this.#plainHandlers.set(ALPN_HTTP, handler);
+  onHttp(handler: RawHandler): void {
+    this.#rawHandlers.set(ALPN_HTTP, handler);
   }
 
   /** Sets the handler of connections that are to be relayed to the leader (`RpcClients.relayedClient`). */
-  onRelay(handler: PlainHandler): void {
-    this.#plainHandlers.set(ALPN_RELAY, handler);
+  onRelay(handler: RawHandler): void {
+    this.#rawHandlers.set(ALPN_RELAY, handler);
   }
 
   /**
@@ -177,7 +178,7 @@ export class RpcServer {
     const { listenAddr } = this.#options;
     const addr = typeof listenAddr === "string" ? parseHostPort(listenAddr) : listenAddr;
     const listener = new TlsListener(
-      { addr, limits: this.#limits, protocols: [ALPN_H2, ...PLAIN_PROTOCOLS] },
+      { addr, limits: this.#limits, protocols: [ALPN_H2, ...RAW_PROTOCOLS] },
       {
         credentials: this.#deps.identity,
         clock: this.#deps.clock,
@@ -207,10 +208,10 @@ export class RpcServer {
    */
   recheck(): void {
     for (const connection of [...this.#connections]) {
-      const [node, manager]: readonly Access[] = connection.isLate
+      const [nodeRule, managerRule]: readonly Access[] = connection.hasInvalidDates
         ? ["known node", "known manager"]
         : ["anyone", "manager"];
-      const access = connection.managerCalls > 0 ? manager : node;
+      const access = connection.managerCalls > 0 ? managerRule : nodeRule;
       const refusal = refusalOf(access, this.#facts(connection));
       if (refusal === null) continue;
       const { peer, socket, streams } = connection;
@@ -264,9 +265,9 @@ export class RpcServer {
    * not issue. Returns true if the peer is a node, and false for a stranger.
    */
   #onConnection(socket: TLSSocket, remoteIp: string): boolean {
-    const protocol = socket.alpnProtocol || "";
-    const identified = protocol === "" ? null : this.#identify(socket, remoteIp);
-    if (identified === null || this.#closing) {
+    const protocol = socket.alpnProtocol || null;
+    const identified = protocol === null ? null : this.#identify(socket, remoteIp);
+    if (protocol === null || identified === null || this.#closing) {
       socket.destroy();
       return false;
     }
@@ -289,16 +290,17 @@ export class RpcServer {
   #identify(
     socket: TLSSocket,
     remote: string,
-  ): Pick<Connection, "peer" | "certificate" | "isLate" | "validity"> | null {
+  ): Pick<Connection, "peer" | "certificate" | "hasInvalidDates" | "validity"> | null {
     const certificate = socket.getPeerX509Certificate() ?? null;
     if (certificate === null) {
-      return { peer: null, certificate, isLate: false, validity: ALWAYS };
+      return { peer: null, certificate, hasInvalidDates: false, validity: UNLIMITED_VALIDITY };
     }
     const peer = nodeNameOfCertificate(certificate);
-    const isLate = !socket.authorized && this.#isOnlyLate(socket, peer, certificate);
-    const isVerified = socket.authorized || isLate;
+    const hasInvalidDates =
+      !socket.authorized && this.#isLatestWithInvalidDates(socket, peer, certificate);
+    const isVerified = socket.authorized || hasInvalidDates;
     if (isVerified && peer?.clusterId === this.#deps.identity.current().clusterId) {
-      return { peer, certificate, isLate, validity: validityOf(certificate) };
+      return { peer, certificate, hasInvalidDates, validity: validityOf(certificate) };
     }
     this.#deps.logger.info("refused a certificate that this cluster did not issue", {
       remote,
@@ -311,7 +313,11 @@ export class RpcServer {
    * Whether the certificate was rejected for its dates, but is the latest one issued to the node. That
    * is enough, because the handshake has proved that the caller holds the key.
    */
-  #isOnlyLate(socket: TLSSocket, peer: PeerIdentity | null, certificate: X509Certificate): boolean {
+  #isLatestWithInvalidDates(
+    socket: TLSSocket,
+    peer: PeerIdentity | null,
+    certificate: X509Certificate,
+  ): boolean {
     if (peer === null || !hasWrongDates(socket.authorizationError)) return false;
     return this.#deps.isLast?.(peer.nodeId, certificate) ?? false;
   }
@@ -319,8 +325,8 @@ export class RpcServer {
   #serve(connection: Connection, protocol: string): void {
     const { socket } = connection;
     this.#connections.add(connection);
-    if (PLAIN_PROTOCOLS.includes(protocol)) {
-      this.#onPlain(connection, this.#plainHandlers.get(protocol));
+    if (RAW_PROTOCOLS.includes(protocol)) {
+      this.#onRaw(connection, this.#rawHandlers.get(protocol));
       return;
     }
     // A removed node is treated as a stranger, and each of its calls is refused with the reason.
@@ -338,7 +344,7 @@ export class RpcServer {
     injector.injectConnection(socket);
   }
 
-  #onPlain(connection: Connection, handler: PlainHandler | undefined): void {
+  #onRaw(connection: Connection, handler: RawHandler | undefined): void {
     const { socket, peer } = connection;
     socket.once("close", () => this.#forget(connection));
     if (
@@ -364,10 +370,10 @@ export class RpcServer {
   #guard(connection: Connection): ServerInterceptor {
     return (method, call) => {
       const access = this.#access.get(method.path);
-      let open = false;
+      let isCounted = false;
       const ended = (): void => {
-        if (open) connection.managerCalls -= 1;
-        open = false;
+        if (isCounted) connection.managerCalls -= 1;
+        isCounted = false;
       };
       return new ServerInterceptingCall(call, {
         start: next =>
@@ -378,8 +384,8 @@ export class RpcServer {
                 call.sendStatus(toGrpcStatus(refusal));
                 return;
               }
-              open = isForManagers(access);
-              if (open) connection.managerCalls += 1;
+              isCounted = isForManagers(access);
+              if (isCounted) connection.managerCalls += 1;
               callers.set(metadata, connection);
               proceed(metadata);
             },
@@ -394,10 +400,11 @@ export class RpcServer {
   }
 
   #facts(connection: Connection): CallerFacts {
-    const { peer, certificate, isLate, validity } = connection;
+    const { peer, certificate, hasInvalidDates, validity } = connection;
     const { isRemoved, isDemoted, isRenewed, isLast, clock } = this.#deps;
-    const isOver = validity.notAfterMs <= clock.nowMs();
-    const expired = isLate || (isOver && !(peer !== null && isRenewed?.(peer.nodeId)));
+    const isPastExpiry = validity.notAfterMs <= clock.nowMs();
+    const expired =
+      hasInvalidDates || (isPastExpiry && !(peer !== null && isRenewed?.(peer.nodeId)));
     return {
       peer,
       removed: peer !== null && isRemoved(peer.nodeId),

@@ -82,7 +82,7 @@ function wellFormed(text: string): string {
 }
 
 /** Whether the status comes from a swarmd server, and not from the gRPC library. */
-export function isServersWord(error: ServiceError): boolean {
+export function isFromSwarmd(error: ServiceError): boolean {
   return error.metadata?.get(ERROR_KEY).length === 1;
 }
 

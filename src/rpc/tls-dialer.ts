@@ -53,30 +53,32 @@ export class TlsDialer {
   /** Connections that are being made. */
   readonly #attempts = new Set<Socket>();
   /** Whether `#check` verifies the certificate, instead of Node.js. */
-  readonly #checks: boolean;
+  readonly #verifiesItself: boolean;
 
   constructor(options: TlsDialerOptions, deps: TlsDialerDeps) {
     this.#options = options;
     this.#deps = deps;
-    this.#checks = !options.verifyChain || options.isLast !== undefined;
+    this.#verifiesItself = !options.verifyChain || options.isLast !== undefined;
   }
 
   /** Opens a TLS connection. `onread` is the option of net.Socket; with it, there are no `data` events. */
   async connect(onread?: OnRead): Promise<TLSSocket> {
     const socket = this.#tls({ ...this.#options.addr, ...(onread && { onread }) });
-    await this.#reached(socket);
+    await this.#untilConnected(socket);
     // The option `noDelay` has no effect on TLS.
     socket.setNoDelay(true);
-    return this.#secured(socket);
+    return this.#untilSecure(socket);
   }
 
+  /** Opens only the TCP connection. */
   reach(): Promise<Socket> {
     const { addr } = this.#options;
-    return this.#reached(connectTcp({ ...addr, noDelay: true }));
+    return this.#untilConnected(connectTcp({ ...addr, noDelay: true }));
   }
 
+  /** Runs the TLS handshake on an open connection. */
   secure(tcp: Socket): Promise<TLSSocket> {
-    return this.#secured(this.#tls({ socket: tcp }));
+    return this.#untilSecure(this.#tls({ socket: tcp }));
   }
 
   #tls(target: ConnectionOptions): TLSSocket {
@@ -86,15 +88,15 @@ export class TlsDialer {
       secureContext,
       ALPNProtocols: [protocol],
       servername: SERVER_NAME,
-      rejectUnauthorized: !this.#checks,
-      checkServerIdentity: (_host, cert) => (this.#checks ? undefined : verifyPeer(cert)),
+      rejectUnauthorized: !this.#verifiesItself,
+      checkServerIdentity: (_host, cert) => (this.#verifiesItself ? undefined : verifyPeer(cert)),
     });
   }
 
-  async #reached<T extends Socket>(socket: T): Promise<T> {
+  async #untilConnected<T extends Socket>(socket: T): Promise<T> {
     const { connectTimeoutMs } = this.#options;
     try {
-      await this.#within(connectTimeoutMs, socket, "connect");
+      await this.#waitFor(connectTimeoutMs, socket, "connect");
       return socket;
     } catch (error) {
       socket.destroy();
@@ -103,11 +105,11 @@ export class TlsDialer {
     }
   }
 
-  async #secured(socket: TLSSocket): Promise<TLSSocket> {
+  async #untilSecure(socket: TLSSocket): Promise<TLSSocket> {
     const { protocol, handshakeTimeoutMs } = this.#options;
     try {
-      await this.#within(handshakeTimeoutMs, socket, "secureConnect");
-      if (this.#checks) this.#check(socket);
+      await this.#waitFor(handshakeTimeoutMs, socket, "secureConnect");
+      if (this.#verifiesItself) this.#check(socket);
       if (socket.alpnProtocol !== protocol) {
         throw new Error(`it does not speak ${protocol === ALPN_H2 ? "HTTP/2" : protocol}`);
       }
@@ -125,8 +127,9 @@ export class TlsDialer {
     const certificate = socket.getPeerCertificate();
     if (verifyChain && !socket.authorized) {
       const code: unknown = socket.authorizationError;
-      const isLate = hasWrongDates(code) && isLast?.(new X509Certificate(certificate.raw));
-      if (!isLate) throw Object.assign(new Error(String(code)), { code });
+      const isLatestWithInvalidDates =
+        hasWrongDates(code) && isLast?.(new X509Certificate(certificate.raw));
+      if (!isLatestWithInvalidDates) throw Object.assign(new Error(String(code)), { code });
     }
     const refusal = verifyPeer(certificate);
     if (refusal !== undefined) throw refusal;
@@ -141,7 +144,7 @@ export class TlsDialer {
    * Waits for an event of the socket. Rejects after an error, the end of the socket, or the time
    * limit.
    */
-  #within(timeoutMs: number, socket: Socket, event: "connect" | "secureConnect"): Promise<void> {
+  #waitFor(timeoutMs: number, socket: Socket, event: "connect" | "secureConnect"): Promise<void> {
     this.#attempts.add(socket);
     return new Promise((resolve, reject) => {
       const timer = this.#deps.clock.setTimer("connect", timeoutMs, () => {

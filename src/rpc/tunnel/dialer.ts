@@ -24,7 +24,11 @@ export interface TunnelDialerDeps {
   readonly reach: (target: TunnelTarget, signal: AbortSignal) => Promise<TunnelEnd>;
 }
 
-/** The node's end of tunnels. On request, it connects a local destination to the manager that needs it. */
+/**
+ * The node's end of tunnels. A tunnel is a raw connection from a manager to something on a node, such as
+ * its Engine or a container's port. The node dials the manager on request (see `Switchboard`), and joins
+ * that connection with the local destination.
+ */
 export class TunnelDialer {
   readonly #deps: TunnelDialerDeps;
   readonly #open = new Set<Duplex>();

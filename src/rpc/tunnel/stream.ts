@@ -6,11 +6,11 @@ import type { Duplex } from "node:stream";
  * @param onLost - ends `a` after `b` has failed. It may be called twice.
  */
 export function joinStreams(a: Duplex, b: Duplex, onLost = (): void => void a.destroy()): void {
-  pass(a, b, () => void b.destroy());
-  pass(b, a, onLost);
+  pipeOneWay(a, b, () => void b.destroy());
+  pipeOneWay(b, a, onLost);
 }
 
-function pass(from: Duplex, to: Duplex, onLost: () => void): void {
+function pipeOneWay(from: Duplex, to: Duplex, onLost: () => void): void {
   // A stream that is already destroyed emits no further event.
   if (from.destroyed) {
     onLost();

@@ -93,7 +93,7 @@ export class Switchboard {
    */
   onNodeDown(nodeId: string): void {
     const error = new SwarmError("unavailable", `node ${nodeId} is down`);
-    for (const [stream, of] of this.#streams) if (of === nodeId) stream.destroy(error);
+    for (const [stream, peerId] of this.#streams) if (peerId === nodeId) stream.destroy(error);
   }
 
   close(): void {
