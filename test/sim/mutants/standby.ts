@@ -117,7 +117,7 @@ export const STANDBY_MUTANTS: readonly Mutant[] = [
       {
         file: LEASE,
         from: "record !== this.#seen.record",
-        to: "!this.#seen.record.startsWith(copy?.round ?? ' ')",
+        to: "!this.#seen.record?.startsWith(copy?.round ?? ' ')",
       },
     ],
   },

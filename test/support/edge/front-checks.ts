@@ -162,7 +162,7 @@ t.test("the leader's look at a name works where its own address is trusted", asy
   rig.setAccount("thumb", { front });
   await answers(`http://${SHOP}/`, 0);
   const place = { addressesOf: async () => ["127.0.0.1"], httpPort: 80, httpsPort: 443 };
-  t.equal(await checkReachable(SHOP, "thumb", new AbortController().signal, place), "");
+  t.equal(await checkReachable(SHOP, "thumb", new AbortController().signal, place), null);
 });
 
 t.test("others can be refused, except for challenges and health checks", async t => {

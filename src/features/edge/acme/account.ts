@@ -40,9 +40,9 @@ export class AccountKey {
     return { protected: head, payload, signature: mac.digest("base64url") };
   }
 
-  /** Returns the signed request. `account` is the account's URL; empty before it exists. */
-  seal(url: string, nonce: string, account: string, payload: object | null): string {
-    const who = account === "" ? { jwk: this.#jwk } : { kid: account };
+  /** Returns the signed request. `account` is the account's URL; null before it exists. */
+  signRequest(url: string, nonce: string, account: string | null, payload: object | null): string {
+    const who = account === null ? { jwk: this.#jwk } : { kid: account };
     const head = encode(JSON.stringify({ alg: "ES256", nonce, url, ...who }));
     const body = payload === null ? "" : encode(JSON.stringify(payload));
     const signature = sign("sha256", Buffer.from(`${head}.${body}`), {

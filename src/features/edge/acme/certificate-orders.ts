@@ -37,7 +37,7 @@ export class CertificateOrders {
   /** Concurrent orders share the client, so that only one registers the account. */
   #client: Promise<AcmeClient> | null = null;
   /** The settings for which the client was made. */
-  #clientSettings = "";
+  #clientSettings: string | null = null;
   /** When to ask the authority for the renewal window next, by host name. */
   readonly #askAtMs = new Map<string, number>();
 
@@ -74,7 +74,7 @@ export class CertificateOrders {
       await allOf(passed.slice(0, ORDERS_MAX).map(name => this.#obtain(edge, name, signal)));
       return 0;
     }
-    const askMs = await this.#followAdvice(edge, signal);
+    const askMs = await this.#applyRenewalWindow(edge, signal);
     const wakeMs = Math.min(nextMs ?? Number.POSITIVE_INFINITY, askMs);
     return Number.isFinite(wakeMs) ? Math.max(0, wakeMs - clock.nowMs()) : null;
   }
@@ -84,7 +84,7 @@ export class CertificateOrders {
    * authority may want an early renewal because it has to revoke the certificate. Only one is fetched
    * per step, because new names wait meanwhile. Returns when to ask again.
    */
-  async #followAdvice(edge: Edge, signal: AbortSignal): Promise<number> {
+  async #applyRenewalWindow(edge: Edge, signal: AbortSignal): Promise<number> {
     const { store, clock } = this.#deps;
     const names = wantedNames(store.view);
     const rows = [...store.view.table("certificates").all()].filter(
@@ -94,8 +94,8 @@ export class CertificateOrders {
     const row = rows.find(certificate => askAtMs(certificate) <= clock.nowMs());
     if (row !== undefined) {
       const { window, retryAfterMs } = await this.#askRenewal(edge, row, signal);
-      const pauseMs = Math.min(ASK_MAX_MS, Math.max(ASK_MIN_MS, retryAfterMs || ASK_MS));
-      this.#askAtMs.set(row.id, clock.nowMs() + pauseMs);
+      const waitMs = Math.min(ASK_MAX_MS, Math.max(ASK_MIN_MS, retryAfterMs || ASK_MS));
+      this.#askAtMs.set(row.id, clock.nowMs() + waitMs);
       // Ignores a window that ends after the certificate has expired.
       if (window !== null && window.endMs < row.expiresAtMs) {
         const orderAtMs = renewalIn(window, row.orderAtMs, shareOf(row));
@@ -162,14 +162,14 @@ export class CertificateOrders {
     const askedMs = isSwarmError(error) ? Number(error.details["retryAfterMs"] ?? 0) : 0;
     const failures = row.failures + 1;
     const nowMs = this.#deps.clock.nowMs();
-    const pauseMs =
+    const waitMs =
       askedMs > 0 && isProblem(error, "rateLimited")
         ? limitedRetryMs(failures, askedMs)
         : retryMs(failures, askedMs, row.expiresAtMs - nowMs);
     return {
       failures,
       problem: errorMessage(error),
-      orderAtMs: nowMs + pauseMs,
+      orderAtMs: nowMs + waitMs,
       // Drops the order if it was refused or was already a retry. Otherwise the next attempt continues
       // it, because a slow authority may still issue the certificate.
       ...((isSwarmError(error, "failed_precondition") || row.order !== null) && { order: null }),
@@ -242,10 +242,7 @@ export class CertificateOrders {
     if (changes.length > 0) await store.submit(changes, signal);
   }
 
-  /**
-   * Updates a certificate's row, unless a user has imported a certificate or changed the account
-   * meanwhile.
-   */
+  /** Updates a certificate's row, unless a user has since imported a certificate or changed the account. */
   async #patch(edge: Edge, id: string, fields: Fields, signal: AbortSignal): Promise<void> {
     const { store } = this.#deps;
     const row = store.view.table("certificates").get(id);
@@ -260,6 +257,7 @@ export class CertificateOrders {
     await this.#deps.store.submit([change], signal);
   }
 
+  /** Whether these settings still name the cluster's account. */
   #isInUse({ thumbprint }: Edge): boolean {
     return this.#deps.store.view.table("edge").get(EDGE_ID)?.thumbprint === thumbprint;
   }
@@ -269,10 +267,7 @@ function isIssuedBy({ authority }: Edge, row: SiteCertificate): boolean {
   return row.certificatePem !== "" && !row.imported && (row.authority ?? authority) === authority;
 }
 
-/**
- * A number between 0 and 1, hashed from the certificate, so that all leaders choose the same renewal
- * time.
- */
+/** A number between 0 and 1, hashed from the certificate, so that all leaders choose the same time. */
 function shareOf({ certificatePem }: SiteCertificate): number {
   return createHash("sha256").update(certificatePem).digest().readUInt32BE() / 2 ** 32;
 }

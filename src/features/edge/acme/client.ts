@@ -74,13 +74,13 @@ export class AcmeClient {
    */
   async open(email: string, signal: AbortSignal, binding?: AccountBinding): Promise<string> {
     const session = this.#session;
-    if (session.account === "") return this.register(email, signal, binding);
+    if (session.account === null) return this.register(email, signal, binding);
     try {
       await session.post(session.account, { contact: contactsOf(email) }, signal);
       return session.account;
     } catch (error) {
       if (!isProblem(error, "accountDoesNotExist")) throw error;
-      session.account = "";
+      session.account = null;
       return this.register(email, signal, binding);
     }
   }
@@ -93,7 +93,7 @@ export class AcmeClient {
     const session = this.#session;
     const { newOrder, renewalInfo } = await session.directory(signal);
     const identifiers = [{ type: "dns", value: name }];
-    const replaces = presentPem === "" || renewalInfo === "" ? null : certificateId(presentPem);
+    const replaces = presentPem === "" || renewalInfo === null ? null : certificateId(presentPem);
     if (replaces !== null) {
       try {
         return locationOf(await session.post(newOrder, { identifiers, replaces }, signal));
@@ -109,7 +109,7 @@ export class AcmeClient {
   /** Asks when to renew a certificate. */
   async renewal(pem: string, signal: AbortSignal): Promise<RenewalAdvice> {
     const { renewalInfo } = await this.#session.directory(signal);
-    const id = renewalInfo === "" ? null : certificateId(pem);
+    const id = renewalInfo === null ? null : certificateId(pem);
     if (id === null) return { window: null, retryAfterMs: 0 };
     const { json, retryAfterMs } = await this.#session.get(`${renewalInfo}/${id}`, signal);
     const { start, end } = readSuggestedWindow(json);
@@ -209,7 +209,7 @@ function refused(reason: string): SwarmError {
 }
 
 function locationOf({ location }: AcmeAnswer): string {
-  if (location !== "") return location;
+  if (location !== null) return location;
   throw new SwarmError(
     "unavailable",
     "the response of the certificate authority has no Location header",

@@ -17,6 +17,7 @@ export class PublicTrust {
     this.#roots = rootPems.map(pem => new X509Certificate(pem));
   }
 
+  /** Whether a public root has signed one of the chain's intermediate certificates. */
   has(chainPem: string): boolean {
     return splitChain(chainPem)
       .slice(1)

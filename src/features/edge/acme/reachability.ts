@@ -21,7 +21,7 @@ const INTERNET: CheckTarget = {
 
 /**
  * Requests a challenge from a host name, as the certificate authority will. Returns why the proxy does
- * not answer there, or "" if it does. The authority may choose any address, prefers IPv6, and tries
+ * not answer there, or null if it does. The authority may choose any address, prefers IPv6, and tries
  * another only if it cannot connect. So a wrong response at one address fails the check, but an
  * unreachable address does not, as long as another one answers.
  */
@@ -30,7 +30,7 @@ export async function checkReachable(
   thumbprint: string,
   signal: AbortSignal,
   place = INTERNET,
-): Promise<string> {
+): Promise<string | null> {
   const addresses = (await place.addressesOf(name).catch(() => [])).slice(0, ADDRESSES_MAX);
   if (addresses.length === 0) {
     return "the name has no address: add a DNS record that points to the cluster's hosts";
@@ -46,7 +46,7 @@ export async function checkReachable(
     return `the name points to ${addresses[wrong]}, where another program answers on port 80`;
   }
   const failures = answers.flatMap(answer => (answer.status === "rejected" ? [answer.reason] : []));
-  if (failures.length < addresses.length) return "";
+  if (failures.length < addresses.length) return null;
   return (
     `the name points to ${addresses.toSorted().join(" and ")}, where no host of this cluster ` +
     `answers on port 80: ${errorMessage(failures[0])}`

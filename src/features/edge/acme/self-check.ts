@@ -5,15 +5,16 @@ import type { DutyDeps } from "../../../state/on-changes.ts";
 
 const CHECK_TIMEOUT_MS = 5_000;
 const CHECK_RETRY_MS = 30_000;
-/**
- * After this time, a name is ordered despite a failed check: some networks cannot reach their own
- * address.
- */
+/** After this time a name is ordered despite failed checks: some hosts cannot reach their own address. */
 const CHECK_WAIT_MAX_MS = 10 * 60_000;
 
 export interface SelfCheckDeps extends DutyDeps {
-  /** Returns why the edge does not answer at a name; empty if it does. Ends when the signal aborts. */
-  readonly selfCheck: (name: string, thumbprint: string, signal: AbortSignal) => Promise<string>;
+  /** Returns why the edge does not answer at a name; null if it does. Ends when the signal aborts. */
+  readonly selfCheck: (
+    name: string,
+    thumbprint: string,
+    signal: AbortSignal,
+  ) => Promise<string | null>;
 }
 
 /**
@@ -26,20 +27,20 @@ export async function passSelfCheck(
   { store, clock, selfCheck }: SelfCheckDeps,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  const newRow = (name: string): SiteCertificate | undefined => {
+  const rowToCheck = (name: string): SiteCertificate | undefined => {
     const row = store.view.table("certificates").get(name);
     return row !== undefined && needsSelfCheck(row, clock.nowMs()) ? row : undefined;
   };
   const deadline = startDeadline(clock, "the answer", CHECK_TIMEOUT_MS, signal);
   const problems = await Promise.all(
-    names.map(name => (newRow(name) ? selfCheck(name, thumbprint, deadline.signal) : "")),
+    names.map(name => (rowToCheck(name) ? selfCheck(name, thumbprint, deadline.signal) : null)),
   ).finally(deadline.done);
   signal.throwIfAborted();
   const passed: string[] = [];
   const postponed: Change[] = [];
   names.forEach((id, i) => {
-    const [row, problem = ""] = [newRow(id), problems[i]];
-    if (row === undefined || problem === "") passed.push(id);
+    const [row, problem = null] = [rowToCheck(id), problems[i]];
+    if (row === undefined || problem === null) passed.push(id);
     else {
       const fields = { problem, orderAtMs: clock.nowMs() + CHECK_RETRY_MS };
       postponed.push({ op: "patch", table: "certificates", id, fields, ifVersion: row.version });

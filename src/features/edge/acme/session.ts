@@ -32,8 +32,8 @@ export interface AcmeAnswer {
   readonly text: string;
   /** Null if the text is not JSON. */
   readonly json: unknown;
-  /** The URL of what the request has created; empty if there is none. */
-  readonly location: string;
+  /** The URL of what the request has created; null if there is none. */
+  readonly location: string | null;
   /** The authority wants no further request within this time; 0 if it names none. */
   readonly retryAfterMs: number;
 }
@@ -44,18 +44,18 @@ export interface AcmeAnswer {
  */
 export class AcmeSession {
   readonly key: AccountKey;
-  /** URL of the account; empty before it exists. */
-  account: string;
+  /** URL of the account; null before it exists. */
+  account: string | null;
   readonly #authority: string;
   readonly #deps: AcmeDeps;
   /** The trusted root certificates. Null: the host's default roots. */
   #roots: readonly string[] | null;
   #directory: Directory | null = null;
-  #nonce = "";
+  #nonce: string | null = null;
 
   constructor({ authority, rootPem, keyPem, account }: AcmeOptions, deps: AcmeDeps) {
     this.key = new AccountKey(keyPem);
-    this.account = account;
+    this.account = account || null;
     this.#authority = authority;
     this.#roots = rootPem === "" ? null : [rootPem];
     this.#deps = deps;
@@ -75,7 +75,7 @@ export class AcmeSession {
   async post(url: string, payload: object | null, signal: AbortSignal): Promise<AcmeAnswer> {
     const headers = { "Content-Type": "application/jose+json" };
     for (let left = NONCE_TRIES; ; left -= 1) {
-      const body = this.key.seal(url, await this.#takeNonce(signal), this.account, payload);
+      const body = this.key.signRequest(url, await this.#takeNonce(signal), this.account, payload);
       const answer = await this.#send(url, { method: "POST", headers, signal }, body);
       this.#nonce = nonceOf(answer);
       try {
@@ -88,12 +88,13 @@ export class AcmeSession {
 
   async #takeNonce(signal: AbortSignal): Promise<string> {
     const kept = this.#nonce;
-    this.#nonce = "";
-    if (kept !== "") return kept;
+    this.#nonce = null;
+    if (kept !== null) return kept;
     const { newNonce } = await this.directory(signal);
     const answer = await this.#send(newNonce, { method: "HEAD", signal });
-    if (nonceOf(answer) === "") throw refusalIn(answer, this.#retryAfterMs(answer));
-    return nonceOf(answer);
+    const nonce = nonceOf(answer);
+    if (nonce === null) throw refusalIn(answer, this.#retryAfterMs(answer));
+    return nonce;
   }
 
   async #send(url: string, options: RequestOptions, body = ""): Promise<Answer> {
@@ -114,7 +115,7 @@ export class AcmeSession {
     const { status, text, headers } = answer;
     const retryAfterMs = this.#retryAfterMs(answer);
     if (status >= 300) throw refusalIn(answer, retryAfterMs);
-    const location = headers.location === undefined ? "" : new URL(headers.location, url).href;
+    const location = headers.location === undefined ? null : new URL(headers.location, url).href;
     return { text, json: parse(text), location, retryAfterMs };
   }
 
@@ -162,8 +163,8 @@ function refusalIn({ status, text }: Answer, retryAfterMs: number): SwarmError {
   return new SwarmError(code, message, { retryAfterMs, type, status });
 }
 
-function nonceOf({ headers }: Answer): string {
-  return String(headers["replay-nonce"] ?? "");
+function nonceOf({ headers }: Answer): string | null {
+  return String(headers["replay-nonce"] ?? "") || null;
 }
 
 function parse(text: string): unknown {

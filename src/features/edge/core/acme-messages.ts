@@ -9,8 +9,8 @@ export interface Directory {
   readonly newNonce: string;
   readonly newAccount: string;
   readonly newOrder: string;
-  /** The URL that tells when to renew a certificate. Empty if the authority has none. */
-  readonly renewalInfo: string;
+  /** The URL that tells when to renew a certificate. Null if the authority has none. */
+  readonly renewalInfo: string | null;
   /** Whether an account needs an external account binding. */
   readonly needsBinding: boolean;
 }
@@ -48,7 +48,7 @@ export function readDirectory(json: unknown): Directory | null {
     newNonce: text(newNonce),
     newAccount: text(newAccount),
     newOrder: text(newOrder),
-    renewalInfo: text(renewalInfo),
+    renewalInfo: text(renewalInfo) || null,
     needsBinding: fieldsOf(meta)["externalAccountRequired"] === true,
   };
 }

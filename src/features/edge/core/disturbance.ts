@@ -9,9 +9,9 @@ import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 
 /**
- * Whether something other than a new version may make the sites of this stack fail now: a host with one
- * of the stack's tasks is silent or unhealthy, or another service of the stack is still starting or
- * migrating.
+ * Whether something other than a new version may make the sites of this stack fail now, so that errors
+ * must not roll a release back. That is so if a host with one of the stack's tasks is silent or
+ * unhealthy, or if another service of the stack is still starting or migrating.
  */
 export function isDisturbed(view: StateView, service: Service): boolean {
   return neighboursOf(view, service).some(other =>
@@ -40,6 +40,7 @@ export function lastStartMs(view: StateView, service: Service): number {
     }, 0);
 }
 
+/** All services of the service's stack, including itself. */
 function neighboursOf(view: StateView, { spec }: Service): readonly Service[] {
   return servicesOfStack(view, stackOf(spec.Labels));
 }

@@ -32,10 +32,7 @@ const RETRY_SOCKET = "retry";
 const FAILED_SOCKET = "failed";
 const SUCCESSOR_SOCKET = "successor";
 
-/**
- * Limits the connections of visitors, because HAProxy reserves memory for each possible one when it
- * starts.
- */
+/** Limits the connections of visitors, because HAProxy reserves memory for each one at its start. */
 const VISITORS_MAX = 50_000;
 /**
  * Descriptors per visitor: its socket, both ends of the connection to the back, the socket to the task,
@@ -77,12 +74,12 @@ const FAILED_SERVER = `  server failed unix@/${FAILED_SOCKET} pool-max-conn 0`;
 /** Matches gRPC, which needs HTTP/2: HTTP/1.1 cannot carry a response that has only trailers. */
 const IS_GRPC = "{ req.hdr(content-type) -m reg ^application/grpc($|[+;]) }";
 const IS_HTTP = `{ ${route("protocol")} -m str http }`;
-/** When the back would let a request pass: the route has no rule, or only a password, and that is correct. */
+/** The conditions under which the back would admit a request: no rule, or only a correct password. */
 const WOULD_PASS = [
   `{ ${route("rules")} -m str -- ${NO_VALUE} }`,
   `{ ${route("rules")} -m str ${RULES.password} } known`,
 ];
-/** The body has arrived with the headers, and both are far from filling HAProxy's buffer. */
+/** The condition that the whole body has arrived with the headers, and both fit HAProxy's buffer easily. */
 const IS_WHOLE =
   "{ req.hdr_val(content-length),sub(txn.received) eq 0 } { req.body_len le 4096 } " +
   "{ req.hdrs,length -m int le 4096 } !{ req.hdr(upgrade) -m found }";
@@ -128,11 +125,11 @@ export function configText(host: ProxyHost, settings: EdgeSettings): string {
     ...commonLines(host.dir, 2 * visitors + plainVisitors, idleTime),
     ...front(host, { port: 80, options: "", visitors: plainVisitors }, rules.front("http")),
     ...front(host, { port: 443, options: tls, visitors }, rules.front("https")),
-    ...waysToBack("", "  option http-server-close", ""),
-    ...waysToBack("grpc-", "  option http-keep-alive", " proto h2"),
+    ...backendsToBack("", "  option http-server-close", ""),
+    ...backendsToBack("grpc-", "  option http-keep-alive", " proto h2"),
     ...successor(host.dir, plainVisitors, rules.successor()),
-    ...keptWayToBack(host.dir, visitors),
-    ...since26(...wayToTask()),
+    ...reusingBackendToBack(host.dir, visitors),
+    ...since26(...backendToTask()),
     ...back(host.dir, visitors, rules.back()),
     ...REACH_SECTION,
     ...TRAFFIC_SECTION,
@@ -215,7 +212,11 @@ function front(
   ];
 }
 
-function waysToBack(
+/**
+ * The backends through which the front passes a request to the back, or after a reload to the new
+ * process. They use a new connection for each request, unless it is gRPC.
+ */
+function backendsToBack(
   prefix: string,
   connectionMode: string,
   serverOptions: string,
@@ -268,7 +269,7 @@ function successor(
  * the request at a server that always answers 502. HAProxy can retry only requests that it has fully
  * buffered.
  */
-function keptWayToBack(dir: string, visitors: number): readonly string[] {
+function reusingBackendToBack(dir: string, visitors: number): readonly string[] {
   return [
     "backend kept-to-back",
     // Waits for the whole request: with HTTP/2, its end may arrive after its last byte.
@@ -294,7 +295,7 @@ function keptWayToBack(dir: string, visitors: number): readonly string[] {
  * `txn.connected` chooses the next server. If no connection was made, it is the back, which waits for a
  * task. Otherwise it is the server that answers 502.
  */
-function wayToTask(): readonly string[] {
+function backendToTask(): readonly string[] {
   return [
     "backend to-task",
     REUSE,

@@ -1,9 +1,10 @@
 import { type Destination, HEALTH_PATH } from "../../../model/state/edge.ts";
 
 /**
- * Keeps the health path truthful when no daemon updates the routes. The daemon regularly writes a time
- * until which it vouches for the routes. After that time, HAProxy answers each check by connecting to
- * the tasks of a site. It checks the sites in turn, and keeps retrying a site that it cannot reach.
+ * Keeps the health path, which load balancers poll, truthful even if the daemon has stopped. The daemon
+ * regularly writes a time until which it *vouches* for the routes, and until then HAProxy answers 200.
+ * After that time, HAProxy answers each check by connecting to the tasks of a site. It checks the sites
+ * in turn, and keeps retrying a site that it cannot reach.
  */
 
 export const HEALTH_MAP = "health.map";

@@ -8,14 +8,16 @@ import {
 } from "../../../model/node/edge-traffic.ts";
 import { isFailing } from "../../../model/sites/visitor-errors.ts";
 
-/** How long a verdict lasts. A host that fails its health path gets no visitors, and so no new evidence. */
+/** Observation starts anew after this time, because a host that fails its health path gets no requests. */
 const RETRY_MS = 5 * MS_PER_MINUTE;
 
 /**
- * Detects that a host without a leader fails its visitors, as when it is cut off from its databases. If
- * even one site works, the host keeps its visitors, because it may be the last host.
+ * Detects that a host without a leader can only answer with errors, as when it is cut off from its
+ * databases. `EdgeProxy` then makes its health path fail, so that a load balancer avoids it. If even one
+ * site works, it does not, because this may be the last host.
  */
 export class Isolation {
+  /** The request counts at the start of the observation. */
   #start: {
     readonly atMs: number;
     readonly totals: ReadonlyMap<string, Traffic | undefined>;

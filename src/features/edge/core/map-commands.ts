@@ -43,10 +43,7 @@ function keyOf(line: string): string {
   return line.split(" ", 1)[0] ?? "";
 }
 
-/**
- * The precedence of a line among those that match a request: full names above wildcards, then longer
- * keys.
- */
+/** The precedence among the lines that match a request: full names, then wildcards; longer keys first. */
 function rankOf(line: string): number {
   const { length } = keyOf(line);
   return line.startsWith("*") ? -1 / length : length;

@@ -35,10 +35,7 @@ export type MapName = keyof typeof MAPS;
 export type Flag =
   "behind-proxy" | "proxy-protocol" | "trusted-only" | "no-certificates" | "drained";
 
-/**
- * The fields of a route, separated by slashes. The site's path follows `name`, and may have further
- * slashes.
- */
+/** The fields of a route, separated by slashes. The site's path follows `name`, and may have slashes. */
 export const ROUTE_FIELDS = [
   "address",
   "port",
@@ -145,8 +142,8 @@ function rulesOf({ isInMaintenance }: Site, { allow, users, isDown }: SiteRoute)
 
 /**
  * Turns a network into up to eight prefixes of the form `DIGITS/HEX`, where DIGITS is 8 for IPv4 and 32
- * for IPv6. HAProxy cannot choose a list of networks per request, so one map holds the lists of all
- * services, and is matched by string prefix.
+ * for IPv6. For example, 10.0.0.0/7 becomes `8/0A` and `8/0B`. HAProxy cannot choose a list of networks
+ * per request, so one map holds the lists of all services, and is matched by string prefix.
  */
 export function hexPrefixes(cidr: string): readonly string[] {
   const network = parseCidr(cidr);

@@ -47,8 +47,8 @@ export function planOrders(view: StateView, nowMs: number): OrderPlan {
 /** When to order. A retry too far ahead was planned by a leader with a wrong clock, and is due now. */
 function orderTime(row: SiteCertificate | undefined, nowMs: number): number {
   if (row === undefined) return 0;
-  const isPause = row.failures > 0 || row.certificatePem === "";
-  return isPause && row.orderAtMs > nowMs + PAUSE_MAX_MS ? 0 : row.orderAtMs;
+  const isRetry = row.failures > 0 || row.certificatePem === "";
+  return isRetry && row.orderAtMs > nowMs + PAUSE_MAX_MS ? 0 : row.orderAtMs;
 }
 
 export function renewalMs(validity: {
@@ -84,8 +84,8 @@ export function renewalIn(window: RenewalWindow, presentMs: number, share: numbe
  */
 export function retryMs(failures: number, askedMs = 0, leftMs = Number.POSITIVE_INFINITY): number {
   const usualMs = RETRY_MS[Math.min(failures, RETRY_MS.length) - 1] ?? 0;
-  const pauseMs = Math.min(usualMs, Math.max(URGENT_RETRY_MS, Math.round(Math.abs(leftMs) / 4)));
-  return Math.min(PAUSE_MAX_MS, Math.max(pauseMs, askedMs));
+  const backoffMs = Math.min(usualMs, Math.max(URGENT_RETRY_MS, Math.round(Math.abs(leftMs) / 4)));
+  return Math.min(PAUSE_MAX_MS, Math.max(backoffMs, askedMs));
 }
 
 /**

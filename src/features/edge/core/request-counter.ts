@@ -12,7 +12,7 @@ export interface WorkerCounts {
   readonly sites: readonly SiteTraffic[];
 }
 
-/** Turns the counters of HAProxy's successive workers into the requests since the last `take`. */
+/** Turns HAProxy's counters, which restart with each reload, into the requests since the last `take`. */
 export class RequestCounter {
   #last: WorkerCounts;
   #formerPid = 0;
@@ -31,6 +31,7 @@ export class RequestCounter {
     return this.#grown;
   }
 
+  /** Adds what the counters have gained since the last reading. */
   see(counts: WorkerCounts): void {
     // Ignores the previous worker, which may still answer for a moment during a reload.
     if (counts.pid === this.#formerPid) return;

@@ -6,8 +6,8 @@ import {
 import { isErrorStatus } from "../../../model/state/site-check.ts";
 
 /**
- * The log of requests. HAProxy keeps the newest ones in memory, so they fill no disk, and they are there
- * while the daemon is stopped. A reload begins a new log.
+ * The log of requests, and its parser. HAProxy keeps the newest requests in memory, so they fill no disk,
+ * and they are logged while the daemon is stopped. A reload begins a new log.
  */
 
 export const LOG_NAME = "requests";
@@ -19,6 +19,7 @@ const SAMPLE_BYTES = 128 * 1024;
 const LONG_WAIT_MS = 5_000;
 /** A visitor who gives up after this long counts as an error in `status`, but rolls no release back. */
 const SHORT_WAIT_MS = 1_500;
+/** HAProxy's termination codes for a visitor who has left before the response began. */
 const CLIENT_LEFT = /^C[CH]/;
 const LINE_BYTES_MAX = 1_200;
 
@@ -100,7 +101,10 @@ export function readRequests(
 
 export interface SampledRequest extends EdgeRequest {
   readonly host: string;
-  /** `abandoned`: the visitor has given up after a long wait. `proxy`: no task has answered. */
+  /**
+   * `program`: the task has answered with an error. `abandoned`: the visitor has given up after a long
+   * wait. `proxy`: no task has answered.
+   */
   readonly failure: "program" | "abandoned" | "proxy" | null;
   /** The visitor has given up, after `SHORT_WAIT_MS` or longer. */
   readonly isUnanswered?: boolean;

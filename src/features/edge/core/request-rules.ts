@@ -5,8 +5,10 @@ import { OWN_ANSWER } from "./request-log.ts";
 import { TRAFFIC_TABLE } from "./traffic.ts";
 
 /**
- * HAProxy's rules for requests. The front identifies the visitor, and the back checks access. So access
- * rules stay current after a reload, when an old front keeps its connections but uses the new back.
+ * Generates HAProxy's rules for requests, for the two stages that haproxy.ts describes. The front
+ * identifies the visitor, and the back checks access. So access rules stay current after a reload, when
+ * an old front keeps its connections but uses the new back. The rules pass values to each other in
+ * HAProxy's variables `txn.*`; `txn.to` is the request's line in the routes map (maps.ts).
  */
 
 /** The requested name as in the maps: without port, in lower case, without a dot at the end. */
@@ -62,10 +64,7 @@ function plainAnswer(status: number, text: string, condition: string, headers = 
   return `  http-request return status ${status} ${content} if ${condition}`;
 }
 
-/**
- * Counts the request for its site. Not during maintenance, or a site would seem to fail for minutes
- * afterwards.
- */
+/** Counts the request for its site, except during maintenance, whose 503s would look like failures. */
 const COUNT =
   `  http-request track-sc0 var(txn.to),field(${ROUTE_FIELDS.length},/,0) table ${TRAFFIC_TABLE} ` +
   `unless ${hasRule("maintenance")}`;
@@ -158,7 +157,7 @@ export class RequestRules {
     ];
   }
 
-  /** Sets `client` and `scheme`, and `told` if a proxy has named the scheme. */
+  /** Sets `txn.client` and `txn.scheme`. If a proxy in front has named the scheme, also `txn.told`. */
   #visitor(scheme: "http" | "https"): readonly string[] {
     const proto = "req.hdr(x-forwarded-proto,-1),lower";
     return [
@@ -204,7 +203,7 @@ export class RequestRules {
    */
   #redirects(): readonly string[] {
     const secure = `map_str(${this.#map("secure")}) -m found`;
-    const lead = (scheme: string, condition: string): string =>
+    const redirectTo = (scheme: string, condition: string): string =>
       `  http-request return status 308 hdr location ${scheme}://%[${route("redirect")}]%[pathq] ` +
       `hdr cache-control max-age=${REDIRECT_CACHE_S} if ${condition}`;
     const stays = `  http-request set-var(txn.stays) bool(1) if plain ${this.#flag("no-certificates")} !told`;
@@ -218,8 +217,8 @@ export class RequestRules {
       // would loop.
       `${stays} proxied`,
       `${stays} !secure`,
-      lead("http", `leads ${isSet("stays")}`),
-      lead("https", "leads"),
+      redirectTo("http", `leads ${isSet("stays")}`),
+      redirectTo("https", "leads"),
       "  http-request redirect code 308 location https://%[var(txn.host)]%[pathq] " +
         `if plain !${isSet("stays")} secure || plain told ${isSet("to")}`,
       plainAnswer(503, "there is no certificate for this name yet", `plain !${isSet("stays")}`),

@@ -16,11 +16,14 @@ export class SiteMinute {
   add({ sample, ...more }: Omit<TrafficSlice, "open" | "endedAtMs">, clientErrors = 0): void {
     this.#clientErrors += clientErrors;
     this.traffic = addTraffic(this.traffic, more);
-    const each = Math.ceil(sample.length / TIMES_MAX);
-    const kept = sample.filter(({ status }, i) => i % each === 0 && status !== SWITCHING_PROTOCOLS);
+    const stride = Math.ceil(sample.length / TIMES_MAX);
+    const kept = sample.filter(
+      ({ status }, i) => i % stride === 0 && status !== SWITCHING_PROTOCOLS,
+    );
     this.#timesMs.push(...kept.map(({ durationMs }) => Math.max(0, durationMs)));
   }
 
+  /** The history's row: requests, errors, the median and 95th percentile of response times, and 4xx. */
   values(): Values {
     const sorted = this.#timesMs.sort((a, b) => a - b);
     const at = (share: number): number | null =>

@@ -45,10 +45,7 @@ export function usableCertificates(
   return certificates;
 }
 
-/**
- * Strips all but the PEM blocks, and blank lines: HAProxy reads what follows a blank line as a new
- * command.
- */
+/** Strips blank lines and all but the PEM blocks: HAProxy reads what follows a blank line as a command. */
 function plainPem(pem: string): string {
   return [...pem.matchAll(PEM_BLOCKS)]
     .flatMap(([, begin, body = "", end]) => [begin, ...(body.match(/\S+/g) ?? []), end])

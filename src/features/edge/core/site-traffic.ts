@@ -19,6 +19,8 @@ import { isFailing } from "../../../model/sites/visitor-errors.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 
+/** Collects the recent traffic of sites from all proxies, for `swarmd edge ls` and to judge releases. */
+
 /** Keyed by host name and path. */
 export type TrafficBySite = ReadonlyMap<string, SeenTraffic>;
 
@@ -102,10 +104,7 @@ export function trafficOf(view: StateView, { spec }: Service, all: TrafficBySite
   return joinTraffic(new HostRoutes(view).served(spec).map(route => trafficAt(route, all)));
 }
 
-/**
- * Adds the traffic to a site's view. Mostly failing traffic becomes its problem, unless it already has
- * one.
- */
+/** Adds the traffic to a site's view, and reports mostly failing traffic if it has no other problem. */
 export function withTraffic(site: SiteView, all: TrafficBySite): SiteView {
   const { requests, errors } = trafficAt(site, all);
   const traffic = { requests, errors };

@@ -14,6 +14,13 @@ import { REQUESTS_MIN, TRAFFIC_MS } from "../../../model/sites/thresholds.ts";
 import { BAD_REQUEST, isRedirect, isSuccessStatus } from "../../../model/state/site-check.ts";
 import type { SampledRequest } from "./request-log.ts";
 
+/**
+ * What one host's proxy has seen of one site in the last minutes, from which the leader judges whether
+ * the site fails. `TrafficMeter` adds a *slice*, the requests between two readings of HAProxy, every few
+ * seconds. Failures are kept with their clients, so that a single client or a *scanner* (a bot that tries
+ * many paths that do not exist) does not make a site look broken.
+ */
+
 /** The shortest slice. Shorter ones would split a burst, and hide that requests pile up. */
 export const SLICE_MS = 5_000;
 /**
@@ -21,12 +28,13 @@ export const SLICE_MS = 5_000;
  * out earlier failures. A slice ends at most every 5 s, plus once a minute for the history.
  */
 const SLICES_KEPT = 5;
-const OF_SLICE_MAX = FAILURES_OF_SITE_MAX / SLICES_KEPT;
+const FAILURES_IN_SLICE_MAX = FAILURES_OF_SITE_MAX / SLICES_KEPT;
 /** Limits the failures of one client, so that they do not push out those of other clients. */
-const OF_CLIENT_IN_SLICE_MAX = 4;
-const FAILURES_OF_CLIENT_MAX = OF_CLIENT_IN_SLICE_MAX * SLICES_KEPT;
+const CLIENT_FAILURES_IN_SLICE_MAX = 4;
+const FAILURES_OF_CLIENT_MAX = CLIENT_FAILURES_IN_SLICE_MAX * SLICES_KEPT;
 /** A client is a scanner if it gets this many 404s in one slice, and they are most of its responses. */
 const SCANNER_MISSES = 5;
+/** It only matters whether a site has more than one client. */
 const CLIENTS_NOTED = 2;
 const SCANNERS_MAX = 50;
 
@@ -69,7 +77,7 @@ export class TrafficWindow {
     const earlier = this.#failures.length;
     for (const [address, own] of groupBy(sample, ({ client }) => client))
       this.#addClient(address, own, atMs, endedAtMs);
-    this.#failures.splice(earlier + OF_SLICE_MAX);
+    this.#failures.splice(earlier + FAILURES_IN_SLICE_MAX);
     const counted = this.#failures.filter(
       failure =>
         isRecent(failure) && !this.#scanners.some(({ client }) => client === failure.client),
@@ -100,6 +108,7 @@ export class TrafficWindow {
     };
   }
 
+  /** Takes in one client's requests of a slice: notes whether it is a scanner, and keeps its failures. */
   #addClient(
     address: string,
     requests: readonly SampledRequest[],
@@ -115,7 +124,7 @@ export class TrafficWindow {
     const [oldest = ""] = this.#clients.keys();
     if (this.#clients.size > CLIENTS_NOTED) this.#clients.delete(oldest);
     const failed = requests.filter(({ failure }) => failure !== null);
-    for (const request of failed.slice(-OF_CLIENT_IN_SLICE_MAX)) {
+    for (const request of failed.slice(-CLIENT_FAILURES_IN_SLICE_MAX)) {
       this.#failures.push({
         // Dates the failure by its request, so that an old version's errors are not blamed on a newer task.
         atMs: atMs - Math.max(0, endedAtMs - request.atMs),

@@ -5,8 +5,8 @@ import type { Traffic } from "../../../model/node/edge-traffic.ts";
 import type { WorkerCounts } from "../core/request-counter.ts";
 
 /**
- * Passes the request counters to the next daemon. The file is in memory, so synchronous calls do not
- * block.
+ * Passes the request counters to the next daemon through a file, so that a restart loses no counts. The
+ * file is in memory, so synchronous calls do not block.
  */
 
 /** An older handover is ignored, because the requests since then cannot be assigned to a minute. */

@@ -38,7 +38,10 @@ interface Loaded {
   readonly plan: SitePlan;
 }
 
-/** The HAProxy of this host. Only the methods that read may be called concurrently. */
+/**
+ * Makes this host's HAProxy serve the given sites, and reads its log and counters. `EdgeProxy` decides
+ * when. Only the methods that read may be called concurrently.
+ */
 export class Haproxy {
   readonly #host: ProxyHost;
   readonly #logger: Logger;

@@ -101,7 +101,7 @@ export class ProxyProcess {
   async #parents(): Promise<ReadonlyMap<number, number>> {
     const parents = new Map<number, number>();
     const own = new Set<number>();
-    // Returns "" for a process that has exited meanwhile.
+    // Reads as empty if the process has exited meanwhile.
     const read = (pid: string, file: string): Promise<string> =>
       readFile(`/proc/${pid}/${file}`, "utf8").catch(() => "");
     for (const pid of (await readdir("/proc")).filter(name => /^\d+$/.test(name))) {

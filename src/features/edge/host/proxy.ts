@@ -27,14 +27,11 @@ import { Haproxy, type HaproxyDeps } from "./haproxy.ts";
 import { PortCheck, reachesAny, requestOwnProxy } from "./port-check.ts";
 import { TrafficMeter } from "./traffic-meter.ts";
 
-/**
- * How often this host is examined: whether the proxy runs, whether its program was updated, and whether
- * containers answer.
- */
+/** How often to check that the proxy runs, that its program is unchanged, and that containers answer. */
 const CHECK_MS = 10_000;
 /** The health path trusts the routes for this long after the daemon has last confirmed them. */
 const VOUCH_MS = 25_000;
-/** New routes are in the kernel after this time, and further changes share one command. */
+/** The health map is updated this long after a change, when the kernel has the new routes. */
 const VOUCH_DELAY_MS = 500;
 /** A proxy hangs if it has answered no command for this long after one has timed out. */
 const HUNG_MS = 9_000;
@@ -49,8 +46,9 @@ export interface EdgeProxyDeps extends HaproxyDeps {
 }
 
 /**
- * Serves the host names of services on this host. HAProxy carries the connections, and keeps running
- * while swarmd is stopped.
+ * Serves the host names of services on this host. It gets the sites from the leader's assignments, keeps
+ * HAProxy configured for them, and reports what does not work. HAProxy carries the connections, and keeps
+ * running while swarmd is stopped.
  */
 export class EdgeProxy {
   readonly #haproxy: Haproxy;
@@ -91,10 +89,10 @@ export class EdgeProxy {
     );
     this.#deps = deps;
     this.#ports = new PortCheck(deps.clock);
-    const siteAt = (host: string, path: string): string => {
+    const siteAt = (host: string, path: string): string | null => {
       const site = this.#sites.get(host) ?? this.#sites.get(wildcardOf(host));
       const route = mostSpecific(site?.routes ?? [], path);
-      return site && route ? site.id + route.path : "";
+      return site && route ? site.id + route.path : null;
     };
     this.#meter = new TrafficMeter({
       proxy: this.#haproxy,
@@ -139,11 +137,11 @@ export class EdgeProxy {
 
   /** Keeps the proxy running until the signal aborts. HAProxy is not stopped then. */
   async run(signal: AbortSignal): Promise<void> {
-    await this.#inspect();
+    await this.#checkInstalled();
     while (!signal.aborted) {
       await sleep(this.#deps.clock, CHECK_MS, signal).catch(() => undefined);
       if (signal.aborted) break;
-      if (this.#settings === null) await this.#inspect();
+      if (this.#settings === null) await this.#checkInstalled();
       else await this.#keepCurrent();
       await this.#findFaults();
       await this.#checkIsolation();
@@ -203,6 +201,7 @@ export class EdgeProxy {
     await this.#syncing;
   }
 
+  /** Queues an update of HAProxy to the present settings and sites. Updates run one at a time. */
   #sync(): void {
     if (this.#isQueued) return;
     this.#isQueued = true;
@@ -224,7 +223,7 @@ export class EdgeProxy {
       } catch (error) {
         this.#noteSilence(error);
         this.#isBehind = true;
-        this.#setProblem((await this.#installProblem()) || startProblem(errorMessage(error)));
+        this.#setProblem((await this.#installProblem()) ?? startProblem(errorMessage(error)));
       }
     });
   }
@@ -303,12 +302,14 @@ export class EdgeProxy {
     return this.#targets.filter(({ port }) => this.#deps.hasTasks(port));
   }
 
-  async #inspect(): Promise<void> {
-    this.#setProblem(await this.#installProblem());
+  async #checkInstalled(): Promise<void> {
+    this.#setProblem((await this.#installProblem()) ?? "");
   }
 
-  async #installProblem(): Promise<string> {
-    return (await this.#haproxy.isInstalled()) ? "" : "haproxy is missing: apt-get install haproxy";
+  async #installProblem(): Promise<string | null> {
+    return (await this.#haproxy.isInstalled())
+      ? null
+      : "haproxy is missing: apt-get install haproxy";
   }
 
   async #findFaults(): Promise<void> {
@@ -338,12 +339,14 @@ type Target = Destination & { readonly sites: string[] };
 function targetsOf(sites: Iterable<Site>): readonly Target[] {
   const byPort = new Map<number, Target>();
   for (const { id, routes } of sites) {
-    for (const route of routes)
-      remembered(
+    for (const route of routes) {
+      const target = remembered(
         byPort,
         route.port,
         (): Target => ({ ...destinationOf(route), sites: [] }),
-      ).sites.push(id + route.path);
+      );
+      target.sites.push(id + route.path);
+    }
   }
   return [...byPort.values()];
 }

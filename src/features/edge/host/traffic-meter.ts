@@ -23,15 +23,17 @@ const FAILURES_MAX = 600;
 
 export interface TrafficMeterDeps {
   readonly proxy: Pick<Haproxy, "traffic" | "sample">;
-  /** The site that gets the requests to this name and path; empty if there is none. */
-  readonly siteAt: (host: string, path: string) => string;
+  /** The site that gets the requests to this name and path; null if there is none. */
+  readonly siteAt: (host: string, path: string) => string | null;
   readonly handoverFile: string;
   readonly clock: Clock;
 }
 
 /**
  * Measures the requests to this host's sites. Counts come from HAProxy's counters, and details from a
- * sample of its log, so the daemon does no work per request. The proxy is read only on demand.
+ * sample of its log, so the daemon does no work per request. The proxy is read only on demand. The
+ * requests between two readings, a *slice*, go to each site's `TrafficWindow`, by which releases are
+ * judged, and to its `SiteMinute`, for the history.
  */
 export class TrafficMeter {
   readonly #deps: TrafficMeterDeps;
@@ -49,10 +51,7 @@ export class TrafficMeter {
     this.#deps = deps;
   }
 
-  /**
-   * Reports on the sites with recent requests, as many as fit into a message. Those with errors come
-   * first.
-   */
+  /** Reports on as many sites with recent requests as fit into a message, those with errors first. */
   async recent({ isUpToNow }: TrafficQuestion = {}): Promise<readonly SiteReport[]> {
     if (!this.#hasBegun) return [];
     await (isUpToNow ? this.#updateToNow() : this.#update());
@@ -113,6 +112,7 @@ export class TrafficMeter {
     });
   }
 
+  /** Continues with the counts of the previous daemon. */
   async #takeOver(): Promise<void> {
     const found = readHandover(this.#deps.handoverFile, this.#deps.clock.nowMs());
     this.#counter = new RequestCounter(found?.worker);
@@ -169,7 +169,7 @@ export class TrafficMeter {
     this.#sampledUntilMs = sample.at(-1)?.atMs ?? this.#sampledUntilMs;
     this.#readAtMs = clock.monoMs();
     const bySite = groupBy(sample, ({ host, path }) =>
-      siteAt(host, path).slice(0, TRAFFIC_KEY_MAX),
+      siteAt(host, path)?.slice(0, TRAFFIC_KEY_MAX),
     );
     for (const [site, { requests, errors }] of grown) {
       const own = bySite.get(site) ?? [];

@@ -42,7 +42,8 @@ async function readEdgeRequests(
   });
   const shown =
     serviceIds === undefined ? requests : requestsTo(ctx.view, host, serviceIds, requests);
-  return shown.sort((a, b) => a.atMs - b.atMs).slice(-count || shown.length);
+  const sorted = shown.sort((a, b) => a.atMs - b.atMs);
+  return count === 0 ? [] : sorted.slice(-count);
 }
 
 /** The requests to the paths that these services have now. */

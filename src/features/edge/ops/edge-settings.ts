@@ -78,6 +78,7 @@ function startEdge(
       present?.authority === authority &&
       (binding === undefined || binding.id === present.bindingId);
     const account = keepsAccount ? accountOf(present) : await newAccount(binding);
+    // Account settings were given, or certificates may have been off until now.
     const isChanged =
       binding !== undefined ||
       before.noCertificates ||
@@ -85,8 +86,8 @@ function startEdge(
     const mustTest = isChanged && !front.noCertificates;
     const { accountUrl, warning } = mustTest
       ? await openAccount(ctx, settings, account, binding)
-      : { accountUrl: account.accountUrl, warning: "" };
-    if (warning !== "" && !mayStoreUntested(present, settings, binding)) {
+      : { accountUrl: account.accountUrl, warning: null };
+    if (warning !== null && !mayStoreUntested(present, settings, binding)) {
       throw new SwarmError("failed_precondition", `${warning}. Nothing was changed`);
     }
     const stored = deepEqual(front, NO_FRONT) ? null : front;
@@ -97,14 +98,14 @@ function startEdge(
         present === undefined
           ? { op: "create", table: "edge", row: { id: EDGE_ID, ...fields } }
           : { op: "patch", table: "edge", id: EDGE_ID, fields };
-      const isSame =
+      const isSameAccount =
         keepsAccount &&
         present.authorityRootPem === authorityRootPem &&
         present.accountUrl === accountUrl;
-      await ctx.submit([change, ...(isSame ? [] : newOrders(ctx, present, authority))]);
+      await ctx.submit([change, ...(isSameAccount ? [] : newOrders(ctx, present, authority))]);
     });
     const hostsTakenForProxies = front.proxyProtocol ? trustedHosts(ctx, front) : [];
-    return { ...edgeView(ctx.view, ctx.nowMs), warning, hostsTakenForProxies };
+    return { ...edgeView(ctx.view, ctx.nowMs), warning: warning ?? "", hostsTakenForProxies };
   });
 }
 
@@ -194,19 +195,16 @@ function mayStoreUntested(
   return isSameBinding && keys.every(key => present[key] === next[key]);
 }
 
-/**
- * Registers or updates the account. Returns a warning if the authority does not answer; throws if it
- * refuses.
- */
+/** Registers or updates the account. Throws if the authority refuses, and warns if it does not answer. */
 async function openAccount(
   ctx: OperationContext,
   { authority, authorityRootPem: rootPem, email }: Settings,
   { accountKeyPem: keyPem, accountUrl }: Account,
   binding: AccountBinding | undefined,
-): Promise<{ readonly accountUrl: string; readonly warning: string }> {
+): Promise<{ readonly accountUrl: string; readonly warning: string | null }> {
   try {
     const request = { authority, rootPem, keyPem, account: accountUrl, email, binding };
-    return { accountUrl: await ctx.openAccount(request, ctx.signal), warning: "" };
+    return { accountUrl: await ctx.openAccount(request, ctx.signal), warning: null };
   } catch (error) {
     if (ctx.signal.aborted || isSwarmError(error, "failed_precondition")) throw error;
     return { accountUrl, warning: `the leader cannot use ${authority}: ${errorMessage(error)}` };

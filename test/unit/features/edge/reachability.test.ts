@@ -34,8 +34,8 @@ t.test("every address of the name is asked", async t => {
       httpPort,
       httpsPort: 0,
     });
-  t.equal(await selfCheck(EDGE), "");
-  t.equal(await selfCheck(SILENT, EDGE), "", "the authority tries another address");
+  t.equal(await selfCheck(EDGE), null);
+  t.equal(await selfCheck(SILENT, EDGE), null, "the authority tries another address");
   t.match(await selfCheck(EDGE, OTHER), `points to ${OTHER}, where another program answers`);
   t.match(await selfCheck(SILENT), `points to ${SILENT}, where no host of this cluster answers`);
   t.match(await selfCheck(), "the name has no address");
@@ -55,7 +55,7 @@ t.test("only a redirect to the same name with HTTPS is followed", async t => {
     response.writeHead(301, { Location: `https://${target}${url}` }).end();
   const httpPort = await listen(t, createServer(redirect), EDGE);
   const place = { addressesOf: async () => [EDGE], httpPort, httpsPort };
-  t.equal(await checkReachable(HOST, "thumb", never, place), "");
+  t.equal(await checkReachable(HOST, "thumb", never, place), null);
   target = "other.example.com";
   t.match(await checkReachable(HOST, "thumb", never, place), "another program answers");
 });

@@ -43,7 +43,7 @@ async function runUntil(
     // The authority's answers are asked for often.
     setTimer: (name, ms, fn) => realClock.setTimer(name, name === "sleep" ? 10 : ms, fn),
   };
-  const deps = { store, clock, logger: silentLogger, selfCheck: async () => problem };
+  const deps = { store, clock, logger: silentLogger, selfCheck: async () => problem || null };
   const running = new CertificateOrders(deps).run(ending.signal).catch(() => undefined);
   await eventually(isDone, { what });
   ending.abort();
