@@ -82,8 +82,9 @@ async function clusterNetworks(exchange: Exchange): Promise<readonly NetworkView
 const ENGINE_SPECIFIC_FILTERS = ["driver", "scope", "id"];
 
 /**
- * Returns the Engine's list. `isOnlySource` says that the cluster's networks are known only from this list. Then
- * the filters in `ENGINE_SPECIFIC_FILTERS` are dropped from the request, and the caller applies them.
+ * Returns the Engine's list. `isOnlySource` says that the cluster's networks are known only from this
+ * list. Then the filters in `ENGINE_SPECIFIC_FILTERS` are dropped from the request, and the caller
+ * applies them.
  */
 async function localNetworks(
   exchange: Exchange,

@@ -22,8 +22,8 @@ export interface OldSwarmDeps extends DutyDeps {
 }
 
 /**
- * After a takeover (`swarmd up --from-swarm`), the old Docker swarm is kept for a while, with its nodes
- * drained. Its API still accepts deployments, but they never run. So the leader polls its own Engine, and
+ * After a takeover (`swarmd up --from-swarm`), the old Docker swarm is kept for a while, without active
+ * nodes. Its API still accepts deployments, but they never run. So the leader polls its own Engine, and
  * sets an alarm label on the cluster if the old swarm gets a deployment or an active node.
  */
 export function watchOldSwarm(deps: OldSwarmDeps, signal: AbortSignal): Promise<void> {

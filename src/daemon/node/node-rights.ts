@@ -12,7 +12,10 @@ const CLOCK_SKEW_MS = 10 * 60_000;
 /** A certificate that became valid this long before the state's time must already be in the state. */
 const SURELY_RECORDED_MS = CERT_BACKDATE_MS + CLOCK_SKEW_MS;
 
-/** How long a replaced certificate stays in `#invalidPredecessors`. A node retries its renewal at least once a minute. */
+/**
+ * How long a replaced certificate stays in `#invalidPredecessors`. A node retries its renewal at least
+ * once a minute.
+ */
 const PREDECESSOR_KEPT_MS = 3_600_000;
 
 type NodeEvent = Extract<RowEvent, { readonly table: "nodes" }>;
@@ -92,7 +95,7 @@ export class NodeRights {
     );
   }
 
-  /** Whether this is the latest certificate issued to the node, or its predecessor in `#invalidPredecessors`. */
+  /** Whether this is the latest certificate issued to the node, or the one in `#invalidPredecessors`. */
   isLast(nodeId: string, certificate: X509Certificate): boolean {
     const { certificatePem = "" } = this.#store.view.table("nodes").get(nodeId) ?? {};
     const predecessor = this.#invalidPredecessors.get(nodeId);
