@@ -64,7 +64,7 @@ export class AssignmentFeed {
     }
     this.#pending.addNetwork(tables.observe(commit, view));
     if (sites.observe(commit, view)) this.#pending.addEdge();
-    this.#next();
+    this.#scheduleRound();
   }
 
   /** Adds a task for its previous and its present node. */
@@ -74,7 +74,7 @@ export class AssignmentFeed {
     }
   }
 
-  #next(): void {
+  #scheduleRound(): void {
     if (this.#isSending || this.#timer !== null || this.#stopped || this.#pending.isEmpty) return;
     const waitMs = this.#notBeforeMs - this.#deps.clock.monoMs();
     if (waitMs <= 0) this.#begin();
@@ -125,8 +125,8 @@ export class AssignmentFeed {
     this.#isSending = false;
     const pauseMs = Math.min(MAX_PAUSE_MS, this.#tookMs * PAUSE_PER_WORK);
     this.#notBeforeMs = this.#deps.clock.monoMs() + pauseMs;
-    if (ending.length > 0) this.#deps.ends.told(ending);
-    this.#next();
+    if (ending.length > 0) this.#deps.ends.sentToAll(ending);
+    this.#scheduleRound();
   }
 
   #after(delayMs: number, fn: () => void): void {

@@ -6,6 +6,12 @@ import { CLONE_NOTED_EVERY_MS } from "../model/state/host-faults.ts";
 import { hostnameOf, type Node, type NodeDescription } from "../model/state/rows.ts";
 import type { StateStore } from "../state/ports.ts";
 
+/**
+ * Detects clones: servers that were made from a snapshot of a node, and so connect with that node's
+ * identity. The dispatcher checks each new session, because a clone would run the node's tasks a second
+ * time.
+ */
+
 /** Time for the host that holds the session to answer. It is shorter than a node's welcome time-out. */
 const ANSWER_MS = 1_500;
 const REACH_MS = 1_000;
@@ -14,8 +20,8 @@ const REACH_MS = 1_000;
 export interface Arrival {
   readonly nodeId: string;
   readonly description: NodeDescription;
-  /** The address that the daemon connects from; empty if a manager relays the connection. */
-  readonly ip: string;
+  /** The address that the daemon connects from; null if a manager relays the connection. */
+  readonly ip: string | null;
   /** Another process has the node's session. */
   readonly hasRival: boolean;
 }
@@ -35,7 +41,8 @@ export function mayBeClone(node: Node | undefined, arrival: Arrival): boolean {
 }
 
 function isOtherServer(node: Node, arrival: Arrival): boolean {
-  const [known, { machine }] = [node.description?.machine, arrival.description];
+  const known = node.description?.machine;
+  const { machine } = arrival.description;
   // COMPAT(0.5): its nodes report no `machine`.
   return Boolean(known && machine) && known !== machine && !hasAddress(node, arrival);
 }
@@ -47,12 +54,12 @@ export async function refuseClone(arrival: Arrival, deps: CloneCheckDeps): Promi
   if (node === undefined || !(await isClone(node, arrival, deps))) return;
   const clone = {
     machine: arrival.description.machine ?? "",
-    ip: arrival.ip,
+    ip: arrival.ip ?? "",
     seenAtMs: clock.nowMs(),
   };
   const isDue = Math.abs(clone.seenAtMs - (node.clone?.seenAtMs ?? 0)) >= CLONE_NOTED_EVERY_MS;
   const refusal = nodeCopied(hostnameOf(node), node.status.addr);
-  if (isDue && clone.ip !== "")
+  if (isDue && arrival.ip !== null)
     await store.submit([{ op: "patch", table: "nodes", id: node.id, fields: { clone } }], signal);
   throw refusal;
 }
@@ -64,6 +71,7 @@ export async function refuseClone(arrival: Arrival, deps: CloneCheckDeps): Promi
 async function isClone(node: Node, arrival: Arrival, deps: CloneCheckDeps): Promise<boolean> {
   const { self, carrier, signal } = deps;
   if (arrival.hasRival) {
+    // Ping the daemon that has the session, with a request for nothing. If it answers, there are two.
     const question = { kind: "requirements", names: [] } as const;
     const [outcome] = await Promise.allSettled([carrier.ask(node.id, question, ANSWER_MS, signal)]);
     if (outcome.status === "fulfilled") return true;
@@ -87,7 +95,7 @@ function hasAddress(
   { status, description }: Node,
   { ip, description: { overlay } }: Arrival,
 ): boolean {
-  if (ip !== "" && status.addr.startsWith(`${ip}:`)) return true;
+  if (ip !== null && status.addr.startsWith(`${ip}:`)) return true;
   return (
     overlay?.problem === "" && !overlay.translated && overlay.addr === description?.overlay?.addr
   );

@@ -94,7 +94,7 @@ export class Dispatcher {
       witnesses,
       isColdStart: options.isColdStart === true,
       beatMs: () => this.#pace.beatMs(heartbeatPeriodMs(store.view)),
-      onSilent: nodeId => this.#endOf(nodeId),
+      onSilent: nodeId => this.#endSessionOf(nodeId),
     });
     this.#ends = new TaskEnds({
       clock,
@@ -170,7 +170,7 @@ export class Dispatcher {
       logger: this.#deps.logger,
       tables: this.#tables,
       sites: this.#sites,
-      draining: taskId => this.#ends.isKept(taskId),
+      draining: taskId => this.#ends.isDraining(taskId),
       encoder: this.#encoder,
     });
     return {
@@ -188,7 +188,7 @@ export class Dispatcher {
     this.#sessions.delete(nodeId);
     // Give the node's renewal slot to another node.
     if (!this.isOver && this.#renewals.has(nodeId)) this.#renewals.review(this.#deps.store.view);
-    this.#setPace();
+    this.#updatePace();
     this.logs.onSessionEnd(nodeId);
     this.#questions.onSessionEnd(nodeId);
   }
@@ -240,26 +240,26 @@ export class Dispatcher {
       case "hello":
         // The welcome must wait for a commit, so send a heartbeat first to show that this manager is alive.
         session.send(this.#heartbeat());
-        this.#guard(session, this.#welcome(session, body.value));
+        this.#endOnFailure(session, this.#welcome(session, body.value));
         return;
       case "heartbeat":
         if (body.value.restarts) {
           session.leaving = true;
-          this.#guard(session, this.#restarts(session));
+          this.#endOnFailure(session, this.#restarts(session));
           return;
         }
         session.send(this.#heartbeat());
         session.clockBehindMs = this.#behindMs(body.value.clockMs);
         this.#renewals.tick(this.#deps.store.view);
         if (session.leaving) return;
-        this.#guard(session, this.#presence.revive(nodeId));
+        this.#endOnFailure(session, this.#presence.revive(nodeId));
         return;
       case "description":
-        this.#guard(session, this.#presence.describe(nodeId, body.value.descriptionJson));
+        this.#endOnFailure(session, this.#presence.describe(nodeId, body.value.descriptionJson));
         return;
       case "leaving":
         session.leaving = true;
-        this.#guard(session, this.#presence.left(nodeId));
+        this.#endOnFailure(session, this.#presence.left(nodeId));
         return;
       case "programmed":
         session.programmed = body.value.sequence;
@@ -269,7 +269,7 @@ export class Dispatcher {
         this.#questions.onAnswer(nodeId, body.value);
         return;
       case "statuses":
-        this.#guard(
+        this.#endOnFailure(
           session,
           this.#recordStatuses(session, body.value.sequence, body.value.updatesJson),
         );
@@ -292,7 +292,7 @@ export class Dispatcher {
   }
 
   /** Ends the session if `work` fails. The node reconnects and gets everything again. */
-  #guard(session: NodeSession, work: Promise<void>): void {
+  #endOnFailure(session: NodeSession, work: Promise<void>): void {
     work.catch(unlessReadOnly).catch((error: unknown) => {
       if (!this.#controller.signal.aborted) {
         this.#deps.logger.warn("node session ended by an error", {
@@ -308,10 +308,10 @@ export class Dispatcher {
     const { view } = this.#deps.store;
     const { nodeId } = session;
     const { descriptionJson, addr, process, via } = hello;
-    const before = this.#sessions.get(nodeId)?.process ?? "";
+    const before = this.#sessions.get(nodeId)?.process ?? null;
     // COMPAT(0.1): release 0.1 sends no process id.
-    const hasRival = before !== "" && process !== "" && before !== process;
-    const ip = via ? "" : (canonicalIp(session.remoteIp) ?? "");
+    const hasRival = before !== null && process !== "" && before !== process;
+    const ip = via ? null : canonicalIp(session.remoteIp);
     const arrival = { nodeId, description: decodeDescription(descriptionJson), ip, hasRival };
     // Await only if needed, so that the arrival is normally in the log before the node's next message.
     if (mayBeClone(view.table("nodes").get(nodeId), arrival)) {
@@ -319,20 +319,20 @@ export class Dispatcher {
       await refuseClone(arrival, { ...this.#deps, self: this.#self, carrier: this, signal });
     }
     if (!session.closed && !session.leaving) this.#presence.heard(nodeId);
-    session.process = process;
+    session.process = process || null;
     const relay = view
       .table("members")
       .unordered()
       .find(member => member.addr === via);
     const detour = relay && { detour: { leaderId: this.#self, viaId: relay.nodeId } };
-    const way = { addr: decodeAddr(addr), ...detour };
-    await this.#presence.arrived(session, descriptionJson, way).catch(unlessReadOnly);
+    const route = { addr: decodeAddr(addr), ...detour };
+    await this.#presence.arrived(session, descriptionJson, route).catch(unlessReadOnly);
     if (session.closed || this.#controller.signal.aborted) return;
     const older = this.#sessions.get(nodeId);
     if (older !== undefined) this.#end(older);
     this.#sessions.set(nodeId, session);
     this.#renewals.review(view);
-    this.#setPace();
+    this.#updatePace();
     session.send(this.#welcomeOf(session));
     session.send(this.#managersFor(nodeId));
     session.sendComplete(view);
@@ -346,13 +346,13 @@ export class Dispatcher {
     return { body: { $case: "welcome", value: { sessionId: session.id, heartbeatMs, spreadMs } } };
   }
 
-  #setPace(): void {
+  #updatePace(): void {
     if (this.isOver || !this.#pace.changedBy(this.#sessions.size)) return;
     this.#presence.paceChanged();
-    this.#tellPace();
+    this.#announcePace();
   }
 
-  #tellPace(): void {
+  #announcePace(): void {
     for (const session of this.#sessions.values()) session.send(this.#welcomeOf(session));
   }
 
@@ -375,7 +375,7 @@ export class Dispatcher {
     for (const event of commit.events) {
       if (event.table === "nodes") this.#onNode(event.id, event.before, event.after);
       // Nodes must learn of a shorter period, or they would seem silent.
-      else if (event.table === "cluster" && this.#presence.paceChanged()) this.#tellPace();
+      else if (event.table === "cluster" && this.#presence.paceChanged()) this.#announcePace();
     }
     if (commit.events.some(mayEndRenewal)) this.#renewals.review(this.#deps.store.view);
     this.#feed.onCommit(commit);
@@ -386,7 +386,7 @@ export class Dispatcher {
   #onNode(nodeId: string, before: Node | null, after: Node | null): void {
     if (after === null) {
       this.#presence.forget(nodeId);
-      this.#endOf(nodeId, nodeRemoved("this node was removed from the cluster"));
+      this.#endSessionOf(nodeId, nodeRemoved("this node was removed from the cluster"));
       return;
     }
     if (before === null) this.#presence.expect(after);
@@ -395,7 +395,7 @@ export class Dispatcher {
     }
   }
 
-  #endOf(nodeId: string, error?: unknown): void {
+  #endSessionOf(nodeId: string, error?: unknown): void {
     const session = this.#sessions.get(nodeId);
     if (session !== undefined) this.#end(session, error);
   }

@@ -8,7 +8,7 @@ import type { Task } from "../model/state/rows.ts";
 import { type DutyDeps, onChanges } from "../state/on-changes.ts";
 
 /** Polling interval. A lease precedes its container's start, so polling begins soon and then backs off. */
-const PAUSE_MS = { least: 200, most: 60_000 } as const;
+const INTERVAL_MS = { least: 200, most: 60_000 } as const;
 
 /**
  * Runs on the leader. Polls nodes for the names of their standalone containers, which only the local
@@ -20,23 +20,26 @@ export async function nameLeases(
 ): Promise<void> {
   const { store, clock, carrier } = deps;
   /** By node id: when the node is polled next, and the current interval. */
-  const turns = new Map<string, { readonly dueMs: number; readonly pauseMs: number }>();
+  const polls = new Map<string, { readonly dueMs: number; readonly intervalMs: number }>();
   let wake = (): void => undefined;
-  const notice = (task: Task | null): void => {
+  const pollSoon = (task: Task | null): void => {
     if (task?.serviceId !== "" || addrOf(task) === "") return;
-    turns.set(task.nodeId, { dueMs: clock.monoMs() + PAUSE_MS.least, pauseMs: PAUSE_MS.least });
+    polls.set(task.nodeId, {
+      dueMs: clock.monoMs() + INTERVAL_MS.least,
+      intervalMs: INTERVAL_MS.least,
+    });
     wake();
   };
   const step = async (): Promise<number | null> => {
-    const due = [...turns].filter(([, { dueMs }]) => dueMs <= clock.monoMs());
+    const due = [...polls].filter(([, { dueMs }]) => dueMs <= clock.monoMs());
     const leases = groupBy(
       due.flatMap(([id]) => store.view.tasksOfNode(id).filter(({ serviceId }) => serviceId === "")),
       ({ nodeId }) => nodeId,
     );
-    for (const [id, turn] of due) {
-      const pauseMs = Math.min(turn.pauseMs * 1.5, PAUSE_MS.most);
-      if (leases.has(id)) turns.set(id, { dueMs: clock.monoMs() + pauseMs, pauseMs });
-      else turns.delete(id);
+    for (const [id, poll] of due) {
+      const intervalMs = Math.min(poll.intervalMs * 1.5, INTERVAL_MS.most);
+      if (leases.has(id)) polls.set(id, { dueMs: clock.monoMs() + intervalMs, intervalMs });
+      else polls.delete(id);
     }
     const question = (id: string) =>
       ({ kind: "container-names", addrs: leases.get(id)?.map(addrOf) ?? [] }) as const;
@@ -44,17 +47,20 @@ export async function nameLeases(
     const { answers } = await askAll(carrier, [...leases.keys()], question, signal);
     for (const [id, { containers }] of answers) {
       const changes = (leases.get(id) ?? []).flatMap(lease => {
-        return naming(lease, containers.find(({ addr }) => addr === addrOf(lease))?.names ?? []);
+        return aliasChanges(
+          lease,
+          containers.find(({ addr }) => addr === addrOf(lease))?.names ?? [],
+        );
       });
       if (changes.length > 0) await store.submit(changes, signal);
     }
-    const nextMs = Math.min(...[...turns.values()].map(({ dueMs }) => dueMs));
-    return turns.size === 0 ? null : Math.max(0, nextMs - clock.monoMs());
+    const nextMs = Math.min(...[...polls.values()].map(({ dueMs }) => dueMs));
+    return polls.size === 0 ? null : Math.max(0, nextMs - clock.monoMs());
   };
   const stop = store.onCommit(({ events }) => {
-    for (const { table, after } of events) if (table === "tasks") notice(after);
+    for (const { table, after } of events) if (table === "tasks") pollSoon(after);
   });
-  for (const task of store.view.table("tasks").unordered()) notice(task);
+  for (const task of store.view.table("tasks").unordered()) pollSoon(task);
   const onWake = (run: () => void): void => {
     wake = run;
   };
@@ -66,7 +72,10 @@ function addrOf({ networks }: Task): string {
   return withoutPrefix(networks[0]?.addresses[0] ?? "");
 }
 
-function naming({ id, networks, version }: Task, aliases: readonly string[]): readonly Change[] {
+function aliasChanges(
+  { id, networks, version }: Task,
+  aliases: readonly string[],
+): readonly Change[] {
   const [attachment] = networks;
   if (attachment === undefined || deepEqual(attachment.aliases, aliases)) return [];
   return [patchOf("tasks", { id, version }, { networks: [{ ...attachment, aliases }] })];

@@ -63,7 +63,7 @@ export class Leases {
     const row = attachmentRow(taskId, nodeId, { networkId, asked }, clock.nowMs());
     await this.#write(row, asked.family, signal);
     try {
-      return { taskId, networkId, address: await this.#allocated(taskId, name, signal) };
+      return { taskId, networkId, address: await this.#awaitAddress(taskId, name, signal) };
     } catch (error) {
       // Release the address even if the caller is gone: nobody else would.
       await this.release(nodeId, taskId, new AbortController().signal);
@@ -92,18 +92,17 @@ export class Leases {
     }
   }
 
-  async #allocated(taskId: string, name: string, signal: AbortSignal): Promise<string> {
+  async #awaitAddress(taskId: string, name: string, signal: AbortSignal): Promise<string> {
     const { store, clock } = this.#deps;
     const untilMs = clock.monoMs() + ALLOCATION_TIMEOUT_MS;
-    let why = "";
-    while (why === "" && clock.monoMs() < untilMs) {
+    while (clock.monoMs() < untilMs) {
       const row = store.view.table("tasks").get(taskId);
       const address = row?.networks[0]?.addresses[0];
       if (address !== undefined) return address;
-      why = row?.status.err ?? "";
-      if (why === "") await sleep(clock, POLL_MS, signal);
+      if (row?.status.err) throw new SwarmError("resource_exhausted", row.status.err);
+      await sleep(clock, POLL_MS, signal);
     }
-    const text = why || `no address was allocated on network ${name} in time`;
+    const text = `no address was allocated on network ${name} in time`;
     throw new SwarmError("resource_exhausted", text);
   }
 

@@ -34,13 +34,16 @@ interface Subscription {
   readonly id: string;
   readonly request: LogRequest;
   readonly queue: BoundedQueue<LogMessage>;
+  /** By node id. */
   readonly parts: Map<string, NodePart>;
+  /** The ids of the tasks whose logs were requested. */
   readonly asked: Set<string>;
   /** With `follow`: the time of the last line of each task. */
   readonly lastNs: Map<string, bigint>;
   /** For tasks that were resumed after a reconnect: lines up to this time are duplicates. */
   readonly resumedNs: Map<string, bigint>;
   readonly problems: string[];
+  /** Resolves when the reader has taken a line from the full queue. */
   room: ReturnType<typeof newDeferred<void>> | null;
 }
 

@@ -46,9 +46,9 @@ export interface NodePresenceDeps {
 }
 
 /**
- * Keeps the state of each node in its row. A node is ready when it connects or is heard again. It
- * is down when it leaves or is silent for two heartbeat periods, or for about one if other nodes do
- * not reach its host either.
+ * Records in each node's row whether it is ready or down. A node is ready when it connects or is heard
+ * again. It is down when it leaves or is silent for two heartbeat periods, or for about one if other nodes
+ * (the witnesses) do not reach its host either. While only its daemon is silent, `isHostOn` stays true.
  */
 export class NodePresence {
   readonly #deps: NodePresenceDeps;
@@ -140,20 +140,25 @@ export class NodePresence {
   async arrived(
     { nodeId, remoteIp }: Pick<NodeConnection, "nodeId" | "remoteIp">,
     descriptionJson: string,
-    way: Pick<Node["status"], "addr" | "detour">,
+    route: Pick<Node["status"], "addr" | "detour">,
   ): Promise<void> {
     const description = decodeDescription(descriptionJson);
     const node = this.#memberNode(nodeId);
-    const status = { state: "ready", message: "", ...way } as const;
+    const status = { state: "ready", message: "", ...route } as const;
     // A relayed session comes from the relay's address.
-    const seenFrom = seenFromAfter(node, description, way.detour ? "" : remoteIp);
+    const seenFrom = seenFromAfter(node, description, route.detour ? "" : remoteIp);
     const isSeen = isSameJson(node.seenFrom ?? [], seenFrom);
     const isKnown =
       isSeen &&
       !this.#writes.isPending(nodeId) &&
       isSameJson(node.description, description) &&
       isSameStatus(node.status, status);
-    const fields = { description, status, ...(!isSeen && { seenFrom }), ...this.#trouble(node) };
+    const fields = {
+      description,
+      status,
+      ...(!isSeen && { seenFrom }),
+      ...this.#troubledUntil(node),
+    };
     await this.#writes.submit(nodeId, isKnown ? null : nodePatch(nodeId, fields));
     this.#memberNode(nodeId);
   }
@@ -171,7 +176,7 @@ export class NodePresence {
     const { downSinceMs: _, mayBeBooting: _booting, ...status } = node.status;
     await this.#patch(nodeId, {
       status: { ...status, state: "ready", message: "" },
-      ...this.#trouble(node),
+      ...this.#troubledUntil(node),
     });
   }
 
@@ -181,11 +186,11 @@ export class NodePresence {
     const node = this.#node(nodeId);
     if (node === undefined) return;
     if (!this.#writes.isPending(nodeId) && isSameJson(node.description, description)) return;
-    await this.#patch(nodeId, { description, ...this.#trouble(node) });
+    await this.#patch(nodeId, { description, ...this.#troubledUntil(node) });
   }
 
   /** Notes the time if the node was down or sick, so that errors until now are not blamed on a release. */
-  #trouble({ status, description }: Node): Pick<Node, "troubledUntilMs"> {
+  #troubledUntil({ status, description }: Node): Pick<Node, "troubledUntilMs"> {
     const isTroubled =
       status.state === "down" || Object.keys(description?.failedProbes ?? {}).length > 0;
     return isTroubled ? { troubledUntilMs: this.#deps.clock.nowMs() } : {};

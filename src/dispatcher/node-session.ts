@@ -48,8 +48,8 @@ export class NodeSession {
   readonly #ownSites = new NodeSites();
   readonly #draining: (taskId: string) => boolean;
   readonly #encoder: ChangeEncoder;
-  /** The random id of the node's daemon process; empty before its hello. */
-  process = "";
+  /** The random id of the node's daemon process; null before its hello, or if it sends none. */
+  process: string | null = null;
   /** The node is leaving or restarts: its further messages do not count as signs of life. */
   leaving = false;
   /** How far the node's clock is behind the one of this manager. */

@@ -45,6 +45,7 @@ export class Renewals {
     if (this.#deps.clock.monoMs() >= this.#nextMs) this.review(view);
   }
 
+  /** Finds the nodes that must renew, and asks as many of them as there are free turns. */
   review(view: StateView): void {
     const { sessions, needsRenewal, ask, clock } = this.#deps;
     const [cluster] = view.table("cluster").all();

@@ -31,7 +31,7 @@ export interface DispatcherHandlers extends Handlers<typeof DispatcherService> {
   readonly session: DirectBidi<NodeMessage, ManagerMessage>;
 }
 
-/** The gRPC handlers of the dispatcher. A follower only answers where the leader is. */
+/** The gRPC handlers of the dispatcher. A follower only redirects nodes to the leader. */
 export function dispatcherHandlers(deps: DispatcherServerDeps): DispatcherHandlers {
   return {
     session: new DirectBidi((call, context) => serveSession(deps, call, context)),

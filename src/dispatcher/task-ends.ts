@@ -24,7 +24,11 @@ export interface TaskEndsDeps {
   readonly release: (nodeId: string, taskIds: ReadonlySet<string>) => void;
 }
 
-/** Delays the end of a task until no other node sends it connections, or until a time-out. */
+/**
+ * Delays the order to stop a task until no other node sends it connections, or until a time-out. This wait
+ * is a drain (core/drains.ts). The feed first tells all other nodes to remove the task from their load
+ * balancers. When they have confirmed that, `release` tells the task's own node.
+ */
 export class TaskEnds {
   readonly #deps: TaskEndsDeps;
   readonly #drains = new Drains();
@@ -50,13 +54,13 @@ export class TaskEnds {
   }
 
   /** Whether the task's own node must not yet learn of the end. */
-  isKept(taskId: string): boolean {
+  isDraining(taskId: string): boolean {
     return this.#drains.has(taskId);
   }
 
   /**
    * Applies a change of a task. Returns true if the task must end from now on. Then the caller
-   * sends this to the nodes and calls `told`.
+   * sends this to the nodes and calls `sentToAll`.
    */
   observe(before: Task | null, after: Task | null): boolean {
     if (after === null || !mustDrain(after)) {
@@ -74,7 +78,7 @@ export class TaskEnds {
   }
 
   /** Call this when all sessions were sent the removal of these tasks. */
-  told(taskIds: Iterable<string>): void {
+  sentToAll(taskIds: Iterable<string>): void {
     this.#drains.waitNoMore(taskIds, UNSENT);
     this.settle();
   }

@@ -40,7 +40,7 @@ export class Witnesses {
   readonly #deps: WitnessesDeps;
   /** For the session of each node: which other sessions' nodes were tried, and whether they reached it. */
   readonly #tried = new WeakMap<Session, ReadonlyMap<Session, Probe>>();
-  #turn = 0;
+  #cursor = 0;
   #isRecruiting = false;
 
   constructor(deps: WitnessesDeps) {
@@ -51,15 +51,15 @@ export class Witnesses {
   async recruit(timeoutMs: number): Promise<void> {
     if (this.#isRecruiting) return;
     const sessions = [...this.#deps.sessions.values()];
-    this.#turn = (this.#turn + 1) % Math.max(1, sessions.length);
-    const session = sessions[this.#turn];
+    this.#cursor = (this.#cursor + 1) % Math.max(1, sessions.length);
+    const session = sessions[this.#cursor];
     if (session === undefined) return;
     const known = this.#triedFor(session);
     const atMs = this.#deps.clock.monoMs();
     const tried = new Map([...known].filter(([, probe]) => atMs - probe.atMs < TRUST_MS));
     const needed = tried.size < MAX_TRIED ? WITNESSES - witnessesIn(tried).length : 0;
     // Choose the next nodes in a ring, so that the requests are spread evenly.
-    const others = [...sessions.slice(this.#turn + 1), ...sessions.slice(0, this.#turn)];
+    const others = [...sessions.slice(this.#cursor + 1), ...sessions.slice(0, this.#cursor)];
     const asked = others
       .filter(other => other.nodeId !== this.#deps.self && !tried.has(other))
       .slice(0, needed);

@@ -20,7 +20,7 @@ interface Held {
 }
 
 /** A request for an address on a network. */
-export interface Wish {
+export interface AddressRequest {
   readonly networkId: string;
   readonly family: IpFamily;
   /** The requested address. Absent: any free one. */
@@ -34,9 +34,10 @@ export interface Wish {
 type Pools = Readonly<Record<IpFamily, AddressPool>>;
 
 /**
- * Knows the owner of each address on each network. A service owns its virtual addresses. A task
- * owns its addresses until it ends, and while its container waits for a successor. An address that a plan
- * assigns stays with its owner until the owner's row is deleted, so the next plan assigns the same one.
+ * Knows the owner of each address on each network. The allocator's planners share it. An owner is the id of
+ * a service (for its virtual addresses), the id of a task, or `SERVICE_ID.SLOT` for a stateful replica. A
+ * task owns its addresses until it ends, and while its container waits for a successor. An address that a
+ * plan assigns stays with its owner until the owner's row is deleted, so the next plan assigns the same one.
  */
 export class AddressBook implements PlannerCache {
   readonly #pools = new Map<string, Pools>();
@@ -88,21 +89,23 @@ export class AddressBook implements PlannerCache {
   /**
    * Returns an address (CIDR) for the owner: the present one if it fits the wish, else a new one.
    */
-  take(view: StateView, owner: string, wish: Wish): Allocation<string> {
-    const { networkId, family, exactly } = wish;
+  take(view: StateView, owner: string, request: AddressRequest): Allocation<string> {
+    const { networkId, family, exactly } = request;
     const network = view.table("networks").get(networkId);
     if (network === undefined)
       return { ok: false, message: waitReason("noNetwork", { network: networkId }) };
-    const known = this.#known(owner, wish);
+    const known = this.#known(owner, request);
     if (known !== undefined) return { ok: true, value: known };
     const pool = this.#poolsOf(view, network)[family];
     const given =
-      exactly === undefined ? pool.take(owner) : pool.claim(exactly, owner, wish.serviceId ?? "");
+      exactly === undefined
+        ? pool.take(owner)
+        : pool.claim(exactly, owner, request.serviceId ?? null);
     if (given === null) return { ok: false, message: exhausted(network, family, pool.held) };
     if (typeof given !== "string") {
       return { ok: false, message: refusal(view, network, exactly ?? "", given.owner) };
     }
-    this.#note(owner, { networkId, cidr: given });
+    this.#record(owner, { networkId, cidr: given });
     return { ok: true, value: given };
   }
 
@@ -111,23 +114,23 @@ export class AddressBook implements PlannerCache {
     const { networkId, family, address, isVip } = fixed;
     const network = view.table("networks").get(networkId);
     if (network === undefined) return waitReason("noNetwork", { network: networkId });
-    const found = this.#poolsOf(view, network)[family].whose(address);
-    if (found === null) return refusal(view, network, address, "");
-    const { owner, keptFor } = found;
-    const isOwn = isVip ? owner === serviceId : serviceOf(view, owner) === serviceId;
-    const isBusy = owner !== "" && !isLeaving(view, owner);
+    const found = this.#poolsOf(view, network)[family].lookUp(address);
+    if (found === null) return refusal(view, network, address, null);
+    const { owner, reservedFor } = found;
+    const isOwn = owner !== null && (isVip ? owner : serviceOf(view, owner)) === serviceId;
+    const isBusy = owner !== null && !isLeaving(view, owner);
     if (isBusy && !isOwn) return refusal(view, network, address, owner);
-    if (keptFor === "" || keptFor === serviceId) return null;
-    return refusal(view, network, address, keptFor);
+    if (reservedFor === null || reservedFor === serviceId) return null;
+    return refusal(view, network, address, reservedFor);
   }
 
   /** Gives the task the addresses of an ended task. Returns false if any of them has another owner now. */
   inherit(view: StateView, task: Task, ended: Task): boolean {
     const isFree = (networkId: string, cidr: string): boolean => {
       const network = view.table("networks").get(networkId);
-      const found = network && this.#poolsOf(view, network)[familyOf(cidr)].whose(cidr);
-      if (!found || !["", task.serviceId].includes(found.keptFor)) return false;
-      return ["", ended.id, task.id].includes(found.owner);
+      const found = network && this.#poolsOf(view, network)[familyOf(cidr)].lookUp(cidr);
+      if (!found || ![null, task.serviceId].includes(found.reservedFor)) return false;
+      return [null, ended.id, task.id].includes(found.owner);
     };
     const areFree = ended.networks.every(
       ({ networkId, addresses }) =>
@@ -146,15 +149,15 @@ export class AddressBook implements PlannerCache {
 
   /** Releases an address whose owner was lost and cannot release it. */
   takeFrom(owner: string, networkId: string, cidr: string): void {
-    this.#keep(owner, held => held.networkId !== networkId || held.cidr !== cidr);
+    this.#releaseExcept(owner, held => held.networkId !== networkId || held.cidr !== cidr);
   }
 
   /** Releases the owner's addresses on all other networks. */
   keepNetworks(owner: string, networkIds: ReadonlySet<string>): boolean {
-    return this.#keep(owner, ({ networkId }) => networkIds.has(networkId));
+    return this.#releaseExcept(owner, ({ networkId }) => networkIds.has(networkId));
   }
 
-  #keep(owner: string, isKept: (held: Held) => boolean): boolean {
+  #releaseExcept(owner: string, isKept: (held: Held) => boolean): boolean {
     const all = [...(this.#owners.get(owner)?.values() ?? [])].flat();
     const gone = all.filter(held => !isKept(held));
     for (const { networkId, cidr } of gone) {
@@ -169,33 +172,34 @@ export class AddressBook implements PlannerCache {
     return gone.length > 0;
   }
 
-  #known(owner: string, { networkId, family, exactly }: Wish): string | undefined {
+  /** The address that the owner already has, if it satisfies the request. */
+  #known(owner: string, { networkId, family, exactly }: AddressRequest): string | undefined {
     const own = this.#heldOn(owner, networkId).filter(held => familyOf(held.cidr) === family);
-    const isIt = (held: Held): boolean => addressOf(held.cidr) === addressOf(exactly ?? "");
-    return (exactly === undefined ? own[0] : own.find(isIt))?.cidr;
+    const isRequested = (held: Held): boolean => addressOf(held.cidr) === addressOf(exactly ?? "");
+    return (exactly === undefined ? own[0] : own.find(isRequested))?.cidr;
   }
 
   #observeService(before: Service | null, after: Service | null, view: StateView): boolean {
     const id = after?.id ?? before?.id ?? "";
     const isSame = after?.spec === before?.spec && after?.pendingDelete === before?.pendingDelete;
-    const freed = isSame ? false : this.#keepFixed(view, id, after);
+    const freed = isSame ? false : this.#reserveFixed(view, id, after);
     if (after === null) return this.#releaseAll(id) || freed;
     if (after.endpoint === before?.endpoint) return freed;
     this.#holdService(view, after);
     const kept = new Set(after.endpoint.virtualIps.map(vip => `${vip.networkId} ${vip.addr}`));
     const isKept = (held: Held): boolean => kept.has(`${held.networkId} ${held.cidr}`);
-    return (after.allocated && this.#keep(id, isKept)) || freed;
+    return (after.allocated && this.#releaseExcept(id, isKept)) || freed;
   }
 
   /** Reserves the addresses in the service's labels, from its creation to its removal. */
-  #keepFixed(view: StateView, id: string, service: Service | null): boolean {
+  #reserveFixed(view: StateView, id: string, service: Service | null): boolean {
     this.#reserved = null;
     let freed = false;
     for (const pools of this.#pools.values()) {
-      for (const family of FAMILIES) freed = pools[family].unkeep(id) || freed;
+      for (const family of FAMILIES) freed = pools[family].unreserve(id) || freed;
     }
-    for (const { networkId, family, address } of keptBy(view, service)) {
-      this.#pools.get(networkId)?.[family].keep(address, id);
+    for (const { networkId, family, address } of reservedBy(view, service)) {
+      this.#pools.get(networkId)?.[family].reserve(address, id);
     }
     return freed;
   }
@@ -219,7 +223,7 @@ export class AddressBook implements PlannerCache {
   /** Releases the addresses that a task had before it inherited others. Returns whether any became free. */
   #releaseExchanged(before: Task, { id, networks, stateful }: Task): boolean {
     if (before.networks === networks || before.networks.length === 0 || stateful) return false;
-    return this.#keep(id, ({ networkId, cidr }) =>
+    return this.#releaseExcept(id, ({ networkId, cidr }) =>
       networks.some(own => own.networkId === networkId && own.addresses.includes(cidr)),
     );
   }
@@ -240,10 +244,10 @@ export class AddressBook implements PlannerCache {
     if (this.#heldOn(owner, held.networkId).some(({ cidr }) => cidr === held.cidr)) return;
     const network = view.table("networks").get(held.networkId);
     const pool = network && this.#poolsOf(view, network)[familyOf(held.cidr)];
-    if (pool?.hold(held.cidr, owner) !== false) this.#note(owner, held);
+    if (pool?.hold(held.cidr, owner) !== false) this.#record(owner, held);
   }
 
-  #note(owner: string, held: Held): void {
+  #record(owner: string, held: Held): void {
     const known = this.#owners.get(owner) ?? new Map<string, Held[]>();
     addTo(known, held.networkId, held);
     this.#owners.set(owner, known);
@@ -254,7 +258,7 @@ export class AddressBook implements PlannerCache {
   }
 
   #releaseAll(owner: string): boolean {
-    const freed = this.#keep(owner, () => false);
+    const freed = this.#releaseExcept(owner, () => false);
     this.#owners.delete(owner);
     return freed;
   }
@@ -271,7 +275,7 @@ export class AddressBook implements PlannerCache {
     }
     this.#reserved ??= reservedIn(view);
     for (const { family, address, serviceId } of this.#reserved.get(network.id) ?? []) {
-      pools[family].keep(address, serviceId);
+      pools[family].reserve(address, serviceId);
     }
     this.#pools.set(network.id, pools);
     return pools;
@@ -294,9 +298,9 @@ function exhausted({ spec }: Network, family: IpFamily, held: number): string {
   return waitReason("noAddress", values);
 }
 
-function refusal(view: StateView, network: Network, address: string, owner: string): string {
+function refusal(view: StateView, network: Network, address: string, owner: string | null): string {
   const { spec, subnets } = network;
-  if (owner === "") {
+  if (owner === null) {
     return (
       `address ${address} is not available for tasks on network ${spec.Name}: it is outside its ` +
       `subnets (${subnets.map(({ subnet }) => subnet).join(", ")}), or is a gateway, or is reserved`
@@ -307,7 +311,7 @@ function refusal(view: StateView, network: Network, address: string, owner: stri
 }
 
 /** The addresses that labels reserve for the service. None once the service is being removed. */
-function keptBy(view: StateView, service: Service | null): readonly FixedAddress[] {
+function reservedBy(view: StateView, service: Service | null): readonly FixedAddress[] {
   return service === null || service.pendingDelete ? [] : fixedOf(view, service.spec);
 }
 
@@ -317,7 +321,7 @@ interface Reserved extends FixedAddress {
 
 function reservedIn(view: StateView): ReadonlyMap<string, readonly Reserved[]> {
   const reserved = [...view.table("services").all()].flatMap(service => {
-    return keptBy(view, service).map(fixed => ({ ...fixed, serviceId: service.id }));
+    return reservedBy(view, service).map(fixed => ({ ...fixed, serviceId: service.id }));
   });
   return groupBy(reserved, ({ networkId }) => networkId);
 }

@@ -21,8 +21,8 @@ interface Range {
 
 /** The requested address is not available. */
 export interface Refusal {
-  /** The owner of the address. Empty if this pool does not assign the address at all. */
-  readonly owner: string;
+  /** The owner of the address. Null if this pool does not assign the address at all. */
+  readonly owner: string | null;
 }
 
 /**
@@ -34,19 +34,19 @@ export class AddressPool {
   readonly #ranges: readonly Range[];
   /** The whole subnets. A requested address may be outside the `IPRange` for automatic addresses. */
   readonly #subnets: readonly Range[];
-  readonly #reserved: ReadonlySet<bigint>;
+  readonly #neverAssigned: ReadonlySet<bigint>;
   readonly #owners = new Map<bigint, string>();
   /**
    * Reserved addresses with their service. They stay reserved while no task of the service uses
    * them.
    */
-  readonly #kept = new Map<bigint, string>();
+  readonly #reservations = new Map<bigint, string>();
   #last = 0n;
 
   constructor(network: Network, family: IpFamily) {
     this.#ranges = rangesOf(network, family);
-    this.#subnets = subnetsOf(network, family).map(inner);
-    this.#reserved = reservedIn(network);
+    this.#subnets = subnetsOf(network, family).map(withoutEnds);
+    this.#neverAssigned = neverAssignedIn(network);
   }
 
   /** The number of addresses with an owner. */
@@ -56,7 +56,7 @@ export class AddressPool {
 
   /** Assigns a free address and returns it as CIDR. Null if there is none. */
   take(owner: string): string | null {
-    for (const range of this.#inTurn()) {
+    for (const range of this.#rangesInTurn()) {
       const address = this.#freeIn(range);
       if (address === null) continue;
       this.#owners.set(address, owner);
@@ -70,38 +70,44 @@ export class AddressPool {
    * The owner of the address, and the service for which it is reserved. Null if this pool does not
    * assign it.
    */
-  whose(text: string): { readonly owner: string; readonly keptFor: string } | null {
+  lookUp(
+    text: string,
+  ): { readonly owner: string | null; readonly reservedFor: string | null } | null {
     const address = addressOf(text);
     if (address === null || this.#rangeOf(address) === undefined) return null;
-    return { owner: this.#owners.get(address) ?? "", keptFor: this.#kept.get(address) ?? "" };
+    return {
+      owner: this.#owners.get(address) ?? null,
+      reservedFor: this.#reservations.get(address) ?? null,
+    };
   }
 
   /**
    * Assigns the requested address and returns it as CIDR, or returns why that is impossible. The
    * next `take` does not continue from it.
    */
-  claim(text: string, owner: string, serviceId: string): string | Refusal {
+  claim(text: string, owner: string, serviceId: string | null): string | Refusal {
     const address = addressOf(text);
     const range = address === null ? undefined : this.#rangeOf(address);
-    if (address === null || range === undefined) return { owner: "" };
-    const kept = this.#kept.get(address) ?? serviceId;
+    if (address === null || range === undefined) return { owner: null };
+    const reservedFor = this.#reservations.get(address) ?? serviceId;
     const holder = this.#owners.get(address) ?? owner;
     if (holder !== owner) return { owner: holder };
-    if (kept !== serviceId) return { owner: kept };
+    if (reservedFor !== serviceId) return { owner: reservedFor };
     this.#owners.set(address, owner);
     return `${ipText(address)}/${range.prefix}`;
   }
 
   /** Reserves the address for the service. A current owner keeps the address until it releases it. */
-  keep(text: string, serviceId: string): void {
+  reserve(text: string, serviceId: string): void {
     const address = addressOf(text);
-    if (address !== null && !this.#kept.has(address)) this.#kept.set(address, serviceId);
+    if (address !== null && !this.#reservations.has(address))
+      this.#reservations.set(address, serviceId);
   }
 
   /** Ends all reservations of the service. Returns whether there were any. */
-  unkeep(serviceId: string): boolean {
-    const own = [...this.#kept].filter(([, id]) => id === serviceId);
-    for (const [address] of own) this.#kept.delete(address);
+  unreserve(serviceId: string): boolean {
+    const own = [...this.#reservations].filter(([, id]) => id === serviceId);
+    for (const [address] of own) this.#reservations.delete(address);
     return own.length > 0;
   }
 
@@ -125,16 +131,20 @@ export class AddressPool {
 
   /** The subnet that contains the address. Undefined if the address is never assigned. */
   #rangeOf(address: bigint): Range | undefined {
-    if (this.#reserved.has(address)) return undefined;
+    if (this.#neverAssigned.has(address)) return undefined;
     return this.#subnets.find(({ first, last }) => address >= first && address <= last);
   }
 
   #isTaken(address: bigint): boolean {
-    return this.#owners.has(address) || this.#reserved.has(address) || this.#kept.has(address);
+    return (
+      this.#owners.has(address) ||
+      this.#neverAssigned.has(address) ||
+      this.#reservations.has(address)
+    );
   }
 
   /** The ranges, starting with the one of the last assigned address. */
-  #inTurn(): readonly Range[] {
+  #rangesInTurn(): readonly Range[] {
     const at = this.#ranges.findIndex(
       ({ first, last }) => this.#last >= first && this.#last < last,
     );
@@ -163,19 +173,19 @@ function subnetsOf(network: Network, family: IpFamily): readonly IpNetwork[] {
 /**
  * Leaves out the first and the last address: network and broadcast for IPv4, the router's for IPv6.
  */
-function inner(network: IpNetwork): Range {
-  const { first, last, prefix } = whole(network);
+function withoutEnds(network: IpNetwork): Range {
+  const { first, last, prefix } = fullRange(network);
   return { first: first + 1n, last: last - 1n, prefix };
 }
 
-function whole(network: IpNetwork): Range {
+function fullRange(network: IpNetwork): Range {
   const { base } = masked(network);
   return { first: base, last: base + sizeOf(network) - 1n, prefix: prefixBitsOf(network) };
 }
 
 function rangesOf(network: Network, family: IpFamily): readonly Range[] {
   return subnetsOf(network, family).map(subnet => {
-    const all = inner(subnet);
+    const all = withoutEnds(subnet);
     const asked = ipamConfig(network).flatMap(config => rangeWithin(config, subnet))[0] ?? all;
     // Math.max does not accept bigints.
     const [, first = all.first] = [all.first, asked.first].sort(byValue);
@@ -197,10 +207,10 @@ function ipamConfig({ spec }: Network) {
 /** The part of the subnet from which the spec wants addresses. */
 function rangeWithin({ IPRange = "" }: IpamConfig, subnet: IpNetwork): readonly Range[] {
   const range = parseCidr(IPRange);
-  return range === null || !networkContains(subnet, range.base) ? [] : [whole(range)];
+  return range === null || !networkContains(subnet, range.base) ? [] : [fullRange(range)];
 }
 
-function reservedIn(network: Network): ReadonlySet<bigint> {
+function neverAssignedIn(network: Network): ReadonlySet<bigint> {
   const auxiliary = ipamConfig(network).flatMap(({ AuxiliaryAddresses = {} }) =>
     Object.values(AuxiliaryAddresses),
   );

@@ -96,7 +96,7 @@ class ServiceAllocator implements Planner {
     if (event.table !== "services") return freed ? idsOf(unallocated(view)) : [];
     const { before, after } = event;
     if (after !== null && !after.allocated && !after.pendingDelete) return [event.id];
-    return freed || letsGoOfPorts(before, after) ? idsOf(unallocated(view)) : [];
+    return freed || releasesPorts(before, after) ? idsOf(unallocated(view)) : [];
   }
 
   allKeys(view: StateView): Iterable<string> {
@@ -137,7 +137,7 @@ class ServiceAllocator implements Planner {
     const had = service.endpoint.virtualIps;
     this.#book.keepNetworks(service.id, new Set([...ids, ...had.map(vip => vip.networkId)]));
     const fixed = fixedOf(view, service.spec).filter(({ isVip }) => isVip);
-    const value = had.filter(vip => isIn(ids, vip.networkId) && isAsFixed(vip, fixed));
+    const value = had.filter(vip => isIn(ids, vip.networkId) && matchesLabels(vip, fixed));
     const kept = groupBy(value, vip => vip.networkId);
     for (const networkId of ids) {
       for (const family of vipFamiliesOf(view.table("networks").get(networkId))) {
@@ -145,8 +145,8 @@ class ServiceAllocator implements Planner {
         const exactly = fixedOn(fixed, networkId).find(
           address => address.family === family,
         )?.address;
-        const wish = { networkId, family, exactly, serviceId: service.id };
-        const taken = this.#book.take(view, service.id, wish);
+        const request = { networkId, family, exactly, serviceId: service.id };
+        const taken = this.#book.take(view, service.id, request);
         if (!taken.ok) return taken;
         value.push({ networkId, addr: taken.value });
       }
@@ -156,7 +156,7 @@ class ServiceAllocator implements Planner {
 }
 
 /** Whether the present address agrees with the labels. Without a label for it, it may stay. */
-function isAsFixed(vip: VirtualIp, fixed: readonly FixedAddress[]): boolean {
+function matchesLabels(vip: VirtualIp, fixed: readonly FixedAddress[]): boolean {
   const rule = fixedOn(fixed, vip.networkId).find(address => address.family === familyOf(vip.addr));
   return rule === undefined || canonicalIp(withoutPrefix(vip.addr)) === rule.address;
 }
@@ -181,7 +181,7 @@ function unallocated(view: StateView): Service[] {
   );
 }
 
-function letsGoOfPorts(before: Service | null, after: Service | null): boolean {
+function releasesPorts(before: Service | null, after: Service | null): boolean {
   if (before === null || before.endpoint.ports.length === 0) return false;
   return after === null || after.pendingDelete || after.endpoint !== before.endpoint;
 }
@@ -211,16 +211,18 @@ class TaskAllocator implements Planner {
       return isSame ? [] : [...this.#waiting];
     }
     if (event.table === "services") {
-      const opened = event.after?.allocated === true && event.before?.allocated !== true;
-      const released = (event.after?.startWait ?? null) === null && event.before?.startWait;
-      return opened || released ? [event.id] : event.after === null ? [...this.#waiting] : [];
+      const isNewlyAllocated = event.after?.allocated === true && event.before?.allocated !== true;
+      const hasStoppedWaiting =
+        (event.after?.startWait ?? null) === null && event.before?.startWait;
+      if (isNewlyAllocated || hasStoppedWaiting) return [event.id];
+      return event.after === null ? [...this.#waiting] : [];
     }
     if (event.table !== "tasks") return [];
     const { before, after } = event;
     if (after === null) return [...this.#waiting];
     if (before !== null && mayFreeAddresses(before, after)) {
-      const hasHeir = isTerminal(after.status.state) && holdsKeptContainer(view, after);
-      return [...this.#waiting, ...(hasHeir ? [after.serviceId] : [])];
+      const passesContainerOn = isTerminal(after.status.state) && holdsKeptContainer(view, after);
+      return [...this.#waiting, ...(passesContainerOn ? [after.serviceId] : [])];
     }
     return before === null && after.serviceId !== "" ? [after.serviceId] : [];
   }
@@ -234,7 +236,7 @@ class TaskAllocator implements Planner {
     const service = view.table("services").get(key);
     if (service === undefined || !service.allocated) return EMPTY_PLAN;
     const changes = view.tasksOfService(key).flatMap(task => {
-      if (!isNew(task)) return this.#exchange(view, task);
+      if (!isNew(task)) return this.#inheritLater(view, task);
       return isHeldBack(service, task) ? [] : this.#admit(view, task, ctx.nowMs);
     });
     if (!this.#waiting.has(key)) {
@@ -243,23 +245,24 @@ class TaskAllocator implements Planner {
     return { changes, wakeAtMs: ctx.nowMs + RETRY_MS, notes: [] };
   }
 
+  /** Gives a new task its addresses and makes it PENDING, or records why it must wait. */
   #admit(view: StateView, task: Task, nowMs: number): Change[] {
-    const vacated = this.#vacate(view, task);
+    const takenOver = this.#takeFromLostTasks(view, task);
     const networks = this.#attach(view, task);
     if (!networks.ok) {
       this.#waiting.add(task.serviceId);
-      if (task.status.err === networks.message) return vacated;
-      return [...vacated, statusChange(task, { timestampMs: nowMs, err: networks.message })];
+      if (task.status.err === networks.message) return takenOver;
+      return [...takenOver, statusChange(task, { timestampMs: nowMs, err: networks.message })];
     }
     const message = "pending task scheduling";
     const admitted = statusChange(task, { state: "pending", timestampMs: nowMs, message, err: "" });
-    if (networks.value.length === 0 || task.networks.length > 0) return [...vacated, admitted];
+    if (networks.value.length === 0 || task.networks.length > 0) return [...takenOver, admitted];
     const fields = { networks: networks.value };
-    return [...vacated, { op: "patch", table: "tasks", id: task.id, fields }, admitted];
+    return [...takenOver, { op: "patch", table: "tasks", id: task.id, fields }, admitted];
   }
 
   /** Gives a pending task the addresses of its predecessor's container, once the predecessor has ended. */
-  #exchange(view: StateView, task: Task): Change[] {
+  #inheritLater(view: StateView, task: Task): Change[] {
     if (task.status.state !== "pending" || !isWanted(task.desiredState)) return [];
     const networks = this.#inherit(view, task);
     const isSame = networks === null || deepEqual(networks, task.networks);
@@ -281,7 +284,7 @@ class TaskAllocator implements Planner {
    * the same name. The lost task must end, but its node cannot report the end. Stateful services need
    * no move, because the addresses belong to the slot.
    */
-  #vacate(view: StateView, task: Task): Change[] {
+  #takeFromLostTasks(view: StateView, task: Task): Change[] {
     const spec = specOfTask(view, task)?.spec;
     const fixed = spec === undefined ? [] : fixedOf(view, spec);
     if (fixed.length === 0 || task.stateful === true) return [];
@@ -322,6 +325,7 @@ class TaskAllocator implements Planner {
     this.#book.keepNetworks(addressOwner(task), new Set(used.map(({ networkId }) => networkId)));
   }
 
+  /** The task's addresses on each of its networks: those of its predecessor's container, or new ones. */
   #attach(view: StateView, task: Task): Allocation<readonly NetworkAttachment[]> {
     const spec = specOfTask(view, task)?.spec;
     if (task.networks.length > 0 || spec === undefined) return { ok: true, value: task.networks };
@@ -340,8 +344,8 @@ class TaskAllocator implements Planner {
         const exactly = fixedOn(fixed, networkId).find(
           address => address.family === family,
         )?.address;
-        const wish = { networkId, family, exactly, serviceId: task.serviceId };
-        const taken = this.#book.take(view, addressOwner(task), wish);
+        const request = { networkId, family, exactly, serviceId: task.serviceId };
+        const taken = this.#book.take(view, addressOwner(task), request);
         if (!taken.ok) return taken;
         addresses.push(taken.value);
       }
@@ -360,8 +364,8 @@ function isLost(view: StateView, task: Task): boolean {
 }
 
 function mayFreeAddresses(before: Task, after: Task): boolean {
-  const isOver = before.status.state !== after.status.state;
-  return before.networks.length > 0 && (isOver || before.desiredState !== after.desiredState);
+  const hasNewState = before.status.state !== after.status.state;
+  return before.networks.length > 0 && (hasNewState || before.desiredState !== after.desiredState);
 }
 
 function isNew(task: Task): boolean {
@@ -393,7 +397,7 @@ function attachmentAllocator(book: AddressBook): Planner {
       const { networkId, asked } = attachment;
       const family = asked?.family ?? "ipv4";
       const taken = book.take(view, task.id, { networkId, family, exactly: asked?.address });
-      if (!taken.ok) return givenUp(task, taken.message);
+      if (!taken.ok) return failedLease(task, taken.message);
       const fields = { networks: [{ ...attachment, addresses: [taken.value] }] };
       const change: Change = { op: "patch", table: "tasks", id: key, fields };
       return { changes: [change], wakeAtMs: null, notes: [] };
@@ -402,7 +406,7 @@ function attachmentAllocator(book: AddressBook): Planner {
 }
 
 /** Stores the reason in the row. The waiting request reads it and deletes the row. */
-function givenUp(task: Task, err: string): Plan {
+function failedLease(task: Task, err: string): Plan {
   if (task.status.err === err) return EMPTY_PLAN;
   return { changes: [statusChange(task, { err })], wakeAtMs: null, notes: [] };
 }

@@ -27,8 +27,8 @@ export function familiesOf(network: Network | undefined): readonly IpFamily[] {
 }
 
 /**
- * The families of a service's virtual addresses. On the ingress network nothing connects to them, so IPv4
- * is enough.
+ * The IP families in which a service gets a virtual address. On the ingress network IPv4 is enough, because
+ * nothing connects to that address.
  */
 export function vipFamiliesOf(network: Network | undefined): readonly IpFamily[] {
   return network?.spec.Ingress === true ? ["ipv4"] : familiesOf(network);

@@ -7,9 +7,7 @@ import {
 } from "../../model/state/planner.ts";
 import type { StateView } from "../../model/state/view.ts";
 
-/**
- * The limit comes from link-local addresses (src/overlay/core/names.ts) and the numbers of routing tables.
- */
+/** Link-local addresses (src/overlay/core/names.ts) and routing tables have room for this many nodes. */
 const MAX_OVERLAY_INDEX = 15_000;
 const RETRY_MS = 30_000;
 

@@ -13,6 +13,8 @@ import type { Config, Secret, Task } from "../../model/state/rows.ts";
 import { compareTaskStates, isTerminal } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 
+/** A node's assignments are the tasks that it must run, and their dependencies: secrets and configs. */
+
 /** The fields of a task that its node acts on. If they are unchanged, nothing is sent. */
 function taskFingerprint(task: Task): string {
   return JSON.stringify([

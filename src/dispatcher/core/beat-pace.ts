@@ -14,14 +14,14 @@ export function heartbeatPeriodMs(view: StateView): number {
   return Math.min(MAX_PERIOD_MS, Math.max(MIN_PERIOD_MS, askedMs));
 }
 
-/** Heartbeats of a node in one period, so that one lost heartbeat means nothing. */
+/** Heartbeats of a node in one period. There are several, so that the loss of one is harmless. */
 const BEATS_PER_PERIOD = 5;
 /** The minimum in large clusters. A node counts as silent after two periods. */
 const FEWEST_BEATS_PER_PERIOD = 1.25;
 
 /**
- * A step for a cluster size. It begins above `above` nodes and ends below `below`, and multiplies the
- * time between heartbeats by `stretch`.
+ * The pace for one size of cluster. It begins above `above` nodes and ends below `below`, so that it does
+ * not flap. `stretch` multiplies the time between heartbeats.
  */
 interface Step {
   readonly above: number;

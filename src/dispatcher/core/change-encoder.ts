@@ -23,6 +23,7 @@ export class ChangeEncoder {
       this.#spec = spec;
       this.#specJson = JSON.stringify(spec);
     }
+    // Insert the cached JSON of the spec before the object's closing brace.
     return `${JSON.stringify(others).slice(0, -1)},"spec":${this.#specJson}}`;
   }
 

@@ -2,7 +2,10 @@ import { type ClientWait, closedPorts } from "../../model/state/client-wait.ts";
 import type { Node, Task } from "../../model/state/rows.ts";
 import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 
-/** Derives which new connections the nodes hold back while a task is being replaced. */
+/**
+ * While a task is being replaced, nodes hold back new connections to it instead of refusing them. The
+ * orchestrator stores this `ClientWait` on the new task, and this file derives what the nodes are told.
+ */
 
 function liveWait({ clientWait, desiredState, status }: Task): ClientWait | null {
   return clientWait && isWanted(desiredState) && !isTerminal(status.state) ? clientWait : null;

@@ -49,7 +49,7 @@ export class Drains {
     for (const taskId of taskIds) this.#drains.get(taskId)?.waits.set(sessionId, sequence);
   }
 
-  /** Stop waiting for this session. */
+  /** Stops these drains from waiting for the session. */
   waitNoMore(taskIds: Iterable<string>, sessionId: string): void {
     for (const taskId of taskIds) this.#drains.get(taskId)?.waits.delete(sessionId);
   }

@@ -46,11 +46,15 @@ const NONE: Items = new Map();
 export type Digest = (text: string) => string;
 
 const SALT_CHARS = 16;
-const CLOSED: SiteLogins = { salt: "none", hashes: [] };
+const NO_LOGINS: SiteLogins = { salt: "none", hashes: [] };
 /** COMPAT(0.7): its nodes do not know `isDown`, but answer with 503 for a route that admits no user. */
-const DOWN_ROUTE = { port: 0, protocol: "http", isDown: true, users: CLOSED } as const;
+const DOWN_ROUTE = { port: 0, protocol: "http", isDown: true, users: NO_LOGINS } as const;
 
-/** The host names and certificates for the nodes of the edge. The leader derives them from the state. */
+/**
+ * What the nodes of the edge (the reverse proxy) must serve. The leader derives it from the state, and
+ * updates it with each commit. The items are one `EdgeSettings` under `EDGE_ID`, and one `Site` for each
+ * host name, with its routes and its certificate.
+ */
 export class EdgeSites {
   readonly #digest: Digest;
   readonly #logins = new WeakMap<Secret, SiteLogins>();
@@ -72,8 +76,8 @@ export class EdgeSites {
     const edge = view.table("edge").get(EDGE_ID);
     this.#isOnEdge = edge === undefined ? () => false : nodeTest(edge);
     const names = [...view.table("services").all()].flatMap(labelledHosts);
-    this.#renew(view, [EDGE_ID, ...this.#items.keys(), ...names, ...this.#readDown(view)]);
-    this.#divert(view);
+    this.#rebuild(view, [EDGE_ID, ...this.#items.keys(), ...names, ...this.#readDown(view)]);
+    this.#updateDiverted(view);
   }
 
   /** Rebuilds `#down`. Returns the host names that were or are down. */
@@ -91,7 +95,7 @@ export class EdgeSites {
    * Recomputes `#diverted` and returns whether it changed. It is empty if no other host can take
    * visitors.
    */
-  #divert(view: StateView): boolean {
+  #updateDiverted(view: StateView): boolean {
     const before = this.#diverted;
     const sick = new Set([...nodesUnder(view, "divert")].filter(id => !isCutOffWithData(view, id)));
     const takesVisitors = (node: Node): boolean =>
@@ -116,14 +120,14 @@ export class EdgeSites {
     // Another service may take over a name that is down, also with a wildcard.
     const concernsDown =
       events.some(({ table }) => table === "releases") || (this.#down.size > 0 && names.length > 0);
-    const hasChanged = this.#renew(
+    const hasChanged = this.#rebuild(
       view,
       concernsDown ? [...names, ...this.#readDown(view)] : names,
     );
-    const hasOtherHosts = events.some(concernsHosts);
+    const haveHostsChanged = events.some(concernsHosts);
     const mayDivert = events.some(event => event.table === "volumes" || mayChangeEffects(event));
-    const isDiverted = (hasOtherHosts || mayDivert) && this.#divert(view);
-    return hasChanged || hasOtherHosts || isDiverted;
+    const hasDiversionChanged = (haveHostsChanged || mayDivert) && this.#updateDiverted(view);
+    return hasChanged || haveHostsChanged || hasDiversionChanged;
   }
 
   /** The names whose sites the event may change. */
@@ -145,7 +149,7 @@ export class EdgeSites {
   }
 
   /** Rebuilds these items and returns whether any changed. Unchanged items keep their identity. */
-  #renew(view: StateView, ids: readonly string[]): boolean {
+  #rebuild(view: StateView, ids: readonly string[]): boolean {
     if (ids.length === 0) return false;
     const routes = new HostRoutes(view);
     const changed = [...new Set(ids)]
@@ -172,7 +176,7 @@ export class EdgeSites {
     }
     if (node.spec.Availability !== "drain" && !this.#diverted.has(node.id)) return this.#items;
     this.#variants.drained ??= mapItems(this.#items, item =>
-      "thumbprint" in item ? { ...item, isDrained: true } : item,
+      isSettings(item) ? { ...item, isDrained: true } : item,
     );
     return this.#variants.drained;
   }
@@ -257,7 +261,7 @@ export class EdgeSites {
    * hashes.
    */
   #loginsOf(secret: Secret | undefined): SiteLogins {
-    if (secret === undefined) return CLOSED;
+    if (secret === undefined) return NO_LOGINS;
     return remembered(this.#logins, secret, () => {
       const salt = this.#digest(secret.id).slice(0, SALT_CHARS);
       const hashes = readUsers(secret).logins.map(login => this.#digest(`${salt}:${login}`));
@@ -277,6 +281,10 @@ function isCutOffWithData(view: StateView, nodeId: string): boolean {
   return own.length > 0 && 2 * own.length >= homes.length;
 }
 
+function isSettings(item: EdgeSettings | Site): item is EdgeSettings {
+  return "thumbprint" in item;
+}
+
 function mapItems(
   items: Items,
   change: (item: EdgeSettings | Site) => EdgeSettings | Site | null,
@@ -288,9 +296,9 @@ function mapItems(
 /** COMPAT(0.2): a node of release 0.2 would ignore the rules, so it gets no route that has some. */
 function withoutRules(items: Items): Items {
   const settings = items.get(EDGE_ID);
-  const isTrustedOnly = settings && "thumbprint" in settings && settings.front?.trustedOnly;
+  const isTrustedOnly = settings && isSettings(settings) && settings.front?.trustedOnly;
   return mapItems(items, item => {
-    if ("thumbprint" in item) return item;
+    if (isSettings(item)) return item;
     if (isWildcard(item.id)) return null;
     const isClosed = isTrustedOnly || item.isInMaintenance;
     const routes = item.routes.filter(
@@ -354,7 +362,7 @@ export class NodeSites {
     for (const [id, item] of items) {
       if (this.#sent.get(id) === item) continue;
       changes.push(
-        "thumbprint" in item
+        isSettings(item)
           ? { action: "update", kind: "edge", item }
           : { action: "update", kind: "site", item },
       );

@@ -1,10 +1,10 @@
 /**
- * Tracks when each node was last heard. Times are monotonic ms. The table exists on the leader only and
- * starts empty in each term. A new leader gives every known node twice the grace, because the node must
- * find it first.
+ * Tracks when each node was last heard. A node's grace is the silence after which it counts as down. Times
+ * are monotonic ms. The table exists on the leader only and starts empty in each term. A new leader gives
+ * every known node twice the grace, because the node must find it first.
  *
- * The leader asks other nodes whether they reach the host of a silent node. If they do not, the node
- * gets a shorter grace.
+ * The leader asks other nodes whether they reach the host of a silent node. If they do not, the node gets a
+ * shorter grace.
  */
 export interface LivenessOptions {
   /** A node is down after this silence. */

@@ -60,9 +60,9 @@ export interface NetworkUpdate {
 }
 
 /**
- * The overlay tables of the whole cluster. The leader derives them from the state, and each node
- * gets the networks that it needs. Each commit updates what it touches, so its cost does not grow
- * with the cluster.
+ * What nodes must know about overlay networks: the hosts, the networks, and each network's services and
+ * endpoints (the addresses of tasks). The leader derives these tables from the state, and each node gets the
+ * networks that it needs. Each commit updates what it touches, so its cost does not grow with the cluster.
  */
 export class NetworkTables {
   readonly #hosts = new Map<string, OverlayHost>();
@@ -70,7 +70,8 @@ export class NetworkTables {
   readonly #items = new Map<string, Items>();
   /** Removed networks whose last tasks are still ending. Their names and routes stay until those are gone. */
   readonly #removed = new Set<string>();
-  #ingressId = "";
+  #ingressId: string | null = null;
+  /** The ids of the sick hosts from which traffic is diverted. */
   #diverted: ReadonlySet<string> = new Set();
 
   /** Rebuilds all tables from the state. */
@@ -79,7 +80,7 @@ export class NetworkTables {
     this.#networks.clear();
     this.#items.clear();
     this.#removed.clear();
-    this.#ingressId = "";
+    this.#ingressId = null;
     this.#diverted = nodesUnder(view, "divert");
     for (const network of view.table("networks").all()) this.#putNetwork(view, network);
     for (const node of view.table("nodes").all()) {
@@ -94,8 +95,8 @@ export class NetworkTables {
     }
   }
 
-  /** Empty if the cluster has no ingress network. */
-  get ingressId(): string {
+  /** Null if the cluster has no ingress network. */
+  get ingressId(): string | null {
     return this.#ingressId;
   }
 
@@ -105,9 +106,9 @@ export class NetworkTables {
 
   /** The keys of the mesh for a node with these networks; null if none is encrypted. */
   meshFor(view: StateView, networkIds: Iterable<string>): OverlayMesh | null {
-    const needsIt = [...networkIds].some(id => this.#networks.get(id)?.encrypted === true);
+    const needsMesh = [...networkIds].some(id => this.#networks.get(id)?.encrypted === true);
     const [cluster] = view.table("cluster").all();
-    if (!needsIt || cluster === undefined) return null;
+    if (!needsMesh || cluster === undefined) return null;
     const { generation, psk, previousPsk, settled } = meshOf(cluster);
     return { id: MESH_ID, generation, psk, previousPsk, settled };
   }
@@ -148,7 +149,7 @@ export class NetworkTables {
       for (const [id, change] of this.#observe(event, view)) addTo(changes, id, change);
     }
     for (const [id, change] of this.#observeWaits(commit, view)) addTo(changes, id, change);
-    if (commit.events.some(mayChangeEffects)) hosts.push(...this.#divert(view));
+    if (commit.events.some(mayChangeEffects)) hosts.push(...this.#updateDiverted(view));
     for (const id of this.#removed) {
       if (this.#hasEndpoints(id)) continue;
       this.#forget(id);
@@ -161,7 +162,7 @@ export class NetworkTables {
   *#observe(event: RowEvent, view: StateView): Generator<readonly [string, OverlayChange]> {
     if (event.table === "networks") yield* this.#observeNetwork(event.id, event.after, view);
     else if (event.table === "tasks") {
-      const before = event.before === null ? [] : placesOf(event.before, view);
+      const before = event.before === null ? [] : possibleEndpointsOf(event.before, view);
       yield* this.#replace(before, event.after === null ? [] : endpointsOf(event.after, view));
       const task = event.after ?? event.before;
       if (task?.stateful !== true) return;
@@ -175,7 +176,7 @@ export class NetworkTables {
       if (isDown(before) === isDown(after) && carriesTraffic(before) === carriesTraffic(after))
         return;
       for (const task of view.tasksOfNode(event.id)) {
-        yield* this.#replace(placesOf(task, view), endpointsOf(task, view));
+        yield* this.#replace(possibleEndpointsOf(task, view), endpointsOf(task, view));
       }
     } else if (event.table === "services") {
       const before = event.before === null ? [] : this.#serviceItems(event.before, view);
@@ -196,7 +197,7 @@ export class NetworkTables {
     }
   }
 
-  #divert(view: StateView): OverlayChange[] {
+  #updateDiverted(view: StateView): OverlayChange[] {
     const before = this.#diverted;
     this.#diverted = nodesUnder(view, "divert");
     const nodes = view.table("nodes");
@@ -234,7 +235,7 @@ export class NetworkTables {
     this.#removed.delete(id);
     this.#networks.delete(id);
     this.#items.delete(id);
-    if (this.#ingressId === id) this.#ingressId = "";
+    if (this.#ingressId === id) this.#ingressId = null;
   }
 
   #putNetwork(view: StateView, network: Network): OverlayNetwork {
@@ -245,6 +246,7 @@ export class NetworkTables {
     return item;
   }
 
+  /** Replaces the items `before` with `after`. Yields each actual change with the id of its network. */
   *#replace(
     before: readonly (OverlayService | OverlayEndpoint)[],
     after: readonly (OverlayService | OverlayEndpoint)[],
@@ -286,7 +288,7 @@ export class NetworkTables {
       aliases: Aliases,
     }));
     const ingress = this.#ingressId;
-    if (ports.length > 0 && ingress !== "") targets.push({ networkId: ingress, aliases: [] });
+    if (ports.length > 0 && ingress !== null) targets.push({ networkId: ingress, aliases: [] });
     const vips = groupBy(endpoint.virtualIps, vip => vip.networkId);
     const wait = waitOfService(view.tasksOfService(service.id));
     return targets.flatMap(({ networkId, aliases }) => {
@@ -389,10 +391,7 @@ function publishedPort(port: PortConfig, addresses: PublishAddresses): OverlayPo
   return [at.length === 0 ? found : { ...found, at }];
 }
 
-/**
- * Publishes a service's edge ports at addresses that are unreachable from outside the host in any
- * release.
- */
+/** Publishes a service's edge ports at host-local addresses, which even older releases do not expose. */
 function edgePorts({ id, endpoint }: Service): OverlayPort[] {
   return (endpoint.edge ?? []).map(port => {
     return { protocol: "tcp", ...port, at: [SHARED_EDGE_ADDRESS, edgeAddress(id, port.target)] };
@@ -422,10 +421,11 @@ function isWaitingSuccessor(task: Task, view: StateView): boolean {
 
 /** A task's endpoints. None if it was given up with its node, so that other hosts reset connections to it. */
 function endpointsOf(task: Task, view: StateView): OverlayEndpoint[] {
-  return isGivenUp(view, task) ? [] : placesOf(task, view);
+  return isGivenUp(view, task) ? [] : possibleEndpointsOf(task, view);
 }
 
-function placesOf(task: Task, view: StateView): OverlayEndpoint[] {
+/** A task's endpoints, one per network, whatever the state of its node. */
+function possibleEndpointsOf(task: Task, view: StateView): OverlayEndpoint[] {
   if (liveNetworksOf(task).length === 0 || isWaitingSuccessor(task, view)) return [];
   const name = task.serviceId === "" ? task.serviceName : taskName(task);
   const spec = specOfTask(view, task)?.spec;

@@ -11,8 +11,8 @@ import { liveNetworksOf, type NetworkTables, type NetworkUpdate } from "./networ
 export class NodeNetworks {
   readonly #nodeId: string;
   #known = new Set<string>();
-  /** The keys of the mesh that were sent last, as JSON; empty if none were. */
-  #mesh = "";
+  /** The keys of the mesh that were sent last, as JSON; null if none were. */
+  #mesh: string | null = null;
   /** Whether the node has a network only because interrupted services may return to it. */
   #keepsUnused = false;
 
@@ -23,7 +23,7 @@ export class NodeNetworks {
   /** All networks of the node, for a new session. */
   complete(view: StateView, tables: NetworkTables): OverlayChange[] {
     this.#known = this.#wanted(view, tables);
-    this.#mesh = "";
+    this.#mesh = null;
     const mesh = this.#meshChanges(view, tables);
     return [...tables.hosts(), ...mesh, ...[...this.#known].flatMap(id => tables.everythingOf(id))];
   }
@@ -58,7 +58,7 @@ export class NodeNetworks {
 
   #meshChanges(view: StateView, tables: NetworkTables): OverlayChange[] {
     const item = tables.meshFor(view, this.#known);
-    const text = item === null ? "" : JSON.stringify(item);
+    const text = item === null ? null : JSON.stringify(item);
     if (text === this.#mesh) return [];
     this.#mesh = text;
     if (item === null) return [{ action: "remove", kind: "mesh", id: MESH_ID }];
@@ -68,13 +68,13 @@ export class NodeNetworks {
   /** Whether all known networks still exist, the ingress network among them. */
   #isSettled(tables: NetworkTables): boolean {
     const { ingressId } = tables;
-    if (ingressId !== "" && !this.#known.has(ingressId)) return false;
+    if (ingressId !== null && !this.#known.has(ingressId)) return false;
     return [...this.#known].every(id => tables.has(id));
   }
 
   #wanted(view: StateView, tables: NetworkTables): Set<string> {
     const wanted = new Set<string>();
-    if (tables.ingressId !== "") wanted.add(tables.ingressId);
+    if (tables.ingressId !== null) wanted.add(tables.ingressId);
     for (const task of view.tasksOfNode(this.#nodeId)) {
       for (const id of neededNetworksOf(view, task)) if (tables.has(id)) wanted.add(id);
     }

@@ -5,7 +5,11 @@ import { canonicalIp } from "../../model/text/ip.ts";
 const MAX_SEEN = 3;
 const LOOPBACK = /^(127\.|::1$)/;
 
-/** The new `Node.seenFrom` after a session from `remoteIp`. It is reset if the node's address has changed. */
+/**
+ * The new `Node.seenFrom` after a session from `remoteIp`. That field lists the source addresses that
+ * leaders have seen, such as those of a NAT, so that other hosts accept the node's packets from them. It is
+ * reset if the node's own address has changed.
+ */
 export function seenFromAfter(
   node: Node,
   { overlay }: NodeDescription,

@@ -14,7 +14,10 @@ import type { Adoption, Task } from "../../model/state/rows.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 
-/** Gives a task of a compose service the container of its predecessor (docs/design/containers.md). */
+/**
+ * As with docker compose, a replica keeps its container across restarts: the next task "adopts" the stopped
+ * container of its predecessor. After repeated failed starts it gets a new one (docs/design/containers.md).
+ */
 
 /** The earlier task that has the replica's container. Null if its node cannot pass the container on. */
 function predecessorOf(view: StateView, task: Task): Task | null {

@@ -14,6 +14,12 @@ import { waitReason } from "../../model/state/wait-reasons.ts";
 import { type Filter, nodesText } from "./filters.ts";
 import { type NodeInfo, serviceTasks } from "./node-info.ts";
 
+/**
+ * Turns affinity rules into filters and preferences. A `Bond` is one rule between two services. Its `unit`
+ * is a node label that groups nodes, such as a zone, or "" for single nodes. It is reverse if the other
+ * service declares it.
+ */
+
 /** Returns the nodes that have tasks of a service. */
 export type Census = (serviceId: string) => Iterable<Node>;
 
@@ -57,7 +63,8 @@ export class Affinity {
   readonly filters: Filter[] = [];
   readonly #preferences: NodeCheck[] = [];
   /** Tests for nodes in a group that has no task of the service yet. */
-  readonly #entersGroup: NodeCheck[] = [];
+  readonly #entersNewGroup: NodeCheck[] = [];
+  /** Encodes the rules and the placements that were read. See `key`. */
   #key = "";
   #neededId: string | null = null;
 
@@ -81,10 +88,10 @@ export class Affinity {
         // Prefer nodes whose tasks need this service, so that those tasks need not move.
         const hasOwn = this.#hasTaskOf(serviceId, unit, census);
         this.#preferences.push(info => hasOther(info) && !hasOwn(info));
-        if (unit !== "") this.#entersGroup.push(info => !hasOwn(info));
+        if (unit !== "") this.#entersNewGroup.push(info => !hasOwn(info));
         continue;
       }
-      if (unit !== "" && other?.id === serviceId) this.#entersGroup.push(lacksOther);
+      if (unit !== "" && other?.id === serviceId) this.#entersNewGroup.push(lacksOther);
       if (kind === "near" && unit === "" && !isSoft) this.#neededId = other?.id ?? "";
       const accepts = kind === "near" ? hasOther : lacksOther;
       if (isSoft) this.#preferences.push(accepts);
@@ -110,7 +117,7 @@ export class Affinity {
 
   /** Whether a task on this node changes the answers for other nodes. Then a new object is needed. */
   isOutdatedBy(info: NodeInfo): boolean {
-    return this.#entersGroup.some(enters => enters(info));
+    return this.#entersNewGroup.some(enters => enters(info));
   }
 
   /** The id of a service that must have a task on the same node. Null if there is none. */

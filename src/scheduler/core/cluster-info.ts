@@ -31,9 +31,9 @@ interface Claimed {
 }
 
 /**
- * Keeps the infos of all nodes up to date. It applies each change, and reads a node again where
- * that is not enough. A plan claims resources as it places tasks, and releases them at its end:
- * only committed changes count.
+ * Keeps a `NodeInfo` for each node up to date, for the scheduler. It applies each committed change, and
+ * reads a node again where that is not enough. A plan claims resources as it places tasks, and releases them
+ * at its end: only committed changes count.
  */
 export class ClusterTracker {
   readonly #infos = new Map<string, NodeInfo>();
@@ -163,7 +163,7 @@ export class ClusterTracker {
     assert(info !== undefined, `placement on unknown node ${nodeId}`);
     this.#claimed.push({ info, claim, genericBefore: info.generic });
     addClaim(info, claim);
-    this.#moved(info);
+    this.#markChanged(info);
   }
 
   /** Takes a task off its node, to see where else it would go. `release` does not undo it. */
@@ -171,7 +171,7 @@ export class ClusterTracker {
     const info = this.#infos.get(nodeId);
     assert(info !== undefined, `task on unknown node ${nodeId}`);
     removeClaim(info, claim);
-    this.#moved(info);
+    this.#markChanged(info);
   }
 
   /** Ends a plan and releases its claims. */
@@ -179,12 +179,12 @@ export class ClusterTracker {
     for (const { info, claim, genericBefore } of this.#claimed.reverse()) {
       removeClaim(info, claim);
       info.generic = genericBefore;
-      this.#moved(info);
+      this.#markChanged(info);
     }
     this.#claimed = [];
   }
 
-  #moved(info: NodeInfo): void {
+  #markChanged(info: NodeInfo): void {
     this.touched.add(info.node.id);
     this.#levels?.move(info.place, info.tasks);
   }
@@ -235,7 +235,7 @@ export class ClusterTracker {
     const demand = this.#demandOf(task, view);
     if (demand === null || task.assignedGeneric.length > 0) this.#stale.add(task.nodeId);
     else apply(info, claimOf(task, demand));
-    this.#moved(info);
+    this.#markChanged(info);
   }
 
   #demandOf(task: Task, view: StateView): Demand | null {

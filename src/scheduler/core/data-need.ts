@@ -31,6 +31,11 @@ import {
 } from "../../model/volumes/users.ts";
 import { VolumeTraces } from "./volume-traces.ts";
 
+/**
+ * Finds where the local volumes of a task are, for data-placement.ts. A "kept" volume ties the task to its
+ * "home", the node that has the data. A "plain" volume only makes the task prefer that node.
+ */
+
 /** How the local volumes of a task restrict its placement. */
 export interface DataNeed {
   /** The volumes that tie the task to a node. */
@@ -56,7 +61,7 @@ export function dependsOnData(view: StateView, spec: NamedSpec): boolean {
 interface KnownGroup {
   readonly group: VolumeGroup;
   /** The volumes of the group that already exist on some node. */
-  readonly housed: readonly string[];
+  readonly existing: readonly string[];
 }
 
 /** Reads the needs of tasks, for one plan. */
@@ -82,18 +87,19 @@ export class DataNeeds {
     const plain = new Set<string>();
     const ties: SlotVolume[] = [];
     for (const part of readService(spec).isGlobal ? [] : parts) {
-      const labeled = part.id === task.serviceId ? present : part;
+      const labelSource = part.id === task.serviceId ? present : part;
       const local = volumesOfSlot(part.spec, task.slot, part.id);
-      const isDisposable = readService(labeled.spec).data === "disposable";
+      const isDisposable = readService(labelSource.spec).data === "disposable";
       const own = tiesOf(view, part, task.slot);
-      const global = ofGlobalDrivers(view, part, task.slot);
+      const global = volumesOfGlobalDrivers(view, part, task.slot);
       for (const name of new Set([...namesOfSlot(part, task.slot), ...own.map(tie => tie.name)])) {
         if (isRemote(view, name) || global.has(name)) continue;
-        if (keepsData(labeled) || this.#isKept(name)) kept.add(name);
+        if (keepsData(labelSource) || this.#isKept(name)) kept.add(name);
         else if (isIn(local, name) && !isDisposable) plain.add(name);
       }
       for (const tie of own) ties.push(tie);
     }
+    // `mountedNames` has null instead of a slot number for a volume that all replicas mount.
     const isShared = (name: string): boolean =>
       parts.some(part => mountedNames(part).get(name) === null);
     const spread = kept.size === 0 && isSpread(present) && [...plain].every(isShared);
@@ -139,6 +145,9 @@ export class DataNeeds {
     return remembered(this.#kept, name, () => isKept(this.#view, name));
   }
 
+  /**
+   * The homes of the task's kept volumes. If they have none, the homes of the other volumes in their group.
+   */
   #homes(
     task: Task,
     kept: readonly string[],
@@ -148,8 +157,8 @@ export class DataNeeds {
     const homes = this.#homesOf(kept, name => recorded.get(name) ?? []);
     if (homes.size > 0 || kept.length === 0) return { homes, group: null };
     // A new volume goes where the other volumes of its users are.
-    const { group, housed } = this.#groupOf(kept);
-    const others = housed.filter(name => !isIn(kept, name));
+    const { group, existing } = this.#groupOf(kept);
+    const others = existing.filter(name => !isIn(kept, name));
     const ofOthers = this.#homesOf(others, name => homesOf(this.#view, name));
     return { homes: ofOthers, group: ofOthers.size === 0 && task.nodeId === "" ? group : null };
   }
@@ -162,10 +171,10 @@ export class DataNeeds {
     const known = this.#groups.get(start[0] ?? "");
     if (known !== undefined && start.every(name => this.#groups.get(name) === known)) return known;
     const group = groupOf(view, start, name => this.#isKept(name));
-    const housed = group.names.filter(name => {
+    const existing = group.names.filter(name => {
       return homesOf(view, name).length > 0 || this.traces.nodesOf(name).size > 0;
     });
-    const found = { group, housed };
+    const found = { group, existing };
     for (const name of start.length === 0 ? [""] : group.names) this.#groups.set(name, found);
     return found;
   }
@@ -184,6 +193,7 @@ export class DataNeeds {
     return homes;
   }
 
+  /** The nodes that have the task's plain volumes, best first: where the slot last ran, then other copies. */
   #preferred(task: Task, plain: readonly string[], spread: boolean): readonly string[] {
     if (plain.length === 0) return [];
     const view = this.#view;
@@ -210,7 +220,7 @@ export class DataNeeds {
  * The slot's volumes whose driver has global scope, so that every node reaches them. The scope of a
  * driver is known only once a node has one of its volumes.
  */
-function ofGlobalDrivers(
+function volumesOfGlobalDrivers(
   view: StateView,
   service: Pick<Service, "id" | "spec">,
   slot: number,

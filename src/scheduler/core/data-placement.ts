@@ -75,7 +75,7 @@ export class DataPlacement {
     if (need.homes.size > 1) return { wait: splitWait(view, need.homes) };
     const [home = task.nodeId] = need.homes.keys();
     const place =
-      home === "" ? this.#anywhere(group, task, need) : this.#on(home, group, task, need);
+      home === "" ? this.#onBestNode(group, task, need) : this.#onNode(home, group, task, need);
     if ("wait" in place) return place;
     const nodeId = place.node.id;
     const old = need.kept
@@ -104,7 +104,7 @@ export class DataPlacement {
       ...(standbyVolumes !== undefined && { standbyVolumes }),
       ...(required.length > 0 && { requiredVolumes: required }),
       ...(known.length > 0 && { knownVolumes: known }),
-      ...(volumeNote !== "" && { volumeNote }),
+      ...(volumeNote !== null && { volumeNote }),
     };
     return { info: place, facts };
   }
@@ -117,7 +117,7 @@ export class DataPlacement {
   }
 
   /** Checks the only node on which the task can run. */
-  #on(nodeId: string, group: TaskGroup, task: Task, need: DataNeed): NodeInfo | Wait {
+  #onNode(nodeId: string, group: TaskGroup, task: Task, need: DataNeed): NodeInfo | Wait {
     const { view, cluster } = this.#deps;
     const info = cluster.get(nodeId);
     const volumes = need.homes.get(nodeId) ?? [];
@@ -134,7 +134,11 @@ export class DataPlacement {
     return { wait, ...(why && { why }), ...(isTied && { blocker: "home" }) };
   }
 
-  #anywhere(group: TaskGroup, task: Task, need: DataNeed): NodeInfo | Wait {
+  /**
+   * Chooses a node for a task that is tied to none. The nodes with its plain volumes come first, and the
+   * task waits for such a node if that is only briefly unavailable.
+   */
+  #onBestNode(group: TaskGroup, task: Task, need: DataNeed): NodeInfo | Wait {
     const { view, cluster, choose, besideContainer } = this.#deps;
     const wanted = need.group === null ? group : this.#withUsers(group, need.group);
     for (const nodeId of need.preferred) {
@@ -144,17 +148,18 @@ export class DataPlacement {
       const why = dataRefusal(wanted, info);
       if (why === null) return info;
       // An affinity rule must not make the task start without its data.
-      const isKeptOut = !need.isSpread && dataRefusal({ ...wanted, affinity: null }, info) === null;
-      if (isKeptOut && this.#runsOn(info, task)) return info;
-      const isBusy = isBusyForAMoment(view, info, task) && wanted.demand.meets(info.node);
-      if (!isKeptOut && !isBusy) continue;
+      const isExcludedByAffinity =
+        !need.isSpread && dataRefusal({ ...wanted, affinity: null }, info) === null;
+      if (isExcludedByAffinity && this.#runsOn(info, task)) return info;
+      const isBusy = isBrieflyUnavailable(view, info, task) && wanted.demand.meets(info.node);
+      if (!isExcludedByAffinity && !isBusy) continue;
       return {
         wait: homeWait(view, task, { nodeId, volumes: need.plain }, nodeUnsuitable(why)),
         blocker: "home",
       };
     }
     const left = need.isSpread ? [] : [...need.kept, ...need.plain];
-    const avoided = avoiding(view, wanted, left);
+    const avoided = avoidingOldCopies(view, wanted, left);
     const choice =
       besideContainer(avoided, task) ?? this.#besideProject(avoided, task) ?? choose(avoided, task);
     if (!("node" in choice)) return { wait: noSuitableNode(choice), why: choice };
@@ -234,7 +239,7 @@ export function rejectsTasks(view: StateView, { serviceId, slot }: Task, nodeId:
  * from swarm mode, or connects to the leader or its Engine, and while an earlier task of the service is
  * ending there and still holds its reservation or port.
  */
-function isBusyForAMoment(view: StateView, { node }: NodeInfo, { serviceName }: Task): boolean {
+function isBrieflyUnavailable(view: StateView, { node }: NodeInfo, { serviceName }: Task): boolean {
   if (isRebooting(node) || node.spec.Labels?.[AVAILABILITY_LABEL] === "active") return true;
   if (node.spec.Availability !== "active") return false;
   if (node.status.state === "down") return node.status.mayBeBooting === true;
@@ -250,7 +255,7 @@ function isBusyForAMoment(view: StateView, { node }: NodeInfo, { serviceName }: 
  * Ranks nodes with an old copy of these volumes last, because a task there would use stale data. Copies
  * that a move has left behind rank worst.
  */
-function avoiding(view: StateView, group: TaskGroup, names: readonly string[]): TaskGroup {
+function avoidingOldCopies(view: StateView, group: TaskGroup, names: readonly string[]): TaskGroup {
   const copies = names.flatMap(name => view.volumesNamed(name)).filter(copy => !isHome(copy));
   if (copies.length === 0) return group;
   const lastResorts = new Map(group.lastResorts);

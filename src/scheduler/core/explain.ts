@@ -80,6 +80,7 @@ const DETAILS: ReadonlyMap<string, Detail> = new Map([
   ["requirements", requirementDetail],
 ]);
 
+/** One kind of resource that a task asks for, such as memory. */
 interface Dimension {
   readonly asked: number;
   readonly what: string;
@@ -121,7 +122,7 @@ function resourceDetail(infos: readonly NodeInfo[], demand: Demand): string {
     dimensions,
     dimension => dimension.asked > freeOn(dimension, bestFor(dimension)),
   );
-  if (short.length === 0) return togetherDetail(infos, dimensions);
+  if (short.length === 0) return combinedDetail(infos, dimensions);
   const texts = short.map(dimension => {
     const best = bestFor(dimension);
     const asked = amount(dimension, dimension.asked);
@@ -132,7 +133,7 @@ function resourceDetail(infos: readonly NodeInfo[], demand: Demand): string {
 }
 
 /** The detail for resources that are each free on some node, but not all on the same node. */
-function togetherDetail(infos: readonly NodeInfo[], dimensions: readonly Dimension[]): string {
+function combinedDetail(infos: readonly NodeInfo[], dimensions: readonly Dimension[]): string {
   const best = bestOf(infos, info =>
     Math.min(...dimensions.map(dimension => freeOn(dimension, info) / dimension.asked)),
   );

@@ -1,5 +1,7 @@
 import type { GenericResourceSpec } from "../../model/api/service-spec.ts";
 
+/** Counts Docker's generic resources, such as GPUs, which nodes declare and tasks reserve. */
+
 /**
  * The free generic resources of one kind on a node: names (GPU-1, GPU-2) or a number. A node
  * declares each kind in one of these two ways.

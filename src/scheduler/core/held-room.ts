@@ -18,6 +18,7 @@ export interface ComingTask {
   readonly demand: Demand;
 }
 
+/** The tasks that a failover of this standby would bring to the node, one per slot. */
 export function comingTo(
   view: StateView,
   nodeId: string,

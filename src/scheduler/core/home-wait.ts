@@ -25,7 +25,7 @@ export function homeWait(view: StateView, task: Task, home: Home, refusal: strin
     volumes.length === 0
       ? `it may still run ${task.serviceName}.${task.slot}`
       : `it has ${volumesText(volumes)}`;
-  const state = (node === undefined ? "" : stateOf(node)) || refusal;
+  const state = (node && unavailableState(node)) ?? refusal;
   const wait = waitReason("home", { node: hostOf(view, home), state, reason });
   if (node === undefined || !mayHaveJoinedAgain(view, node)) return wait;
   return `${wait}. If the host has joined again, remove its old entry: swarmd node rm ${nodeId}`;
@@ -49,12 +49,12 @@ function mayHaveJoinedAgain(view: StateView, node: Node): boolean {
   return namesakes.some(({ id, status }) => id !== node.id && status.state === "ready");
 }
 
-/** Returns the state that keeps the node from taking tasks, or an empty string. */
-function stateOf({ status, spec, description }: Node): string {
+/** The state that keeps the node from taking tasks, for users. Null if it takes them. */
+function unavailableState({ status, spec, description }: Node): string | null {
   if (status.state !== "ready") return status.state;
   if (status.restarts) return "restarting";
   if (description?.isEngineLost) return "its Engine does not answer";
-  if (spec.Availability === "active") return "";
+  if (spec.Availability === "active") return null;
   return spec.Availability === "drain" ? "drained" : "paused";
 }
 
@@ -78,13 +78,13 @@ export function oldCopyWait(view: StateView, copy: SlotVolume): string {
   return waitReason("oldCopy", { volume: `${hostOfVolume(view, copy)}/${copy.name}` });
 }
 
-/** Says which data a task does not get on this node. Empty if there is none. */
+/** Tells users which data a task does not get on this node. Null if it gets all of it. */
 export function volumeNoteOn(
   view: StateView,
   node: Node,
   need: DataNeed,
   lastRun: Task | undefined,
-): string {
+): string | null {
   const notes = [...need.kept, ...need.plain].flatMap(name => {
     const here = recordOn(view, node.id, name);
     const isAtHome = here !== undefined && isHome(here);
@@ -95,17 +95,15 @@ export function volumeNoteOn(
     if (home === undefined)
       return isOld && !need.isSpread ? `starts with an old copy of volume ${name}` : [];
     const other = view.table("nodes").get(home.nodeId);
-    const state = other === undefined ? "removed" : stateOf(other);
+    const state = other === undefined ? "removed" : unavailableState(other);
     // Replicas change their nodes in order to spread.
-    if (need.isSpread && state === "") return [];
-    const start =
-      here === undefined
-        ? "a new, empty volume"
-        : `${isOld ? "an old" : "another"} copy of its volume`;
+    if (need.isSpread && state === null) return [];
+    const copy = `${isOld ? "an old" : "another"} copy of its volume`;
+    const start = here === undefined ? "a new, empty volume" : copy;
     return (
       `starts with ${start}: ` +
-      `${name} stays behind on node ${hostOfVolume(view, home)} (${state || "cannot run it"})`
+      `${name} stays behind on node ${hostOfVolume(view, home)} (${state ?? "cannot run it"})`
     );
   });
-  return listed(notes);
+  return notes.length === 0 ? null : listed(notes);
 }

@@ -6,8 +6,9 @@ interface Level {
 }
 
 /**
- * Nodes sorted by their number of tasks, and then by position in the order of ids. Moving a node is
- * fast, and so is finding the next one.
+ * An index of the nodes by their number of tasks, so that a survey can begin with the emptiest ones. A
+ * node's "level" is its number of tasks, and its "place" is its position in the order of ids. Each level has
+ * a bit set of places, so moving a node and finding the next one are both fast.
  */
 export class NodeLevels {
   readonly #words: number;
@@ -22,12 +23,13 @@ export class NodeLevels {
     this.#levelOf = new Int32Array(nodes).fill(-1);
   }
 
+  /** Records that the node at `place` now has `level` tasks. */
   move(place: number, level: number): void {
     const before = this.#levelOf[place] ?? -1;
     if (before === level) return;
-    this.#take(place, before);
+    this.#remove(place, before);
     this.#levelOf[place] = level;
-    const to = this.#level(level);
+    const to = this.#levelFor(level);
     const word = place >>> 5;
     to.bits[word] = (to.bits[word] ?? 0) | (1 << (place & 31));
     to.count += 1;
@@ -47,7 +49,7 @@ export class NodeLevels {
     return null;
   }
 
-  #take(place: number, level: number): void {
+  #remove(place: number, level: number): void {
     if (level < 0) return;
     const from = this.#levels.get(level);
     if (from === undefined) return;
@@ -60,7 +62,7 @@ export class NodeLevels {
     if (level === this.#highest) this.#highest = Math.max(-1, ...this.#levels.keys());
   }
 
-  #level(level: number): Level {
+  #levelFor(level: number): Level {
     if (this.#last?.level === level) return this.#last.at;
     const at = this.#levels.get(level) ?? { bits: new Uint32Array(this.#words), count: 0 };
     this.#levels.set(level, at);
@@ -78,5 +80,6 @@ function firstBit(bits: Uint32Array, place: number): number {
     if (word >= bits.length) return -1;
     value = bits[word] ?? 0;
   }
+  // `value & -value` keeps only the lowest bit that is set.
   return word * BITS + (31 - Math.clz32(value & -value));
 }

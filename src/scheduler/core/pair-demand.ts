@@ -32,7 +32,10 @@ function isSame(a: readonly Demand[], b: readonly Demand[]): boolean {
 /** At most this many tasks of a service are added up. No node fits more tasks that have reservations. */
 const COUNTED_TASKS_MAX = 1_000;
 
-/** What a node needs for all tasks of the group. `own` is the demand of the task that is placed first. */
+/**
+ * The combined demand of all tasks that share a group of volumes, and so must fit on one node. `own` is the
+ * demand of the task that is placed first.
+ */
 export function demandOfGroup({ users }: VolumeGroup, own: Demand): Demand {
   if (users.length === 1 && users.every(user => tasksAtOnce(user) <= 1)) return own;
   const all = [own, ...users.map(({ service }) => demandOf(service.spec))];

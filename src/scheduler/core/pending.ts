@@ -48,27 +48,28 @@ const PLANS_IN_A_ROW_MAX = 10;
 export class PendingServices {
   readonly #entries = new Map<string, Entry>();
   /** The waiting services that have affinity rules. */
-  readonly #bound = new Set<string>();
+  readonly #withAffinity = new Set<string>();
   /**
    * The service planned last. The next round starts after it, so that every service gets its turn.
    */
   #cursor = "";
-  /** The service to continue with before the others; empty if there is none. */
-  #staying = "";
+  /** The service to continue with before the others; null if there is none. */
+  #continuing: string | null = null;
   #plansInARow = 0;
 
   /** Marks all services for planning. */
   reset(view: StateView): void {
     this.#entries.clear();
-    this.#bound.clear();
+    this.#withAffinity.clear();
     for (const { id, spec } of view.table("services").all()) this.#mark(id, isCompanion(spec));
   }
 
   /** Applies one change. Returns true if something must be planned. */
   observe(event: RowEvent): boolean {
-    const freesBound = this.#bound.size > 0 && changesAffinity(event);
-    if (freesBound) for (const serviceId of this.#bound) this.#mark(serviceId, false);
-    return this.#observe(event) || freesBound;
+    const mayUnblockAffinity = this.#withAffinity.size > 0 && changesAffinity(event);
+    if (mayUnblockAffinity)
+      for (const serviceId of this.#withAffinity) this.#mark(serviceId, false);
+    return this.#observe(event) || mayUnblockAffinity;
   }
 
   #observe(event: RowEvent): boolean {
@@ -97,12 +98,12 @@ export class PendingServices {
   #observeTask(before: Task | null, after: Task | null): boolean {
     if (after !== null && awaitsScheduler(after)) {
       // A new explanation of a task is not a reason to plan it again.
-      const onlyText =
+      const isOnlyNewMessage =
         before !== null &&
         awaitsScheduler(before) &&
         before.nodeId === after.nodeId &&
         before.desiredState === after.desiredState;
-      if (!onlyText) this.#mark(after.serviceId, after.mainTaskId !== undefined);
+      if (!isOnlyNewMessage) this.#mark(after.serviceId, after.mainTaskId !== undefined);
       return true;
     }
     if (before === null || !occupiesNode(before)) return false;
@@ -138,8 +139,9 @@ export class PendingServices {
       if (dirty || (refreshAtMs !== null && refreshAtMs <= nowMs)) due.push(serviceId);
     }
     due.sort(compareText);
-    const staying = due.indexOf(this.#staying);
-    const start = staying >= 0 ? staying : due.findIndex(serviceId => serviceId > this.#cursor);
+    const continuing = this.#continuing === null ? -1 : due.indexOf(this.#continuing);
+    const start =
+      continuing >= 0 ? continuing : due.findIndex(serviceId => serviceId > this.#cursor);
     const inTurn = start <= 0 ? due : [...due.slice(start), ...due.slice(0, start)];
     const isFirst = (serviceId: string): boolean => this.#entries.get(serviceId)?.isFirst === true;
     const first = inTurn.filter(isFirst);
@@ -152,11 +154,11 @@ export class PendingServices {
    */
   planned(serviceId: string, progress: ServiceProgress): void {
     const { waiting, unfinished, changed, refreshAtMs, hasAffinity } = progress;
-    if (waiting && hasAffinity) this.#bound.add(serviceId);
-    else this.#bound.delete(serviceId);
+    if (waiting && hasAffinity) this.#withAffinity.add(serviceId);
+    else this.#withAffinity.delete(serviceId);
     this.#cursor = serviceId;
-    this.#plansInARow = this.#staying === serviceId ? this.#plansInARow + Number(changed) : 0;
-    this.#staying = unfinished && this.#plansInARow < PLANS_IN_A_ROW_MAX ? serviceId : "";
+    this.#plansInARow = this.#continuing === serviceId ? this.#plansInARow + Number(changed) : 0;
+    this.#continuing = unfinished && this.#plansInARow < PLANS_IN_A_ROW_MAX ? serviceId : null;
     const entry = this.#entries.get(serviceId);
     if (!waiting || entry === undefined) {
       this.#entries.delete(serviceId);

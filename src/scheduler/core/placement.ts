@@ -13,7 +13,7 @@ export interface Placement {
 
 export interface Placed {
   readonly placements: readonly Placement[];
-  /** Nodes examined. */
+  /** The number of nodes that were examined. */
   readonly visits: number;
   /** A limit was reached, so the next plan continues. */
   readonly unfinished: boolean;

@@ -17,13 +17,16 @@ export interface Candidate {
    * The larger of the reserved shares of CPU and memory, 0 to 1; above 1 if too much is reserved.
    */
   reserved: number;
-  /** When the node is a last resort: the time of the last failure there, or 1 for a full disk. Else 0. */
-  readonly failedAtMs: number;
+  /**
+   * A penalty: higher is worse. It is 0 for a good node, 1 for a full disk, the time of the last failure
+   * for a last resort (failures.ts), and `SICK_RANK` for a sick host.
+   */
+  readonly penalty: number;
   /** The number of soft affinity rules that the node does not meet. */
   unmet: number;
 }
 
-/** `failedAtMs` of a sick host. Only a node with an old copy of the task's data is worse. */
+/** `penalty` of a sick host. Only a node with an old copy of the task's data is worse. */
 export const SICK_RANK = Number.MAX_SAFE_INTEGER - 2;
 
 export type Compare = (a: Candidate, b: Candidate) => number;
@@ -49,7 +52,7 @@ export function randomComparator(taskId: string): Compare {
 }
 
 function compareFitness(a: Candidate, b: Candidate): number {
-  return a.failedAtMs - b.failedAtMs || a.unmet - b.unmet;
+  return a.penalty - b.penalty || a.unmet - b.unmet;
 }
 
 /** Fewest tasks of the service first, then fewest tasks. Reservations do not matter. */
@@ -76,7 +79,7 @@ function share(free: number, total: number): number {
   return total > 0 ? 1 - free / total : 0;
 }
 
-/** 32-bit FNV-1a of both texts, mixed (MurmurHash3's finalizer) so that near ids differ widely. */
+/** 32-bit FNV-1a of both strings, mixed (MurmurHash3's finalizer) so that near ids differ widely. */
 function hash(a: string, b: string): number {
   let h = fnvHash(a + b);
   h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);

@@ -110,7 +110,7 @@ const ASSIGNED_MESSAGE = "scheduler assigned task to node";
 const CONFIRMED_MESSAGE = "scheduler confirmed task can run on preassigned node";
 
 /** Keeps the last survey while it is valid. */
-class SurveyShelf {
+class SurveyCache {
   readonly #cluster: ClusterTracker;
   #survey: Survey | null = null;
 
@@ -145,7 +145,7 @@ export class Scheduler implements Planner, PlannerCache {
   readonly #limits: PlanLimits;
   readonly #pairs = new PairDemands();
   readonly #nodes = new ClusterTracker();
-  readonly #surveys = new SurveyShelf(this.#nodes);
+  readonly #surveys = new SurveyCache(this.#nodes);
   readonly #pending = new PendingServices();
   /** Changes that may give a waiting task its node. */
   readonly #relevant = new WeakSet<RowEvent>();
@@ -222,13 +222,17 @@ interface PassOptions {
 
 interface PassTools {
   readonly cluster: ClusterTracker;
-  readonly surveys: SurveyShelf;
+  readonly surveys: SurveyCache;
   readonly demands: PairDemands;
 }
 
 type Tasks = Iterable<Task> & { readonly size: number };
 
-/** One planning pass over the services that are due. */
+/**
+ * One planning pass over the services that are due. It groups the waiting tasks of a service by spec
+ * version, and places each group by its volumes, by its stopped containers or by a survey of the nodes. The
+ * pass ends at a limit of `PlanLimits`, and the next plan continues.
+ */
 class Pass {
   readonly changes: Change[] = [];
   readonly notes: PlanNote[] = [];
@@ -265,10 +269,10 @@ class Pass {
   get exhausted(): boolean {
     const { nodeVisits, taskVisits } = this.#limits;
     const isFull = this.#nodeVisits >= nodeVisits || this.#taskVisits >= taskVisits;
-    return isFull || this.#room === 0 || this.#isTimeUp();
+    return isFull || this.#changesLeft === 0 || this.#isTimeUp();
   }
 
-  get #room(): number {
+  get #changesLeft(): number {
     return Math.max(0, this.#limits.changes - this.changes.length);
   }
 
@@ -285,7 +289,7 @@ class Pass {
     }
     return {
       waiting: queue.waiting > 0 || !queue.complete,
-      unfinished: this.#unfinished || this.#room === 0,
+      unfinished: this.#unfinished || this.#changesLeft === 0,
       changed: this.changes.length > changesBefore,
       refreshAtMs: this.#refreshAtMs,
       hasAffinity: this.#hasAffinity,
@@ -304,7 +308,7 @@ class Pass {
   #planVersion(serviceId: string, version: VersionQueue, queue: ServiceQueue): void {
     const { specVersion, bound, free } = version;
     const first = bound.first() ?? free.first();
-    if (first === undefined || isOvertaken(this.#view, first)) return;
+    if (first === undefined || isObsolete(this.#view, first)) return;
     const spec = specOfTask(this.#view, first)?.spec;
     if (spec === undefined) return;
     const demand = this.#tools.demands.of(this.#view, spec);
@@ -313,20 +317,23 @@ class Pass {
     this.#hasAffinity = affinity !== null;
     const avoided = this.#tools.cluster.avoided(this.#view);
     const group: TaskGroup = { serviceId, demand, lastResorts: last, avoided, affinity };
-    const isKept = keepsContainers(spec);
-    const due = (tasks: Tasks): Tasks =>
-      isKept ? new Set([...tasks].filter(task => !awaitsContainer(this.#view, task))) : tasks;
+    const reusesContainers = keepsContainers(spec);
+    const placeable = (tasks: Tasks): Tasks =>
+      reusesContainers
+        ? new Set([...tasks].filter(task => !awaitsContainer(this.#view, task)))
+        : tasks;
     if (
       first.stateful === true ||
       dependsOnData(this.#view, spec) ||
       holdOnTask(this.#view, first, "start", "") ||
       delayingRestore(this.#view, spec)
     ) {
-      this.#planByData(group, spec, [...due(bound), ...due(free)]);
+      this.#planByData(group, spec, [...placeable(bound), ...placeable(free)]);
       return;
     }
-    this.#planPreassigned(group, due(bound));
-    const others = isKept && !this.#unfinished ? this.#planByContainer(group, due(free)) : free;
+    this.#planPreassigned(group, placeable(bound));
+    const others =
+      reusesContainers && !this.#unfinished ? this.#planByContainer(group, placeable(free)) : free;
     if (!this.#unfinished) this.#planGroup(group, others);
   }
 
@@ -334,7 +341,7 @@ class Pass {
   #planByContainer(group: TaskGroup, tasks: Tasks): Tasks {
     const others = new Set<Task>();
     for (const task of tasks) {
-      if (this.#room === 0 || this.#unfinished) break;
+      if (this.#changesLeft === 0 || this.#unfinished) break;
       const info = this.#besideContainer(group, task);
       if (info === null) others.add(task);
       else {
@@ -370,13 +377,13 @@ class Pass {
       // tasks again, and must still make progress.
       const changed = this.changes.length - changesBefore;
       this.#unfinished = changed > examined - changed && this.exhausted;
-      if (this.#unfinished || this.#room === 0) return;
+      if (this.#unfinished || this.#changesLeft === 0) return;
       // If its node is gone, another planner handles the task.
       if (task.nodeId !== "" && this.#cluster.get(task.nodeId) === undefined) continue;
       this.#nodeVisits += 1;
       this.#taskVisits += VISITS_PER_VOLUME * volumes;
       const decision = this.#data.decide(group, task, spec);
-      if ("wait" in decision) this.#refuse(task, decision, EXPLAIN_REFRESH_MS);
+      if ("wait" in decision) this.#recordWait(task, decision, EXPLAIN_REFRESH_MS);
       else {
         const message = task.nodeId === "" ? ASSIGNED_MESSAGE : CONFIRMED_MESSAGE;
         this.#assign(claimNode(this.#cluster, group, task, decision.info), message, decision.facts);
@@ -405,7 +412,7 @@ class Pass {
     if (tasks.size === 0) return;
     const filters = filtersOf(group);
     for (const task of tasks) {
-      if (this.#room === 0) return;
+      if (this.#changesLeft === 0) return;
       const info = this.#cluster.get(task.nodeId);
       if (info === undefined) continue;
       this.#nodeVisits += 1;
@@ -416,16 +423,16 @@ class Pass {
         if (this.#unfinished) return;
       } else {
         const why = explain(new Map([[refusing, [info]]]), group.demand);
-        this.#refuse(task, { wait: nodeUnsuitable(why), why }, EXPLAIN_REFRESH_MS);
+        this.#recordWait(task, { wait: nodeUnsuitable(why), why }, EXPLAIN_REFRESH_MS);
       }
     }
   }
 
   #planGroup(group: TaskGroup, tasks: Tasks): void {
-    if (tasks.size === 0 || this.#room === 0) return;
+    if (tasks.size === 0 || this.#changesLeft === 0) return;
     const survey = this.#tools.surveys.of(group);
     const { placements, visits, unfinished } = placeTasks(this.#cluster, survey, tasks, {
-      tasks: Math.min(this.#room, this.#choicesOf(survey)),
+      tasks: Math.min(this.#changesLeft, this.#maxPlacements(survey)),
       visits: Math.max(1, this.#limits.nodeVisits - this.#nodeVisits),
       isTimeUp: this.#isTimeUp,
     });
@@ -438,7 +445,7 @@ class Pass {
   /**
    * How many tasks a plan may place. Only the random strategy is limited: it examines every node per task.
    */
-  #choicesOf(survey: Survey): number {
+  #maxPlacements(survey: Survey): number {
     if (survey.group.demand.strategy !== "random") return Number.POSITIVE_INFINITY;
     return Math.ceil(this.#limits.nodeVisits / Math.max(1, this.#cluster.ids.length));
   }
@@ -454,8 +461,8 @@ class Pass {
     for (const task of tasks) {
       i += 1;
       if (i <= placed) continue;
-      if (this.#room === 0) return;
-      this.#refuse(task, { wait: err, why }, refreshMs);
+      if (this.#changesLeft === 0) return;
+      this.#recordWait(task, { wait: err, why }, refreshMs);
     }
   }
 
@@ -498,7 +505,7 @@ class Pass {
   /**
    * Writes why the task waits, if the reason is new. If only its numbers have changed, the write is delayed.
    */
-  #refuse(task: Task, refusal: Wait, refreshMs: number): void {
+  #recordWait(task: Task, refusal: Wait, refreshMs: number): void {
     const { wait: err, why, blocker = why?.blocker ?? "other" } = refusal;
     if (task.status.err === err) return;
     const writtenAtMs = task.status.timestampMs;
@@ -520,7 +527,7 @@ class Pass {
  * next round stops such a task. If it got a node now, it could start a migration that is then stopped
  * half-way.
  */
-function isOvertaken(view: StateView, { serviceId, jobIteration }: Task): boolean {
+function isObsolete(view: StateView, { serviceId, jobIteration }: Task): boolean {
   const service = view.table("services").get(serviceId);
   return service !== undefined && (service.pendingDelete || service.jobIteration !== jobIteration);
 }

@@ -64,13 +64,13 @@ export class ServiceQueue {
   read(view: StateView, serviceId: string, tasksMax: number): number {
     if (this.#unreadAfter === null) return 0;
     const tasks = view.tasksOfService(serviceId);
-    const start = firstBehind(tasks, this.#unreadAfter);
+    const start = firstAfter(tasks, this.#unreadAfter);
     const end = Math.min(tasks.length, start + tasksMax);
     for (let i = start; i < end; i++) {
       const task = tasks[i];
       if (task === undefined) continue;
       this.#unreadAfter = task.id;
-      this.#take(task);
+      this.#add(task);
     }
     if (end === tasks.length) this.#unreadAfter = null;
     return end - start;
@@ -80,16 +80,16 @@ export class ServiceQueue {
   observe(id: string, before: Task | null, after: Task | null): void {
     // The task has not been read yet, so reading it will include this change.
     if (this.#unreadAfter !== null && id > this.#unreadAfter) return;
-    if (before !== null) this.#leave(before);
-    if (after !== null) this.#take(after);
+    if (before !== null) this.#remove(before);
+    if (after !== null) this.#add(after);
   }
 
-  #take(task: Task): void {
+  #add(task: Task): void {
     if (hasFailed(task)) this.#failed.set(task.id, task);
     if (awaitsScheduler(task)) this.#setOf(task).add(task);
   }
 
-  #leave(task: Task): void {
+  #remove(task: Task): void {
     this.#failed.delete(task.id);
     if (!awaitsScheduler(task)) return;
     this.#setOf(task).remove(task);
@@ -110,7 +110,7 @@ export class ServiceQueue {
 }
 
 /** The position of the first task after this id. Tasks are in order of id. */
-function firstBehind(tasks: readonly Task[], id: string): number {
+function firstAfter(tasks: readonly Task[], id: string): number {
   let low = 0;
   let high = tasks.length;
   while (low < high) {

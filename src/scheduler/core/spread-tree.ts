@@ -67,22 +67,22 @@ export class SpreadTree<T extends Item> implements HeapItem {
     if (hasRoom && inHeap) this.#candidates.changed(candidate);
     else if (hasRoom) this.#candidates.push(candidate);
     else if (inHeap) this.#candidates.remove(candidate);
-    this.#rise(moreTasks);
+    this.#updateAncestors(moreTasks);
   }
 
-  #rise(moreTasks: number): void {
+  #updateAncestors(moreTasks: number): void {
     let branch: SpreadTree<T> = this;
     for (;;) {
       branch.#tasks += moreTasks;
       branch.#best = branch.#candidates.peek() ?? branch.#open.peek()?.best;
       const parent = branch.#parent;
       if (parent === null) return;
-      parent.#ranked(branch);
+      parent.#reorder(branch);
       branch = parent;
     }
   }
 
-  #ranked(child: SpreadTree<T>): void {
+  #reorder(child: SpreadTree<T>): void {
     const inHeap = child.at >= 0;
     if (child.best === undefined) {
       if (inHeap) this.#open.remove(child);
@@ -116,7 +116,7 @@ export class SpreadTree<T extends Item> implements HeapItem {
 
 /** The branch's rank: its number of tasks. A branch in which only sick hosts have room comes last. */
 function loadOf<T extends Item>({ tasks, best }: SpreadTree<T>): number {
-  return best?.failedAtMs === SICK_RANK ? SICK_RANK : tasks;
+  return best?.penalty === SICK_RANK ? SICK_RANK : tasks;
 }
 
 function compareBranches<T extends Item>(

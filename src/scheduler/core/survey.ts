@@ -53,9 +53,9 @@ export class Survey {
   readonly #tree: SpreadTree<Entry>;
   readonly #entries = new Map<string, Entry>();
   readonly #byLevel: boolean;
-  /** Nodes on lower levels, and on this level up to this id, have been examined. */
+  /** A level is a number of tasks. Lower levels are examined, and this one up to the id `#examinedTo`. */
   #level = 0;
-  #seenTo = "";
+  #examinedTo = "";
   #complete = false;
   /** Whether the nodes of the service that an affinity rule requires have all been examined. */
   #hasShortlist = false;
@@ -72,9 +72,10 @@ export class Survey {
   /** Whether `choose` can answer. */
   get ready(): boolean {
     if (this.#complete || (this.#hasShortlist && this.#tree.best !== undefined)) return true;
+    // The emptiest node so far is certainly the best if nothing counts against it.
     const best = this.#byLevel ? this.#tree.best : undefined;
-    if (best === undefined || best.own > 0 || best.unmet > 0 || best.failedAtMs > 0) return false;
-    return this.#isBehind(best.tasks, best.nodeId);
+    if (best === undefined || best.own > 0 || best.unmet > 0 || best.penalty > 0) return false;
+    return this.#hasPassed(best.tasks, best.nodeId);
   }
 
   /** Whether the survey is valid for this group. */
@@ -107,7 +108,7 @@ export class Survey {
     const levels = this.#cluster.levels();
     const { ids } = this.#cluster;
     let done = 0;
-    let place = this.#cluster.firstAfter(this.#seenTo);
+    let place = this.#cluster.firstAfter(this.#examinedTo);
     while (done < visits && !this.ready) {
       const next = levels.next(this.#level, place);
       if (next === null) {
@@ -116,7 +117,7 @@ export class Survey {
       }
       const id = ids[next.place] ?? "";
       this.#level = next.level;
-      this.#seenTo = id;
+      this.#examinedTo = id;
       place = next.place + 1;
       this.#visit(id);
       done += 1;
@@ -127,11 +128,11 @@ export class Survey {
   #advanceById(visits: number): number {
     if (this.#complete) return 0;
     const { ids } = this.#cluster;
-    const start = this.#cluster.firstAfter(this.#seenTo);
+    const start = this.#cluster.firstAfter(this.#examinedTo);
     const end = Math.min(ids.length, start + visits);
     for (let i = start; i < end; i++) {
       const id = ids[i] ?? "";
-      this.#seenTo = id;
+      this.#examinedTo = id;
       this.#visit(id);
     }
     this.#complete = end === ids.length;
@@ -142,14 +143,14 @@ export class Survey {
   refresh(nodeId: string): void {
     const tasks = this.#cluster.get(nodeId)?.tasks ?? 0;
     const isKnown = this.#hasShortlist || this.#entries.has(nodeId);
-    if (isKnown || this.#isBehind(tasks, nodeId)) this.#visit(nodeId);
+    if (isKnown || this.#hasPassed(tasks, nodeId)) this.#visit(nodeId);
   }
 
   /** Whether the examination has passed the position of this node, and will not come back to it. */
-  #isBehind(tasks: number, nodeId: string): boolean {
+  #hasPassed(tasks: number, nodeId: string): boolean {
     if (this.#complete) return true;
     if (this.#byLevel && tasks !== this.#level) return tasks < this.#level;
-    return nodeId <= this.#seenTo;
+    return nodeId <= this.#examinedTo;
   }
 
   /** The node for a task of the group; null if none has room. The survey must be ready. */
@@ -188,7 +189,7 @@ export class Survey {
       tasks: 0,
       reserved: 0,
       unmet: 0,
-      failedAtMs: Math.max(lastResorts.get(node.id) ?? 0, byHealth),
+      penalty: Math.max(lastResorts.get(node.id) ?? 0, byHealth),
       at: -1,
       info,
       leaf: this.#tree.leaf(demand.preferences.map(read => read(node))),

@@ -101,7 +101,7 @@ function comparisons(levels: number): number {
     const rank = { nodeId: `n${i}`, own: 0, tasks: 0, reserved: 0, unmet: 0, at: -1 };
     const candidate = {
       ...rank,
-      get failedAtMs(): number {
+      get penalty(): number {
         reads += 1;
         return 0;
       },

@@ -45,7 +45,7 @@ class World extends ProjectCluster {
   elect(clockDiffersByMs = 0): void {
     this.changeLeader(clockDiffersByMs);
     this.#leader.reset(this.store.view);
-    this.#node.apply(this.#leader.everythingOf(this.#leader.ingressId), true);
+    this.#node.apply(this.#leader.everythingOf(this.#leader.ingressId ?? ""), true);
     this.#note();
   }
 
@@ -68,7 +68,7 @@ class World extends ProjectCluster {
   }
 
   #fate(): Fate {
-    const rows = this.#node.network(this.#leader.ingressId);
+    const rows = this.#node.network(this.#leader.ingressId ?? "");
     if (rows === undefined) return "refused";
     const [backend] = backendsAmong([...rows.endpoints.values()]);
     const [addr, port] = backend ? [backend.addr, 80] : [UPLINK.innerAddr, WEB.port];

@@ -80,7 +80,7 @@ function bestNode(view: StateView, task: Task): string {
       own: serviceTasks(info, serviceId),
       tasks: info.tasks,
       reserved: reservedShare(info),
-      failedAtMs: 0,
+      penalty: 0,
       unmet: 0,
     }));
   return candidates.sort(comparatorFor(demand.strategy))[0]?.nodeId ?? "";
