@@ -9,6 +9,13 @@ import { onChanges } from "../../state/on-changes.ts";
 import { keptHomes, wentBackChanges } from "./core/older-disk.ts";
 import type { VolumeFinderDeps } from "./finder.ts";
 
+/**
+ * Detects a node whose disk has gone back in time, for example because the server was booted from its
+ * provider's snapshot. The leader regularly has the node write a time, the *stamp*, to its disk, and
+ * records it in the state. If the disk later has an earlier stamp, it has lost writes
+ * (docs/design/volumes.md).
+ */
+
 /** The interval between stamps. A disk that goes back by less is noticed only if a backup ran meanwhile. */
 const RENEW_MS = 15 * MS_PER_MINUTE;
 /** A node that has not answered is asked again after this time. */

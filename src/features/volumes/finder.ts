@@ -18,7 +18,10 @@ import {
 import type { VolumeAnswer } from "./core/search-answers.ts";
 import { searchDelay } from "./core/search-note.ts";
 
-/** A round starts after this delay, to batch a new service's tasks, which arrive in several transactions. */
+/**
+ * A round, which searches for a batch of tasks, starts after this delay: a new service's tasks arrive in
+ * several transactions.
+ */
 const GATHER_MS = 20;
 const TASKS_PER_ROUND_MAX = 1_000;
 /** The limit of concurrent rounds. With several, a silent node does not delay the tasks that come later. */
@@ -126,6 +129,10 @@ export class VolumeFinder {
     this.#startRound(group);
   }
 
+  /**
+   * Asks the nodes, and stores the results. After `SLOW_MS`, tasks without kept volumes continue without
+   * the missing answers, and the others keep waiting.
+   */
   async #search(ids: readonly string[], signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#deps;
     const questions = volumeQuestions(store.view, this.#seeking(ids));
@@ -154,14 +161,8 @@ export class VolumeFinder {
         signal,
       );
       if (!this.#seeking(ids).some(task => awaitsAllAnswers(store.view, task))) return;
-      await this.#explain(
-        ids,
-        searchDelay(
-          store.view,
-          late.map(([id]) => id),
-        ),
-        signal,
-      );
+      const lateIds = late.map(([id]) => id);
+      await this.#explain(ids, searchDelay(store.view, lateIds), signal);
       await withSignal(all.promise, signal);
       await this.#settle(ids, answers, signal);
     } finally {

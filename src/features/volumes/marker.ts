@@ -14,8 +14,9 @@ const NAMES_MAX = 1_000;
 const MARKS_MAX = 50;
 
 /**
- * Runs on the leader. It has the nodes write on their disks which copies are homes and which were left,
- * and compares the homes of a restored state with these marks.
+ * Runs on the leader. It has the nodes write a *mark* next to each copy of a volume, which says whether
+ * the copy is the home or was left. After an older cluster state was restored, it reads these marks to
+ * check that the state's homes are still right (core/trust-query.ts).
  */
 export class VolumeMarker {
   readonly #deps: VolumeFinderDeps;

@@ -5,7 +5,10 @@ import { resticRepository } from "../../recovery/repositories.ts";
 import { pooledStageOf } from "./core/pooled-stage.ts";
 import type { OpenMove, Step } from "./open-move.ts";
 
-/** The steps of moves that fill the stages on the target. */
+/**
+ * The steps of a move that bring the data into the *stages*, the temporary volumes on the target. A
+ * *round* is one pass of copying. move-run.ts puts the steps in order.
+ */
 
 /** A round that took longer is repeated while the tasks run, so that less is left for their downtime. */
 const LONG_ROUND_MS = 10_000;
@@ -30,6 +33,10 @@ export async function download({ id, row, jobs, deps, signal }: OpenMove): Promi
   await jobs.run(row.toId, { action: "restore", stageId: id, volumes }, signal, `${id}-restore`);
 }
 
+/**
+ * Flushes the source to disk once, and records when. Files that were written after that time are compared
+ * again in the next round.
+ */
 export async function flushSource(move: OpenMove): Promise<void> {
   const { fromId, toId, names, flushedAtMs } = move.row;
   if (flushedAtMs !== undefined) return;
@@ -37,6 +44,7 @@ export async function flushSource(move: OpenMove): Promise<void> {
   await move.patch({ flushedAtMs: flush.startedAtMs });
 }
 
+/** The step that copies while the tasks still run, until a round is short or the limit is reached. */
 export function inRounds(copy: Copy): Step {
   return async move => {
     const { clock } = move.deps;

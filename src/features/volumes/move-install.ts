@@ -11,7 +11,12 @@ import { copyToTarget } from "./move-copy.ts";
 import type { OpenMove, Step } from "./open-move.ts";
 import { freeReplacedName } from "./replaced-name.ts";
 
-/** The steps of moves that give the volumes on the target their new data. */
+/**
+ * The steps of a move that *install* the new data: the target swaps each stage, the temporary volume with
+ * the copy, with the real volume. The target's old data is either overwritten or set aside under another
+ * name. Both need a permit of the guard (core/guard.ts). The move's `asideNames` is set just before the
+ * first order, so it also shows that an order may have been sent.
+ */
 
 type Orders = readonly PermittedInstallation[];
 
@@ -80,8 +85,10 @@ export async function replacingPresentData(move: OpenMove): Promise<Orders> {
       const hasData = copy.found?.isEmpty === false;
       if (hasData && needsEmpty && !earlier) refuse(`volume ${name} is not empty any more`);
       // A copy that an earlier move left here is an older state of the standby's data, so overwrite it.
-      const older = hasData && fromId && mayDestroy(view, { ...copy, action: "overwrite", fromId });
-      if (typeof older === "object") return { permit: older, keptAs: "", isRecorded: false };
+      const overwrite =
+        hasData && fromId && mayDestroy(view, { ...copy, action: "overwrite", fromId });
+      if (typeof overwrite === "object")
+        return { permit: overwrite, keptAs: "", isRecorded: false };
       // Whoever has started the move has decided to replace the data.
       const permit = permitFor(move, { ...copy, action: "replace", force: true });
       const keptAs =

@@ -16,7 +16,14 @@ import { commitChanges, forgetChanges } from "./core/move-end.ts";
 import { copyInPlace, copyToTarget, download, flushSource, inRounds } from "./move-copy.ts";
 import { install, overwritingOlderState, replacingPresentData } from "./move-install.ts";
 import { endWait, type MoverDeps, OpenMove, type Step } from "./open-move.ts";
-import { PROJECT_STEPS, partsWith } from "./project-steps.ts";
+import { allPartsOf, PROJECT_STEPS } from "./project-steps.ts";
+
+/**
+ * The order of steps for each kind of move. Besides a `move` to another node, there are `use` (choose an
+ * existing copy), `import` (a tar archive), `restore` (a backup), `failover` (to the standby), and `pool`
+ * and `unpool` (into and out of the node's btrfs pool). Here, a *worker* is a service that nobody calls,
+ * such as a queue worker.
+ */
 
 const RETRY_MS = 1_000;
 /** Pulls are polled often, because a node reports a failed pull only to a request that is open just then. */
@@ -117,6 +124,7 @@ async function awaitJobs(move: OpenMove): Promise<void> {
   await move.until(row => runningJob(view, row) === undefined);
 }
 
+/** Lets workers that are slow to stop finish first, while the other services still run. */
 async function stopWorkers(move: OpenMove): Promise<void> {
   const { view } = move.deps.store;
   const isSlow = (task: Task): boolean => isSlowWorker(view, task);
@@ -155,7 +163,7 @@ async function fail(move: OpenMove, message: string): Promise<void> {
   while (!move.signal.aborted) {
     try {
       if (move.row.project)
-        return await move.write(() => failParts(move.deps.store.view, partsWith(move), message));
+        return await move.write(() => failParts(move.deps.store.view, allPartsOf(move), message));
       return await move.patch({ phase: "failed", message });
     } catch (error) {
       if (isSwarmError(error, "canceled")) return;

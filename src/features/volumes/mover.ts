@@ -9,8 +9,8 @@ import type { MoverDeps } from "./open-move.ts";
 import { discardStage, sweepStages } from "./stage-removal.ts";
 
 /**
- * The limit of concurrent routine moves, and separately of other moves. A single move can saturate the
- * disks or the network.
+ * How many moves may run at once, because a single move can saturate the disks or the network. Routine
+ * moves (`isRoutine`) and other moves each have this limit.
  */
 const AT_ONCE = 2;
 const QUEUED = { waitsFor: "turn", message: "waits for other moves" } as const;

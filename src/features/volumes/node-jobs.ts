@@ -17,7 +17,10 @@ import { pooledStageOf } from "./core/pooled-stage.ts";
 
 const RESTARTED = "its daemon has restarted";
 const RETRY_MS = 250;
-/** Polls that may find the job unknown: a tunnel's far end starts it shortly after the relay has answered. */
+/**
+ * How many polls may find the job unknown. The far end of a tunnel starts its job shortly after the relay
+ * has answered.
+ */
 const START_POLLS = 4;
 /** How long a request is retried. Within this time a node reconnects or is marked as down. */
 const RECONNECT_WAIT_MS = 60_000;
@@ -35,9 +38,9 @@ export interface NodeJobsDeps {
 export interface Round {
   readonly move: VolumeMove;
   readonly name: string;
-  /** Null if no task runs. */
+  /** When the source was flushed. Null in the last round, in which no task runs. */
   readonly flushedAtMs: number | null;
-  /** If no task runs: when the copy of the move's first volume began, on the source's clock. */
+  /** In the last round: when the copy of the move's first volume began, on the source's clock. */
   readonly sinceMs: number | undefined;
   readonly onProgress: (bytes: number) => Promise<void>;
 }

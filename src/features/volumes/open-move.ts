@@ -70,6 +70,7 @@ export class OpenMove {
   }
 }
 
+/** Clears the move's `waitsFor` and its message. */
 export async function endWait(move: OpenMove): Promise<void> {
   // Keep the stopped workers stopped: if they started again, they would take new jobs.
   if (stopsWorkers(move.row)) return;

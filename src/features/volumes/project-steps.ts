@@ -8,13 +8,14 @@ import type { OpenMove, Step } from "./open-move.ts";
 import { endWait } from "./open-move.ts";
 
 /**
- * The steps of a move that is a part of a project's restore. They do the work on its node. The planners
- * in `restore-planners.ts` stop the services and end all parts together (docs/design/undo.md).
+ * The restore of a project consists of one move, called a *part*, for each node. These are the steps of a
+ * part: download the data, wait until the services have stopped, and install the data. The planners in
+ * `restore-planners.ts` stop the services and end all parts together (docs/design/undo.md).
  */
 
 const RETRY_MS = 5_000;
 
-export function partsWith({ deps, row }: OpenMove): readonly VolumeMove[] {
+export function allPartsOf({ deps, row }: OpenMove): readonly VolumeMove[] {
   return partsOf(deps.store.view, row.project?.id ?? "");
 }
 
@@ -26,7 +27,7 @@ async function fill(move: OpenMove): Promise<void> {
 }
 
 function awaitAllStopped(move: OpenMove): Promise<void> {
-  return move.until(() => partsWith(move).every(({ phase }) => phase === "stopped"));
+  return move.until(() => allPartsOf(move).every(({ phase }) => phase === "stopped"));
 }
 
 /**
@@ -39,7 +40,7 @@ async function installWithRetries(move: OpenMove): Promise<void> {
       await install(replacingPresentData, `install-${attempt}`)(move);
       await move.patch({ step: "installed", message: "" });
     } catch (error) {
-      if (move.signal.aborted || !isIrreversible(partsWith(move))) throw error;
+      if (move.signal.aborted || !isIrreversible(allPartsOf(move))) throw error;
       const message = errorMessage(error);
       if (message !== move.row.message) await move.patch({ message });
       await sleep(move.deps.clock, RETRY_MS, move.signal);

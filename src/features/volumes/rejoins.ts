@@ -1,7 +1,7 @@
 import { askNode } from "../../model/node/ask.ts";
 import { isDormant } from "../../model/volumes/superseded.ts";
 import { onChanges } from "../../state/on-changes.ts";
-import { possibleRejoins, rejoinChanges, returnChanges } from "./core/rejoin.ts";
+import { possibleRejoins, rejoinChanges, returnedCopyChanges } from "./core/rejoin.ts";
 import { answeringNodes } from "./core/search.ts";
 import type { VolumeFinderDeps } from "./finder.ts";
 
@@ -27,8 +27,8 @@ export function followRejoins(deps: VolumeFinderDeps, signal: AbortSignal): Prom
 }
 
 /**
- * Looks for superseded copies on the nodes that are not in `asked`. Each node is asked only once,
- * because most removed hosts never return.
+ * Looks for outdated copies that a removed host has brought back, on the nodes that are not in `asked`.
+ * Each node is asked only once, because most removed hosts never return.
  */
 async function findSuperseded(
   { store, carrier }: VolumeFinderDeps,
@@ -47,7 +47,7 @@ async function findSuperseded(
     if (asked.has(node.id) || node.description?.isEngineLost) continue;
     const { volumes } = await askNode(carrier, node.id, { kind: "find-volumes", names }, signal);
     for (const found of volumes) {
-      const changes = returnChanges(view, node, found);
+      const changes = returnedCopyChanges(view, node, found);
       if (changes.length > 0) await store.submit(changes, signal);
     }
     asked.add(node.id);

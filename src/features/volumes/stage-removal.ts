@@ -7,7 +7,10 @@ import { isUnderWay } from "../../model/volumes/moves.ts";
 import { NodeJobs } from "./node-jobs.ts";
 import type { MoverDeps } from "./open-move.ts";
 
-/** A node keeps the stages of a move until the leader says that the move has ended. */
+/**
+ * Removes *stages*, the temporary volumes in which a move collects its data. A node keeps them until the
+ * leader says that the move has ended.
+ */
 
 /** The attempts to discard a stage take an hour together. After that, a sweep removes it. */
 const DISCARDS_MAX = 120;
@@ -15,8 +18,8 @@ const DISCARD_RETRY_MS = 30_000;
 const SWEEP_MS = 5 * MS_PER_MINUTE;
 
 /**
- * Discards a move's stages. Retries for long, because they can be large, and the move's fault may
- * persist.
+ * Has the target remove a move's stages. Retries for a long time, because stages can be large, and the
+ * fault that has ended the move may persist.
  */
 export async function discardStage(
   { id, toId }: VolumeMove,

@@ -25,7 +25,12 @@ import {
   sentIndexOf,
 } from "../../../model/volumes/standbys.ts";
 
-/** The one place that decides whether a copy of a volume may lose its data (docs/design/volumes.md). */
+/**
+ * The *guard*: the one place that decides whether a copy of a volume may lose its data
+ * (docs/design/volumes.md). Several nodes can have a copy of one volume, and the copy that tasks use is
+ * the *home*. The guard answers with a reason to refuse, or with a `Permit`. A permit has a *fence*: empty
+ * patches that check row versions, so that the transaction fails if the facts have changed since.
+ */
 
 /**
  * A request to destroy the data of one copy:
@@ -66,8 +71,8 @@ const OBJECTIONS: readonly Objection[] = [
 ];
 
 /**
- * Returns a permit to destroy the copy's data, or the reason to refuse. Operations hold the volume's
- * lock.
+ * Returns a permit to destroy the copy's data, or the reason to refuse. An operation that calls this must
+ * hold the volume's lock.
  */
 export function mayDestroy(view: StateView, request: Request): Permit | string {
   for (const objection of OBJECTIONS) {
@@ -87,9 +92,10 @@ export function mayDestroy(view: StateView, request: Request): Permit | string {
 }
 
 /**
- * Whether a node other than the standby's current node may delete its snapshots (`rounds`). The home
- * has their writes if it shares one of the snapshots, or if this cluster state has sent one. Newer
- * snapshots come from a cluster state that was lost, and may hold the only copy of some writes.
+ * Whether a former standby node may delete its snapshots (`rounds`). That is safe if the home has their
+ * writes: either the home has one of these snapshots too (`ofHome`), or the cluster's state shows that one
+ * was sent to that node. Other snapshots come from a cluster state that was lost, and may hold the only
+ * copy of some writes.
  */
 export function mayDropRounds(
   view: StateView,

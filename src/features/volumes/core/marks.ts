@@ -6,7 +6,11 @@ import { isUnderWay } from "../../../model/volumes/moves.ts";
 import { readVolume } from "../../../model/volumes/read-volume.ts";
 import { isInDoubt } from "../../../model/volumes/trust.ts";
 
-/** Which marks the nodes still have to write on their disks (docs/design/volumes.md). */
+/**
+ * Decides which marks the nodes still have to write. A *mark* is a small file next to a volume's data. It
+ * says whether that copy is the home or was left, and since which index of the state. After a restore of
+ * an older cluster state, the marks show which copy is really the newest (docs/design/volumes.md).
+ */
 
 export interface DueMark {
   readonly volume: SlotVolume;
@@ -20,8 +24,8 @@ function takesMarks(node: Node | undefined): boolean {
 }
 
 /**
- * The marks to write, by node id. A volume in doubt keeps its marks, because they are the evidence. A
- * volume that is being moved gets its marks after the move.
+ * The marks to write, by node id. A volume whose home is unverified or outdated keeps its marks, because
+ * they are the evidence. A volume that is being moved gets its marks after the move.
  */
 export function dueMarks(view: StateView): ReadonlyMap<string, readonly DueMark[]> {
   const volumes = view.table("volumes").unordered();

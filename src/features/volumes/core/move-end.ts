@@ -23,7 +23,12 @@ import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { givenUp } from "../../../orchestrator/core/slot-release.ts";
 import { kindOf, rankOf } from "../../../orchestrator/core/volume-records.ts";
 
-/** The changes to the volume records at the end of a move. */
+/**
+ * The changes to the volume records at the end of a move. A *record* says that a node has a copy of a
+ * volume. The copy is either the *home*, which tasks use, or *left*, which they do not. Copies with the
+ * same *lineage* are states of the same data, so a later move may overwrite the older one
+ * (docs/design/volumes.md).
+ */
 
 /** The volume's new record on the move's target. It keeps the volume's current owner. */
 function targetRecord(
@@ -73,8 +78,11 @@ export function recordReplaced(
   return putVolume(view, { ...place, serviceName, slot, kind: "kept", ...left });
 }
 
-/** Whether the move abandons the copy on this node. A move from a source node abandons only that copy. */
-function isFormer({ kind, fromId, toId }: VolumeMove, nodeId: string): boolean {
+/**
+ * Whether the move abandons the copy on this node. A move from a source node abandons only the source's
+ * copy. Other kinds, such as a restore, abandon every copy but the target's.
+ */
+function abandonsCopyOn({ kind, fromId, toId }: VolumeMove, nodeId: string): boolean {
   return MOVE_KINDS[kind].result === "new home" ? nodeId === fromId : nodeId !== toId;
 }
 
@@ -83,7 +91,7 @@ function isFormer({ kind, fromId, toId }: VolumeMove, nodeId: string): boolean {
  * because there may be many, and they do no harm if the move fails.
  */
 export function forgetChanges(view: StateView, move: VolumeMove): readonly Change[] {
-  const nodes = [...view.table("nodes").all()].filter(({ id }) => isFormer(move, id));
+  const nodes = [...view.table("nodes").all()].filter(({ id }) => abandonsCopyOn(move, id));
   return nodes.flatMap(({ id }) => forgetRuns(view, id, move.names));
 }
 
@@ -107,14 +115,14 @@ export function commitChanges(view: StateView, move: VolumeMove): readonly Chang
   const done = [...standbysAfter(view, move), patchMove(move, { phase: "done", message: "" })];
   const { result } = MOVE_KINDS[move.kind];
   if (result === "in place") return done;
-  const isCopy = result === "new home";
+  const wasCopied = result === "new home";
   const former = move.names
     .flatMap(name => homesOf(view, name))
-    .filter(({ nodeId }) => isFormer(move, nodeId));
+    .filter(({ nodeId }) => abandonsCopyOn(move, nodeId));
   const left = former.flatMap((home): readonly Change[] => {
     const isRemoved = view.table("nodes").get(home.nodeId) === undefined;
     if (isRemoved) return [supersede(view, home)];
-    if (isCopy) return leaveChanges(view, home, { lineage: lineageOf(view, move, home.name) });
+    if (wasCopied) return leaveChanges(view, home, { lineage: lineageOf(view, move, home.name) });
     const standby = view.table("standbys").get(move.standbyId ?? "");
     if (!standby?.copy) return leaveChanges(view, home);
     const lostWrites: LostWrites = {
@@ -128,14 +136,14 @@ export function commitChanges(view: StateView, move: VolumeMove): readonly Chang
     return leaveChanges(view, home, { lostWrites });
   });
   const homes = move.names.map(name => {
-    const lineage = isCopy ? { lineage: lineageOf(view, move, name) } : {};
-    const isSameData = isCopy || move.kind === "failover";
+    const lineage = wasCopied ? { lineage: lineageOf(view, move, name) } : {};
+    const isSameData = wasCopied || move.kind === "failover";
     const hasFailedInit =
       isSameData && former.some(home => home.name === name && home.hasFailedInit);
     const known = { ...lineage, ...(hasFailedInit && { hasFailedInit }) };
     return putVolume(view, { ...targetRecord(view, move, name), ...known });
   });
-  const backups = isCopy ? [] : newGeneration(view, move.names, move.updatedAtMs);
-  const ends = isCopy ? [] : endSilentTasks(view, move, former);
+  const backups = wasCopied ? [] : newGeneration(view, move.names, move.updatedAtMs);
+  const ends = wasCopied ? [] : endSilentTasks(view, move, former);
   return [...ends, ...left, ...homes, ...backups, ...done];
 }

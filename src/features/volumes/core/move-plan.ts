@@ -34,7 +34,7 @@ import { mayDestroy } from "./guard.ts";
 const GROWTH = 1.1;
 const SPARE_BYTES = 64 * MIB;
 
-/** The volumes of the node that must move together with this one, and their users. */
+/** The volumes of the node that must move together with this one, and the services that mount them. */
 export function movingWith(view: StateView, nodeId: string, name: string): VolumeGroup {
   return groupOf(view, [name], other => homesOf(view, other).some(home => home.nodeId === nodeId));
 }
@@ -100,6 +100,7 @@ export class MoveTargets {
   /** The reports of the nodes, by id. A node that has not answered has the reason instead. */
   readonly #reports: ReadonlyMap<string, VolumeReport | string>;
   readonly #cluster = new ClusterTracker();
+  /** The disk space that earlier choices have reserved, by node id. */
   readonly #promised = new Map<string, DiskAmount>();
   /** The target that was last chosen for each compose project. */
   readonly #projectTargets = new Map<string, string>();
@@ -127,6 +128,8 @@ export class MoveTargets {
     const unfit = this.#cluster.ids.filter(id => objections.get(id) !== null);
     const preferred = this.#preferredFor(group, candidates).find(id => objections.get(id) === null);
     const avoided = preferred ? this.#cluster.ids.filter(id => id !== preferred) : unfit;
+    // The scheduler makes the choice. It takes a last resort only if no other node fits, so such a result
+    // means that the group has no target.
     const lastResorts = new Map(avoided.map(id => [id, 1]));
     const survey = new Survey(
       { serviceId: "", demand, avoided: new Set<string>(), lastResorts },
@@ -169,6 +172,7 @@ export class MoveTargets {
     return { bytes: bytes + size.bytes, files: files + size.files };
   }
 
+  /** Why the node cannot take the group, or null if it can. */
   #objection(node: Node, { names }: VolumeGroup, demand: Demand, size: DiskAmount): string | null {
     const host = hostnameOf(node) || node.id;
     if (node.description?.isEngineLost) return `the Docker Engine of node ${host} does not answer`;
@@ -198,6 +202,7 @@ export class MoveTargets {
   }
 }
 
+/** What the services that mount the group's volumes need from a node, in the scheduler's terms. */
 export function demandOfUsers(group: VolumeGroup): Demand {
   const first = group.users[0]?.service.spec;
   return {
@@ -206,6 +211,7 @@ export function demandOfUsers(group: VolumeGroup): Demand {
   };
 }
 
+/** Why this amount of data does not fit into the free `room` of a host. Null if it fits. */
 export function spaceShortage(
   host: string,
   { bytes, files }: DiskAmount,

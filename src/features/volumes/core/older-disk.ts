@@ -4,7 +4,11 @@ import type { SlotVolume } from "../../../model/state/volume-rows.ts";
 import { backupOf, newGeneration } from "../../../model/volumes/backups.ts";
 import { readVolume } from "../../../model/volumes/read-volume.ts";
 
-/** What to record when a node's disk has gone back in time (docs/design/volumes.md). */
+/**
+ * What to record when a node's disk has gone back in time, for example because the server was booted from
+ * its provider's snapshot. The leader notices that by the *stamp*, a time that it regularly has the node
+ * write to the disk (disk-stamps.ts).
+ */
 
 /** The homes whose data users have asked to keep. */
 export function keptHomes(view: StateView): readonly SlotVolume[] {

@@ -6,7 +6,11 @@ import type { VolumeMove } from "../../../model/state/volume-rows.ts";
 import { MOVED_AT_ONCE_MAX } from "../../../model/volumes/moves.ts";
 import { standbyGroups, standbysOf } from "../../../model/volumes/standbys.ts";
 
-/** The parameters for creating the stage in the target's pool. Undefined if it belongs outside the pool. */
+/**
+ * Decides whether a move puts the volume's new data straight into the target's *pool*, the btrfs file
+ * system for volumes with a standby. If so, returns the parameters for creating the stage (the temporary
+ * volume that collects the data) there. Undefined if the stage belongs on the ordinary disk.
+ */
 export function pooledStageOf(
   view: StateView,
   move: VolumeMove,
@@ -25,6 +29,7 @@ export function pooledStageOf(
   return { group, staying, bytes: Math.max(0, Math.min(length, move.bytes - move.copiedBytes)) };
 }
 
+/** Whether the move belongs to a restore that returns to a release without standbys. */
 function undoesStandby(view: StateView, { project }: VolumeMove): boolean {
   const target =
     project && releasesOf(view, project.stack).find(({ number }) => number === project.returnsTo);

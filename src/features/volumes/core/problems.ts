@@ -18,6 +18,11 @@ import { hostOfNewer, isOldEntry } from "../../../model/volumes/trust.ts";
 import { isKept, namesOfSlot, usersOf } from "../../../model/volumes/users.ts";
 import { isUp } from "../../../orchestrator/core/nodes.ts";
 
+/**
+ * The problems of volumes, for `swarmd status`. Most come from a *hold*: a volume is on hold while it may
+ * have the wrong data, until the nodes' answers or a user settle that (docs/design/volumes.md).
+ */
+
 function homesOnHold(
   view: StateView,
   kind: HoldKind,
@@ -97,7 +102,10 @@ export function olderDiskProblems(view: StateView): readonly Problem[] {
   });
 }
 
-/** Reports what a new deployment is refused for: two servers on one directory, or two owners of a volume. */
+/**
+ * Reports two database servers on one directory, and two projects that own one volume. A new deployment is
+ * refused for these, but existing services may have them.
+ */
 export function sharedDataProblems(view: StateView): readonly Problem[] {
   const databases = databaseServices(view);
   return [...visibleServices(view)].flatMap((service): Problem | [] => {

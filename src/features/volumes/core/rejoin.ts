@@ -17,7 +17,11 @@ import { slotVolumeId } from "../../../model/volumes/slot-volumes.ts";
 import { isDormant } from "../../../model/volumes/superseded.ts";
 import { isKept } from "../../../model/volumes/users.ts";
 
-/** A host that leaves the cluster and joins again becomes a new node, but still has its volumes. */
+/**
+ * A host that leaves the cluster and joins again becomes a new node, but still has its volumes. These
+ * functions transfer the records of such volumes from the old node id to the new one. rejoins.ts asks the
+ * nodes and calls them.
+ */
 
 export interface Rejoin {
   readonly volume: SlotVolume;
@@ -26,8 +30,8 @@ export interface Rejoin {
 }
 
 /**
- * The records of lost nodes whose host may have joined again. If the old node is only down, a kept home
- * stays with it, because its tasks may still be running there.
+ * The records of lost nodes whose host may have joined again. If the old node is down but not removed, the
+ * home of a kept volume stays with it, because its tasks may still be running there.
  */
 export function possibleRejoins(view: StateView): readonly Rejoin[] {
   return view
@@ -64,10 +68,12 @@ export function rejoinChanges(view: StateView, { volume, node }: Rejoin): readon
 }
 
 /**
- * Transfers a superseded record to the node that has reported its copy. The copy is recognized by its
- * mark, even on a renamed host, or else by the host name: volumes of docker compose have no mark.
+ * Recognizes an outdated copy that a removed host brings back, so that no task takes it for the home. The
+ * state keeps a hidden (*dormant*) record of such a copy, and this transfers it to the node that has
+ * reported the copy. The copy is recognized by its mark, even on a renamed host, or else by the host name,
+ * because volumes of docker compose have no mark.
  */
-export function returnChanges(
+export function returnedCopyChanges(
   view: StateView,
   node: Node,
   { name, mark }: FoundVolume,

@@ -5,6 +5,11 @@ import type { StateView } from "../../../model/state/view.ts";
 import type { SlotVolume } from "../../../model/state/volume-rows.ts";
 import { isHome, recordOn } from "../../../model/volumes/homes.ts";
 
+/**
+ * The data of the volume search (search.ts), in which the leader asks nodes which of a task's volumes they
+ * have before the task is placed.
+ */
+
 /** The answer of one node. */
 export interface VolumeAnswer {
   /** The names that the node was asked for. */
@@ -24,6 +29,7 @@ export interface VolumeSearch {
   readonly service: Pick<Service, "id" | "spec">;
   /** The names of the slot's volumes on this node. */
   readonly namesOn: (node: Node) => ReadonlySet<string>;
+  /** The records of the homes that already tie the task to a node. */
   readonly ties: readonly SlotVolume[];
   /** The nodes to ask: those of the recorded volumes, or all if a volume is not recorded. */
   readonly nodes: readonly Node[];
@@ -79,7 +85,10 @@ export function findingsOf(
   return { ...search, view, answers, copies, copiesOn: id => byNode.get(id) ?? [] };
 }
 
-/** Whether the slot was released from this copy, and so must not return to it automatically. */
+/**
+ * Whether the slot has given up this copy, as with `swarmd service release`, and so must not return to it
+ * automatically.
+ */
 export function isReleased({ view, task, service }: Findings, { node, name }: Copy): boolean {
   const known = recordOn(view, node.id, name);
   const isOwn = known?.serviceName === service.spec.Name && known?.slot === task.slot;

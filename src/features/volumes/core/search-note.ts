@@ -6,6 +6,8 @@ import type { StateView } from "../../../model/state/view.ts";
 import { waitReason } from "../../../model/state/wait-reasons.ts";
 import { type Copy, type Findings, foundOn, isReleased } from "./search-answers.ts";
 
+/** The messages of the volume search (search.ts): why a task waits, and where it may have other data. */
+
 /** The status text of a replica that waits for these nodes to report their volumes. */
 export function searchDelay(view: StateView, nodeIds: readonly string[]): string {
   const hosts = nodeIds.map(id => {
@@ -16,17 +18,17 @@ export function searchDelay(view: StateView, nodeIds: readonly string[]): string
 }
 
 /**
- * A note that tells users where the slot may have data that it will not use. Empty if the slot is new,
+ * A note that tells users where the slot may have data that it will not use. Null if the slot is new,
  * or continues with its only volumes.
  *
  * @param home - the node that the slot gets; undefined if any node will do.
  * @param has - the names of the slot's volumes on that node.
  */
-export function noteOf(
+export function unusedDataNote(
   findings: Findings,
   home: Node | undefined,
   has: ReadonlySet<string>,
-): string {
+): string | null {
   const { view, answers, task, nodes, namesOn, copiesOn } = findings;
   const others = nodes.filter(node => node !== home);
   const copiesOf = (isMeant: (copy: Copy) => boolean): readonly string[] =>
@@ -39,16 +41,16 @@ export function noteOf(
   const isComplete = names.every(name => has.has(name) || isGlobal(name));
   if (isComplete) {
     const copies = copiesOf(() => true);
-    if (copies.length === 0 || home === undefined) return "";
+    if (copies.length === 0 || home === undefined) return null;
     return `uses ${[...has].join(", ")} of node ${nameOf(home)}; also found: ${listed(copies)}`;
   }
   const missed = copiesOf(({ name }) => !has.has(name));
-  const reasons = [...missed, ...renamed(findings), ...silent(findings)];
+  const reasons = [...missed, ...unmountedVolumeTexts(findings), ...silentNodeTexts(findings)];
   const gone = (task.knownVolumes ?? []).filter(name => !has.has(name));
   if (reasons.length === 0 && gone.length > 0) {
     reasons.push(`its old volume ${gone.join(", ")} was not found`);
   }
-  return reasons.length === 0 ? "" : `starts with a new, empty volume: ${listed(reasons)}`;
+  return reasons.length === 0 ? null : `starts with a new, empty volume: ${listed(reasons)}`;
 }
 
 function nameOf(node: Node): string {
@@ -60,16 +62,16 @@ function copyText(findings: Findings, node: Node, copies: readonly Copy[]): stri
   if (copies.length === 0) return null;
   const { spec } = findings.service;
   const replica = replicaName(spec.Name, findings.task.slot);
-  const why = copies.some(copy => isReleased(findings, copy))
-    ? `, from which ${replica} was released`
-    : readService(spec).placement.meets(node)
-      ? ""
-      : ", and does not meet the constraints";
-  return `node ${nameOf(node)} has ${copies.map(({ name }) => name).join(", ")}${why}`;
+  const text = `node ${nameOf(node)} has ${copies.map(({ name }) => name).join(", ")}`;
+  if (copies.some(copy => isReleased(findings, copy)))
+    return `${text}, from which ${replica} was released`;
+  return readService(spec).placement.meets(node)
+    ? text
+    : `${text}, and does not meet the constraints`;
 }
 
 /** Volumes of the slot that the service no longer mounts, for example because it names others. */
-function renamed({ view, task, service, namesOn }: Findings): readonly string[] {
+function unmountedVolumeTexts({ view, task, service, namesOn }: Findings): readonly string[] {
   return view.volumesOfSlot(service.spec.Name, task.slot).flatMap(({ nodeId, name }) => {
     const node = view.table("nodes").get(nodeId);
     if (node === undefined || namesOn(node).has(name)) return [];
@@ -78,7 +80,7 @@ function renamed({ view, task, service, namesOn }: Findings): readonly string[] 
 }
 
 /** Describes the nodes that may have one of the volumes, but have not answered. */
-function silent({ view, answers, nodes, namesOn }: Findings): readonly string[] {
+function silentNodeTexts({ view, answers, nodes, namesOn }: Findings): readonly string[] {
   const answered = nodes.filter(({ id }) => answers.get(id)?.found);
   const hosts = new Set(answered.map(nameOf));
   return [...view.table("nodes").all()].flatMap(node => {

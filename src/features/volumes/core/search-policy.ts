@@ -29,6 +29,12 @@ import { lastContainer } from "../../../orchestrator/core/slot-home.ts";
 import { tasksOfSlot } from "../../../orchestrator/core/slot-release.ts";
 import { type Copy, type Findings, foundOn, isMissing, isReleased } from "./search-answers.ts";
 
+/**
+ * The parts of the volume search (search.ts) that differ between replicas with `swarmd.stateful=true` and
+ * other tasks. After the nodes have answered, a policy corrects wrong records, and then chooses which of
+ * the copies found becomes the *home*, the copy that tasks use.
+ */
+
 /** The parts of the volume search that differ between stateful replicas and other tasks. */
 export interface SearchPolicy {
   /** Whether the search assigns the task's node. Otherwise the scheduler does, from the records. */
@@ -158,6 +164,7 @@ function namesOf({ nodes, namesOn, ties }: Findings): readonly string[] {
   return [...new Set([...asked, ...ties.map(({ name }) => name)])];
 }
 
+/** Deletes the records that the answers contradict. */
 function correctNames(findings: Findings): ReturnType<SearchPolicy["correct"]> {
   const { view } = findings;
   const wrong = namesOf(findings)
@@ -216,6 +223,7 @@ function chooseCopies(
   }));
 }
 
+/** Whether the task may start without data that exists elsewhere, and so needs a note. */
 function mayMissData(findings: Findings, homes: readonly VolumeFields[]): boolean {
   const { view, answers, nodes, copies } = findings;
   const [homeId, otherId] = new Set(homes.map(({ nodeId }) => nodeId));

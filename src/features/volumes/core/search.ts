@@ -15,14 +15,16 @@ import {
 import type { Mounting } from "../../../model/volumes/users.ts";
 import { elapsedMs } from "../../../orchestrator/core/elapsed.ts";
 import { isUnplaced } from "../../../orchestrator/core/free-places.ts";
-import { returnChanges } from "./rejoin.ts";
+import { returnedCopyChanges } from "./rejoin.ts";
 import { findingsOf, type VolumeAnswers, type VolumeSearch } from "./search-answers.ts";
-import { noteOf } from "./search-note.ts";
+import { unusedDataNote } from "./search-note.ts";
 import { keptNamesOfSlot, searchPolicyOf } from "./search-policy.ts";
 
-/*
- * Finds the node that has a slot's volumes, by asking the Engines. `volumeQuestions` says what the leader
- * asks each node, and `volumeChanges` turns the answers into changes of the state.
+/**
+ * The volume search, which runs before a task with local volumes is placed. The records in the state can
+ * be wrong, so the leader asks the nodes which volumes they really have. `VolumeFinder` sends the
+ * requests: `volumeQuestions` says what to ask each node, and `volumeChanges` turns the answers into
+ * changes of the state.
  */
 
 /** Whether the leader must still find the volumes of the task's slot. */
@@ -56,7 +58,7 @@ function searchOf(view: StateView, task: Task, answering: readonly Node[]): Volu
     }
     return names;
   };
-  // The node of a kept volume may have been removed.
+  // Any node will do to compute the volumes' names, if the node of a kept volume has been removed.
   const home = view.table("nodes").get(ties[0]?.nodeId ?? "") ?? (ties[0] && answering[0]);
   const tiedNames = new Set(ties.map(({ name }) => name));
   const tiedNodes = new Set(ties.map(({ nodeId }) => nodeId));
@@ -100,7 +102,7 @@ export function volumeChanges(
   const policy = searchPolicyOf(task);
   const findings = findingsOf(view, search, answers);
   for (const copy of findings.copies) {
-    const returned = returnChanges(view, copy.node, copy);
+    const returned = returnedCopyChanges(view, copy.node, copy);
     if (returned.length > 0) return returned;
   }
   const { changes: corrections, asksAgain } = policy.correct(findings);
@@ -109,9 +111,10 @@ export function volumeChanges(
   const homes = [...search.ties, ...added.filter(isHome)];
   const nodeId = homes[0]?.nodeId ?? (policy.placesTask ? task.nodeId : "");
   const knownVolumes = homes.filter(home => home.nodeId === nodeId).map(({ name }) => name);
-  const volumeNote = policy.needsNote(findings, homes)
-    ? noteOf(findings, view.table("nodes").get(nodeId), new Set(knownVolumes))
-    : "";
+  const note = policy.needsNote(findings, homes)
+    ? unusedDataNote(findings, view.table("nodes").get(nodeId), new Set(knownVolumes))
+    : null;
+  const volumeNote = note ?? "";
   return [
     ...corrections,
     ...added.map(row => putVolume(view, row)),
@@ -148,12 +151,8 @@ export function settlingMs(view: StateView, task: Task, nowMs: number): number {
   const { labels, isCompose } = readService(specOfTask(view, task)?.spec);
   const stack = stackOf(labels);
   if (stack === "" || isCompose || task.stateful === true) return 0;
-  if (
-    !keptNamesOfSlot(view, serviceOf(view, task), task.slot).some(
-      name => homesOf(view, name).length === 0,
-    )
-  )
-    return 0;
+  const kept = keptNamesOfSlot(view, serviceOf(view, task), task.slot);
+  if (kept.every(name => homesOf(view, name).length > 0)) return 0;
   const own = view
     .table("services")
     .unordered()

@@ -9,7 +9,13 @@ import { readVolume } from "../../../model/volumes/read-volume.ts";
 import { hostOfNewer } from "../../../model/volumes/trust.ts";
 import { answeringNodes } from "./search.ts";
 
-/** Whether the homes of a restored state still have the newest data (docs/design/volumes.md). */
+/**
+ * After an older cluster state was restored, a volume may have moved since the state was saved. So each
+ * home starts with the *trust* `unverified`. `VolumeMarker` asks the nodes for their copies, and this file
+ * decides whether the home is `verified` or `outdated`. The evidence is each copy's *mark*, a file that
+ * says `home INDEX` or `left INDEX`. For example, a home with the mark `home 100` is outdated if another
+ * node's copy has `home 250` (docs/design/volumes.md).
+ */
 
 /** The homes that the leader checks next, and the nodes that it asks about them. */
 export interface TrustQuery {
@@ -75,8 +81,8 @@ export function trustChanges(
       const others = rivals.filter(({ nodeId }) => nodeId !== home.nodeId);
       if (due.has(home.id) && !isComplete) return [];
       const row = due.has(home.id)
-        ? firstTrust(fields, byNode.get(home.nodeId), others)
-        : laterTrust(fields, others, hostOfNewer(view, home) !== null);
+        ? firstVerdict(fields, byNode.get(home.nodeId), others)
+        : revisedVerdict(fields, others, hostOfNewer(view, home) !== null);
       return row === null ? [] : [{ op: "update", table: "volumes", row, ifVersion: version }];
     });
   });
@@ -101,7 +107,7 @@ function laterData(others: readonly Copy[], since: number, atMs: number): Copy |
 }
 
 /** The first verdict on a home, once all nodes have answered. `own` is the copy on the home's node. */
-function firstTrust(
+function firstVerdict(
   { mark: recorded, ...home }: VolumeFields,
   own: Copy | undefined,
   others: readonly Copy[],
@@ -114,8 +120,11 @@ function firstTrust(
   return { ...home, ...(mark && { mark }), trust, ...(newer && { newerOn: newer.nodeId }) };
 }
 
-/** Revises the verdict, when tasks may have written to the home or its node is away. Null if unchanged. */
-function laterTrust(
+/**
+ * Checks a home again when further nodes answer, or while its own node is away. The times of its files are
+ * not compared, because tasks may have written to it by now. Null if nothing changes.
+ */
+function revisedVerdict(
   home: VolumeFields,
   others: readonly Copy[],
   knowsNewer: boolean,

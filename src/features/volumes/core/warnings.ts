@@ -22,6 +22,7 @@ import { volumesText } from "../../../scheduler/core/home-wait.ts";
 
 /** What the user must know about the volumes of a service that was just written. */
 
+/** The warnings about the volumes of a service that was just created or updated. */
 export function volumeWarnings(
   view: StateView,
   service: Service,
@@ -44,11 +45,14 @@ export function volumeWarnings(
   return [
     ...excluded.slice(0, 1),
     ...droppedLabel(view, service, before),
-    ...(data === "prefer" && hasChoice ? unlabeled(view, service) : []),
+    ...(data === "prefer" && hasChoice ? unlabeledWarnings(view, service) : []),
   ];
 }
 
-/** Warns if an update removes the data label, as a stack file does with a label that a command has set. */
+/**
+ * Warns if an update removes the label `swarmd.data`. That happens by accident if a command has set the
+ * label, and a stack file without it is deployed.
+ */
 function droppedLabel(view: StateView, service: Service, before: ServiceSpec): readonly string[] {
   if (readService(before).data !== "keep") return [];
   const hasStandby = ({ Labels }: ServiceSpec): boolean => Labels?.[DATA_LABEL] === STANDBY_VALUE;
@@ -88,7 +92,8 @@ export function splitWarnings(
   });
 }
 
-function unlabeled(view: StateView, service: Service): readonly string[] {
+/** Warns that a service without the label `swarmd.data` may start on another node, without its data. */
+function unlabeledWarnings(view: StateView, service: Service): readonly string[] {
   const all = volumesOfSlot(service.spec, 1, service.id).filter(name => !isRemote(view, name));
   // A kept volume ties the tasks to their node, and so their other volumes too.
   if (all.length === 0 || all.some(name => isKept(view, name))) return [];

@@ -63,14 +63,17 @@ export class ComposeMounts {
     present.push(...ofTasks);
     const own = present.filter(mount => mount.project === project);
     const services = new Set(own.map(({ service }) => service));
-    const isGone = (mount: ComposeMount): boolean =>
+    // Whether a remembered mount is not replaced by one that was just found.
+    const isOnlyRemembered = (mount: ComposeMount): boolean =>
       mount.project !== project || !services.has(mount.service);
-    const gone = (await this.#seen.read()).filter(
-      mount => mount.project === project && isGone(mount),
+    const remembered = (await this.#seen.read()).filter(
+      mount => mount.project === project && isOnlyRemembered(mount),
     );
     if (own.length > 0)
-      await this.#seen.change(all => [...all.filter(isGone), ...own].slice(-COMPOSE_MOUNTS_MAX));
-    const mounts = [...present, ...gone.map(mount => ({ ...mount, isRunning: false }))];
+      await this.#seen.change(all =>
+        [...all.filter(isOnlyRemembered), ...own].slice(-COMPOSE_MOUNTS_MAX),
+      );
+    const mounts = [...present, ...remembered.map(mount => ({ ...mount, isRunning: false }))];
     const { filled } = await inspectHostPaths({
       kind: "host-paths",
       paths: mounts.map(mount => mount.source),

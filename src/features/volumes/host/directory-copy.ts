@@ -21,7 +21,11 @@ import { copyFolder, prepareNextRound } from "./rsync.ts";
 import { Stages } from "./stages.ts";
 import { changedSince } from "./tar.ts";
 
-/** Copies a directory or file of this host into a stage. Nothing writes to the source. */
+/**
+ * Copies a directory or file of this host into a stage, a temporary volume, when a project moves in from
+ * docker compose. Early rounds run while the old containers still write. The last round (`isLast`) needs
+ * them stopped, and completes the stage. Nothing writes to the source.
+ */
 
 /** Disk space that a copy must leave free for the application, which is still running on this disk. */
 const SPARE_BYTES = 256 * MIB;
@@ -34,10 +38,10 @@ interface CopyDeps {
 }
 
 /**
- * The id of the stage that all copies of one path share. Like any stage, it is removed an hour after
- * its last job.
+ * The id of the stage that all rounds for one path share, so that each round copies only the changes. Like
+ * any stage, it is removed an hour after its last job.
  */
-export function draftOf({ name, path }: DirectoryCopy): string {
+export function draftStageIdOf({ name, path }: DirectoryCopy): string {
   return `draft${hashOf(`${name} ${path}`).slice(0, HASH_CHARS)}`;
 }
 
@@ -52,7 +56,7 @@ export async function copyDirectory(
   if (isFile && !isLast) return;
   if (isLast) await checkNoWriter(engine, path, signal);
   const stages = new Stages(engine);
-  const to = await stages.open(draftOf(job), name, signal);
+  const to = await stages.open(draftStageIdOf(job), name, signal);
   await checkRoom(from, to, signal);
   const startedAtMs = clock.nowMs();
   await flush(isFile ? dirname(from) : from, signal);
@@ -77,7 +81,7 @@ export async function copyDirectory(
   if (!isLast) return;
   await exchangeFolders(to, await stages.openScratch(id, name, signal));
   await stages.complete(id, name, signal);
-  await stages.discard(stage => stage === draftOf(job), signal);
+  await stages.discard(stage => stage === draftStageIdOf(job), signal);
 }
 
 async function checkNoWriter(engine: Engine, path: string, signal: AbortSignal): Promise<void> {

@@ -7,7 +7,7 @@ import { withSignal } from "../../../base/async.ts";
 import { errnoOf, SwarmError } from "../../../base/errors.ts";
 import { MIB, MS_PER_S } from "../../../base/units.ts";
 import { readExactly } from "../../../rpc/tunnel/stream.ts";
-import { hasMetChanges } from "./folders.ts";
+import { onlyFilesVanished } from "./folders.ts";
 import { failureOf, outputOf, recordsOf, runProgram } from "./programs.ts";
 
 /**
@@ -50,7 +50,7 @@ export interface Holes {
 export function listOfFolder(dir: string, isLive: boolean, signal: AbortSignal): ListSource {
   return async read => {
     const end = await runProgram(["find", dir, "-type", "f", "-printf", FORMAT], { signal, read });
-    if (end.code !== 0 && !(isLive && hasMetChanges(end))) throw failureOf("find", end);
+    if (end.code !== 0 && !(isLive && onlyFilesVanished(end))) throw failureOf("find", end);
   };
 }
 
@@ -138,7 +138,10 @@ export class FileLists {
     return { all, added };
   }
 
-  /** Sets the mtime of changed files in the copy to `LOST_TIME_S`. They count as changed until `accept`. */
+  /**
+   * Sets the mtime of changed files in the copy to `LOST_TIME_S`, so that rsync compares their content.
+   * They count as changed until `accept` is called.
+   */
   async markChanges(): Promise<Holes> {
     const holes = await this.visitChanges(file => this.#invalidateMtime(file));
     const same = `${this.#copied}.new`;
@@ -157,6 +160,7 @@ export class FileLists {
     await rename(this.#present, this.#copied);
   }
 
+  /** Runs `comm` on the two lists. With `-3` it prints the records that differ, and with `-12` the others. */
   async #compare(columns: string, read: (output: Readable) => Promise<void>): Promise<void> {
     const command = ["comm", "-z", columns, this.#copied, this.#present];
     const end = await runProgram(command, { signal: this.#signal, read });

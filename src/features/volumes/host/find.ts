@@ -9,8 +9,8 @@ import { type Engine, listVolumes } from "./folders.ts";
 import { readMark } from "./marks.ts";
 
 /**
- * How many entries of a volume are examined, breadth first. Databases change something near the top
- * whenever they start, stop or write.
+ * How many entries of a volume are examined to find its last change, breadth first. That is enough,
+ * because databases change something near the top whenever they start, stop or write.
  */
 const ENTRIES_MAX = 1_000;
 

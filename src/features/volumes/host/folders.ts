@@ -47,7 +47,7 @@ export async function isEmptyFolder(path: string): Promise<boolean> {
 }
 
 /** Whether `find` or `du` has failed only because files vanished while it read the folder. */
-export function hasMetChanges({ code, stderr }: ProgramEnd): boolean {
+export function onlyFilesVanished({ code, stderr }: ProgramEnd): boolean {
   // The last line is empty, or was cut off.
   const lines = stderr.split("\n").slice(0, -1);
   return code === 1 && lines.length > 0 && lines.every(line => VANISHED.test(line));

@@ -6,7 +6,10 @@ import { isEmptyFolder } from "./folders.ts";
 /** The mode with which Docker Engine creates the missing source of a bind mount. */
 const DIRECTORY_MODE = 0o755;
 
-/** Says which of the paths this host has. */
+/**
+ * Says which of the paths exist on this host (`present`), and which are a file or a directory with content
+ * (`filled`). With `creates`, missing directories are created first.
+ */
 export async function inspectHostPaths({
   paths,
   creates,

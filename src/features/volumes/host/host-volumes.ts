@@ -24,7 +24,7 @@ import type { TunnelEnd } from "../../../rpc/tunnel/dialer.ts";
 import { joinStreams } from "../../../rpc/tunnel/stream.ts";
 import { flush } from "../../../system/files/durable.ts";
 import { packManifest } from "../../project-files/host/manifest-place.ts";
-import { copyDirectory, draftOf } from "./directory-copy.ts";
+import { copyDirectory, draftStageIdOf } from "./directory-copy.ts";
 import { findVolumes } from "./find.ts";
 import { checkUnused, type Engine, folderOf } from "./folders.ts";
 import { type JobOrder, Jobs } from "./jobs.ts";
@@ -36,6 +36,13 @@ import { Stages } from "./stages.ts";
 import { DiskStamp } from "./stamp.ts";
 import { exportFolder, importFolder } from "./tar.ts";
 import { type UserWatch, watchUsers } from "./volume-users.ts";
+
+/**
+ * The node's side of all work on volumes: it answers the managers' requests, and runs their long *jobs*,
+ * such as copies, backups and restores. New data is first collected in a *stage*, a temporary volume, and
+ * then swapped in (stages.ts). A *shadow copy* is the copy of a volume that a backup reads, and the *pool*
+ * is the btrfs file system for volumes with a standby.
+ */
 
 /** The interval at which old jobs are forgotten. */
 const TIDY_MS = 600_000;
@@ -109,7 +116,7 @@ export class HostVolumes {
     this.answers = {
       "copy-directory": (job, signal) => {
         const run: JobOrder["run"] = inner => copyDirectory(job, { ...deps, ...options }, inner);
-        this.#jobs.start({ id: job.id, stageId: draftOf(job), isInterruptible: false, run });
+        this.#jobs.start({ id: job.id, stageId: draftStageIdOf(job), isInterruptible: false, run });
         return this.#jobs.report(job.id, signal);
       },
       "find-volumes": (question, signal) => findVolumes(question, deps, signal),
@@ -173,7 +180,10 @@ export class HostVolumes {
     }
   }
 
-  /** Prepares a job at the end of a tunnel. Rejects with an error for the user. */
+  /**
+   * Called when a manager opens a tunnel to this node for a job. Checks the job, and returns the tunnel's
+   * end, whose `join` starts it. Rejects with an error for the user.
+   */
   async reach(job: StreamJob, signal: AbortSignal): Promise<TunnelEnd> {
     if (!("round" in job)) return this.#reachCopy(job, signal);
     const isSource = job.action === "send-round";
@@ -184,6 +194,7 @@ export class HostVolumes {
     return { join, abandon: () => undefined };
   }
 
+  /** Starts a job that reads or writes the stream of a tunnel. */
   #startAt(
     stream: Duplex,
     { id, stageId, isSource }: Pick<JobOrder, "id" | "stageId"> & { readonly isSource: boolean },
@@ -294,10 +305,11 @@ export class HostVolumes {
 
   #start(id: string, job: LocalJob): void {
     const usesShadowCopies = job.action === "backup" || job.action === "keep-stills";
+    const sharedStageId = usesShadowCopies ? SHADOW_COPIES : null;
     let result: BackupResult | undefined;
     this.#jobs.start({
       id,
-      stageId: "stageId" in job ? job.stageId : usesShadowCopies ? SHADOW_COPIES : null,
+      stageId: "stageId" in job ? job.stageId : sharedStageId,
       names: job.action === "backup" ? job.volumes.map(({ name }) => name) : undefined,
       // A restore is interruptible, so that the stage of a canceled restore can be discarded.
       isInterruptible: job.action === "restore" || (job.action === "pool" && !job.isLast),

@@ -66,12 +66,13 @@ export class Jobs {
   start(order: JobOrder): void {
     if (this.#jobs.has(order.id)) return;
     const { stageId, names } = order;
-    const isInWay = ({ order: other }: Job): boolean =>
+    const conflicts = ({ order: other }: Job): boolean =>
       names === undefined || (other.names?.some(name => names.includes(name)) ?? true);
-    const earlier = stageId === null ? [] : this.#ofStage(stageId).filter(isInWay);
-    // The parts of a project's backup wait for each other, so a job between them would block both.
-    const isBehindPart = earlier.some(({ order: other, end }) => end === null && other.names);
-    if (names === undefined && isBehindPart) {
+    const earlier = stageId === null ? [] : this.#ofStage(stageId).filter(conflicts);
+    // Only backups have `names`. The backups of one project wait for each other, so a job that is queued
+    // between two of them would deadlock. Such a job fails instead.
+    const isBackupRunning = earlier.some(({ order: other, end }) => end === null && other.names);
+    if (names === undefined && isBackupRunning) {
       this.start({ ...order, stageId: null, run: () => Promise.reject(BUSY) });
       return;
     }
@@ -99,7 +100,8 @@ export class Jobs {
     const timer = this.#clock.setTimer("job report", REPORT_AFTER_MS, () => late.resolve());
     await withSignal(firstOf([job.ended, late.promise]), signal).finally(() => timer.cancel());
     const { end, startedAtMs, order } = job;
-    const state = end === null ? "running" : end.failure === null ? "done" : "failed";
+    const outcome = end?.failure === null ? "done" : "failed";
+    const state = end === null ? "running" : outcome;
     const result = order.result?.();
     const bytes = order.bytes?.() ?? 0;
     return { state, error: "", ...end?.failure, startedAtMs, bytes, ...(result && { result }) };

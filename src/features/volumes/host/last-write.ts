@@ -1,6 +1,6 @@
 import type { Readable } from "node:stream";
 import { MS_PER_S } from "../../../base/units.ts";
-import { hasMetChanges } from "./folders.ts";
+import { onlyFilesVanished } from "./folders.ts";
 import { failureOf, recordsOf, runProgram } from "./programs.ts";
 
 /**
@@ -13,6 +13,6 @@ export async function lastWriteMs(dir: string, signal: AbortSignal): Promise<num
     for await (const seconds of recordsOf(output)) newestS = Math.max(newestS, Number(seconds));
   };
   const end = await runProgram(["find", dir, "-printf", "%Ts\\0"], { signal, read });
-  if (end.code !== 0 && !hasMetChanges(end)) throw failureOf("find", end);
+  if (end.code !== 0 && !onlyFilesVanished(end)) throw failureOf("find", end);
   return newestS * MS_PER_S;
 }

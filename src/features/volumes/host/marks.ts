@@ -12,6 +12,11 @@ import { type Engine, listVolumes } from "./folders.ts";
  * it, and the Engine removes it with the volume.
  */
 
+/**
+ * A volume's *mark* says whether this copy is the home or was left, and since which index of the state,
+ * for example `home 1234`. The file is next to the directory with the data. So containers and copies do
+ * not see it, and the Engine removes it with the volume.
+ */
 const MARK_FILE = "swarmd-mark";
 const MARK_TEXT = /^(home|left) (\d{1,15})\n$/;
 /** The Engine's folders are out of reach, for example because swarmd runs in a container. */
@@ -22,15 +27,16 @@ function pathOf({ Driver, Mountpoint }: EngineVolume): string | null {
   return Driver === "local" ? join(dirname(Mountpoint), MARK_FILE) : null;
 }
 
-function unlessOutOfReach(error: unknown): "" {
-  if (OUT_OF_REACH.includes(errnoOf(error))) return "";
+function unlessOutOfReach(error: unknown): null {
+  if (OUT_OF_REACH.includes(errnoOf(error))) return null;
   throw error;
 }
 
 /** Null if the volume has no mark. */
 export async function readMark(volume: EngineVolume): Promise<VolumeMark | null> {
   const path = pathOf(volume);
-  const text = path === null ? "" : await readFile(path, "utf8").catch(unlessOutOfReach);
+  const text = path === null ? null : await readFile(path, "utf8").catch(unlessOutOfReach);
+  if (text === null) return null;
   const [, state, index] = MARK_TEXT.exec(text) ?? [];
   return state === undefined ? null : { isLeft: state === "left", index: Number(index) };
 }

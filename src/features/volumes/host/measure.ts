@@ -19,9 +19,9 @@ import type {
 import { CLUSTER_LABEL } from "../../../worker/core/container-config.ts";
 import {
   type Engine,
-  hasMetChanges,
   isEmptyFolder,
   listVolumes,
+  onlyFilesVanished,
   runningContainers,
 } from "./folders.ts";
 import { lastWriteMs } from "./last-write.ts";
@@ -170,11 +170,11 @@ export async function countFiles(dir: string, signal: AbortSignal): Promise<numb
 }
 
 /**
- * Runs `du`. Tolerates vanished files, for which it fails but prints a sum. Other errors make that too
- * low.
+ * Runs `du`. If files vanish meanwhile, it fails but still prints a usable sum. Any other error is thrown,
+ * because the sum would be too low.
  */
 async function du(unit: string, dir: string, signal: AbortSignal): Promise<number> {
   const end = await runProgram(["du", "--summarize", unit, dir], { signal });
-  if (end.stdout === "" || (end.code !== 0 && !hasMetChanges(end))) throw failureOf("du", end);
+  if (end.stdout === "" || (end.code !== 0 && !onlyFilesVanished(end))) throw failureOf("du", end);
   return Number.parseInt(end.stdout, 10);
 }

@@ -10,7 +10,7 @@ import { unprotected } from "../../../system/files/oom-score.ts";
 
 /** Runs the programs that read and write the data of volumes. They may take hours. */
 
-/** How much of a program's output is kept, from the beginning, which says what went wrong. */
+/** How much of a program's output is kept. The beginning is kept, because it says what went wrong. */
 const OUTPUT_CHARS_MAX = 4_096;
 const QUOTED_LINES_MAX = 3;
 

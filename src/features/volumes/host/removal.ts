@@ -5,7 +5,7 @@ import { inspectVolume } from "../../../engine/volumes.ts";
 import { CLUSTER_LABEL } from "../../../worker/core/container-config.ts";
 import type { Engine } from "./folders.ts";
 
-/** Time for the containers of ended tasks to be removed. They keep their volumes until then. */
+/** How long a removal waits while the volume is in use. The containers of ended tasks may still have it. */
 const IN_USE_TIMEOUT_MS = 10_000;
 const IN_USE_POLL_MS = 250;
 

@@ -10,7 +10,11 @@ import { FileLists, LOST_TIME_S, listOfFolder, listOfStream, sendList } from "./
 import { isEmptyFolder } from "./folders.ts";
 import { failureOf, outputOf, type ProgramOptions, runProgram, WITH_DAEMON } from "./programs.ts";
 
-/** Copies a folder with rsync, through a stream or on this host. docs/design/volumes.md has the reasons. */
+/**
+ * Copies a directory with rsync, through a stream or on this host (docs/design/volumes.md). A copy takes
+ * several *rounds*: *live* rounds while containers still write, and a last round while they are stopped or
+ * paused, which must be short and exact.
+ */
 
 /** The sender runs in a chroot, so links that a container creates cannot lead to files of the host. */
 const SENDER_CONFIG = `reverse lookup = no
@@ -42,8 +46,8 @@ const COPY_FLAGS = [
  * The exit codes of rsync that each mode tolerates: files vanished (24), or changed while being read
  * (23).
  */
-const GAPS = { none: [], vanished: [24], any: [23, 24] } as const;
-type Gaps = keyof typeof GAPS;
+const TOLERATED_CODES = { none: [], vanished: [24], any: [23, 24] } as const;
+type Tolerance = keyof typeof TOLERATED_CODES;
 
 /** `--sparse` makes rsync much slower, so it is used only if it saves at least this much. */
 const HOLE_BYTES_MIN = MIB;
@@ -98,12 +102,12 @@ export async function receiveFolder(
   { flushedAtMs, hasList }: { readonly flushedAtMs: number | null; readonly hasList: boolean },
 ): Promise<void> {
   const isLive = flushedAtMs !== null;
-  const gaps = isLive ? "any" : "none";
+  const tolerance = isLive ? "any" : "none";
   const options = { stream, signal, env: { RSYNC_CONNECT_PROG: CONNECT } };
   const lists = hasList ? await FileLists.of(dir, listOfStream(stream, signal), signal) : null;
-  if (lists !== null) await update(dir, lists, gaps, options);
+  if (lists !== null) await update(dir, lists, tolerance, options);
   // COMPAT(0.3): nodes of that release send no list.
-  else await fetchInto(dir, { gaps, isSparse: await isEmptyFolder(dir) }, options);
+  else await fetchInto(dir, { tolerance, isSparse: await isEmptyFolder(dir) }, options);
   if (isLive) await prepareNextRound(dir, flushedAtMs, signal);
   await flush(dir, signal);
   // Accept only after the flush: a power cut could leave files with the right size and time, but no data.
@@ -117,10 +121,14 @@ interface LocalCopy {
   readonly runDir: string;
 }
 
-/** Makes `to` equal to `from` while programs may be writing. `gaps` says which failures are tolerated. */
-export async function copyFolder(copy: LocalCopy, gaps: Gaps, signal: AbortSignal): Promise<void> {
+/** Makes `to` equal to `from` while programs may be writing. `tolerance` says which errors are ignored. */
+export async function copyFolder(
+  copy: LocalCopy,
+  tolerance: Tolerance,
+  signal: AbortSignal,
+): Promise<void> {
   const lists = await FileLists.of(copy.to, listOfFolder(copy.from, true, signal), signal);
-  await update(copy.to, lists, gaps, { signal, env: await localSender(copy) });
+  await update(copy.to, lists, tolerance, { signal, env: await localSender(copy) });
   await lists.accept();
 }
 
@@ -140,7 +148,7 @@ export async function finishCopy(
   const onStart = (_: number, killIt: () => void): void => {
     kill = killIt;
   };
-  const early = fetchInto(to, { gaps: "none", isSparse: false }, { ...options, onStart });
+  const early = fetchInto(to, { tolerance: "none", isSparse: false }, { ...options, onStart });
   const ended = Promise.allSettled([early]).then(() => {
     // Never kill an ended rsync: its process id may have been reused.
     kill = () => undefined;
@@ -173,7 +181,7 @@ async function localSender({ from, runDir }: LocalCopy): Promise<Record<string, 
 async function update(
   dir: string,
   lists: FileLists,
-  gaps: Gaps,
+  tolerance: Tolerance,
   options: ProgramOptions,
 ): Promise<void> {
   let isSparse = true;
@@ -182,20 +190,20 @@ async function update(
     const { all, added } = await lists.markChanges();
     // Writers wait for the last copy, so only new holes count there. Holes that the copy already has
     // are kept, except around changes.
-    isSparse = (gaps === "none" ? added : all) >= HOLE_BYTES_MIN;
+    isSparse = (tolerance === "none" ? added : all) >= HOLE_BYTES_MIN;
   }
-  await fetchInto(dir, { gaps, isSparse }, options);
+  await fetchInto(dir, { tolerance, isSparse }, options);
 }
 
 async function fetchInto(
   dir: string,
-  { gaps, isSparse }: { readonly gaps: Gaps; readonly isSparse: boolean },
+  { tolerance, isSparse }: { readonly tolerance: Tolerance; readonly isSparse: boolean },
   options: ProgramOptions,
 ): Promise<void> {
   const flags = isSparse ? [...COPY_FLAGS, "--sparse"] : COPY_FLAGS;
   const command = [...WITH_DAEMON, "rsync", ...flags, "rsync://source/volume/", `${dir}/`];
   const end = await runProgram(command, options);
-  const isTolerated = GAPS[gaps].some(code => code === end.code);
+  const isTolerated = TOLERATED_CODES[tolerance].some(code => code === end.code);
   if (end.code !== 0 && !isTolerated) throw failureOf("rsync", end);
 }
 

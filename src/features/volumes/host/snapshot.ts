@@ -4,6 +4,12 @@ import { orMissing } from "../../../base/errors.ts";
 import { jsonOf } from "../../../model/api/untrusted.ts";
 import type { Snapshot } from "../../../model/node/backup-work.ts";
 
+/**
+ * Types and files for the local copies of volumes that backups read. The features `backups` and `standby`
+ * share them.
+ */
+
+/** Describes the local copy that a backup has made of a volume. It is stored as a file next to the copy. */
 export interface CopyNote {
   readonly name: string;
   readonly jobId: string;

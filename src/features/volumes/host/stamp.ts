@@ -16,7 +16,10 @@ interface DiskStampDeps {
   readonly logger: Logger;
 }
 
-/** A timestamp on the node's disk. It only grows, unless the disk is rolled back (docs/design/volumes.md). */
+/**
+ * Reads and renews the *stamp*, a time that is stored on the node's disk. It only grows, so an earlier
+ * stamp than the leader expects proves that the disk was rolled back (docs/design/volumes.md).
+ */
 export class DiskStamp {
   readonly #deps: DiskStampDeps;
   readonly #alone = new Semaphore({ slots: 1 });

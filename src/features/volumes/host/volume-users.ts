@@ -80,11 +80,11 @@ export async function watchUsers<T>(
         if (ids.includes(Actor.ID)) events.push(event);
       }
     };
-    let gap: string | null = null;
+    let watchError: string | null = null;
     void collect(stream)
       .then(() => "the Docker Engine closed its stream of events", errorMessage)
       .then(reason => {
-        gap = reason;
+        watchError = reason;
       });
     const check = async (endMs: number): Promise<void> => {
       for (const { id, name } of users.filter(({ isPaused }) => isPaused)) {
@@ -97,12 +97,12 @@ export async function watchUsers<T>(
         collect(await ask({ until: (clock.nowMs() + 1) / MS_PER_S }, limit)),
       ).catch((error: unknown) => {
         signal.throwIfAborted();
-        gap ??= errorMessage(error);
+        watchError ??= errorMessage(error);
       });
-      if (gap !== null) {
-        throw new SwarmError("unavailable", `cannot tell what ran during the copy: ${gap}`);
+      if (watchError !== null) {
+        throw new SwarmError("unavailable", `cannot tell what ran during the copy: ${watchError}`);
       }
-      for (const event of events) judge(event, users, endMs);
+      for (const event of events) checkEvent(event, users, endMs);
     };
     return await use({ users, check });
   } finally {
@@ -110,14 +110,16 @@ export async function watchUsers<T>(
   }
 }
 
-function judge(
+/** Throws if the event shows that a container could write during the copy, which ended at `endMs`. */
+function checkEvent(
   { Actor: { ID, Attributes }, timeNano }: EngineEvent,
   users: readonly VolumeUser[],
   endMs: number,
 ): void {
   const user = users.find(({ id }) => id === ID);
-  // Ignore later events, except for users that were already paused, since the Engine records an event
-  // after the fact. The caller learns about the other users when it resumes them.
+  // Events after the end do not matter, with one exception. The Engine records an event after the fact, so
+  // a container that was paused when the watch began may have been resumed before the event's time. For
+  // the other containers, the caller finds that out itself when it resumes them.
   if (timeNano >= endMs * NS_PER_MS && !user?.isPaused) return;
   if (user !== undefined) throw notPaused(user.name);
   const container = Attributes?.container?.slice(0, SHORT_ID_CHARS);

@@ -8,9 +8,9 @@ const CONNECT_MS = 1_000;
 const ASKED_MAX = 3;
 
 /**
- * Throws if a node can still reach one of the silent hosts. This is for scripts, which cannot make sure
- * that a host is off. If only its daemon is down, its containers still accept writes, which a restore
- * on another host would lose.
+ * Throws if another node can still connect to one of these hosts, whose daemons do not answer. If only the
+ * daemon is down, the host's containers still accept writes, which a restore on another host would lose. A
+ * user can make sure that the host is off, but a script needs this check.
  */
 export async function checkHostsAreOff(
   ctx: OperationContext,

@@ -41,7 +41,11 @@ import { checkHostsAreOff } from "./silent-hosts.ts";
 import { checkManagers, offerOf } from "./volume-moves.ts";
 import { reportOf } from "./volume-reports.ts";
 
-/** Choosing one of several copies of a volume, exports and imports. */
+/**
+ * The operations that choose one of a volume's copies as its home (`volume use`), and that export and
+ * import volumes. A *switch* is a move without a source node: the tasks stop, and start again on the
+ * chosen node. Restores and failovers start their switches here too.
+ */
 
 /** Docker's rule for the names of local volumes. */
 const VOLUME_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{1,254}$/;

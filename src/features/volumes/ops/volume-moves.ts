@@ -35,6 +35,11 @@ import { ofVolumeGroup, shownMoves } from "./access.ts";
 import { withVolumesLocked } from "./permits.ts";
 import { answered, readyNodes, reportOf, reportsOf } from "./volume-reports.ts";
 
+/**
+ * The operations that start, list and cancel moves of volumes. They only check a move and write its row;
+ * mover.ts carries it out.
+ */
+
 /** How long a move waits for sizes. A slower node keeps measuring, and has the size at the next attempt. */
 const MEASURE_WAIT_MS = 10_000;
 const TIMEOUT_MS = 30_000;
@@ -46,6 +51,7 @@ export function checkManagers(view: StateView): void {
   if (manager !== null) refuse(runsOlder(`manager ${manager}`));
 }
 
+/** Describes a move for users, with host names and the affected services. */
 export function offerOf(
   view: StateView,
   { kind, names, fromId, toId, bytes }: MoveFields,
@@ -113,9 +119,11 @@ async function startMoves(ctx: OperationContext, moving: Moving): Promise<readon
         ctx.warn(`${cannot}: ${blocker}`);
         return [];
       }
-      const size = blocker ?? currentBlocker(view, group.names, source) ?? sizeOf(group, source);
-      const to = typeof size === "string" ? size : targets.take(group, size, candidates);
-      if (typeof to === "string" || typeof size === "string") return refuse(`${cannot}: ${to}`);
+      const reason = blocker ?? currentBlocker(view, group.names, source);
+      if (reason !== null) return refuse(`${cannot}: ${reason}`);
+      const size = sizeOf(group, source);
+      const to = targets.take(group, size, candidates);
+      if (typeof to === "string") return refuse(`${cannot}: ${to}`);
       const standbyId = standbyOn(view, to.id, group.names)?.id;
       const row: MoveFields = {
         id: i === 0 ? moving.id : `${moving.id}${i}`,

@@ -42,6 +42,12 @@ import { ofVolume, shownVolumes } from "./access.ts";
 import { permitOf } from "./permits.ts";
 import { answered, readyNodes, reportsOf } from "./volume-reports.ts";
 
+/**
+ * The operations that list and remove volumes, and that release a replica from its node. A replica with
+ * kept volumes is *tied* to the node that has them, and waits for that node. To *release* the replica is
+ * to give up that data, so that it can start empty on another node.
+ */
+
 /** How long a listing waits for sizes. */
 const SIZE_WAIT_MS = 3_000;
 const SURVEY_TIMEOUT_MS = 15_000;

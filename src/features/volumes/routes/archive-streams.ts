@@ -7,6 +7,8 @@ import { EXPORT_HEADER } from "../../../model/api/answer-notes.ts";
 import type { JobReport, StreamJob } from "../../../model/node/volume-work.ts";
 import type { VolumeOperations } from "../operations.ts";
 
+/** Helpers for routes that stream a tar archive between the client and a job on a node. */
+
 interface JobRef {
   readonly node: string;
   readonly name: string;

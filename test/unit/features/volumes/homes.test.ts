@@ -1,7 +1,7 @@
 import t from "tap";
 import { MS_PER_HOUR } from "../../../../src/base/units.ts";
 import { nodeRemoval } from "../../../../src/control/ops/nodes/nodes.ts";
-import { returnChanges } from "../../../../src/features/volumes/core/rejoin.ts";
+import { returnedCopyChanges } from "../../../../src/features/volumes/core/rejoin.ts";
 import { homesOf } from "../../../../src/model/volumes/homes.ts";
 import { keptVolumes } from "../../../../src/model/volumes/listing.ts";
 import { DataCluster, type DataForm, dataSpec } from "../../../support/data-cluster.ts";
@@ -385,8 +385,8 @@ t.test(
     store.put({ op: "patch", table: "volumes", id: "n2/data", fields: { mark } });
     store.put(...nodeRemoval(store.view, "n2", clock.nowMs()));
     const found = { name: "data", changedAtMs: 1 };
-    t.same(returnChanges(store.view, { ...same, id: "again" }, found), []);
-    t.match(returnChanges(store.view, renamed, { ...found, mark }).at(-1), {
+    t.same(returnedCopyChanges(store.view, { ...same, id: "again" }, found), []);
+    t.match(returnedCopyChanges(store.view, renamed, { ...found, mark }).at(-1), {
       row: { id: "n3/data", isSuperseded: true },
     });
   },

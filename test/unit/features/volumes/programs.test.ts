@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { hasMetChanges } from "../../../../src/features/volumes/host/folders.ts";
+import { onlyFilesVanished } from "../../../../src/features/volumes/host/folders.ts";
 import { runProgram, WITH_DAEMON } from "../../../../src/features/volumes/host/programs.ts";
 import { eventually, NO_TIMEOUT } from "../../../support/eventually.ts";
 
@@ -57,7 +57,7 @@ t.test("a program and its children end with the daemon", async t => {
 t.test("only files that vanished excuse a failure of find or du", async t => {
   const vanished = "du: cannot access 'a': No such file or directory\n";
   const excuses = (code: number | null, stderr: string): boolean =>
-    hasMetChanges({ code, stdout: "", stderr });
+    onlyFilesVanished({ code, stdout: "", stderr });
   t.ok(excuses(1, `${vanished}du: cannot acc`));
   t.notOk(excuses(1, `${vanished}du: cannot read directory 'b': Input/output error\n`));
   t.notOk(excuses(1, ""));
