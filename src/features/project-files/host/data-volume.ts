@@ -8,7 +8,10 @@ import type { Directory } from "./directory.ts";
 import { createFile, setOwnership } from "./new-files.ts";
 import { isEmpty, saveManifest, storedManifest } from "./volume-manifest.ts";
 
-/** Prepares a path of a project that is data. The path is relative to its volume. */
+/**
+ * Prepares a mounted path of a project that holds *data*, such as `./uploads`. Containers write there, and
+ * deployments never replace its files. All paths are relative to the volume.
+ */
 
 /** The mode of a new volume, and of a directory that the Engine creates. */
 const USUAL_MODE = 0o755;
@@ -16,8 +19,8 @@ const FILE_MODE = 0o644;
 const PERMISSIONS = 0o777;
 
 /**
- * Records a path as data in the volume's manifest, if there is one. No later fill touches the path, not
- * even after a rollback.
+ * Records a path as data in the volume's manifest, if there is one. No later deployment or rollback writes
+ * the project's files to that path.
  */
 export async function rememberData(root: Directory, path: string): Promise<void> {
   const manifest = await storedManifest(root);

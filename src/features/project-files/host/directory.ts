@@ -5,7 +5,7 @@ import { AS_DIRECTORY } from "./new-files.ts";
 
 /** Linux: a handle that does not open the file itself, which may be a device or a pipe. */
 const O_PATH = 0o10000000;
-const NO_DIRECTORY = ["ENOENT", "ENOTDIR", "ELOOP"];
+const NOT_A_DIRECTORY = ["ENOENT", "ENOTDIR", "ELOOP"];
 
 function pathOf({ fd }: FileHandle): string {
   return `/proc/self/fd/${fd}`;
@@ -48,7 +48,7 @@ export class Directory {
   async below<T>(path: string, work: (dir: Directory) => Promise<T>): Promise<T | null> {
     if (path === "") return work(this);
     const [name = "", ...rest] = path.split("/");
-    const handle = await orMissing(open(this.at(name), AS_DIRECTORY), NO_DIRECTORY);
+    const handle = await orMissing(open(this.at(name), AS_DIRECTORY), NOT_A_DIRECTORY);
     if (handle === null) return null;
     return new Directory(handle, this.origin)
       .below(rest.join("/"), work)

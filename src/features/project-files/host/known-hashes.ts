@@ -6,8 +6,8 @@ import { FILES_MAX } from "../../../model/service/options/project-files.ts";
 const SETTLED_MS = 2_000;
 
 /**
- * Caches file hashes by inode, ctime and size, as git does. Only reports use the cache: a fill reads
- * each file again before replacing or removing it.
+ * Caches file hashes by inode, ctime and size, as git does. Only reports use the cache. A deployment reads
+ * each file again before it replaces or removes it.
  */
 export class KnownHashes {
   readonly #clock: Pick<Clock, "nowMs">;

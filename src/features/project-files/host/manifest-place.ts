@@ -7,11 +7,13 @@ import { removeTree } from "../../../system/files/remove-tree.ts";
 import { createFile } from "./new-files.ts";
 
 /**
- * The path of a volume's manifest. The manifest lists the volume's files, so it is stored next to the
- * data directory, where no container sees it. Moves, backups and archives carry it inside the data, and
- * `hideManifest` takes it out again before a container starts (docs/design/project-files.md).
+ * Where a volume's *manifest* is stored. The manifest lists the project's files that were written into the
+ * volume. Normally it is *hidden*: next to the data directory, where no container sees it. For moves,
+ * backups and archives it is *packed*: inside the data. `hideManifest` takes it out again before a
+ * container starts (docs/design/project-files.md).
  */
 
+/** The path of the hidden manifest of the data directory `dir`. */
 export function manifestPathOf(dir: string): string {
   return `${dir}${MANIFEST}`;
 }

@@ -6,6 +6,11 @@ import { Directory } from "./directory.ts";
 import { PRIVATE_DIRECTORY } from "./new-files.ts";
 
 /**
+ * A project can mount a single file, such as `./config.json`. Its volume then holds that one file, and the
+ * container gets a bind mount of it. In these functions, `dir` is the volume's data directory.
+ */
+
+/**
  * The path that containers mount for a single-file volume. The Engine follows symbolic links in a
  * mount's source, so this is a hard link outside the data directory. It is removed together with the
  * volume.

@@ -55,6 +55,14 @@ import { hideManifest } from "./volume-manifest.ts";
 import { claimPath, storedOwners } from "./volume-owners.ts";
 import { isOutOfReach, VolumeReports } from "./volume-reports.ts";
 
+/**
+ * A compose file can mount paths of the project, such as `./conf`, but the node has no checkout. So the
+ * client sends each path as an image, and the node unpacks it (docs/design/project-files.md). `prepare`
+ * rewrites a container's mounts before it is created. `fill` writes the files into its volumes just before
+ * it starts, and keeps what containers have written. A *seed* is filled only once, and is data from then
+ * on. A *one-off* task (`compose run`) gets a private copy if its files differ from the volume's.
+ */
+
 /** Matches the suffix in the name of a volume that holds a project path. */
 const PATH_VOLUME = /-[0-9a-f]{6}$/;
 const SWEEP_MS = 5 * 60_000;
@@ -83,7 +91,9 @@ export class ProjectFiles implements TaskProjectFiles {
   readonly #reader: ImageReader;
   readonly #unpacked: UnpackedImages;
   readonly #copies: RunCopies;
+  /** Serializes the work on each volume. */
   readonly #volumes = new Turns();
+  /** Serializes the calls of `finish` for each task. */
   readonly #endings = new Turns();
   readonly answers: Answerers<"path-volume" | "recent-writes">;
 
@@ -121,14 +131,14 @@ export class ProjectFiles implements TaskProjectFiles {
     for (const mount of body.HostConfig.Mounts ?? []) {
       const files = await this.#filesOf(work, body, mount, signal);
       if (files === null) {
-        mounts.push(isOfPath(mount) ? plainVolume(mount) : mount);
+        mounts.push(isPathVolume(mount) ? withoutFileLabels(mount) : mount);
         continue;
       }
       if (mount.Type === "image") {
         mounts.push(bind(files.path, { ...mount, ReadOnly: true }));
         continue;
       }
-      const volume = plainVolume(mount);
+      const volume = withoutFileLabels(mount);
       const dir = await this.#createVolume(volume, signal);
       const parts = await this.#volumes.take(dir, async () => {
         await adoptVolume(dir, files);
@@ -138,7 +148,7 @@ export class ProjectFiles implements TaskProjectFiles {
         if (isOneOff(work))
           await claimFiles(dir, files, mount, await this.#writerOf(work, body, mount, signal));
         const { differences, changes } = await previewFill(dir, files);
-        if (differences !== "") notes.add(`volume ${mount.Source} ${differences}`);
+        if (differences !== null) notes.add(`volume ${mount.Source} ${differences}`);
         const differs = changes.some(path => isAtOrBelow(subpathOf(mount), path));
         if (differs && isOneOff(work))
           return this.#mountCopy(work, body, { mount: volume, dir, files, changes }, signal);
@@ -189,7 +199,7 @@ export class ProjectFiles implements TaskProjectFiles {
     for (const mount of body.HostConfig.Mounts ?? []) {
       const files = await this.#filesOf(work, body, mount, signal);
       if (files === null || mount.Type === "image") {
-        if (isOfPath(mount)) await this.#prepareData(work, body, mount, signal);
+        if (isPathVolume(mount)) await this.#prepareData(work, body, mount, signal);
         continue;
       }
       const dir = await this.#directoryOf(mount.Source ?? "", signal);
@@ -220,6 +230,7 @@ export class ProjectFiles implements TaskProjectFiles {
     };
   }
 
+  /** Creates the mounted path in a volume that holds data, and gives it its owner and mode. */
   async #prepareData(
     work: TaskWork,
     body: ContainerCreateBody,
@@ -253,6 +264,7 @@ export class ProjectFiles implements TaskProjectFiles {
     );
   }
 
+  /** The unpacked files that the mount gets. Null if it gets no files of the project. */
   async #filesOf(
     work: TaskWork,
     { Image, User = "" }: ContainerCreateBody,
@@ -392,12 +404,12 @@ function imagesIn({ assigned }: TaskWork): readonly string[] {
   return readService(assigned.spec).mounts.flatMap(mount => filesOf(mount) ?? []);
 }
 
-function isOfPath({ Type, VolumeOptions }: Mount): boolean {
+function isPathVolume({ Type, VolumeOptions }: Mount): boolean {
   return Type === "volume" && VolumeOptions?.Labels?.[PATH_LABEL] !== undefined;
 }
 
 function hasPaths(work: TaskWork): boolean {
-  return imagesIn(work).length > 0 || readService(work.assigned.spec).mounts.some(isOfPath);
+  return imagesIn(work).length > 0 || readService(work.assigned.spec).mounts.some(isPathVolume);
 }
 
 function isOneOff({ assigned }: TaskWork): boolean {
@@ -409,7 +421,7 @@ function subpathOf({ VolumeOptions }: Mount): string {
 }
 
 /** The mount without its labels about files. A volume's labels never change, so these would go stale. */
-function plainVolume(mount: Mount): Mount {
+function withoutFileLabels(mount: Mount): Mount {
   const labels = Object.entries(mount.VolumeOptions?.Labels ?? {}).filter(
     ([key]) => key === PATH_LABEL || !key.startsWith(FILES_LABEL),
   );

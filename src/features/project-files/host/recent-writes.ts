@@ -11,8 +11,9 @@ const ENTRIES_MIN = 200;
 const ENTRIES_MAX = 2_000;
 
 /**
- * The path below `top` that has all files which were written since that time. Null if none was found.
- * Empty for `top` itself, also if the search has not seen everything.
+ * The deepest path below `top` that contains all files written since `sinceMs`, or null if none was found.
+ * For writes to `a/b/x` and `a/c`, that is `a`. The empty path stands for `top` itself, and is also the
+ * result if a search that was cut short has seen a change.
  */
 export async function writtenSince(
   top: Directory,
@@ -39,7 +40,8 @@ export async function writtenSince(
     for (const [i, found] of stats.entries()) {
       if (found === null) continue;
       const path = posix.join(prefix, names[i] ?? "");
-      // A copy may have the time of its original. The ctime would also count each new hard link.
+      // Check the birth time too, because a copied file may keep the mtime of its original. The ctime
+      // would not do, because each new hard link changes it.
       const isNew = isRecent(found.mtimeMs) || isRecent(found.birthtimeMs);
       hasChanged ||= isNew;
       if (found.isDirectory()) queue.splice(isNew ? 0 : queue.length, 0, path);

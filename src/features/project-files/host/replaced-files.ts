@@ -6,7 +6,10 @@ import { createSubpath } from "./data-volume.ts";
 import type { Directory } from "./directory.ts";
 import { createFile } from "./new-files.ts";
 
-/** Copies files of a volume into a folder of another volume, durably. A file that is gone is left out. */
+/**
+ * Copies files of a volume into a directory of another volume, and flushes them to disk. This saves
+ * untracked files before a deployment replaces them. A file that is gone is left out.
+ */
 export async function copyFiles(
   {
     from,

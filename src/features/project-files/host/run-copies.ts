@@ -41,7 +41,7 @@ interface CopyRecord {
   readonly removed?: readonly (readonly [path: string, inode: string])[];
   readonly volume: string;
   readonly databases: readonly string[];
-  /** For each path of the copy: its `stampOf`, and the inode that the volume had at that path. */
+  /** For each path of the copy: its `fingerprintOf`, and the inode that the volume had at that path. */
   readonly entries: readonly (readonly [path: string, stamp: string, inode: string])[];
 }
 
@@ -99,7 +99,7 @@ export class RunCopies {
     const removed = [...inodes].filter(([path]) => !listing.has(path));
     const entries = [...listing].map(([path, found]) => {
       const inode = inodes.get(path) ?? "";
-      return [path, stampOf(found, inode), inode] as const;
+      return [path, fingerprintOf(found, inode), inode] as const;
     });
     await mkdir(dirname(record), { recursive: true, mode: PRIVATE_DIRECTORY });
     await rm(`${record}${PARTIAL}`, { force: true });
@@ -156,7 +156,7 @@ function copyOf(volume: string, taskId: string): string {
 }
 
 /** A fingerprint of an entry in the copy. It changes if the command makes a change that the volume lacks. */
-function stampOf(found: BigIntStats, inodeInVolume: string): string {
+function fingerprintOf(found: BigIntStats, inodeInVolume: string): string {
   if (found.isDirectory()) return "directory";
   const { ino, mtimeNs, size } = found;
   return String(ino) === inodeInVolume ? "shared" : `${ino} ${mtimeNs} ${size}`;
@@ -260,7 +260,7 @@ async function writeBack(
   };
   for (const [path, found] of now) {
     const { stamp, inode = onlyInVolume.get(path) ?? "" } = before.get(path) ?? {};
-    if (stampOf(found, inode) === stamp) continue;
+    if (fingerprintOf(found, inode) === stamp) continue;
     const name = posix.basename(path);
     if (found.isDirectory()) await inVolume(path, async () => undefined);
     else {

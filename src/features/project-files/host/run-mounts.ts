@@ -18,7 +18,12 @@ export function bind(Source: string, { Target = "", ReadOnly = false }: Mount): 
   return { Type: "bind", Source, Target, ReadOnly };
 }
 
-/** The mounts that replace a volume mount for a one-off task whose files differ from the volume's. */
+/**
+ * The mounts that replace a volume mount for a one-off task (`compose run`) whose files differ from the
+ * volume's. The task has a copy of the volume with its own files (run-copies.ts). `runLayers` decides
+ * which paths come from that copy and which from the volume, because a SQLite database must be opened in
+ * the volume itself. This function turns those layers into mounts.
+ */
 export async function runMounts(
   mount: Mount,
   facts: RunFacts,

@@ -49,7 +49,18 @@ import {
 import { saveOwners } from "./volume-owners.ts";
 import { scanVolume, type VolumeScan } from "./volume-scan.ts";
 
-/** How often a fill is planned. Each retry skips the files that a container changed during the last try. */
+/**
+ * A *fill* writes a version of the project's files into a volume. The volume's *manifest* records which
+ * files earlier fills wrote, and which paths are data. So a fill can tell the project's files from those
+ * that containers have written or changed. `planFill` decides what to do, and this file carries it out
+ * (docs/design/project-files.md). Paths are relative to the volume, and the empty path is the whole
+ * volume.
+ */
+
+/**
+ * How often a fill is planned at most. Each retry skips the files that a container changed during the last
+ * try.
+ */
 const PLANS_MAX = 5;
 const HOLDS_DATA = "holds data, and gets no files of the project";
 
@@ -71,13 +82,16 @@ interface Fill {
 }
 
 export interface FillPreview {
-  /** Describes how the filled volume will differ from the project's files. Empty if it will not. */
-  readonly differences: string;
+  /** Describes how the filled volume will differ from the project's files. Null if it will not. */
+  readonly differences: string | null;
   /** The paths that are written or removed. */
   readonly changes: readonly string[];
 }
 
-/** Gives an empty volume a manifest, so that it follows the project. Otherwise its content counts as data. */
+/**
+ * Gives an empty volume a manifest, so that fills update it from now on. The content of a volume without a
+ * manifest counts as data, and is never replaced.
+ */
 export function adoptVolume(dir: string, files: Filling): Promise<void> {
   return Directory.use(dir, async root => {
     await hideManifest(root);
@@ -100,11 +114,11 @@ export function previewFill(dir: string, files: Filling): Promise<FillPreview> {
   return Directory.use(dir, async root => {
     const manifest = await manifestFor(root, files);
     if (manifest.data.includes(""))
-      return { differences: isSeed(files.labels) ? "" : HOLDS_DATA, changes: [] };
+      return { differences: isSeed(files.labels) ? null : HOLDS_DATA, changes: [] };
     if (manifest.image === versionOf(files))
-      return { differences: manifest.differences, changes: [] };
+      return { differences: manifest.differences || null, changes: [] };
     const { after, during } = (await newFill(root, manifest, files)).plan;
-    return { differences: after.differences, changes: [...during.pending.keys()] };
+    return { differences: after.differences || null, changes: [...during.pending.keys()] };
   });
 }
 
@@ -129,6 +143,8 @@ export function fillVolume(dir: string, files: Filling, keep: KeepFiles | null):
       }
       const fill = await newFill(root, manifest, files);
       if (fill.plan.untracked.length > 0) await keep?.(root, fill.plan.untracked);
+      // Record the planned changes first, so that after a crash they are not mistaken for a container's
+      // writes.
       await saveManifest(root, fill.plan.during);
       if (await carryOut(fill)) await saveManifest(root, fill.plan.after);
     }

@@ -13,7 +13,11 @@ import { replaceFile } from "../../../system/files/durable.ts";
 import type { Directory } from "./directory.ts";
 import { hasHiddenManifest, manifestPathOf } from "./manifest-place.ts";
 
-/** Reads and writes the manifest of a volume that follows its project. */
+/**
+ * Reads and writes a volume's *manifest*, which lists the project's files that were written into the
+ * volume, and the paths that are data. It is normally stored next to the data directory, and *packed*
+ * inside it only after a move or restore (manifest-place.ts).
+ */
 
 /** Begins the names of swarmd's own files. */
 export const OWN_PREFIX = ".swarmd-files.";

@@ -10,7 +10,12 @@ import type { Directory } from "./directory.ts";
 import { setOwner } from "./new-files.ts";
 import { OWN_PREFIX, storedManifest } from "./volume-manifest.ts";
 
-/** Gives the files of a volume to the writer that the plan has chosen (docs/design/project-files.md). */
+/**
+ * Decides which user owns the project's files in a volume. Several services with different users may write
+ * to one path. The deployment ranks these *writers*, and the files go to the one that ranks highest,
+ * whichever starts first (docs/design/project-files.md). `Owners` maps each uid that was given files to
+ * the services that run as that uid.
+ */
 
 /**
  * The path of the file that records the owners. It is next to the data directory and is not moved with

@@ -54,7 +54,8 @@ export class VolumeReports {
     if (whyNotPlainFolder(volume) !== "") return { ...none, facts: data };
     const read = async (root: Directory): Promise<PathVolumeAnswer> => {
       const manifest = await storedManifest(root);
-      // List a seeded volume too. If no container has written to it, the path may become read-only.
+      // List a volume that was filled only once, too. If no container has written to it, the path may
+      // become read-only.
       if (manifest?.image === SEEDED && question.offset !== undefined)
         return { ...(await this.#page(root, { ...manifest, data: [] }, question)), facts: data };
       if (manifest === null || manifest.data.includes(""))

@@ -91,8 +91,9 @@ async function entryOf(
 }
 
 /**
- * The inner paths that contain files modified since their `sinceMs`. The search of each path stops
- * after `FILES_MAX` entries.
+ * Which of the `inner` paths contain files that were modified since the path's `sinceMs`. An inner path
+ * lies in this volume but has had a volume of its own, such as `uploads` below `./app`. The search of each
+ * path stops after `FILES_MAX` entries.
  */
 export async function occupiedPaths(
   root: Directory,
@@ -111,6 +112,7 @@ export async function occupiedPaths(
       seen += 1;
       if (found === null) return false;
       const isNew = isInNew || found.mtimeMs >= sinceMs;
+      // An empty file at the path itself is only the mount point that the Engine has created.
       const isMountPoint = seen === 1 && found.size === 0n;
       if (!found.isDirectory()) return isNew && !isMountPoint;
       const search = async (below: Directory): Promise<boolean> => {
