@@ -20,7 +20,8 @@ import { findProblems } from "./problems.ts";
 
 const ROUND_MS = 10_000;
 /**
- * Without a change of the state, problems rarely change, so they are searched only once in so many rounds.
+ * While the state does not change, problems rarely do. They are then searched only once in this many
+ * rounds.
  */
 const QUIET_ROUNDS = 6;
 /** The most records that wait for a manager that is away. */

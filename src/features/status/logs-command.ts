@@ -10,7 +10,10 @@ function timeText(seconds: number): string {
   return new Date(seconds * MS_PER_S).toISOString().replace(".000", "");
 }
 
-/** The command that shows an incident's logs. Names are checked, because a node may be compromised. */
+/**
+ * The command that shows an incident's logs, for the API's field `command`. Empty if there is none. Users
+ * paste it into a shell, and a compromised node could report any name, so names are checked.
+ */
 export function logsCommand(
   view: StateView,
   { owner, topic, by, atMs, untilMs }: Incident,

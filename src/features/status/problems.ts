@@ -37,12 +37,12 @@ export function findProblems(
  */
 function certificateSpans(view: StateView): readonly CertificateSpan[] {
   const spans: CertificateSpan[] = [];
-  const add = (row: object, nodeId: string, pem: string): void => {
+  const add = (row: object, nodeId: string | null, pem: string): void => {
     if (!VALIDITIES.has(row)) VALIDITIES.set(row, readValidity(pem));
     const validity = VALIDITIES.get(row);
     if (validity) spans.push({ nodeId, ...validity });
   };
-  for (const cluster of view.table("cluster").all()) add(cluster, "", cluster.rootCa.certPem);
+  for (const cluster of view.table("cluster").all()) add(cluster, null, cluster.rootCa.certPem);
   for (const node of view.table("nodes").unordered()) {
     if (node.status.state === "ready") add(node, node.id, heldCertificate(node));
   }

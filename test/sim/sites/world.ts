@@ -9,7 +9,7 @@ import { askTraffic, type TrafficBySite } from "../../../src/features/edge/core/
 import { SLICE_MS, TrafficWindow } from "../../../src/features/edge/core/traffic-window.ts";
 import { prepareRollbacks } from "../../../src/features/releases/ops/way-back.ts";
 import { watchSites } from "../../../src/features/releases/sites/site-watch.ts";
-import { isUnexamined } from "../../../src/features/status/core/problems/kinds.ts";
+import { mayLastUnlisted } from "../../../src/features/status/core/problems/kinds.ts";
 import { findProblems } from "../../../src/features/status/problems.ts";
 import type { Problem, ProblemKind } from "../../../src/model/answers/problem.ts";
 import type { QuestionCarrier } from "../../../src/model/node/ask.ts";
@@ -181,7 +181,7 @@ export class SiteWorld extends ProjectCluster {
   /** Whether receivers that were sent this problem may hear that it has ended. */
   async hasEnded(problem: Problem): Promise<boolean> {
     const [{ view }, listed, traffic] = [this.store, await this.problems(), await this.#traffic()];
-    return !isUnexamined(
+    return !mayLastUnlisted(
       { view, nowMs: this.clock.nowMs(), managers: [], listed, traffic },
       problem,
     );

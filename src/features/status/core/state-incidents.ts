@@ -20,6 +20,13 @@ import type { StateView } from "../../../model/state/view.ts";
 import { timeOfDay } from "../../../model/text/durations.ts";
 import { FAILURES_APART_MS, type IncidentJournal } from "../history/core/incident-journal.ts";
 
+/**
+ * Turns changes of the state, and problems, into entries for the history of the last week
+ * (docs/design/history.md). Each becomes an `Occurrence`, a single observation. `IncidentJournal` joins
+ * the occurrences of one `topic` into an *incident* with a start and an end. `IncidentWatch` calls these
+ * functions on the leader.
+ */
+
 const LONG_PAUSE_MS = 1_000;
 
 /** Records the incident that a changed row stands for, if any. */
@@ -39,6 +46,7 @@ export function noteEvent(
   );
 }
 
+/** A problem of `swarmd status` as an occurrence. Its `amount` is 1 if it is urgent, and otherwise 0. */
 export function ofProblem({ key: topic, level, text, detail, owner, cause }: Problem): Occurrence {
   const kind = cause ? "consequence" : "problem";
   return { topic, kind, text, detail, owner, amount: Number(level === "urgent") };

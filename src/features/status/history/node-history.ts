@@ -45,7 +45,11 @@ export interface NodeHistoryDeps {
   readonly logger: Logger;
 }
 
-/** The last week of this host, and on a manager the incidents of the cluster (docs/design/history.md). */
+/**
+ * Runs on every node, and stores the history of its last week in files (docs/design/history.md). *Figures*
+ * are numbers that are recorded each minute, such as CPU use. *Incidents* are events with a start and an
+ * end, such as a slow site. A manager also stores the incidents of the cluster, which the leader sends.
+ */
 export class NodeHistory {
   /** The figures of the last minute. */
   last: readonly Measured[] = [];

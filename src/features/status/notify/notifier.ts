@@ -14,7 +14,7 @@ import {
 import { type DutyDeps, onChanges } from "../../../state/on-changes.ts";
 import { askTraffic, type TrafficBySite } from "../../edge/core/site-traffic.ts";
 import type { ManagerHealth } from "../core/problems/hosts.ts";
-import { isUnexamined } from "../core/problems/kinds.ts";
+import { mayLastUnlisted } from "../core/problems/kinds.ts";
 import { findProblems } from "../problems.ts";
 import { Damper } from "./core/damper.ts";
 import { requestFor } from "./core/messages.ts";
@@ -51,11 +51,16 @@ interface Delivery {
   unsaved: { readonly fields: Partial<Receiver>; readonly before: Receiver } | null;
 }
 
-/** Runs on the leader, and tells the receivers when problems begin and end. Idle without receivers. */
+/**
+ * Runs on the leader, and tells the *receivers*, which are webhooks, when problems begin and end. It looks
+ * for problems once per round. A receiver can also have a *heartbeat* URL, which is called every minute so
+ * that an outside monitor notices if the whole cluster fails.
+ */
 export class Notifier {
   readonly #deps: NotifierDeps;
   readonly #damper: Damper;
   readonly #deliveries = new Map<string, Delivery>();
+  /** The current problems that have lasted long enough to be sent. */
   #lasting: readonly Problem[] = [];
   /** What the receivers knew in the last round. */
   #told: readonly ToldProblem[] = [];
@@ -131,14 +136,14 @@ export class Notifier {
       .table("receivers")
       .unordered()
       .flatMap(receiver => receiver.told);
-    const unexamined = told.filter(problem =>
-      isUnexamined({ ...facts, view: store.view, listed, traffic: this.#traffic }, problem),
+    const hidden = told.filter(problem =>
+      mayLastUnlisted({ ...facts, view: store.view, listed, traffic: this.#traffic }, problem),
     );
     // A quorum problem that another manager has just recorded counts as present, so its quiet time begins
     // now.
     const recorded = unknownTo(this.#told, told).filter(({ kind }) => kind === "quorum");
     this.#told = told;
-    this.#damper.observe(problems, [...unexamined, ...recorded], clock.monoMs());
+    this.#damper.observe(problems, [...hidden, ...recorded], clock.monoMs());
     this.#lasting = problems.filter(problem => this.#damper.hasBegun(problem));
     this.#roundDueMs = clock.monoMs() + ROUND_MS;
   }

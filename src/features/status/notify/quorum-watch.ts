@@ -22,10 +22,13 @@ export interface Delivery {
 }
 
 /**
- * Reports the loss of the leader to the receivers. Runs on every manager, but among those that reach
- * each other, only the one with the lowest id sends. The state cannot be written then, so the manager
- * remembers what it has sent, and records it as soon as it can. A full disk is reported in the same
- * way. Such a manager is reopened afterwards, so the caller owns `deliveries`.
+ * Tells the receivers of notifications that there is no leader, or that this manager's disk is full. Runs
+ * on every manager, but among those that reach each other, only the one with the lowest id sends. The
+ * state cannot be written then, so the manager remembers what it has sent, and records it as soon as it
+ * can.
+ *
+ * @param deliveries - owned by the caller, because a manager is reopened after a full disk, and must still
+ * know what it has sent.
  */
 export async function watchQuorum(
   deps: NotifyDeps & {

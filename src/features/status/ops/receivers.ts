@@ -15,6 +15,11 @@ import {
   unknownTo,
 } from "../../../model/state/receiver-rows.ts";
 
+/**
+ * The operations behind `swarmd notify`. A *receiver* is a webhook that is told when problems begin and
+ * end. It can also have a heartbeat URL, which the leader calls every minute.
+ */
+
 const RECEIVERS_MAX = 50;
 const URL_CHARS_MAX = 2_000;
 /** A delivery in progress, the test message and the heartbeat may each take ten seconds. */

@@ -1,5 +1,5 @@
 import t from "tap";
-import { isUnexamined } from "../../../../src/features/status/core/problems/kinds.ts";
+import { mayLastUnlisted } from "../../../../src/features/status/core/problems/kinds.ts";
 import { REDIRECT_LOOP } from "../../../../src/model/state/site-check.ts";
 import { SiteWorld } from "../../../sim/sites/world.ts";
 import { exactly } from "../../../support/exactly.ts";
@@ -72,7 +72,7 @@ t.test("the alert of a release does not end while its stack locks visitors out",
   const world = await serving();
   const alert = { kind: "release", key: "release/shop/1" } as const;
   const now = { managers: [], listed: [], traffic: new Map(), nowMs: world.clock.nowMs() };
-  const lasts = () => isUnexamined({ ...now, view: world.store.view }, alert);
+  const lasts = () => mayLastUnlisted({ ...now, view: world.store.view }, alert);
   world.programs.set("app:1", () => 400);
   await world.run(30);
   t.equal(lasts(), true);

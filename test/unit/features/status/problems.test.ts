@@ -1,7 +1,7 @@
 import t from "tap";
 import { addStatusCommand } from "../../../../cli/commands/status.ts";
 import { GIB, MS_PER_DAY, MS_PER_MINUTE } from "../../../../src/base/units.ts";
-import { isUnexamined } from "../../../../src/features/status/core/problems/kinds.ts";
+import { mayLastUnlisted } from "../../../../src/features/status/core/problems/kinds.ts";
 import {
   type ProblemFacts,
   problemsOf,
@@ -435,11 +435,11 @@ t.test("sites, certificates and keys", async t => {
   );
 
   const nowMs = cluster.clock.nowMs();
-  const span = (nodeId: string, days: number, left: number): Partial<ProblemFacts> => {
+  const span = (nodeId: string | null, days: number, left: number): Partial<ProblemFacts> => {
     const notAfterMs = nowMs + left * MS_PER_DAY;
     return { certificates: [{ nodeId, notBeforeMs: notAfterMs - days * MS_PER_DAY, notAfterMs }] };
   };
-  t.match(cluster.lines(span("", 3650, 20)), exactly([/root certificate .* 20 days left/]));
+  t.match(cluster.lines(span(null, 3650, 20)), exactly([/root certificate .* 20 days left/]));
   t.same(cluster.lines(span("w1", 90, 20)), [], "the node renews it by itself");
   t.match(cluster.lines(span("w1", 90, 8)), exactly([/not renewed: w1/]));
 
@@ -613,7 +613,7 @@ t.test(
       };
       const [topic = ""] = key.split("/");
       const kind = { engine: "host", reboot: "drained-host" }[topic] ?? topic;
-      return isUnexamined({ ...look, view: cluster.store.view }, { kind, key });
+      return mayLastUnlisted({ ...look, view: cluster.store.view }, { kind, key });
     };
     const keys = ["engine/w1", "disk/w1", "reboot/w1", "network/w1", "expiry/nodes", "tasks/s"];
     const cluster = new Cluster().add();

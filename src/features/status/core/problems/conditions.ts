@@ -14,7 +14,10 @@ import type { StateView } from "../../../../model/state/view.ts";
 import { waitReason } from "../../../../model/state/wait-reasons.ts";
 import { spaceProblem } from "./disk-space.ts";
 
-/** What `swarmd status` says about the conditions of a host. */
+/**
+ * What `swarmd status` says about the *conditions* of a host: faults such as a hanging disk or Engine,
+ * which the node finds with its own probes (docs/design/conditions.md).
+ */
 
 const ENGINE_LOST = waitReason("engineLost", {});
 const CLONE_SHOWN_MS = 2.5 * CLONE_NOTED_EVERY_MS;
@@ -113,6 +116,7 @@ function engineProblem(view: StateView, { id }: Node): Problem {
   };
 }
 
+/** Reports a second server that uses a node's identity, such as one that was made from its disk image. */
 export function cloneProblems(view: StateView, nowMs: number): readonly Problem[] {
   return [...view.table("nodes").all()].flatMap(({ id, clone, status }) => {
     if (clone === undefined || Math.abs(nowMs - clone.seenAtMs) > CLONE_SHOWN_MS) return [];

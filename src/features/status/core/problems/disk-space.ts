@@ -14,7 +14,7 @@ import { bytes } from "../../../../model/text/amounts.ts";
 /** What `swarmd status` says about a disk under pressure. */
 
 const URGENT_DISK_PERCENT = 95;
-/** Holders of less than this share of the disk are not listed. */
+/** A *holder* is something that takes disk space, such as a volume. Those below this share are not listed. */
 const SHOWN_SHARE = 0.01;
 
 type Advice = Pick<Problem, "detail" | "command">;

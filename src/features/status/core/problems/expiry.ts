@@ -9,8 +9,8 @@ import { plural } from "../../../../model/text/amounts.ts";
 
 /** The validity of the root certificate, or of a node's. */
 export interface CertificateSpan {
-  /** Empty for the root. */
-  readonly nodeId: string;
+  /** Null for the root. */
+  readonly nodeId: string | null;
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
 }
@@ -40,10 +40,10 @@ export function expiryProblems(
   const expiring = certificates.filter(({ notBeforeMs, notAfterMs }) =>
     expiresSoon(notBeforeMs, notAfterMs, CERTIFICATE_WARNING_MS, nowMs),
   );
-  const root = expiring.find(({ nodeId }) => nodeId === "");
-  const hosts = expiring
-    .filter(span => span !== root)
-    .map(({ nodeId }) => nodeHostname(view, nodeId));
+  const root = expiring.find(({ nodeId }) => nodeId === null);
+  const hosts = expiring.flatMap(({ nodeId }) =>
+    nodeId === null ? [] : nodeHostname(view, nodeId),
+  );
   const problems = keyProblems(view, nowMs);
   if (root !== undefined) {
     problems.push({

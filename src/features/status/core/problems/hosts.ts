@@ -51,7 +51,7 @@ export function hostProblems(
     const conditions = isReady ? conditionProblems(view, node) : [];
     // A manager that is connected through a relay is not reported as absent: `linkProblems` covers it.
     if (isReady && (!isAway || node.status.detour !== undefined)) {
-      const reboot = openReboot(view, node) ?? neededReboot(view, node);
+      const reboot = unfinishedReboot(view, node) ?? neededReboot(view, node);
       problems.push(firewallNote(view, node), ...conditions, reboot);
       continue;
     }
@@ -76,6 +76,7 @@ export function hostProblems(
     const isOwn = (volume: string): boolean =>
       homesOf(view, volume).some(({ nodeId }) => nodeId === node.id);
     const name = nodeHostname(view, node.id);
+    // The suggested command names the node by its id if a volume has the same name as the host.
     const ref = view.volumesNamed(name).length > 0 ? node.id : name;
     problems.push(withRestore(view, absenceProblem(view, node, effects), backups, isOwn, ref));
   }
@@ -117,11 +118,11 @@ export function quorumProblem(view: StateView, managers: readonly ManagerHealth[
   const needsKey = away.some(id => mayBeLocked(view, view.table("nodes").get(id)));
   const advice = needsKey ? ` (${UNLOCK_ADVICE})` : "";
   const reason = away.length > 0 ? `unreachable managers: ${names}${advice}. ` : "";
-  const isGated = view
+  const hasArmedStandby = view
     .table("standbys")
     .unordered()
     .some(({ isArmed }) => isArmed);
-  const silence = isGated ? ". Services with a standby stop answering" : "";
+  const silence = hasArmedStandby ? ". Services with a standby stop answering" : "";
   return {
     key: "quorum",
     kind: "quorum",
@@ -198,7 +199,7 @@ function absenceProblem(
  * Warns about an unfinished `swarmd host reboot`. If that command was interrupted, the node stays
  * drained.
  */
-function openReboot(view: StateView, node: Node): Problem | null {
+function unfinishedReboot(view: StateView, node: Node): Problem | null {
   if (!isRebooting(node)) return null;
   const name = nodeHostname(view, node.id);
   return {

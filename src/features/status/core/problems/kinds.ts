@@ -12,6 +12,12 @@ import type { TrafficBySite } from "../../../edge/core/site-traffic.ts";
 import type { ProblemFacts } from "./problems.ts";
 import { mayStillFail } from "./sites.ts";
 
+/**
+ * The rules of notifications for each kind of problem. A problem is sent after it has been *listed*, as by
+ * `swarmd status`, for a while. Its end is sent when it is no longer listed, unless it may only be hidden.
+ * For example, a full disk is not listed while its host is down, but that must not be sent as "Resolved".
+ */
+
 interface Observation extends Pick<ProblemFacts, "managers" | "nowMs"> {
   readonly view: StateView;
   readonly listed: readonly Problem[];
@@ -116,8 +122,8 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemKind, KindRules>> = {
   "old-swarm": { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
 };
 
-/** Whether a problem that was sent may last, although it is not listed. */
-export function isUnexamined(
+/** Whether a problem that was sent may still exist, although it is not listed. */
+export function mayLastUnlisted(
   now: Observation,
   { kind, key }: Pick<ToldProblem, "kind" | "key">,
 ): boolean {

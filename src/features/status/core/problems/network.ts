@@ -38,19 +38,20 @@ export function linkProblems(view: StateView): readonly Problem[] {
 }
 
 /**
- * Groups broken links into one problem per host. A link is blamed on its source if that host loses
- * packets, and otherwise on its target.
+ * Groups the broken links between hosts into one problem per host. A link is blamed on its source if that
+ * host loses packets, and otherwise on its target. A `control` link is a connection to a manager, and the
+ * others are tunnels of overlay networks.
  */
 export function networkProblems(
   view: StateView,
   managers: readonly ManagerHealth[],
 ): readonly Problem[] {
   const nodes = view.table("nodes");
-  const isExplained = ({ way, fromId, toId }: Link): boolean =>
+  const isReportedElsewhere = ({ way, fromId, toId }: Link): boolean =>
     way === "control" &&
     (managers.some(manager => manager.nodeId === toId && !manager.reachable) ||
       [fromId, toId].some(id => nodes.get(id)?.status.detour !== undefined));
-  const links = brokenLinks(view).filter(link => !isExplained(link));
+  const links = brokenLinks(view).filter(link => !isReportedElsewhere(link));
   const byHost = groupBy(links, ({ fromId, toId }) =>
     nodes.get(fromId)?.losesPackets ? fromId : toId,
   );

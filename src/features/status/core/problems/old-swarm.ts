@@ -2,6 +2,12 @@ import type { Problem } from "../../../../model/answers/problem.ts";
 import { ALARM_LABEL, type Alarm, type Phase, phaseOf } from "../../../../model/state/old-swarm.ts";
 import type { StateView } from "../../../../model/state/view.ts";
 
+/**
+ * What `swarmd status` says while `swarmd up --from-swarm` takes over a Docker swarm. Labels of the
+ * cluster hold the takeover's phase, and an *alarm* if the old swarm is used meanwhile
+ * (docs/design/from-swarm.md).
+ */
+
 type PhaseTexts = Pick<Problem, "level" | "text" | "detail" | "command">;
 
 const SWITCH = "swarmd up --from-swarm HOST…";

@@ -5,7 +5,10 @@ export function receiverKey(name: string): string {
   return `receiver/${name}`;
 }
 
-/** Reports receivers that fail, because their users hear of no other problem. */
+/**
+ * Reports each receiver of notifications that cannot be reached, because its users miss all other
+ * problems.
+ */
 export function receiverProblems(view: StateView): readonly Problem[] {
   return [...view.table("receivers").all()].flatMap(({ id, failure }) =>
     failure === null

@@ -3,7 +3,9 @@ import { hideServices, roleOn } from "../../../../model/access/projects.ts";
 import type { Problem } from "../../../../model/answers/problem.ts";
 import type { StateView } from "../../../../model/state/view.ts";
 
-/** The problems of the user's projects, without the names of other services. */
+/**
+ * The problems that a user may see: those of the user's projects, with the names of other services hidden.
+ */
 export function problemsFor(
   view: StateView,
   person: Person,

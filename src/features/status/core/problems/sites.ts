@@ -48,6 +48,12 @@ import {
 } from "../../../edge/core/site-traffic.ts";
 import { type Suspect, suspectFor, undoNotes } from "../../../releases/core/problems.ts";
 
+/**
+ * The problems of *sites*, the host names that the reverse proxy routes to services. There are four
+ * causes: a fault of the site itself, an *ejected* replica that fails its checks and gets no traffic, a
+ * *lockout* in which nearly all visitors get 400, 404 or an endless redirect, and server errors.
+ */
+
 /** One problem for each service and cause, however many host names it has. */
 export function siteProblems(
   view: StateView,

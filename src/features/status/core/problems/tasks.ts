@@ -20,6 +20,11 @@ import type { StateView } from "../../../../model/state/view.ts";
 import { taskBlocker } from "../../../../model/state/wait-reasons.ts";
 import { plural } from "../../../../model/text/amounts.ts";
 
+/**
+ * The problems with a service's tasks: a crash loop, too few tasks, or recent failures. They are based on
+ * the service's *verdict* (`verdictOf`), which says how many of its tasks work.
+ */
+
 const NEW_LOGIN = "If the credentials have expired, run docker login and deploy again";
 
 /** The one most important thing that is wrong with the tasks of a service. */
@@ -101,11 +106,12 @@ function shortage(view: StateView, service: Service, verdict: Verdict): Finding 
   // Whether a drain has left the service no host, which lasts until a user acts. A reboot ends its own drain.
   const isDrainedOut =
     running === 0 && cause === "drain" && notServing.every(findsNoHost) && !hosts.some(isRebooting);
-  // Whether a task waits for a removed host. That host's own problem has ended, but nothing has recovered.
+  // Whether a task waits for a removed host. That host is no longer reported, so this problem must be.
   const isStranded = notServing.some(task => taskBlocker(task) === "removed-home");
+  const severity = running === 0 ? "urgent" : "warning";
   return {
     kind: "tasks",
-    level: isShort || isDrainedOut || isStranded ? (running === 0 ? "urgent" : "warning") : "note",
+    level: isShort || isDrainedOut || isStranded ? severity : "note",
     text: `${name} has ${running} of ${plural(wanted, "task")}`,
     detail: detail || (notServing[0]?.status.message ?? ""),
     command,
@@ -164,7 +170,8 @@ function causeOf(
     return isSilent(node?.status.state) ? "down" : null;
   });
   if (causes.length === 0 || causes.includes(null)) return null;
-  return causes.includes("down") ? "down" : causes.includes("sick") ? "sick" : "drain";
+  if (causes.includes("down")) return "down";
+  return causes.includes("sick") ? "sick" : "drain";
 }
 
 function recentFailures({ spec }: Service, failed: readonly Task[]): Finding | null {

@@ -15,6 +15,19 @@ import {
 } from "../../../../model/node/figures.ts";
 
 /**
+ * The file format of the history's *figures*: the numbers, such as CPU use, that a node records each
+ * minute for each *subject* (a site, a service or the host).
+ *
+ * Each minute has one line for each kind of subject: `[KIND, MINUTE, RUN, {NUMBER: SUBJECT}, [NUMBER,
+ * VALUE…]…]`. To save space, a row names its subject by a number, which the first line that uses it
+ * defines. The numbers start afresh with each *run*, which is up to 30 minutes of lines. So a lost line
+ * costs at most the rest of its run, and never mislabels a value.
+ *
+ * The subject `proxy` only shows that the reverse proxy was counting in that minute. A site without a row
+ * then had no requests.
+ */
+
+/**
  * The file format of the history's figures. Each minute has one line per kind: `[KIND, MINUTE, RUN,
  * {NUMBER: SUBJECT}, [NUMBER, VALUE…]…]`. A run is up to 30 minutes of lines, and numbers its subjects
  * afresh. So a lost line costs at most the rest of its run, and never mislabels a value.
@@ -81,7 +94,7 @@ export function joinRows(
 interface Collected {
   readonly subject: Subject;
   readonly rows: Values[];
-  /** The rows of the minutes in the present step. */
+  /** The rows of the minutes in the current step, the period that one point of a chart covers. */
   readonly minutes: Values[];
 }
 
@@ -126,12 +139,16 @@ export class PageReader {
     };
   }
 
-  /** Collects a line's rows. Drops the whole line if a subject is unknown, or that site would seem idle. */
+  /**
+   * Collects a line's rows. Drops the whole line if a subject is unknown, because a site without its row
+   * would seem idle.
+   */
   #collect(rows: readonly Values[]): void {
     if (!rows.every(row => this.#byNumber.has(row[0]))) return;
     for (const row of rows) this.#byNumber.get(row[0])?.minutes.push(row);
   }
 
+  /** Takes the subjects that a line defines, after forgetting those of an earlier run. */
   #learn(run: unknown, added: unknown): void {
     if (run !== this.#run) [this.#run, this.#byNumber] = [run, new Map()];
     for (const [number, value] of Object.entries(fieldsOf(added))) {

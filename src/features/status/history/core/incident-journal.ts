@@ -3,6 +3,12 @@ import type { Period } from "../../../../model/node/figures.ts";
 import type { Incident, Occurrence } from "../../../../model/node/incidents.ts";
 
 /**
+ * An `Occurrence` is a single observation, such as a failed task or a slow minute. Occurrences with the
+ * same identity are joined into an *incident* with a start and an end. An incident is *open* while it
+ * lasts, and is written again from time to time, because the daemon may stop before it ends.
+ */
+
+/**
  * How often an open incident is written again: after a tenth of its age, so that its records do not
  * crowd out other incidents.
  */
@@ -14,6 +20,7 @@ export const REWRITE_MAX_MS = 10 * MS_PER_MINUTE;
 /** Task failures less than this apart count as one incident. */
 export const FAILURES_APART_MS = 10 * MS_PER_MINUTE;
 
+/** Whether the amounts add up, as for failed tasks. For other kinds, an incident keeps its highest amount. */
 export function isCounted({ kind }: Occurrence): boolean {
   return kind === "task" || kind === "errors";
 }
@@ -39,11 +46,11 @@ export function identityOf(occurrence: Occurrence): string {
 /** Joins two parts of one incident. `next` does not begin before `first`. */
 export function joinIncidents(first: Incident, next: Incident): Incident {
   const { untilMs, isOpen } = next.untilMs >= first.untilMs ? next : first;
-  const told = isCounted(first) || next.amount >= first.amount ? next : first;
-  const amount = isCounted(first) ? first.amount + next.amount : told.amount;
+  const shown = isCounted(first) || next.amount >= first.amount ? next : first;
+  const amount = isCounted(first) ? first.amount + next.amount : shown.amount;
   // A problem keeps its first text, which is shown beside the start time and must have been true then.
-  const { text, detail } = isKnownByText(first) ? first : told;
-  return { ...told, text, detail, amount, atMs: first.atMs, untilMs, isOpen };
+  const { text, detail } = isKnownByText(first) ? first : shown;
+  return { ...shown, text, detail, amount, atMs: first.atMs, untilMs, isOpen };
 }
 
 interface Entry {

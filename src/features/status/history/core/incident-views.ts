@@ -4,6 +4,11 @@ import { type Incident, recordKey } from "../../../../model/node/incidents.ts";
 import { plural } from "../../../../model/text/amounts.ts";
 import { identityOf, isProblem, joinIncidents, rewriteMs } from "./incident-journal.ts";
 
+/**
+ * Turns the records of incidents that all nodes have stored into one list for users. An incident has
+ * several records if it was written again while it lasted, or if several nodes have seen it.
+ */
+
 /** Records this close belong to one incident: hosts record once a minute, and a new leader needs a moment. */
 const GAP_MS = 90_000;
 

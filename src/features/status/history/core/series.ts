@@ -11,12 +11,17 @@ import {
 } from "../../../../model/node/figures.ts";
 import { joinRows } from "./figure-lines.ts";
 
+/**
+ * Turns the figures that the hosts have recorded, such as CPU use, into series for charts. A chart has one
+ * value for each *step*, a period of 1 to 60 minutes.
+ */
+
 const STEP_MINUTES = [1, 2, 5, 10, 15, 30];
 /** The figures of a site without requests: counts are zero, and response times are null. */
 const IDLE_SITE = FIGURES.site.map(({ unit }) => (unit === "" ? 0 : null));
 export const HISTORY_MS = 8 * MS_PER_DAY;
 
-/** Whole steps that cover the period, and are few enough for a chart. */
+/** Chooses the shortest step that gives a chart few enough points, and aligns the period's start with it. */
 export function stepsOf({ sinceMs, untilMs }: Period): Period & { readonly stepMs: number } {
   const minutes =
     STEP_MINUTES.find(step => untilMs - sinceMs <= step * MS_PER_MINUTE * STEPS_MAX) ?? 60;
@@ -24,7 +29,10 @@ export function stepsOf({ sinceMs, untilMs }: Period): Period & { readonly stepM
   return { sinceMs: sinceMs - (sinceMs % stepMs), untilMs, stepMs };
 }
 
-/** Joins the rows of all hosts. */
+/**
+ * Joins the rows of all hosts into one series for each site, service or host. A row of the subject `proxy`
+ * only shows that a host's reverse proxy was counting requests in that step.
+ */
 export function seriesOf(
   { sinceMs, untilMs, stepMs }: FiguresQuestion,
   hosts: readonly (readonly SubjectRows[])[],

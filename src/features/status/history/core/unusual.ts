@@ -69,7 +69,10 @@ const RULES: Readonly<Record<SubjectKind, Readonly<Record<string, Rule>>>> = {
 const MINUTES = { usual: 30, unusual: 2_000 };
 const REMEMBERED_MAX = 2 * SUBJECTS_MAX;
 
-/** Finds the figures of a minute that stand out. */
+/**
+ * Finds the figures of a minute, such as a service's CPU use, that are far above their usual value. The
+ * usual value is a moving average. `NodeHistory` records the results as incidents.
+ */
 export class Unusual {
   /**
    * The usual values of each subject, in the order of `FIGURES`. The least recently seen subject comes

@@ -32,7 +32,10 @@ interface Episode {
   readonly isPresent: boolean;
 }
 
-/** Decides when a problem has begun and ended, so that one that comes and goes is sent once. */
+/**
+ * Debounces problems for notifications. A problem has *begun* when it has lasted for its kind's delay, and
+ * has *ended* when it has been absent for a while. So a problem that comes and goes is sent only once.
+ */
 export class Damper {
   readonly #episodes = new Map<string, Episode>();
   readonly #startedMs: number;
@@ -42,11 +45,14 @@ export class Damper {
     this.#startedMs = nowMs;
   }
 
-  /** Records which problems are present now. Those that cannot be examined count as unchanged. */
-  observe(problems: readonly Problem[], unexamined: readonly ToldProblem[], nowMs: number): void {
+  /**
+   * Records which problems are present now. `hidden` are problems that were sent and may still exist,
+   * although they are not listed. They count as present.
+   */
+  observe(problems: readonly Problem[], hidden: readonly ToldProblem[], nowMs: number): void {
     const present = new Set([
       ...problems.flatMap(problem => keysUpTo(problem.key, gradeOf(problem))),
-      ...unexamined.flatMap(({ key, grade }) => keysUpTo(key, grade)),
+      ...hidden.flatMap(({ key, grade }) => keysUpTo(key, grade)),
     ]);
     for (const [key, episode] of this.#episodes) {
       if (present.has(key)) continue;

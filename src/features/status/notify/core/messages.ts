@@ -2,6 +2,8 @@ import { shortened } from "../../../../base/text.ts";
 import type { MessageFormat } from "../../../../model/state/receiver-rows.ts";
 import type { ProblemChanges } from "./problem-changes.ts";
 
+/** Builds the HTTP request of a notification, in the format of Slack, Discord, ntfy or plain JSON. */
+
 export interface Message extends ProblemChanges {
   /** The host name of the manager that sends it, which also tells clusters apart. */
   readonly from: string;

@@ -5,6 +5,12 @@ import { receiverKey } from "../../core/problems/receivers.ts";
 import { problemsFor } from "../../core/problems/sight.ts";
 import { type Damper, gradeOf } from "./damper.ts";
 
+/**
+ * A *receiver* is a webhook that gets notifications. Its row lists the problems that it has been `told`
+ * about and that have not ended. Its next message is the difference between that list and the current
+ * problems.
+ */
+
 /** The most open problems in a receiver's row. Further problems are sent when others have ended. */
 export const TOLD_MAX = 200;
 
@@ -31,12 +37,13 @@ export function changesFor(
   const known = new Map(
     told.filter(problem => !ended.includes(problem)).map(problem => [problem.key, problem]),
   );
-  // Skips the receiver's own failure, and problems caused by a host, whose message already names them.
-  // A project's receiver gets no message about hosts, so it does get those problems, except for drains.
-  const isOwnMessage = ({ key, cause }: Problem): boolean =>
+  // Skip the receiver's own failure. Also skip problems that a host has caused, because the message about
+  // the host names them. A receiver that is limited to a project gets no messages about hosts, so it does
+  // get those problems, unless the cause is a drain.
+  const needsMessage = ({ key, cause }: Problem): boolean =>
     key !== receiverKey(name) && (cause === undefined || (cause !== "drain" && project !== ""));
   const begun: Problem[] = [];
-  for (const problem of problemsFor(view, person, lasting).filter(isOwnMessage)) {
+  for (const problem of problemsFor(view, person, lasting).filter(needsMessage)) {
     const { key, kind, text, owner } = problem;
     const before = known.get(key);
     const grade = before ? damper.gradeAfter(before, problem, nowMs) : gradeOf(problem);
