@@ -12,7 +12,7 @@ export async function servicesTiedTo(
 ): Promise<readonly ServiceSpec[]> {
   const client = context.client();
   const services = await client.get<ApiService[]>("/services");
-  const tied = services.map(({ Spec }) => Spec).filter(spec => tiedHost(spec) !== "");
+  const tied = services.map(({ Spec }) => Spec).filter(spec => tiedHost(spec) !== null);
   if (tied.length === 0) return [];
   const node = await readNode(client, ref);
   const hostOf = ({ Description }: ApiNode) => Description?.Hostname?.toLowerCase();
@@ -20,7 +20,7 @@ export async function servicesTiedTo(
     other =>
       other.ID !== node.ID && hostOf(other) === hostOf(node) && other.Status.State === "ready",
   );
-  return hasJoinedAgain ? [] : tied.filter(spec => tiedHost(spec).toLowerCase() === hostOf(node));
+  return hasJoinedAgain ? [] : tied.filter(spec => tiedHost(spec)?.toLowerCase() === hostOf(node));
 }
 
 function tiesText(specs: readonly ServiceSpec[]): string {

@@ -1,5 +1,5 @@
 import { type ErrorCode, toSwarmError } from "../base/errors.ts";
-import { withoutPins } from "../model/service/options/cluster-image.ts";
+import { withoutClusterDigests } from "../model/service/options/cluster-image.ts";
 
 /** An error as the client gets it, with Docker's status and text. */
 export interface HttpError {
@@ -57,7 +57,7 @@ export function toHttpError(thrown: unknown): HttpError {
   const error = toSwarmError(thrown);
   const { rpc, http, refusal } = error.details;
   const named = typeof refusal === "string" && { refusal };
-  const text = withoutPins(error.message);
+  const text = withoutClusterDigests(error.message);
   if (typeof rpc === "string") {
     const message = `rpc error: code = ${rpc} desc = ${text}`;
     return {

@@ -43,7 +43,7 @@ export async function writeService(
   const written = await write({ spec, fallbackName, registryAuth: registryAuth(exchange) });
   const newTasks = present === null ? [] : ingressNote(present, spec);
   const copies = await copiesOf(exchange, spec);
-  const bypass = [publishedBypass(spec)].filter(text => text !== "");
+  const bypass = [publishedBypass(spec)].filter(text => text !== null);
   return [...warnings, ...unused, ...newTasks, ...bypass, ...copies, ...(written.warnings ?? [])];
 }
 

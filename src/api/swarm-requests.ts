@@ -5,7 +5,7 @@ import { mergeSwarmSpec } from "../control/core/swarm-spec.ts";
 import { SWARM_SPEC_SHAPE } from "../model/api/api-shapes.ts";
 import { BOOL, STRING, STRINGS, struct, UINT32 } from "../model/api/shape.ts";
 import type { Fields } from "../model/api/untrusted.ts";
-import { badRequest, oddlyInternal } from "../model/api/validate-errors.ts";
+import { badRequest, badRequestAs500 } from "../model/api/validate-errors.ts";
 import {
   DEFAULT_CLUSTER_PORT,
   DEFAULT_DATA_PATH_PORT,
@@ -103,7 +103,9 @@ export function readInitRequest(body: Fields): InitRequest {
   const dataPathPort = count(body, "DataPathPort") || DEFAULT_DATA_PATH_PORT;
   if (dataPathPort < MIN_DATA_PATH_PORT || dataPathPort > MAX_DATA_PATH_PORT) {
     const range = `${MIN_DATA_PATH_PORT}-${MAX_DATA_PATH_PORT}`;
-    throw oddlyInternal(`Datapath port number is not in valid range (${range}) : ${dataPathPort}`);
+    throw badRequestAs500(
+      `Datapath port number is not in valid range (${range}) : ${dataPathPort}`,
+    );
   }
   if (dataPathPort === ENCRYPTED_PORT) {
     throw badRequest(
@@ -121,7 +123,7 @@ export function readInitRequest(body: Fields): InitRequest {
     subnetSize,
     forceNewCluster: body["ForceNewCluster"] === true,
     autoLockManagers: autoLock,
-    availability: availability(body, oddlyInternal),
+    availability: availability(body, badRequestAs500),
     spec: { ...spec, EncryptionConfig: { AutoLockManagers: autoLock } },
     ...fromSwarm(body),
   };
@@ -129,15 +131,15 @@ export function readInitRequest(body: Fields): InitRequest {
 
 function checkPool(pool: readonly string[], subnetSize: number): void {
   if (subnetSize > MAX_SUBNET_SIZE) {
-    throw oddlyInternal(`subnet size is out of range: ${subnetSize}`);
+    throw badRequestAs500(`subnet size is out of range: ${subnetSize}`);
   }
   for (const cidr of pool) {
     const [ip = "", prefix = ""] = cidr.split("/");
     const bits = isIP(ip) === 6 ? 128 : 32;
     const ok = isIP(ip) !== 0 && /^\d{1,3}$/.test(prefix) && Number(prefix) <= bits;
-    if (!ok) throw oddlyInternal(`invalid base pool ${cidr}: invalid CIDR address: ${cidr}`);
+    if (!ok) throw badRequestAs500(`invalid base pool ${cidr}: invalid CIDR address: ${cidr}`);
     if (subnetSize < Number(prefix)) {
-      throw oddlyInternal(
+      throw badRequestAs500(
         `invalid CIDR: "${cidr}". Subnet size is too small for pool: ${subnetSize}`,
       );
     }

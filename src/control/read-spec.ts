@@ -1,5 +1,5 @@
 import type { NamedSpec } from "../model/api/service-spec.ts";
-import { withStoredContent } from "../model/service/edit-spec.ts";
+import { withStoredDigest } from "../model/service/edit-spec.ts";
 import { OFF } from "../model/service/options/backup.ts";
 import { readService } from "../model/service/read-service.ts";
 import { knownSchedule } from "../model/service/schedule.ts";
@@ -31,7 +31,7 @@ export function readSpec(
   const named = given.Name === "" ? { ...given, Name: fallbackName } : given;
   const sent = withMainService(view, resolveNetworks(view, named), input);
   const present = ref === null ? undefined : findService(view, ref).spec;
-  const spec = present === undefined ? sent : withStoredContent(sent, present);
+  const spec = present === undefined ? sent : withStoredDigest(sent, present);
   validateServiceSpec(spec, present);
   checkDueTimes(view, spec);
   return spec;

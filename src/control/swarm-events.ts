@@ -1,4 +1,4 @@
-import { withoutPins } from "../model/service/options/cluster-image.ts";
+import { withoutClusterDigests } from "../model/service/options/cluster-image.ts";
 import { readService } from "../model/service/read-service.ts";
 import { replicasOf } from "../model/service/replicas.ts";
 import type { Backup } from "../model/state/bucket-rows.ts";
@@ -185,7 +185,9 @@ function demoted(view: StateView, member: Member | null, timeMs: number): SwarmE
 /** The old and new image. A new build with the same name counts as a change. */
 function imageChange(before: Service, after: Service): Attributes {
   const [old, now] = [readService(before.spec).image, readService(after.spec).image];
-  return old === now ? {} : { "image.old": withoutPins(old), "image.new": withoutPins(now) };
+  return old === now
+    ? {}
+    : { "image.old": withoutClusterDigests(old), "image.new": withoutClusterDigests(now) };
 }
 
 function replicasText(service: Service): string {

@@ -1,6 +1,6 @@
 import type { ImageStatus } from "../model/node/image-status.ts";
 import type { Question } from "../model/node/questions.ts";
-import { isClusterImage, withoutPins } from "../model/service/options/cluster-image.ts";
+import { isClusterImage, withoutClusterDigests } from "../model/service/options/cluster-image.ts";
 import type { StateView } from "../model/state/view.ts";
 import { hostOf } from "../model/volumes/standbys.ts";
 import { type ImageNeed, nodesToAsk } from "./core/needs.ts";
@@ -37,7 +37,7 @@ async function fetchImage(
       ...(isSpare && { isSpare }),
     });
     if (answer.lack === "") return PRESENT;
-    const what = `the image ${withoutPins(image)} of ${service}`;
+    const what = `the image ${withoutClusterDigests(image)} of ${service}`;
     const reason = `node ${hostOf(view, nodeId)} lacks ${what}: ${answer.lack}`;
     // Do not wait for a worker without the task: it can only get the image from managers, who lack it.
     const isFutile =

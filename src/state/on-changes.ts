@@ -9,6 +9,7 @@ import type { StateStore } from "./ports.ts";
 /** Delay before a failed step is retried. */
 const RETRY_MS = 1_000;
 
+/** A background job whose `step` runs again whenever certain tables change. `onChanges` runs it. */
 export interface Duty {
   /** The step runs again after each commit that changes one of these tables. */
   readonly tables: readonly TableName[];

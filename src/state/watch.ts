@@ -10,6 +10,7 @@ class BoundedWatch implements Watch {
   readonly #maxCommits: number;
   readonly #onClose: (watch: BoundedWatch) => void;
   #queue: BoundedQueue<WatchEvent>;
+  /** After a resync: the queue to which the reader switches as soon as it asks for its next event. */
   #next: BoundedQueue<WatchEvent> | null = null;
 
   constructor(maxCommits: number, onClose: (watch: BoundedWatch) => void) {

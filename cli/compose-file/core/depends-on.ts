@@ -1,6 +1,6 @@
 import type { Dependency, StartCondition } from "../../../src/model/service/options/start-order.ts";
 import { AFTER_LABEL, formatDependencies } from "../../../src/model/service/options/start-order.ts";
-import { circleText, neverMeets } from "../../../src/model/service/start-order.ts";
+import { cycleText, neverMeets } from "../../../src/model/service/start-order.ts";
 import { normalizeServiceSpec } from "../../../src/model/validation/service.ts";
 import type { ApiObject } from "./api-object.ts";
 import { mainServiceOf } from "./companions.ts";
@@ -134,7 +134,7 @@ export function startOrder(file: ComposeFile): readonly string[] {
   const ordered = new Set<string>();
   const visit = (name: string, path: readonly string[]): void => {
     if (path.includes(name)) {
-      throw composeError(`depends_on: ${circleText([...path.slice(path.indexOf(name)), name])}`);
+      throw composeError(`depends_on: ${cycleText([...path.slice(path.indexOf(name)), name])}`);
     }
     if (ordered.has(name)) return;
     for (const { name: other, optional } of dependsOn(file, name)) {

@@ -3,7 +3,7 @@ import { remembered } from "../../base/lookups.ts";
 import { BIG_NS_PER_MS, BIG_NS_PER_S, MS_PER_S } from "../../base/units.ts";
 import type { ControlClient } from "../../control/operations.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
-import { oddlyInternal } from "../../model/api/validate-errors.ts";
+import { badRequestAs500 } from "../../model/api/validate-errors.ts";
 import { atLeast } from "../../model/api/version.ts";
 import type { LogMessage, LogRequest } from "../../model/node/assignment.ts";
 import { readService } from "../../model/service/read-service.ts";
@@ -69,15 +69,15 @@ function readOptions(query: URLSearchParams): LogRequest["options"] {
 function readTail(text: string): number {
   if (text === "" || text === "all") return -1;
   if (/^\d{1,9}$/.test(text)) return Number(text);
-  if (/^-\d{1,9}$/.test(text)) throw oddlyInternal("negative tail values not supported");
-  throw oddlyInternal('tail value must be a positive integer or "all"');
+  if (/^-\d{1,9}$/.test(text)) throw badRequestAs500("negative tail values not supported");
+  throw badRequestAs500('tail value must be a positive integer or "all"');
 }
 
 /** Seconds since 1970 with an optional fraction. */
 function readSince(text: string): number {
   if (text === "" || text === "0") return 0;
   if (/^\d{1,12}(?:\.\d{1,9})?$/.test(text)) return Math.floor(Number(text) * MS_PER_S);
-  throw oddlyInternal(
+  throw badRequestAs500(
     `could not parse since timestamp: strconv.ParseInt: parsing ${JSON.stringify(text)}: invalid syntax`,
   );
 }

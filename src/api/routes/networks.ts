@@ -4,7 +4,7 @@ import { hasLabels, valuesOf } from "../../control/core/filters.ts";
 import type { ControlClient } from "../../control/operations.ts";
 import type { Filters, NetworkView } from "../../control/views.ts";
 import type { Fields } from "../../model/api/untrusted.ts";
-import { refusal as modelRefusal, oddlyInternal } from "../../model/api/validate-errors.ts";
+import { badRequestAs500, refusal as modelRefusal } from "../../model/api/validate-errors.ts";
 import { predefinedName, shownTarget } from "../../model/state/predefined-networks.ts";
 import { ipv4Field, networkDto } from "../dto/network.ts";
 import {
@@ -284,7 +284,7 @@ async function create(exchange: Exchange): Promise<void> {
 /** Docker's error for creating a shared network on a node that is not a working manager. */
 function refusal(exchange: Exchange): SwarmError {
   const state = exchange.deps.lifecycle.state();
-  if (state.localNodeState === "inactive") return oddlyInternal(NODE_STATE_TEXT.inactive);
+  if (state.localNodeState === "inactive") return badRequestAs500(NODE_STATE_TEXT.inactive);
   if (state.localNodeState !== "active" || state.isManager) return noManager(state);
   return new SwarmError("permission_denied", NODE_STATE_TEXT.networkFromWorker);
 }

@@ -2,7 +2,7 @@ import type { Role } from "../../model/access/person.ts";
 import { isAtLeast, roleOn } from "../../model/access/projects.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { fieldsOf } from "../../model/api/untrusted.ts";
-import { operatedAs } from "../../model/service/edit-spec.ts";
+import { withOperationalFieldsOf } from "../../model/service/edit-spec.ts";
 import { withStoredValues } from "../../model/service/hidden-values.ts";
 import { imagesOf } from "../../model/service/images.ts";
 import { isClusterImage } from "../../model/service/options/cluster-image.ts";
@@ -135,7 +135,7 @@ function updateRefusal({ view, person }: Asked, { spec }: Service): Error {
 /** Whether the role `operate` is enough: only the image's version and the number of tasks change. */
 function needsOnlyOperator(present: ServiceSpec, next: ServiceSpec): boolean {
   const [old, now] = [present, next].map(spec => repositoryOf(readService(spec).image));
-  return old === now && sameService(operatedAs(present, next), next);
+  return old === now && sameService(withOperationalFieldsOf(present, next), next);
 }
 
 /** Identifies an image without its version. Cluster images and registry images never match. */

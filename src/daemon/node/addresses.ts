@@ -1,7 +1,7 @@
 import { isIP, isIPv4 } from "node:net";
 import { SwarmError } from "../../base/errors.ts";
 import { PORT_MAX } from "../../base/units.ts";
-import { oddlyInternal } from "../../model/api/validate-errors.ts";
+import { badRequestAs500 } from "../../model/api/validate-errors.ts";
 import { DEFAULT_CLUSTER_PORT } from "../../model/service/defaults.ts";
 import type { DaemonConfig } from "../config.ts";
 import type { NodeState } from "../disk/node-state.ts";
@@ -34,7 +34,7 @@ function split(text: string, problem: string): HostPort {
   const host = match?.[1] ?? match?.[2];
   const port = Number(match?.[3] ?? DEFAULT_CLUSTER_PORT);
   if (host === undefined || port < 1 || port > PORT_MAX) {
-    if (problem === BAD_LISTEN) throw oddlyInternal(`could not parse listen address ${text}`);
+    if (problem === BAD_LISTEN) throw badRequestAs500(`could not parse listen address ${text}`);
     throw new SwarmError("invalid_argument", problem);
   }
   return { host, port };

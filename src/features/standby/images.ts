@@ -4,7 +4,7 @@ import { errorMessage } from "../../base/errors.ts";
 import { remembered } from "../../base/lookups.ts";
 import { imageQuestion } from "../../images/core/orders.ts";
 import { askNode } from "../../model/node/ask.ts";
-import { withoutPins } from "../../model/service/options/cluster-image.ts";
+import { withoutClusterDigests } from "../../model/service/options/cluster-image.ts";
 import { hostOf, imagesToTakeOver } from "../../model/volumes/standbys.ts";
 import type { StandbyDeps } from "./lease.ts";
 
@@ -48,7 +48,7 @@ export class StandbyImages {
       const reason = await this.#whyMissing({ nodeId, image, registryAuth }, signal);
       return (
         reason &&
-        `node ${hostOf(view, nodeId)} lacks the image ${withoutPins(image)}: ${reason}. ${REMEDY}`
+        `node ${hostOf(view, nodeId)} lacks the image ${withoutClusterDigests(image)}: ${reason}. ${REMEDY}`
       );
     });
     return (await Promise.all(reasons)).find(Boolean) ?? null;

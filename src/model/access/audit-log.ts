@@ -2,6 +2,11 @@ import { compareText } from "../../base/text.ts";
 import { boundedText, countOf, fieldsOf, itemsOf } from "../api/untrusted.ts";
 import { owns } from "./projects.ts";
 
+/**
+ * The entries and pages of the audit log. Each manager logs the requests to its own API, and the pages of
+ * all managers are merged when a user reads the log.
+ */
+
 /** A request to a manager's API, as that manager's audit log stores it. Bodies are never stored. */
 export interface LoggedRequest {
   /** ISO 8601 in UTC, so that times can be compared as text. */
@@ -56,14 +61,17 @@ export interface AuditLogPage extends RequestPage<HostRequest> {
 /** The most requests in a page. More are added only if they have the same time as the last one. */
 export const PAGE_REQUESTS = 2_000;
 
-/** Merges the pages of several managers that begin at the same time. Ends where the first of them ends. */
+/**
+ * Merges the pages of several managers that begin at the same time. The result ends with the page that
+ * ends first, or after `limit` requests, so that it has no gaps.
+ */
 export function joinPages<Request extends LoggedRequest>(
   pages: readonly RequestPage<Request>[],
   limit = PAGE_REQUESTS,
 ): RequestPage<Request> {
   const all = pages.flatMap(({ requests }) => requests).sort((a, b) => compareText(a.time, b.time));
-  const last = all.length > limit ? (all[limit - 1]?.time ?? null) : null;
-  const ends = [last, ...pages.map(({ until }) => until)].filter(end => end !== null);
+  const limitTime = all.length > limit ? (all[limit - 1]?.time ?? null) : null;
+  const ends = [limitTime, ...pages.map(({ until }) => until)].filter(end => end !== null);
   const until = ends.sort(compareText)[0] ?? null;
   return { requests: until === null ? all : all.filter(({ time }) => time <= until), until };
 }

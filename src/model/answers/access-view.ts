@@ -15,7 +15,7 @@ export interface AccessGrant {
   /** Signs the certificates of the managers' API ports. */
   readonly rootPem: string;
   readonly clusterId: string;
-  /** `tcp://HOST:PORT` of each manager that can be asked. */
+  /** `tcp://HOST:PORT` of each manager that serves the API with TLS. */
   readonly hosts: readonly string[];
   readonly expiresAtMs: number;
   /** All rights of the person, with those of earlier keys. */

@@ -1,7 +1,8 @@
 import type { Snapshot } from "../node/backup-work.ts";
 
-/** The bucket and its backups as users see them. */
+/** The API's answers about the bucket, its backups and restores (docs/design/bucket.md). */
 
+/** The backup schedule of one volume, and its last results. */
 export interface BackupView {
   /** The name of a volume, or `(cluster)` for the state and the images. */
   readonly name: string;
@@ -46,7 +47,10 @@ export interface BucketView {
 export interface ListedBackup extends Snapshot {
   /** Whether another cluster made this backup after this cluster got the bucket. */
   readonly isForeign: boolean;
-  /** The order number from the backup's receipt. COMPAT(0.3): its backups have none. */
+  /**
+   * The sequence number in the backup's receipt, the file that marks it as complete. COMPAT(0.3): backups
+   * of that release have none.
+   */
   readonly order?: number;
 }
 

@@ -1,7 +1,11 @@
 import type { NetworkReport } from "../node/data-path.ts";
 
-/** The state of an overlay network, as swarmd's own API returns it. */
+/**
+ * The API's answers about overlay networks: their state on each node, the rotation of their keys, and the
+ * connection tests between hosts (`DoctorReport`).
+ */
 
+/** The state of an overlay network on all of its nodes. */
 export interface NetworkStatus {
   readonly id: string;
   readonly name: string;
@@ -63,6 +67,7 @@ export interface NodeOnNetwork {
 
 export type ProbedThing = "node" | "control" | "vxlan" | "mtu" | "wireguard";
 
+/** A fault that a connection test has found on one host, or between two. */
 export interface DoctorFinding {
   readonly what: ProbedThing;
   /** Host names. `to` is empty for a fault of one node. */

@@ -3,71 +3,85 @@ import type { IncidentKind } from "../node/incidents.ts";
 import type { IncidentView } from "./history-views.ts";
 
 /**
+ * Groups incidents into episodes, for the history that the command line and the web UI show. For example,
+ * a release, its failed tasks and the errors of its site are one episode.
+ */
+
+/**
  * Related incidents that users see as one, such as an update and its failed tasks. The inherited fields
  * describe the first of them.
  */
 export interface Episode extends IncidentView {
+  /** The other incidents of the episode. */
   readonly further: readonly IncidentView[];
-  /** What else was unusual while a site was slow or failed. */
+  /** Descriptions of other incidents that happened while a site of the episode was slow or failed. */
   readonly meanwhile: readonly string[];
 }
 
-type Parts = [IncidentView, ...IncidentView[]];
+type Group = [IncidentView, ...IncidentView[]];
 
 /** Incidents that begin within this time of each other may be related. */
 const CLOSE_MS = 3 * MS_PER_MINUTE;
 /** The default limit of a backup's pause. A shorter pause is shown only if a site was slow or failed then. */
 const ROUTINE_PAUSE_MS = 5_000;
 const MEANWHILE_MAX = 5;
-const BESIDE_SITES: readonly IncidentKind[] = ["load", "pause", "release", "failover", "problem"];
+/** The kinds of incident that may explain why a site was slow or failed at the same time. */
+const POSSIBLE_CAUSES: readonly IncidentKind[] = [
+  "load",
+  "pause",
+  "release",
+  "failover",
+  "problem",
+];
 
 /** Groups incidents into episodes. `incidents` must be sorted, the oldest first. */
 export function episodesOf(incidents: readonly IncidentView[]): readonly Episode[] {
-  const ofHosts = incidents.filter(isOfHost);
-  const unusual = incidents.filter(incident => BESIDE_SITES.includes(incident.kind));
-  const mentioned = new Set<IncidentView>();
-  const all = grouped(
-    incidents
-      .filter(incident => !isRoutineBackup(incident))
-      .filter(
-        incident =>
-          incident.kind !== "consequence" || !ofHosts.some(host => overlap(incident, host)),
-      ),
-  ).map(parts => {
-    const troubles = parts.filter(({ kind }) => kind === "slow" || kind === "errors");
-    // The other incidents during the trouble. Keeps those that began last, as the most likely to be related.
-    const others = unusual
-      .filter(
-        incident =>
-          troubles.some(trouble => overlap(trouble, incident)) && !parts.includes(incident),
-      )
-      .filter(
-        ({ kind, owner }) =>
-          kind !== "problem" || owner === "" || troubles.some(trouble => trouble.owner === owner),
-      )
-      .slice(-MEANWHILE_MAX);
-    for (const incident of others)
-      if (incident.kind === "load" && areClose(incident, parts[0])) mentioned.add(incident);
-    return { parts, others };
-  });
-  return all
+  const hostProblems = incidents.filter(isHostProblem);
+  const candidates = incidents.filter(incident => POSSIBLE_CAUSES.includes(incident.kind));
+  const followsFromHost = (incident: IncidentView): boolean =>
+    incident.kind === "consequence" && hostProblems.some(problem => overlap(incident, problem));
+  const shown = incidents.filter(
+    incident => !isRoutineBackup(incident) && !followsFromHost(incident),
+  );
+  const groups = grouped(shown).map(parts => ({
+    parts,
+    others: concurrentWith(parts, candidates),
+  }));
+  // A high load that began with another episode is listed there, and needs no episode of its own.
+  const mentioned = new Set(
+    groups.flatMap(({ parts, others }) =>
+      others.filter(incident => incident.kind === "load" && areClose(incident, parts[0])),
+    ),
+  );
+  return groups
     .filter(({ parts }) => !parts.every(part => mentioned.has(part)))
     .map(({ parts, others }) => episodeOf(parts, others));
+}
+
+/** The candidates that overlap a time when a site of the group was slow or failed. Keeps the newest few. */
+function concurrentWith(
+  parts: Group,
+  candidates: readonly IncidentView[],
+): readonly IncidentView[] {
+  const troubles = parts.filter(({ kind }) => kind === "slow" || kind === "errors");
+  const isUnrelatedProblem = ({ kind, owner }: IncidentView): boolean =>
+    kind === "problem" && owner !== "" && !troubles.some(trouble => trouble.owner === owner);
+  return candidates
+    .filter(incident => troubles.some(trouble => overlap(trouble, incident)))
+    .filter(incident => !parts.includes(incident) && !isUnrelatedProblem(incident))
+    .slice(-MEANWHILE_MAX);
 }
 
 export function isRoutineBackup({ kind, atMs, untilMs }: IncidentView): boolean {
   return kind === "pause" && untilMs - atMs <= ROUTINE_PAUSE_MS;
 }
 
-/**
- * The project in an owner's name, which may no longer exist. A name without a project is returned as it
- * is.
- */
+/** The project of a service, by its name alone: `shop` for `shop_web`. Other names stay as they are. */
 export function projectOfOwner(owner: string): string {
   return owner.split("_", 1)[0] ?? owner;
 }
 
-function isOfHost({ kind, owner }: IncidentView): boolean {
+function isHostProblem({ kind, owner }: IncidentView): boolean {
   return kind === "problem" && owner === "";
 }
 
@@ -84,7 +98,7 @@ function areClose(incident: IncidentView, other: IncidentView): boolean {
  * So do all backup pauses, all starts of hosts, and all loads of hosts.
  */
 function subjectOf(incident: IncidentView): string {
-  if (isOfHost(incident)) return incident.text;
+  if (isHostProblem(incident)) return incident.text;
   return incident.owner === "" || incident.kind === "pause"
     ? `/${incident.kind}`
     : projectOfOwner(incident.owner);
@@ -100,15 +114,15 @@ function follows(first: IncidentView, incident: IncidentView): boolean {
 }
 
 /** Groups incidents that have the same subject and begin close together. */
-function grouped(incidents: readonly IncidentView[]): readonly Parts[] {
-  const groups: Parts[] = [];
-  const latest = new Map<string, Parts>();
+function grouped(incidents: readonly IncidentView[]): readonly Group[] {
+  const groups: Group[] = [];
+  const latest = new Map<string, Group>();
   for (const incident of incidents) {
     const subject = subjectOf(incident);
     const known = latest.get(subject);
     if (known !== undefined && follows(known[0], incident)) known.push(incident);
     else {
-      const parts: Parts = [incident];
+      const parts: Group = [incident];
       groups.push(parts);
       latest.set(subject, parts);
     }
@@ -116,7 +130,7 @@ function grouped(incidents: readonly IncidentView[]): readonly Parts[] {
   return groups;
 }
 
-function episodeOf(parts: Parts, others: readonly IncidentView[]): Episode {
+function episodeOf(parts: Group, others: readonly IncidentView[]): Episode {
   const [first, ...further] = parts;
   // Uses the logs command of the first actual failure, which is closest to the cause.
   const { command } = parts.find(({ kind }) => kind !== "release" && kind !== "load") ?? first;

@@ -3,6 +3,8 @@ import type { Subject, Values } from "../node/figures.ts";
 import type { Incident } from "../node/incidents.ts";
 import { duration } from "../text/durations.ts";
 
+/** The API's answers about the history: the incidents and metrics of all hosts (docs/design/history.md). */
+
 export interface IncidentView
   extends Pick<Incident, "kind" | "text" | "detail" | "owner" | "atMs" | "untilMs"> {
   /** `unknown`: the recording stopped before the incident ended. */
@@ -32,7 +34,10 @@ export interface FiguresView extends FromHosts {
   readonly series: readonly Series[];
 }
 
-/** Such as "for 3 min". Empty for an instant, and for a pause, whose text has its length. */
+/**
+ * The duration of an incident, such as "for 3 min". Empty if it took under a second, and for a backup's
+ * pause, whose description already has the duration.
+ */
 export function lengthText({ kind, atMs, untilMs, state }: IncidentView): string {
   if (state === "lasting") return "until now";
   if (untilMs - atMs < MS_PER_S || kind === "pause") return "";

@@ -1,6 +1,6 @@
 import type { PathState, PathVolumeFacts } from "../node/path-volumes.ts";
 
-/** The volume of a path of a compose project. */
+/** The volume that holds a path which a compose project mounts, such as `./uploads`. */
 export interface PathVolumeView {
   readonly name: string;
   readonly host: string;
@@ -8,8 +8,11 @@ export interface PathVolumeView {
   readonly engine: string;
   /** What the host knows about the volume, or why it has not answered. */
   readonly facts: PathVolumeFacts | string;
-  /** The files in the volume. Present if requested, and if the volume follows the project. */
+  /** The files in the volume. Present if requested, and if deployments update the volume's files. */
   readonly content?: readonly PathState[];
-  /** The paths in this volume that got files while their own volumes were not mounted. */
+  /**
+   * Subdirectories that have volumes of their own, but into which files were written in this volume, while
+   * their own volumes were not mounted.
+   */
   readonly occupied?: readonly string[];
 }

@@ -1,14 +1,17 @@
-/** A service whose replicas follow its load. */
+/** The API's answers about autoscaling, and about rebalancing tasks over the nodes. */
+
+/** A service with autoscaling. */
 export interface ScalingView {
   readonly serviceId: string;
   readonly service: string;
   readonly replicas: number;
   readonly min: number;
   readonly max: number;
-  /** "4 of 2..10: CPU at 64 %, target 70 %" */
+  /** For users, such as "4 of 2..10: CPU at 64 %, target 70 %". */
   readonly text: string;
 }
 
+/** A task that a rebalancing replaces with one on another node. */
 export interface MoveView {
   /** The task that leaves its node. */
   readonly taskId: string;

@@ -55,12 +55,16 @@ export function needsAttention({ level }: Problem): boolean {
 
 /** If a problem has more consequences than this, only their number is shown. */
 const CONSEQUENCES_SHOWN = 2;
+/** For each `Problem.cause`, the kinds of problem that report that cause itself. */
 const CAUSES: Readonly<Record<string, readonly ProblemKind[]>> = {
   down: ["host", "drained-host"],
   sick: ["condition"],
 };
 
-/** Folds the consequences of a host's problem into that problem's detail, for display. */
+/**
+ * Folds the consequences of a host's problem into that problem's detail, for display. For example, a
+ * service that lacks tasks because a host is down is listed under that host.
+ */
 export function byCause(problems: readonly Problem[]): readonly Problem[] {
   const roots = new Map(
     Object.entries(CAUSES).map(([cause, kinds]) => [
@@ -72,12 +76,12 @@ export function byCause(problems: readonly Problem[]): readonly Problem[] {
     owner === "" ? undefined : roots.get(cause),
   );
   return (byRoot.get(undefined) ?? []).map(problem => {
-    const others = (byRoot.get(problem) ?? []).filter(needsAttention);
+    const consequences = (byRoot.get(problem) ?? []).filter(needsAttention);
     // Leaves out backup problems, because the host's problem already has advice about its backups.
-    const listed = others.filter(({ kind }) => kind !== "backup");
+    const listed = consequences.filter(({ kind }) => kind !== "backup");
     const texts =
-      others.length > CONSEQUENCES_SHOWN
-        ? [`swarmd status --json lists the ${others.length} problems that follow from this`]
+      consequences.length > CONSEQUENCES_SHOWN
+        ? [`swarmd status --json lists the ${consequences.length} problems that follow from this`]
         : listed.map(({ text, detail }) => (detail === "" ? text : `${text}: ${detail}`));
     return { ...problem, detail: [problem.detail, ...texts].filter(Boolean).join(". ") };
   });

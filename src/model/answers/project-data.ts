@@ -2,7 +2,10 @@ import type { LocalCopy } from "../state/bucket-rows.ts";
 import type { RestorePhase } from "../state/volume-rows.ts";
 import type { BackupView } from "./bucket-views.ts";
 
-/** The backups and restores of a compose project as users see them. */
+/**
+ * The API's answers about the backups and restores of a whole compose project (docs/design/undo.md). A
+ * backup first copies each volume on its own host, and then uploads that local copy to the bucket.
+ */
 
 export interface ProjectBackup {
   readonly atMs: number;
@@ -10,6 +13,7 @@ export interface ProjectBackup {
   readonly release: number;
   /** The project's volumes of that time that are missing from this backup. */
   readonly lacks: readonly string[];
+  /** Whether all volumes were copied at the same instant, so that their data is consistent. */
   readonly isOneMoment: boolean;
 }
 
@@ -26,7 +30,7 @@ export interface ProjectVolume extends Pick<BackupView, "name" | "last"> {
   readonly copy: LocalCopy | null;
   /** Why the last backup failed. Empty if it did not. */
   readonly failure: string;
-  /** The time of a copy that only its host has so far. */
+  /** The time of a local copy that has not been uploaded yet. */
   readonly unsentAtMs?: number;
 }
 
@@ -79,7 +83,7 @@ export interface ProjectRestoreView {
   readonly lastRelease: number;
   /** The release whose services are restored too. 0: the current services stay. */
   readonly returnsTo: number;
-  /** As in `Release`. */
+  /** What changes in the services, for users: `web: image, variable PORT`. */
   readonly changes: readonly string[];
   /** What the user should know before it starts. */
   readonly notes: readonly string[];
@@ -94,6 +98,6 @@ export interface ProjectRestoreView {
   readonly staying?: readonly string[];
   /** The jobs whose work the data may lack. The next deployment runs them. */
   readonly unseenJobs?: readonly string[];
-  /** Other code that had run on the data, such as `release 4`. */
+  /** Code besides that of the restored release that had run on the data, such as `release 4`. */
   readonly otherCode?: string;
 }

@@ -1,5 +1,7 @@
 import type { VolumeDetails } from "./slot-views.ts";
 
+/** The API's answers to a dry run: where tasks would run after a change of a service or node. */
+
 /** The tasks on a node after the planned change. */
 export interface PlannedNode {
   readonly nodeId: string;

@@ -1,6 +1,6 @@
 import type { SiteCondition } from "../state/site-check.ts";
 
-/** The facts from which a command learns the outcome of its operation (docs/design/outcomes.md). */
+/** The facts from which a command learns whether its operation has succeeded (docs/design/outcomes.md). */
 
 export type ServiceCondition =
   /** All replicas serve and have passed the monitor period, or have done their work. */
@@ -39,7 +39,7 @@ export interface ServiceReport {
   readonly text: string;
   /** Tasks that serve. */
   readonly running: number;
-  /** As in `ServiceVerdict`. */
+  /** The replicas that neither serve nor have completed. 0 for jobs. */
   readonly missing: number;
   /** Whether containers of its present spec run, ready or not. COMPAT(0.6): absent. */
   readonly hasStarted?: boolean;
@@ -75,7 +75,7 @@ export interface SiteReport {
   readonly visitorErrors?: string;
   /** A description for users. Code must not depend on it. */
   readonly text: string;
-  /** The time that its service has for a start. Null: no limit. */
+  /** How long the site's service may take to start. Null: no limit. */
   readonly deadlineMs: number | null;
 }
 

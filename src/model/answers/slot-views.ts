@@ -3,8 +3,12 @@ import type { VolumeSize } from "../node/volume-work.ts";
 import type { MovePhase, VolumeMove } from "../state/volume-rows.ts";
 import { duration } from "../text/durations.ts";
 
-/** Volumes, their moves, and the ties of replicas as users see them. */
+/**
+ * The API's answers about local volumes: where they are, their standbys, their moves between nodes, and
+ * the replicas that they tie to a node (docs/design/volumes.md).
+ */
 
+/** One copy of a local volume, on one node. */
 export interface VolumeView {
   readonly name: string;
   readonly nodeId: string;
@@ -52,9 +56,11 @@ export function standbyText(standby: StandbyView | undefined, nowMs: number): st
 /** A row of the list of all volumes. */
 export interface VolumeDetails extends VolumeView {
   /**
-   * What happens if the node is down: the tasks wait for it (`stateful`, `kept`), or start elsewhere
-   * with a note (`plain`) or without one (`disposable`). `pinned` is `plain` for tasks that can run on
-   * no other node.
+   * What the volume's tasks do if its node is down:
+   * - `stateful`, `kept`: they wait for the node.
+   * - `plain`: they start elsewhere without the data, with a warning.
+   * - `disposable`: they start elsewhere without a warning.
+   * - `pinned`: like `plain`, but no other node can run them.
    */
   readonly data: "stateful" | "kept" | "plain" | "pinned" | "disposable";
   /** The services that mount a volume of this name. */

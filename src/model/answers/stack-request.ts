@@ -45,9 +45,9 @@ export const STACK_REQUEST_SHAPE = struct("stack", {
   HostPaths: STRINGS,
   /** Volumes that must exist already. */
   ExternalVolumes: STRINGS,
-  /** For the field `inputs` of the release. */
+  /** The names of the variables and env files that the project has read. Stored in the release. */
   Inputs: STRINGS,
-  /** For the field `advice` of the release. */
+  /** Fingerprints of the advice that the client has shown. Stored in the release. */
   Advice: STRINGS,
 });
 

@@ -2,7 +2,10 @@ import type { NamedSpec } from "../api/service-spec.ts";
 import type { Release } from "../state/release-rows.ts";
 import type { Blame } from "../state/site-check.ts";
 
-/** Stacks and their releases as users see them. */
+/**
+ * The API's answers about stacks: their releases, and the results of deployments and rollbacks
+ * (docs/design/releases.md). A release is one deployment, with the specs of all its services.
+ */
 
 export interface ReleaseView
   extends Pick<
@@ -37,7 +40,7 @@ export interface ReleaseView
   readonly hasDataOf?: number;
   /** The time of that data. COMPAT(0.5): absent. */
   readonly savedAtMs?: number;
-  /** Other code that had run on that data, such as `release 4`. */
+  /** Code besides that release's own that had run on the data, such as `release 4`. */
   readonly otherCode?: string;
   /** The time of the data that the release has restored, if it restored any. */
   readonly dataAtMs?: number;
@@ -80,7 +83,7 @@ export interface StackStatus {
 export interface StackOutcome {
   /** The number of the new release. 0: nothing is released. */
   readonly release: number;
-  /** As in `Release`. */
+  /** What changes in the services, for users: `web: image, variable PORT`. */
   readonly changes: readonly string[];
 }
 
@@ -98,7 +101,7 @@ export interface OldDirectory {
   readonly volume: string;
   readonly host: string;
   readonly path: string;
-  /** Whether the volume will follow the project. */
+  /** Whether deployments will update the volume's files. Otherwise the volume holds data. */
   readonly follows: boolean;
   /** The service that has the directory as an anonymous volume, and must stop for the last copy. */
   readonly service?: string;

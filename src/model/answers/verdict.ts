@@ -1,12 +1,12 @@
 /** Whether the present spec of a service works. */
 export interface ServiceVerdict {
   /**
-   * - `starting`: its tasks are on their way, or have not run for the monitor period yet.
-   * - `ready`: all replicas serve, or have done their work.
-   * - `done`: all have done their work.
-   * - `short`: it lacks tasks for longer than a start takes, or one fails its checks.
-   * - `looping`: a replica crashes again and again.
-   * - `failed`: it will not get its tasks without help.
+   * - `starting`: its tasks are starting, or have not run for the monitor period yet.
+   * - `ready`: each replica serves or has completed.
+   * - `done`: all replicas have completed.
+   * - `short`: it has lacked tasks for longer than a start takes, or a task fails its checks.
+   * - `looping`: a replica is in a crash loop.
+   * - `failed`: it will not get its tasks unless a user intervenes.
    */
   readonly state: "starting" | "ready" | "done" | "short" | "looping" | "failed";
   readonly reason: string;

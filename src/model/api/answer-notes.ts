@@ -1,4 +1,4 @@
-/** What a response says in headers, because the JSON of Docker's API has no field for it. */
+/** The HTTP headers in which swarmd sends what the JSON of Docker's API has no field for. */
 
 /** What is missing in the result. The value is percent-encoded, and the header may be repeated. */
 export const WARNING_HEADER = "swarmd-warning";
@@ -30,6 +30,7 @@ export type Refusal = keyof typeof DOCKER_TEXTS;
 
 const REFUSALS = Object.keys(DOCKER_TEXTS) as readonly Refusal[];
 
+/** The kind of refusal in a response: from `REFUSAL_HEADER`, or from the message if that is absent. */
 export function readRefusal(header: unknown, message: string): Refusal | null {
   if (header !== undefined) return REFUSALS.find(refusal => refusal === header) ?? null;
   return REFUSALS.find(refusal => message.includes(DOCKER_TEXTS[refusal])) ?? null;

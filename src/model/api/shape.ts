@@ -1,4 +1,10 @@
 /**
+ * A small schema language for the objects of Docker's API, which api-shapes.ts describes with it. A shape
+ * gives a field's TypeScript type, how its JSON is checked, the API version that introduced it, and what a
+ * zero value means. `go` is the name of the type in Docker's Go code, which error messages quote.
+ */
+
+/**
  * Describes the objects of Docker's API (api-shapes.ts). Each field is described once: its type in
  * TypeScript, how its JSON is read and checked, the version that introduced it, and the meaning of
  * zero.
@@ -25,7 +31,7 @@ interface FieldShape {
   readonly shape: Shape;
 }
 
-interface Notes {
+interface Annotations {
   /** The minor version of the API that introduced the field. From older clients it is ignored. */
   readonly since?: number;
   /**
@@ -44,7 +50,7 @@ interface Notes {
 declare const TYPE: unique symbol;
 
 /** A description of JSON that is read as `T`, with the names that Go gives it. */
-export type Shape<T = unknown> = Form & Notes & { readonly [TYPE]?: T };
+export type Shape<T = unknown> = Form & Annotations & { readonly [TYPE]?: T };
 
 export type ShapeOf<K extends Shape["kind"]> = Extract<Shape, { kind: K }>;
 
@@ -96,9 +102,9 @@ export function oneOf<const T extends string>(
   return { kind: "string", go, values };
 }
 
-/** Whether the text is one of the words, or empty. */
-export function isOneOf({ values }: Words, said: string): boolean {
-  return said === "" || values.includes(said);
+/** Whether the string is one of the allowed values, or empty. */
+export function isOneOf({ values }: Words, text: string): boolean {
+  return text === "" || values.includes(text);
 }
 
 export function list<T>(item: Shape<T>, go = `[]${item.go}`): Shape<readonly T[]> {

@@ -5,7 +5,7 @@
  */
 export type Fields = Readonly<Record<string, unknown>>;
 
-/** Limit of a text, in bytes of UTF-8. */
+/** The default limit of a string, in bytes of UTF-8. */
 const TEXT_MAX_BYTES = 4_096;
 /** 31 December 9999 is the last day that Go's time type reads from JSON. */
 const TIME_MAX_MS = 253_402_300_799_999;
@@ -32,7 +32,7 @@ export function boundedText(value: unknown, maxBytes = TEXT_MAX_BYTES): string {
   return value.slice(0, read);
 }
 
-/** A whole number from 0 to `max`. Other values become 0. */
+/** An integer from 0 to `max`. Other values become 0. */
 export function countOf(value: unknown, max = Number.MAX_SAFE_INTEGER): number {
   return Number.isInteger(value) && Number(value) >= 0 && Number(value) <= max ? Number(value) : 0;
 }
@@ -52,7 +52,7 @@ export function itemsOf<T>(
   return items.map(read).filter(item => item !== null);
 }
 
-/** A map of texts with at most `max` entries. */
+/** A map of strings with at most `max` entries. */
 export function textMapOf(value: unknown, max: number): Readonly<Record<string, string>> {
   const entries = Object.entries(fieldsOf(value)).slice(0, max);
   return Object.fromEntries(entries.map(([key, text]) => [boundedText(key), boundedText(text)]));

@@ -14,6 +14,6 @@ export function badRequest(message: string): SwarmError {
 }
 
 /** A client error that Docker nevertheless answers with status 500. */
-export function oddlyInternal(message: string): SwarmError {
+export function badRequestAs500(message: string): SwarmError {
   return new SwarmError("invalid_argument", message, { http: 500 });
 }

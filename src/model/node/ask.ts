@@ -8,7 +8,9 @@ import {
   type QuestionName,
 } from "./questions.ts";
 
-/** Sends requests to nodes over their sessions. Only the leader has a carrier. */
+/** Sends the requests of questions.ts to nodes, and decodes their answers. */
+
+/** The transport of requests: the sessions of the nodes, which only the leader has. */
 export interface QuestionCarrier {
   /**
    * Returns the answer, not yet decoded. Throws `unavailable`, `deadline_exceeded` or

@@ -3,6 +3,11 @@ import type { EdgeChange } from "../state/edge.ts";
 import type { OverlayChange } from "../state/overlay.ts";
 import type { Config, NodeDescription, Secret, Task, TaskStatus } from "../state/rows.ts";
 
+/**
+ * What the leader and a node exchange over their session: assignments (the tasks, secrets and network
+ * settings that the node should have), the states of tasks, and logs.
+ */
+
 /** A task as its node needs it: the row and the spec version it was made from. */
 export interface AssignedTask {
   readonly task: Task;

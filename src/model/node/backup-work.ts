@@ -2,7 +2,13 @@ import { countOf, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
 import type { ProjectRecord } from "../state/data-history.ts";
 import type { PooledStage } from "./standby-work.ts";
 
-/** The jobs for the bucket that managers give to nodes (docs/design/bucket.md). */
+/**
+ * The backup and restore jobs that the leader gives to nodes (docs/design/bucket.md).
+ *
+ * A backup of a whole project is a *joint* backup. It consists of several jobs, its *parts*, which must
+ * pause their containers at the same instant. The leader coordinates the parts with *cues*: `pause` when
+ * all are ready, and `resume` when all have paused (docs/design/undo.md).
+ */
 
 /** One restic repository. Each has its own password. */
 export interface Repository {
@@ -22,14 +28,18 @@ export interface BackupJob {
   readonly action: "backup";
   /** The volumes, which are all copied at the same instant. */
   readonly volumes: readonly (VolumeInBucket & { readonly generation: number })[];
+  /** The commands to run in containers before the copy, such as a database dump. */
   readonly before: readonly {
     readonly service: string;
     readonly containerId: string;
     readonly command: string;
   }[];
-  /** 0: no pause. */
+  /** The longest time for which containers may be paused. 0: they are not paused. */
   readonly pauseLimitMs: number;
-  /** Becomes a tag; see `Snapshot.writer`. COMPAT(0.3): such a leader sends none, and writes no receipt. */
+  /**
+   * Identifies this cluster in the snapshot (`Snapshot.writer`). COMPAT(0.3): a leader of that release
+   * sends none, and writes no receipt.
+   */
   readonly writer?: number;
   /** Set if the job is one part of a project's backup, and waits for the leader's cues. */
   readonly isJoint?: true;
@@ -51,7 +61,7 @@ export const HOLD_MS = 3_000;
 
 export interface PauseCue {
   readonly kind: "pause";
-  /** These three fields become tags; see `Snapshot`. */
+  /** `moment`, `release` and `record` are stored as tags of the snapshot; see `Snapshot`. */
   readonly moment: number;
   readonly release: number;
   readonly record?: ProjectRecord;
@@ -60,7 +70,10 @@ export interface PauseCue {
    * missing.
    */
   readonly way: "hold" | "only" | "apart";
-  /** Set if no release has claimed the backup, so it stops here. COMPAT(0.6): its nodes complete it. */
+  /**
+   * Set if the backup was prepared for a deployment that never came, so the job ends here. COMPAT(0.6):
+   * nodes of that release complete the backup.
+   */
   readonly isDropped?: true;
 }
 
@@ -97,7 +110,10 @@ export interface BackupPart extends Pick<Snapshot, "bytes" | "length"> {
 
 export type BucketJob =
   | BackupJob
-  /** Fills the stage of each volume from a snapshot, or as `copyOf` or `heldAtMs` of its move say. */
+  /**
+   * Fills each volume's stage (a hidden volume for new data) from a snapshot. With `copyOf` or `heldAtMs`,
+   * the data comes from another volume or from the node's local copy instead.
+   */
   | {
       readonly action: "restore";
       readonly stageId: string;
@@ -148,7 +164,10 @@ export interface Snapshot {
   readonly atMs: number;
   /** Its disk space. */
   readonly bytes: number;
-  /** The sum of the lengths of its files, with their holes. COMPAT(0.3): its backups have none. */
+  /**
+   * The total length of its files, including the holes of sparse files. COMPAT(0.3): backups of that
+   * release have none.
+   */
   readonly length?: number | undefined;
   readonly generation: number;
   /** Whether it was copied while containers could write. */

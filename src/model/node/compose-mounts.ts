@@ -1,6 +1,9 @@
 import { boundedText, fieldsOf, timeOf } from "../api/untrusted.ts";
 
-/** What nodes know of the data that `docker compose` has used (docs/design/project-files.md). */
+/**
+ * Finds and copies the data of containers that `docker compose` has run on a node, so that a project keeps
+ * that data when it moves to swarmd (docs/design/project-files.md).
+ */
 
 /** A writable, non-empty mount of a standalone container. */
 export interface ComposeMount {
@@ -40,9 +43,9 @@ export function decodeComposeMount(value: unknown): ComposeMount {
   };
 }
 
-/** Copies a directory or file of the host for a volume. */
+/** A job that copies a directory or file of the host into the volume `name`. */
 export interface DirectoryCopy {
-  /** The id of the job, and of the stage that the last copy completes. */
+  /** The id of the job, and of its stage: the hidden volume that receives the data. */
   readonly id: string;
   readonly name: string;
   readonly path: string;
@@ -51,6 +54,6 @@ export interface DirectoryCopy {
    * shorten it.
    */
   readonly isLast: boolean;
-  /** Whether the volume will follow its project. Otherwise it holds data. */
+  /** Whether deployments will update the volume's files. Otherwise the volume holds data. */
   readonly follows: boolean;
 }

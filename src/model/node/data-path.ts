@@ -1,7 +1,11 @@
 import { fnvHash } from "../../base/hash.ts";
 import type { OverlayEndpoint, OverlayService } from "../state/overlay.ts";
 
-/** The requests of managers to nodes about other hosts and the data path, and the answers. */
+/**
+ * The requests with which managers test the connections between hosts and inspect overlay networks, and
+ * the nodes' answers. The data path is everything that carries packets between containers. In the names of
+ * fields, `plain` means the tunnels without encryption, and `sealed` those through WireGuard.
+ */
 
 /** Limit of hosts that one host probes. In a larger cluster, each host probes this many others. */
 export const MAX_PROBE_TARGETS = 128;
@@ -71,7 +75,7 @@ export interface ProbeReport {
   readonly sealedProblem: string;
   /** The result for each manager's control port. `problem` is empty if it accepted a connection. */
   readonly control: readonly { readonly nodeId: string; readonly problem: string }[];
-  /** Faults of this host's networks that it knows itself. Older releases report none. */
+  /** Faults that the host has found in its own networks. Older releases report none. */
   readonly troubles: readonly string[];
 }
 
@@ -129,11 +133,11 @@ export function summarize(
   endpoints: Iterable<OverlayEndpoint>,
 ): TableSummary {
   const sums = { services: 0, endpoints: 0, serving: 0 };
-  let [sum, mixed] = [0, 0];
+  let [sum, xor] = [0, 0];
   const add = (row: object): void => {
     const value = fnvHash(JSON.stringify(row));
     sum = (sum + value) >>> 0;
-    mixed = (mixed ^ value) >>> 0;
+    xor = (xor ^ value) >>> 0;
   };
   for (const row of services) {
     sums.services += 1;
@@ -144,7 +148,7 @@ export function summarize(
     if (row.serving) sums.serving += 1;
     add(row);
   }
-  return { ...sums, digest: [sum, mixed].map(part => part.toString(16).padStart(8, "0")).join("") };
+  return { ...sums, digest: [sum, xor].map(part => part.toString(16).padStart(8, "0")).join("") };
 }
 
 /** The limit for each of the three phases of a probe. A phase takes a second, or 20 on a very slow host. */

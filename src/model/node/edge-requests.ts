@@ -1,7 +1,11 @@
 import { boundedText, countOf, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
 
-/** Requests that the edge has answered. Nodes keep the newest ones; the state does not contain them. */
+/**
+ * The access log of the edge (the reverse proxy). Each node keeps its newest requests, and the leader
+ * reads them in pages, from the newest to the oldest. They are not in the replicated state.
+ */
 
+/** An HTTP request that the edge has answered. */
 export interface EdgeRequest {
   /** When the answer ended. */
   readonly atMs: number;
@@ -31,10 +35,10 @@ export interface EdgeRequestsQuestion {
   readonly until?: { readonly atMs: number; readonly skip: number };
 }
 
-/** A page ends with the request that reaches this size in JSON, far below the limit of an answer. */
+/** The size of a full page in JSON. It is far below the limit of a message. */
 const PAGE_CHARS = 160_000;
 
-/** The newest requests that make one page. */
+/** The newest requests, as many as fill one page. */
 export function lastPage(requests: readonly EdgeRequest[]): readonly EdgeRequest[] {
   let chars = 0;
   const first = requests.findLastIndex(request => {

@@ -1,6 +1,9 @@
 import { boundedText, countOf, fieldsOf, itemsOf } from "../api/untrusted.ts";
 
-/** How many requests the edge has answered. Each host counts its own; the state has no counts. */
+/**
+ * The counts of requests and errors for each site of the edge (the reverse proxy). Each host counts its
+ * own, and the leader adds them up to judge the health of a site. They are not in the replicated state.
+ */
 
 /** Limit of sites in one answer of a node. */
 export const TRAFFIC_SITES_MAX = 600;
@@ -36,7 +39,7 @@ export interface LastResponses {
   readonly count: number;
   /** The number of responses with status 400. */
   readonly badRequests: number;
-  /** The number of clients that got them. */
+  /** The number of clients that got the status 400. */
   readonly refusedClients: number;
   readonly redirects: number;
   /** Whether the host has ever seen a 2xx of the site. */
@@ -49,7 +52,7 @@ export interface TrafficDetails {
   readonly total: Traffic;
   /** The newest recent failures, a few for each client. */
   readonly failures: readonly Failure[];
-  /** Whether several clients have asked recently. Behind a proxy that is not trusted, all look like one. */
+  /** Whether requests came from several clients recently. Behind an untrusted proxy, all look like one. */
   readonly hasClients: boolean;
   /** Whether more requests are open than at the previous reading. */
   readonly isPilingUp: boolean;

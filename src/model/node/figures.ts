@@ -2,9 +2,12 @@ import { MIB, MS_PER_S } from "../../base/units.ts";
 import { boundedText, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
 import { bytes } from "../text/amounts.ts";
 
-/** What nodes record each minute (docs/design/history.md). */
+/**
+ * The metrics ("figures") that each node records every minute about its sites, its services and the host
+ * itself. These three are the *subjects* of the figures (docs/design/history.md).
+ */
 
-/** `traffic`: the mean, weighted by the requests. */
+/** How several values are combined into one. `traffic` is the mean, weighted by the number of requests. */
 export type Join = "sum" | "mean" | "traffic" | "max" | "min";
 
 export interface Figure {
@@ -26,7 +29,7 @@ function figure(
   return { name, title, unit, overTime, overHosts };
 }
 
-/** The files have the values in this order, so new figures go to the end. */
+/** The figures of each kind of subject. Files store the values in this order, so add new ones at the end. */
 export const FIGURES = {
   site: [
     figure("requests", "Requests", "", "sum"),
@@ -62,7 +65,7 @@ export interface Subject {
   readonly owner: string;
 }
 
-/** In the order of `FIGURES`. Null: not measured. */
+/** The values of one subject, in the order of `FIGURES`. Null: not measured. */
 export type Values = readonly (number | null)[];
 
 export interface Measured extends Subject {
@@ -79,11 +82,11 @@ export interface FiguresQuestion extends Period {
   readonly stepMs: number;
   /** The kind of subject. Empty: all kinds. */
   readonly subjects: string;
-  /** The name or the owner. Empty: all. */
+  /** Only subjects with this name or owner. Empty: all. */
   readonly of: string;
 }
 
-/** Each row begins with the number of its step since 1970. */
+/** A row for each step. Its first value is the step's start divided by `stepMs`, and the figures follow. */
 export interface SubjectRows extends Subject {
   readonly rows: readonly Values[];
 }
@@ -109,7 +112,7 @@ export function decodeSubject(value: unknown): Subject | null {
   return { kind: kind as SubjectKind, name: boundedText(name), owner: boundedText(owner) };
 }
 
-/** COMPAT(0.5): null for the answer of such a node. */
+/** COMPAT(0.5): returns null for a node of that release, which does not know the request. */
 export function decodeFigures(value: unknown): FiguresPage | null {
   const { subjects, nextMs } = fieldsOf(value);
   const rowOf = (row: unknown): Values | null =>

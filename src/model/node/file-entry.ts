@@ -1,5 +1,6 @@
 /** A file of a compose project, as its image or its volume on a node has it. */
 
+/** What is known about a file of a compose project, besides its content. */
 export interface FileTraits {
   /** Whether git tracked the file when it was sent, so that it can be recovered. */
   readonly isTracked?: boolean;
@@ -7,6 +8,7 @@ export interface FileTraits {
   readonly access?: string;
 }
 
+/** A file, directory or link of a compose project, in its image or in its volume on a node. */
 export interface FileEntry extends FileTraits {
   readonly kind: "file" | "directory" | "link" | "other";
   /**

@@ -1,15 +1,26 @@
 import { boundedText, countOf, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
 
+/**
+ * Incidents are the events in a cluster's history, such as a failed task or a slow site. Nodes store them
+ * in files, and the leader reads them in pages (docs/design/history.md).
+ */
+
 const KINDS = [
   "problem",
+  // A problem that only follows from the problem of a host.
   "consequence",
   "release",
+  // Tasks have failed.
   "task",
   "failover",
+  // A host has started.
   "start",
+  // A backup has paused containers.
   "pause",
+  // A site was slow, or returned errors.
   "slow",
   "errors",
+  // A host or service had an unusual load.
   "load",
 ] as const;
 export type IncidentKind = (typeof KINDS)[number];
@@ -21,9 +32,12 @@ export interface Occurrence {
   readonly kind: IncidentKind;
   readonly text: string;
   readonly detail: string;
-  /** As in `Problem`. */
+  /** The name of the service, stack or volume. Empty for a host or the whole cluster. */
   readonly owner: string;
-  /** The number of failed tasks or requests. For other kinds it is a severity, and the worst text is kept. */
+  /**
+   * The number of failed tasks or requests. For other kinds it is a severity, and the incident keeps the
+   * description of its most severe occurrence.
+   */
   readonly amount: number;
 }
 
@@ -68,7 +82,7 @@ export function decodeIncident(value: unknown): Incident | null {
   };
 }
 
-/** COMPAT(0.5): null for the answer of such a node. */
+/** COMPAT(0.5): returns null for a node of that release, which does not know the request. */
 export function decodeIncidents(value: unknown): IncidentsPage | null {
   const { incidents, hasMore } = fieldsOf(value);
   if (incidents === undefined) return null;

@@ -15,11 +15,12 @@ export interface AttachedNetwork extends NameResolution {
  * Stands in for an empty list, which the Engine would replace with the host's options. It is every
  * resolver's default.
  */
-const HARMLESS = ["attempts:2"];
+const DEFAULT_OPTIONS = ["attempts:2"];
 
 /**
- * Returns the resolver options for a container that asks for names of services. `ndots` is left
- * out, because the Engine would not pass on names without a dot.
+ * The DNS options to give the Engine for a container on an overlay network. `asked` are the container's
+ * own options; without any, the host's apply. `ndots` is removed, because with it the Engine would not
+ * forward names without a dot, such as those of services.
  */
 export function withoutNdots(
   asked: readonly string[],
@@ -28,7 +29,7 @@ export function withoutNdots(
   const options = asked.length > 0 ? asked : hostOptions;
   const others = options.filter(option => !option.startsWith("ndots"));
   if (others.length === options.length) return asked;
-  return others.length > 0 ? others : HARMLESS;
+  return others.length > 0 ? others : DEFAULT_OPTIONS;
 }
 
 export interface SearchSettings {

@@ -1,12 +1,16 @@
 import { boundedText, countOf, fieldsOf, itemsOf } from "../api/untrusted.ts";
 import type { FileEntry } from "./file-entry.ts";
 
-/** What a node knows about the volume of a project's path (docs/design/project-files.md). */
+/**
+ * A path that a compose project mounts, such as `./conf`, becomes a volume. Such a volume either *follows
+ * the project*, so that each deployment updates its files, or holds data that deployments leave alone.
+ * This file has the request about such a volume, and the node's answer (docs/design/project-files.md).
+ */
 
 export interface PathVolumeFacts {
   /** The path as users write it. COMPAT(0.3): empty for a volume that such a node has created. */
   readonly path: string;
-  /** `files` and `file` follow the project. */
+  /** `files` (a directory) and `file` (a single file) follow the project. */
   readonly holds: "files" | "file" | "data" | "nothing";
   /** The paths in it that have become data. */
   readonly data: readonly string[];
@@ -16,7 +20,7 @@ export interface PathVolumeFacts {
   readonly knowsCode?: true;
 }
 
-/** A path in a volume that follows the project. */
+/** One path in a volume that follows the project: what was deployed there, and what is there now. */
 export interface PathState {
   readonly path: string;
   /** The entry that the project sent. Absent if a container has created the path. */
@@ -25,7 +29,7 @@ export interface PathState {
   readonly now?: FileEntry;
 }
 
-/** A path in a volume that also has a volume of its own. */
+/** A subdirectory that also has a volume of its own, such as `uploads` in the volume of `./app`. */
 export interface InnerPath {
   readonly path: string;
   /** When its own volume was created. Older files are copies that a move from docker compose has left. */
@@ -46,7 +50,7 @@ export interface PathVolumeAnswer {
   readonly content: readonly PathState[];
   /** The number of entries on all pages. */
   readonly total: number;
-  /** The answer about `inner`. COMPAT(0.6): its nodes give none. */
+  /** The paths of `inner` that have such files. COMPAT(0.6): nodes of that release do not report them. */
   readonly occupied?: readonly string[];
 }
 
@@ -54,7 +58,7 @@ export interface PathVolumeAnswer {
 export const PATH_STATES_MAX = 50_000;
 const NAMES_MAX = 1_000;
 
-/** Those of `paths` that lie below `outer`, relative to it. Both are given as users write them. */
+/** The `paths` that lie below `outer`, made relative to it: `./app/uploads` below `./app` is `uploads`. */
 export function innerPaths(outer: string, paths: readonly InnerPath[]): readonly InnerPath[] {
   const prefix = outer.endsWith("/") ? outer : `${outer}/`;
   return paths

@@ -1,6 +1,6 @@
 declare const PERMIT: unique symbol;
 /**
- * The name of a volume that may lose its data. Only `mayDestroy` creates such a name, so no job
- * bypasses it.
+ * The name of a volume whose data may be overwritten or removed. Only `mayDestroy` returns this type, so
+ * the compiler ensures that each destructive job has passed that check.
  */
 export type Permitted = string & { readonly [PERMIT]: true };

@@ -1,13 +1,23 @@
 import { boundedText, countOf, fieldsOf, itemsOf } from "../api/untrusted.ts";
 import type { Permitted } from "./permitted.ts";
 
-/** The leader's requests and jobs for nodes about standbys (docs/design/standby.md). */
+/**
+ * The leader's requests and jobs for nodes about standbys (docs/design/standby.md). The terms:
+ * - A *round* sends one snapshot of the volumes from their node, the *home*, to the standby's node.
+ * - The *pool* is the btrfs file system in which a node keeps these volumes and snapshots.
+ * - A standby is *armed* while it may take over automatically.
+ * - The *gate* is a firewall rule that cuts off the home's containers when their lease runs out, so that
+ *   the home and the standby never answer at the same time.
+ */
 
-/** A timestamp from the node. The leader fetches it before a commit, and sends it back afterwards. */
+/**
+ * A timestamp from the home, from which a lease is counted. The leader fetches it before a commit, and
+ * sends it back afterwards, so a delayed order cannot make the lease longer.
+ */
 export interface Ticket {
   /** Changes when the daemon restarts. */
   readonly process: string;
-  /** How often the node had limited a gate when it issued the ticket. */
+  /** The number of `limit` orders that the node had carried out when it issued the ticket. */
   readonly limits: number;
   /** On the node's monotonic clock. */
   readonly atMs: number;

@@ -1,9 +1,9 @@
 import type { StreamJob } from "./volume-work.ts";
 
-/** Asks a node to connect one of its containers with another manager. The leader sends it. */
+/** Asks a node to open a tunnel between `target` and a manager. The leader sends this request. */
 export interface ConnectQuestion {
   readonly kind: "connect";
-  /** Identifies this call to the manager. */
+  /** A token by which the manager recognizes the node's connection. */
   readonly ticket: string;
   readonly manager: { readonly nodeId: string; readonly addr: string };
   readonly target: TunnelTarget;

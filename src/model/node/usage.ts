@@ -76,6 +76,7 @@ export interface TaskMetric {
   readonly value: number;
 }
 
+/** Null unless the value is a number that is not negative. */
 export function decodeTaskMetric(item: unknown): TaskMetric | null {
   const { taskId, value } = fieldsOf(item);
   return amountOf(value) === value ? { taskId: boundedText(taskId), value: amountOf(value) } : null;

@@ -10,7 +10,11 @@ import {
 import type { Permitted } from "./permitted.ts";
 import type { PooledStage, RoundJob, StandbyJob } from "./standby-work.ts";
 
-/** The requests and jobs that managers send to nodes about their volumes (docs/design/volumes.md). */
+/**
+ * The requests and jobs that managers send to nodes about their volumes (docs/design/volumes.md). New data
+ * is first written to a *stage*, a hidden volume. A later job *installs* it: it swaps the stage with the
+ * real volume in one step.
+ */
 
 /** A volume on the Engine that was asked. */
 export interface FoundVolume {
@@ -57,7 +61,7 @@ export interface MeasuredVolume {
   /** Why swarmd cannot read or replace its data; empty if it can. */
   readonly obstacle: string;
   readonly isEmpty: boolean;
-  /** Null if there is an obstacle, or if the node is still measuring. */
+  /** Null if `obstacle` is set, or if the node is still measuring. */
   readonly size: VolumeSize | null;
   readonly labels: Readonly<Record<string, string>>;
   /** Names of running containers that mount it and belong to no task. */
@@ -106,8 +110,8 @@ export function decodeVolumeReport(value: unknown): VolumeReport {
 }
 
 /**
- * A job at one end of a tunnel. New data goes into a stage: a hidden volume, identified by `stageId`
- * and the volume's name. With `isLast`, no container may be running on the volume.
+ * A job that sends or receives a volume's data through a tunnel. A stage is identified by `stageId` and
+ * the volume's name. With `isLast`, this is the final copy, and no container may be running on the volume.
  */
 export type CopyJob = { readonly id: string; readonly name: string } & (
   | {
@@ -180,7 +184,7 @@ export interface JobReport {
 
 const JOB_STATES: readonly JobReport["state"][] = ["running", "done", "failed", "unknown"];
 
-/** COMPAT(0.5): its nodes report only a text. */
+/** COMPAT(0.5): nodes of that release do not send `isDisturbed`, so their error message is matched. */
 const DISTURBED_TEXT =
   /\bcontainer \S+ (used volume|was stopped|cannot be paused|may not have stayed)/;
 
@@ -188,7 +192,7 @@ export function wasDisturbed({ isDisturbed, error }: JobReport): boolean {
   return isDisturbed ?? DISTURBED_TEXT.test(error);
 }
 
-/** The error of a job whose report has `isDisturbed`. */
+/** The error of a job that failed because a container started or stopped. It sets `isDisturbed`. */
 export function disturbance(text: string): SwarmError {
   return new SwarmError("unavailable", text, { isDisturbed: true });
 }

@@ -1,32 +1,34 @@
 import type { FileTraits } from "../node/file-entry.ts";
 
 /**
- * Labels of a mount that describe a project's files, apart from their content. They are not in the
- * image, so that checkouts with other owners, or without git, still produce the same image.
+ * The labels of a mount that describe a project's files, apart from their content: which are data, which
+ * git tracks, and their owners and modes. These facts are not in the image of the files, so that checkouts
+ * with other owners, or without git, still produce the same image (docs/design/project-files.md).
  */
 
 /** The project's path that this volume holds, as users write it. The Engine's volume keeps this label. */
 export const PATH_LABEL = "swarmd.files.path";
-/** The paths in the volume that are data, one on each line. `.` is the whole of it. */
+/** The paths in the volume that deployments never overwrite, one on each line. `.` is the whole volume. */
 export const DATA_PATHS_LABEL = "swarmd.files.data";
 /** The folders in the volume that git ignores, one on each line. */
 export const IGNORED_LABEL = "swarmd.files.ignored";
 /**
- * The directories inside ignored ones that still follow the project. `.` appears only in the release
- * that turns a data volume into one that follows the project.
+ * The directories that deployments update although git ignores them, such as `vendor`. `.` appears only in
+ * the release that turns a data volume into one that deployments update.
  */
 export const CODE_LABEL = "swarmd.files.code";
 /** `file` if the mount's subpath is data and is not a directory. For the value `seed`, see `isSeed`. */
 export const KIND_LABEL = "swarmd.files.kind";
-/** Both labels have a value for each entry of the image, in the order of their paths (`runsText`). */
+/** Whether git tracks each entry of the image, in the order of their paths, as `encodeRuns` writes it. */
 export const TRACKED_LABEL = "swarmd.files.tracked";
+/** The `accessText` of each entry, in the same form. */
 export const ACCESS_LABEL = "swarmd.files.access";
 
 type Labels = Readonly<Record<string, string>>;
 
 export const SEED_LABELS: Labels = { [KIND_LABEL]: "seed" };
 
-/** Whether the files of a mount are only the first content of its volume, which then is data. */
+/** Whether the mount's files are only the initial content of its volume, which holds data from then on. */
 export function isSeed(labels: Labels): boolean {
   return labels[KIND_LABEL] === SEED_LABELS[KIND_LABEL];
 }
@@ -56,13 +58,13 @@ export function accessOf(text = ""): Access {
 }
 
 /** Run-length encoding: `2=a,1=` for a, a and an empty value. */
-function runsText(values: readonly string[]): string {
+function encodeRuns(values: readonly string[]): string {
   const starts = values.flatMap((value, i) => (value === values[i - 1] ? [] : i));
   return starts.map((at, i) => `${(starts[i + 1] ?? values.length) - at}=${values[at]}`).join();
 }
 
-/** Decodes `runsText`. Returns no values unless the text has exactly `count` of them. */
-function runsOf(text: string, count: number): readonly string[] {
+/** Decodes `encodeRuns`. Returns no values unless the text has exactly `count` of them. */
+function decodeRuns(text: string, count: number): readonly string[] {
   const runs = [...text.matchAll(/(\d+)=([^,]*)/g)].map(([, n, value = ""]) => ({ n, value }));
   if (runs.reduce((sum, { n }) => sum + Number(n), 0) !== count) return [];
   return runs.flatMap(({ n, value }) => Array<string>(Number(n)).fill(value));
@@ -71,7 +73,7 @@ function runsOf(text: string, count: number): readonly string[] {
 /** The labels for the entries of an image, sorted by path. The first is the mounted path itself. */
 export function traitLabels(entries: readonly FileTraits[]): Labels {
   const label = (key: string, values: readonly string[]): Labels =>
-    values.some(Boolean) ? { [key]: runsText(values) } : {};
+    values.some(Boolean) ? { [key]: encodeRuns(values) } : {};
   const tracked = entries.map(({ isTracked }) => (isTracked ? "git" : ""));
   const access = entries.map(entry => entry.access ?? "");
   return { ...label(TRACKED_LABEL, tracked), ...label(ACCESS_LABEL, access) };
@@ -79,8 +81,8 @@ export function traitLabels(entries: readonly FileTraits[]): Labels {
 
 /** The reverse of `traitLabels`, for an image with that many entries. */
 export function traitsOf(labels: Labels, count: number): readonly FileTraits[] {
-  const tracked = runsOf(labels[TRACKED_LABEL] ?? "", count);
-  const access = runsOf(labels[ACCESS_LABEL] ?? "", count);
+  const tracked = decodeRuns(labels[TRACKED_LABEL] ?? "", count);
+  const access = decodeRuns(labels[ACCESS_LABEL] ?? "", count);
   return Array.from({ length: count }, (_, i) => ({
     ...(tracked[i] && { isTracked: true }),
     ...(access[i] && { access: access[i] }),

@@ -2,7 +2,7 @@ import { boundedText, fieldsOf } from "../api/untrusted.ts";
 import type { FileEntry } from "../node/file-entry.ts";
 import { type FillManifest, NO_MANIFEST } from "./fill-plan.ts";
 
-/** The stored form of a manifest, which records the files that a volume has got from its project. */
+/** Reads and writes a manifest, the file that records which files a volume has got from its project. */
 
 /** The manifest's name at the top of a copy or an archive of the volume. */
 export const MANIFEST = ".swarmd-files.json";

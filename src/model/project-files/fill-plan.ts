@@ -2,7 +2,17 @@ import { isIn } from "../../base/lookups.ts";
 import type { FileEntry } from "../node/file-entry.ts";
 import { known } from "../service/known-programs.ts";
 
-/** Decides how a volume gets a new version of a project's files without losing what containers wrote. */
+/**
+ * Plans a *fill*: the update of a volume to a new version of a project's files, without losing what
+ * containers wrote (docs/design/project-files.md). It is a three-way merge of these trees:
+ * - `sent`: what earlier fills have written, as the volume's manifest records it.
+ * - `present`: what the volume has now.
+ * - the target: the new version.
+ *
+ * A file is replaced or removed only if it is still as it was sent. For example, if a container has edited
+ * `config.php`, its version stays, and the plan lists the path in `kept`. A *seed* is initial content: it
+ * is written once, and later fills leave it alone.
+ */
 
 /** The name of a single file in its volume. */
 export const SINGLE_FILE = "file";
@@ -111,7 +121,7 @@ function needsRemoval(old: FileEntry, next: FileEntry): boolean {
   return (old.kind === "directory") !== (next.kind === "directory");
 }
 
-/** What was sent, with those changes of an interrupted fill that have happened. */
+/** The manifest's `sent`, plus the changes that an interrupted fill has made, without the data paths. */
 export function sentSoFar({ sent, pending, data }: FillManifest, present: FileTree): FileTree {
   const known = new Map(sent);
   for (const [path, next] of pending) {
@@ -126,7 +136,10 @@ export function sentSoFar({ sent, pending, data }: FillManifest, present: FileTr
   );
 }
 
-/** The sent entry of a file that a fill with `tree` leaves alone, whatever a container has written to it. */
+/**
+ * The manifest's entry for a file that a fill with `tree` leaves alone, whatever its content is now. The
+ * node need not read such a file. Undefined for other paths.
+ */
 export function unaffectedFile(
   { image, sent, pending, added }: FillManifest,
   tree: FileTree,
@@ -166,6 +179,7 @@ function removable(
  */
 export function planFill(manifest: FillManifest, present: FileTree, target: FillTarget): FillPlan {
   const { image } = target;
+  // 1. Establish what was sent, and what the volume should get.
   const data = [...new Set([...manifest.data, ...target.data])];
   const recorded =
     manifest.image === CHECKED_OUT ? trackedPart(present, target.tree) : manifest.sent;
@@ -175,6 +189,7 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
   const inUse = new Set([...present.keys()].map(databaseOfJournal));
   const isUntouched = (path: string): boolean =>
     isSameContent(sent.get(path), present.get(path)) && !inUse.has(path);
+  // 2. Remove obsolete paths. A rollback also removes the untracked files that the last fill has added.
   const isUndo = target.isRollback === true && manifest.added?.to === image;
   const undone = new Set(isUndo ? manifest.added.paths : []);
   const removals = removable(present, (path, now) => {
@@ -183,17 +198,18 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
     const mayRemove = sent.get(path)?.isTracked === true || isClutter(path) || undone.has(path);
     return isObsolete && isUntouched(path) && mayRemove;
   });
-  const next = new Map(
+  // 3. Write new and changed entries, parents first. `nextSent` becomes the `sent` of the new manifest.
+  const nextSent = new Map(
     [...sent].filter(
       ([path]) => !removals.has(path) && (target.tree.has(path) || isUntouched(path)),
     ),
   );
   const writes = new Map<string, FileEntry>();
   const kept: string[] = [];
-  const directories = new Set([""]);
+  const writableDirectories = new Set([""]);
   for (const [path, asked] of [...wanted].sort(([a], [b]) => (a < b ? -1 : 1))) {
     const [old, now] = [sent.get(path), present.get(path)];
-    const hasParent = directories.has(parentOf(path));
+    const hasParent = writableDirectories.has(parentOf(path));
     if (data.some(dataPath => isAtOrBelow(dataPath, path))) {
       if (hasParent && now === undefined && target.data.includes(path)) writes.set(path, asked);
       continue;
@@ -210,11 +226,12 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
     }
     const isSame = isCurrent && old?.mode === entry.mode && old.access === entry.access;
     if (mayWrite && !isSame) writes.set(path, entry);
-    if (entry.kind === "directory") directories.add(path);
-    next.set(path, entry);
+    if (entry.kind === "directory") writableDirectories.add(path);
+    nextSent.set(path, entry);
   }
+  // 4. Record the changes in the manifests, and list what users must know.
   const pending = new Map([...[...removals].map(path => [path, null] as const), ...writes]);
-  const stale = [...next].flatMap(([path, { kind, isSeed }]) =>
+  const stale = [...nextSent].flatMap(([path, { kind, isSeed }]) =>
     target.tree.has(path) || kind === "directory" || isSeed ? [] : path,
   );
   const differences = differencesOf(kept, stale);
@@ -225,7 +242,7 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
     writes,
     after: {
       image,
-      sent: next,
+      sent: nextSent,
       pending: new Map(),
       data,
       differences,
@@ -250,12 +267,12 @@ function addedBy(
   { image, added }: FillManifest,
   present: FileTree,
 ): FillManifest["added"] {
-  const begun = image === "" ? added : { to: image, paths: [] };
+  const earlier = image === "" ? added : { to: image, paths: [] };
   const created = [...writes].flatMap(([path, { isTracked, isSeed }]) =>
     present.has(path) || isTracked || isSeed ? [] : path,
   );
-  const paths = [...new Set([...(begun?.paths ?? []), ...created])];
-  return begun && paths.length > 0 ? { to: begun.to, paths } : undefined;
+  const paths = [...new Set([...(earlier?.paths ?? []), ...created])];
+  return earlier && paths.length > 0 ? { to: earlier.to, paths } : undefined;
 }
 
 /**
@@ -267,7 +284,10 @@ export function hasAlwaysFollowed(sent: readonly FileEntry[]): boolean {
   return sent.some(entry => entry.kind === "file") && !sent.some(entry => entry.isSeed);
 }
 
-/** The target's tree, without the untracked content of the ignored folders that the volume has. */
+/**
+ * The target's tree, adjusted for the directories that git ignores. If the volume lacks such a directory,
+ * its untracked entries are marked as seeds. If the volume has it, they are left out.
+ */
 function withSeeds(
   { tree, ignored = [], code = [] }: FillTarget,
   { sent, pending }: Pick<FillManifest, "sent" | "pending">,
@@ -275,16 +295,17 @@ function withSeeds(
 ): FileTree {
   const wanted = new Map(tree);
   for (const folder of ignored) {
-    const isContent = ([path, entry]: readonly [string, FileEntry | null]): boolean =>
+    const isIgnored = ([path, entry]: readonly [string, FileEntry | null]): boolean =>
       isAtOrBelow(folder, path) &&
       !entry?.isTracked &&
       !tree.get(path)?.isTracked &&
       !isInAny(code, path);
-    if (hasAlwaysFollowed([...sent].filter(isContent).map(([, entry]) => entry))) continue;
+    if (hasAlwaysFollowed([...sent].filter(isIgnored).map(([, entry]) => entry))) continue;
     const exists = folder === "" ? present.size > 0 : present.has(folder);
-    const isFirst = !exists || [...pending].some(change => isContent(change) && change[1]?.isSeed);
-    for (const [path, entry] of [...tree].filter(isContent)) {
-      if (isFirst) wanted.set(path, { ...entry, isSeed: true });
+    const needsSeeds =
+      !exists || [...pending].some(change => isIgnored(change) && change[1]?.isSeed);
+    for (const [path, entry] of [...tree].filter(isIgnored)) {
+      if (needsSeeds) wanted.set(path, { ...entry, isSeed: true });
       else if (!code.some(codePath => isAtOrBelow(path, codePath))) wanted.delete(path);
     }
   }
@@ -292,8 +313,8 @@ function withSeeds(
 }
 
 /**
- * Changes the manifest of a data volume, so that the directories in `code` follow the project from now
- * on.
+ * Changes the manifest of a data volume, so that deployments update the directories in `code` from now on.
+ * All other entries become seeds.
  */
 export function openedFor(code: readonly string[], manifest: FillManifest): FillManifest {
   const isOpened = manifest.image === SEEDED ? code.length > 0 : code.includes("");

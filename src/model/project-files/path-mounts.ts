@@ -11,12 +11,13 @@ export interface PathMount {
   readonly target: string;
   readonly volume: string;
   readonly subpath: string;
+  /** Whether deployments update the volume's files. */
   readonly followsProject: boolean;
-  /** A command may write files there that its user wants to have. */
+  /** Whether a command may write results there for its user: the mount is writable, and not a database. */
   readonly takesOutput: boolean;
 }
 
-/** @param path - relative; empty for the directory itself. */
+/** Joins a path of the compose file and a relative path. An empty `path` is the directory itself. */
 export function shownBelow(directory: string, path: string): string {
   return path === "" ? directory : `${directory.replace(/\/$/, "")}/${path}`;
 }

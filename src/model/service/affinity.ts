@@ -7,6 +7,12 @@ import { type AffinityRule, affinityLabel, affinityRulesOf } from "./options/aff
 import { mainNameOf } from "./options/companion.ts";
 import { findDependency, fullNames } from "./start-order.ts";
 
+/**
+ * Resolves the labels `swarmd.near` and `swarmd.apart` to the services that they name, for the scheduler.
+ * A *bond* is such a resolved rule. It binds both services: if `web` is apart from `db`, then `db` is also
+ * apart from `web`.
+ */
+
 export type NamedService = Pick<Service, "id" | "spec">;
 
 /** An affinity rule between a service and another service, or itself. */
@@ -23,8 +29,8 @@ export function affinityNames(spec: ServiceSpec): readonly string[] {
 }
 
 /**
- * The rules in the labels of a service. A companion stands for its main service, which decides about its
- * node. `written` is a service whose spec is not in the state yet.
+ * The bonds from a service's own labels. A rule that names a companion applies to its main service, which
+ * decides about the node. `written` is a service whose new spec is not in the state yet.
  */
 export function ownBonds(
   view: StateView,

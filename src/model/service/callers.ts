@@ -9,14 +9,14 @@ export interface Entrances {
 }
 
 /**
- * Weaker signs that a service has callers. Each also fits some one-time steps: a migration has
- * dependants too, and may mount a database. So pass only the signs that cannot mislead the decision at
- * hand.
+ * Further evidence that a service has callers. It is weaker than a port, because a one-time step can have
+ * it too: other services depend on a migration, for example. So each caller passes only the evidence that
+ * is reliable for its decision.
  */
 export interface CallerSigns {
   readonly hasDependants?: boolean;
   readonly keepsData?: boolean;
-  /** These count if one of them was last seen listening on a port. */
+  /** Tasks of the service. They count as evidence if one was last seen listening on a port. */
   readonly tasks?: readonly Task[];
   /** The command of the health check. */
   readonly healthCheck?: string | undefined;

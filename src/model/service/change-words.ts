@@ -6,9 +6,11 @@ import { type SpecChange, specChanges } from "./spec-changes.ts";
 import { serviceSpecDto } from "./spec-json.ts";
 import { asReleased, isStopped } from "./stopping.ts";
 
+/** Summarizes the change of a service in the words of compose files, for plans and release histories. */
+
 const WORDS_MAX = 8;
 
-/** The words of compose files for fields of specs. The first pattern that matches counts. */
+/** Maps the path of a spec's field to its word. The first match wins, and an empty word hides the change. */
 const WORDS: readonly (readonly [RegExp, string])[] = [
   [/^Env (.*)/s, "variable $1"],
   [/^(?:Placement\.Platforms|Labels\.swarmd\.compose\.volumes).*/s, ""],
@@ -30,8 +32,9 @@ function wordOf({ what, before, after }: SpecChange): string {
   }
   const isFiles = [before, after].some(value => value?.includes(`:${FILES_TAG}@`));
   if (what.startsWith("Mounts") && isFiles) return "files";
-  const [pattern, word] = WORDS.find(([one]) => one.test(what)) ?? [];
+  const [pattern, word] = WORDS.find(([candidate]) => candidate.test(what)) ?? [];
   if (pattern !== undefined && word !== undefined) return what.replace(pattern, word);
+  // Other fields get their top-level name in lower case: `StopGracePeriod` becomes "stop grace period".
   return what
     .replace(/[.[ ].*/s, "")
     .replace(/\B[A-Z](?=[a-z])/g, " $&")
@@ -48,11 +51,19 @@ export function changeLine(stack: string, before?: ServiceSpec, after?: ServiceS
   if (after === undefined) return `${name}: removed`;
   const changes = specChanges(withDigest(asReleased(before)), withDigest(asReleased(after)));
   const start = isStopped(before) && !isStopped(after) ? ["start"] : [];
-  const ofRuns = isIdleJob(after) ? "does not run now" : isIdleJob(before) ? "runs again" : null;
-  const named = changes.map(change => (change.what.startsWith("Mode") && ofRuns) || wordOf(change));
+  const jobWord = idleJobWord(before, after);
+  const named = changes.map(change =>
+    jobWord !== null && change.what.startsWith("Mode") ? jobWord : wordOf(change),
+  );
   const words = [...new Set([...start, ...named])].filter(word => word !== "");
   const more = words.length > WORDS_MAX ? [`${words.length - WORDS_MAX} more`] : [];
   return `${name}: ${[...words.slice(0, WORDS_MAX), ...more].join(", ") || "runs again"}`;
+}
+
+/** The word for a changed mode if the job is idle before or after the change. Else null. */
+function idleJobWord(before: ServiceSpec, after: ServiceSpec): string | null {
+  if (isIdleJob(after)) return "does not run now";
+  return isIdleJob(before) ? "runs again" : null;
 }
 
 /** Whether the job has zero completions, as after a rollback that must not run it again. */

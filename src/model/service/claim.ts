@@ -1,6 +1,6 @@
 /**
- * Something outside its own containers that a service takes, reaches or names. The rules of access
- * decide who may give it to a service.
+ * A resource or privilege outside its own containers that a service uses, such as a secret, a host name or
+ * a bind mount. Access control checks for each claim whether the user may deploy it.
  */
 export interface Claim {
   readonly kind: ClaimKind;
@@ -12,7 +12,7 @@ export interface Claim {
 }
 
 export type ClaimKind =
-  /** Power over the hosts. */
+  /** A privilege on the hosts, such as a bind mount or an added capability (host-power.ts). */
   | "power"
   /** A name at which the edge serves the service, with its path if it has one. */
   | "host name"

@@ -8,8 +8,8 @@ import { isClusterImage } from "./options/cluster-image.ts";
 import { readService } from "./read-service.ts";
 
 /**
- * All that a service takes outside its containers, except its networks, whose owner only the state
- * knows.
+ * The resources and privileges that a service uses outside its containers, for access control. Networks
+ * are left out, because only the state knows to whom they belong.
  */
 export function claimsOf(spec: ServiceSpec): readonly Claim[] {
   const service = readService(spec);
@@ -48,7 +48,7 @@ function claims(kind: ClaimKind, names: readonly string[]): readonly Claim[] {
   return names.map(name => ({ kind, name }));
 }
 
-/** What the service has that gives it power over its hosts, as users write it. */
+/** The service's privileges on its hosts, as users write them: "privileged", "port 22". */
 export function powersOf(spec: ServiceSpec): readonly string[] {
   return claimsOf(spec)
     .filter(({ kind }) => kind === "power")

@@ -5,7 +5,11 @@ import type { Service } from "../state/rows.ts";
 import { imagesOf } from "./images.ts";
 import { readService } from "./read-service.ts";
 
-/** Fingerprints of what services do to data. Backups store them, so their input never changes. */
+/**
+ * Fingerprints of a service's *code*: the settings that decide what it does to its data, which are its
+ * images, command, variables, mounts and configs. A restore compares them to learn which code has run on
+ * the data. Backups store these fingerprints, so their computation must never change.
+ */
 
 /** The fingerprint of a service's code. Replicas, restarts, ports and limits do not count. */
 export function serviceCode(spec: ServiceSpec): string {
@@ -30,8 +34,8 @@ function fingerprint(value: unknown): string {
 }
 
 /**
- * The fingerprint of a release's code. A rollback or restore has that of the release which it repeats,
- * although it may leave jobs unchanged.
+ * The fingerprint of a release's code. A rollback or restore has the fingerprint of the release to which
+ * it returns, although it may leave the specs of jobs unchanged.
  */
 export function releaseCode(
   releases: readonly ReleaseFields[],
@@ -47,7 +51,7 @@ export function releaseCode(
   return repeated ? releaseCode(releases, repeated) : projectCode(services);
 }
 
-/** Whether `code` was first released after `other`. Code that the history has forgotten is old. */
+/** Whether `code` was first released after `other`. Code that is in none of the releases counts as oldest. */
 export function isLaterCode(
   releases: readonly ReleaseFields[],
   code: string,
@@ -62,7 +66,7 @@ export function runKey({ spec, jobIteration }: Service): string {
   return `${jobIteration}/${spec.TaskTemplate?.ForceUpdate ?? 0}/${serviceCode(spec)}`;
 }
 
-/** Whether the job has completed on other data than the project has now. */
+/** Whether a restore has discarded the effects of the job's last run. */
 export function isUndone(service: Service): boolean {
   return service.undoneRun !== undefined && service.undoneRun === runKey(service);
 }

@@ -57,7 +57,7 @@ export type NodeTest = (node: Node) => boolean;
  * With at least this many constraints, a test caches its result for each version of a node. Planners
  * test a node for each task, and long lists would multiply that work.
  */
-const REMEMBERED_FROM = 50;
+const CACHED_FROM = 50;
 
 /**
  * Whether a node satisfies all constraints. Values ignore upper and lower case, keys of labels do
@@ -67,7 +67,7 @@ const REMEMBERED_FROM = 50;
 export function compileConstraints(constraints: readonly Constraint[]): NodeTest {
   const tests = constraints.map(compileConstraint);
   const test: NodeTest = node => tests.every(meets => meets(node));
-  if (tests.length < REMEMBERED_FROM) return test;
+  if (tests.length < CACHED_FROM) return test;
   const results = new WeakMap<Node, boolean>();
   return node => remembered(results, node, () => test(node));
 }
@@ -82,7 +82,7 @@ export function readConstraints(expressions: readonly string[]): readonly Constr
   return ifValid(() => parseConstraints(expressions));
 }
 
-/** Makes a function from the constraint, to check many nodes. */
+/** Turns a constraint into a test, which is fast enough to run on many nodes. */
 export function compileConstraint(constraint: Constraint): NodeTest {
   const wantEqual = constraint.operator === "==";
   if (constraint.key.toLowerCase() === "node.ip")

@@ -38,7 +38,7 @@ function numberedName(stack: string, service: string, slot: number): string {
   return `${stack}-${unscoped(stack, service)}-${slot}`;
 }
 
-/** The stopped service whose first container has this name under docker compose. It may have none yet. */
+/** The stopped service whose first container docker compose would give this name, even if it has none yet. */
 export function stoppedServiceNamed(view: StateView, name: string): Service | undefined {
   const hasName = ({ spec }: Service): boolean => {
     const stack = stackOf(spec.Labels);
@@ -48,10 +48,10 @@ export function stoppedServiceNamed(view: StateView, name: string): Service | un
   return view
     .table("services")
     .unordered()
-    .find(one => !one.pendingDelete && isStopped(one.spec) && hasName(one));
+    .find(service => !service.pendingDelete && isStopped(service.spec) && hasName(service));
 }
 
-/** The name that `compose run --name` has given a one-off job. As in Docker, its networks know it too. */
+/** The name that `compose run --name` has given a one-off job. It is stored as the first network alias. */
 export function runNameOf(spec: ServiceSpec | undefined): string | undefined {
   const { oneOff, labels, networks } = readService(spec);
   return oneOff === null || stackOf(labels) === null ? undefined : networks[0]?.Aliases[0];

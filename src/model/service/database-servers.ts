@@ -7,8 +7,9 @@ import { hasMounts } from "./local-volumes.ts";
 import { readService, type ServiceSettings } from "./read-service.ts";
 
 /**
- * Finds the directories on which a service runs a database server. The servers' own locks do not work
- * between containers: PostgreSQL, for example, looks for a pid, which it cannot see in another
+ * Guesses from a service's image, command and mounts whether it runs a database server, and on which
+ * directory. swarmd uses this to refuse a second server on the same data. The servers' own locks do not
+ * work between containers: PostgreSQL, for example, looks for a pid, which it cannot see in another
  * container.
  */
 
@@ -28,7 +29,10 @@ export function isDatabaseDirectory(path: string): boolean {
   return SERVERS.some(({ ownTargets }) => ownTargets.test(path));
 }
 
-/** Whether an image with this `Config` has a database's VOLUME, and a command that names no server. */
+/**
+ * Whether an image with this `Config` is a tool that is based on a database's image, such as one for
+ * backups: it has the database's VOLUME, but its command names no server.
+ */
 export function isToolImage(config: Readonly<Record<string, unknown>> | null): boolean {
   const { Entrypoint, Cmd, Volumes } = config ?? {};
   const command = [Entrypoint, Cmd].flat().join(" ").trim();
@@ -43,7 +47,10 @@ export function isToolImage(config: Readonly<Record<string, unknown>> | null): b
 }
 
 export interface DatabaseDirectory {
-  /** Where the data is. Begins with the name of a volume, a host path, or `//` and a file server. */
+  /**
+   * Identifies the directory across containers. It begins with a volume's name, a host path, or `//` and a
+   * file server: `shop_db/pgdata`, `/srv/db`.
+   */
   readonly place: string;
   readonly mount: Mount;
   /** False if only the mount's target suggests a server. A backup tool may mount the same target. */
@@ -63,7 +70,11 @@ function contains(directory: string, path: string): boolean {
   return `${path}/`.startsWith(`${directory.replace(/\/$/, "")}/`);
 }
 
-function kindOf(service: ServiceSettings): DatabaseServer | undefined {
+/**
+ * The database server that the service runs. Its command decides, or its image if the command has no
+ * program.
+ */
+function serverOf(service: ServiceSettings): DatabaseServer | undefined {
   const command = commandOf(service);
   if (/--(?:version|help)\b/.test(command)) return undefined;
   if (command !== "" && !command.startsWith("-")) {
@@ -88,17 +99,19 @@ function placeOf({ Type = "volume", Source = "", ReadOnly, VolumeOptions }: Moun
   if (ReadOnly || Source === "" || !["volume", "bind"].includes(Type)) return null;
   const { device = "", o = "", type } = VolumeOptions?.DriverConfig?.Options ?? {};
   if (type === "tmpfs") return null;
-  const remote = device.includes(":") && `//${/\baddr=([^,]+)/.exec(o)?.[1] ?? ""}${device}`;
-  return `${remote || device || Source}/${VolumeOptions?.Subpath ?? ""}`.replace(/\/+$/, "");
+  const isRemote = device.includes(":");
+  const fileServer = /\baddr=([^,]+)/.exec(o)?.[1] ?? "";
+  const root = isRemote ? `//${fileServer}${device}` : device || Source;
+  return `${root}/${VolumeOptions?.Subpath ?? ""}`.replace(/\/+$/, "");
 }
 
 /** The directory that the command or a variable gives the server. */
 function chosenDirectory(
   service: ServiceSettings,
-  kind: DatabaseServer | undefined,
+  server: DatabaseServer | undefined,
 ): string | undefined {
   const variables = new Map(service.env.map(keyValue));
-  return [kind?.flag.exec(commandOf(service))?.[1], variables.get(kind?.variable ?? "")].find(
+  return [server?.flag.exec(commandOf(service))?.[1], variables.get(server?.variable ?? "")].find(
     path => path?.startsWith("/"),
   );
 }
@@ -107,29 +120,29 @@ function chosenDirectory(
 export function unmountedDirectory(spec: ServiceSpec): string | undefined {
   if (!hasMounts(spec)) return undefined;
   const service = readService(spec);
-  const path = chosenDirectory(service, kindOf(service));
+  const path = chosenDirectory(service, serverOf(service));
   return path && service.mounts.every(({ Target = "" }) => !contains(Target, path))
     ? path
     : undefined;
 }
 
 function readDirectories(service: ServiceSettings): readonly DatabaseDirectory[] {
-  const kind = kindOf(service);
-  const chosen = chosenDirectory(service, kind);
-  const directories = chosen === undefined ? (kind?.directories ?? []) : [chosen];
+  const server = serverOf(service);
+  const chosen = chosenDirectory(service, server);
+  const directories = chosen === undefined ? (server?.directories ?? []) : [chosen];
   const deepestFirst = service.mounts.toSorted(
     (a, b) => (b.Target?.length ?? 0) - (a.Target?.length ?? 0),
   );
-  const holders = new Map(
+  const directoryByMount = new Map(
     directories.map(path => [deepestFirst.find(({ Target = "" }) => contains(Target, path)), path]),
   );
   return service.mounts.flatMap(mount => {
     const [place, { Target = "" }] = [placeOf(mount), mount];
-    const path =
-      holders.get(mount) ?? (chosen === undefined && isDatabaseDirectory(Target) ? Target : null);
+    const looksLikeDatabase = chosen === undefined && isDatabaseDirectory(Target);
+    const path = directoryByMount.get(mount) ?? (looksLikeDatabase ? Target : null);
     if (place === null || path === null) return [];
     const below = path.slice(Target.replace(/\/$/, "").length).replace(/\/$/, "");
-    return { place: place + below, mount, isCertain: kind !== undefined };
+    return { place: place + below, mount, isCertain: server !== undefined };
   });
 }
 
@@ -157,8 +170,9 @@ export function initDirectoryOf(spec: ServiceSpec): InitDirectory | null {
   const directory = directories.find(({ mount }) => !mount.Target?.startsWith("/data/configdb"));
   const service = readService(spec);
   if (!directory?.isCertain || !service.isCompose || service.oneOff !== null) return null;
-  const kind = kindOf(service);
-  const { hasInitScripts, marker } = KNOWN_PROGRAMS.find(({ server }) => server === kind) ?? {};
+  const server = serverOf(service);
+  const { hasInitScripts, marker } =
+    KNOWN_PROGRAMS.find(program => program.server === server) ?? {};
   const { place, mount } = directory;
   const { Type = "volume", Source: volume = "" } = mount;
   const isNamed = Type === "volume" && contains(volume, place) && !volume.includes("{{");

@@ -19,6 +19,11 @@ import { type Constraint, type NodeTest, readConstraints, testOf } from "./const
 import { SERVICE_DEFAULTS } from "./defaults.ts";
 import { completePort, isHostPort, type ServicePort } from "./service-port.ts";
 
+/**
+ * Reads the fields of Docker's ServiceSpec, and fills in their defaults. `readService` adds swarmd's
+ * options.
+ */
+
 export type ModeKind = "replicated" | "global" | "replicated-job" | "global-job";
 
 /** A network of a service, by id, or by name for those of the Engine. */
@@ -151,7 +156,7 @@ function updateOf(config: UpdateConfig): DockerUpdate {
   const defaults = SERVICE_DEFAULTS.update;
   const parallelism = config.Parallelism ?? defaults.parallelism;
   const delayMs = (config.Delay ?? defaults.delayNs) / NS_PER_MS;
-  // Clients send 0 or an empty text for "not set", because Docker's API has no null here.
+  // Clients send 0 or an empty string for "not set", because Docker's API has no null here.
   const monitorMs = (config.Monitor || defaults.monitorNs) / NS_PER_MS;
   return {
     parallelism: parallelism === 0 ? Number.POSITIVE_INFINITY : parallelism,
@@ -164,9 +169,9 @@ function updateOf(config: UpdateConfig): DockerUpdate {
 }
 
 /** Shared objects for the default settings, which most services have. */
-const USUAL_PLACEMENT = placementOf({});
-const USUAL_RESTART = restartOf({});
-const USUAL_UPDATE = updateOf({});
+const DEFAULT_PLACEMENT = placementOf({});
+const DEFAULT_RESTART = restartOf({});
+const DEFAULT_UPDATE = updateOf({});
 
 export function readDockerSettings(spec: ServiceSpec): DockerSettings {
   const task = spec.TaskTemplate ?? {};
@@ -174,8 +179,8 @@ export function readDockerSettings(spec: ServiceSpec): DockerSettings {
   const reserved = task.Resources?.Reservations ?? {};
   const mode = modeOf(spec);
   const concurrent = spec.Mode?.ReplicatedJob?.MaxConcurrent ?? 1;
-  const update = spec.UpdateConfig ? updateOf(spec.UpdateConfig) : USUAL_UPDATE;
-  const rollback = spec.RollbackConfig ? updateOf(spec.RollbackConfig) : USUAL_UPDATE;
+  const update = spec.UpdateConfig ? updateOf(spec.UpdateConfig) : DEFAULT_UPDATE;
+  const rollback = spec.RollbackConfig ? updateOf(spec.RollbackConfig) : DEFAULT_UPDATE;
   const ports = (spec.EndpointSpec?.Ports ?? []).map(completePort);
   return {
     name: spec.Name ?? "",
@@ -190,7 +195,7 @@ export function readDockerSettings(spec: ServiceSpec): DockerSettings {
     ports,
     usesIngress: !ports.every(isHostPort),
     usesVips: spec.EndpointSpec?.Mode !== "dnsrr",
-    placement: task.Placement ? placementOf(task.Placement) : USUAL_PLACEMENT,
+    placement: task.Placement ? placementOf(task.Placement) : DEFAULT_PLACEMENT,
     reservations: {
       nanoCpus: reserved.NanoCPUs ?? 0,
       memoryBytes: reserved.MemoryBytes ?? 0,
@@ -200,7 +205,7 @@ export function readDockerSettings(spec: ServiceSpec): DockerSettings {
       nanoCpus: task.Resources?.Limits?.NanoCPUs ?? 0,
       memoryBytes: task.Resources?.Limits?.MemoryBytes ?? 0,
     },
-    restart: task.RestartPolicy ? restartOf(task.RestartPolicy) : USUAL_RESTART,
+    restart: task.RestartPolicy ? restartOf(task.RestartPolicy) : DEFAULT_RESTART,
     update,
     rollback,
     startsFirst: update.order === "start-first" || rollback.order === "start-first",

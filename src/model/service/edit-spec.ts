@@ -41,10 +41,10 @@ export function withMounts<S extends ServiceSpec>(spec: S, Mounts: readonly Moun
 }
 
 /**
- * A task as Docker shows one whose image no registry has: without the digest, and without the platform of
- * that image.
+ * A task spec as clients see it. If its image is a cluster image (one that no registry has), the digest
+ * and the platforms are left out.
  */
-export function withoutContent(task: TaskSpec): TaskSpec {
+export function withPlainImageName(task: TaskSpec): TaskSpec {
   const { ContainerSpec, Placement } = task;
   if (!isClusterImage(ContainerSpec?.Image ?? "")) return task;
   const { Platforms: _, ...placement } = Placement ?? {};
@@ -55,8 +55,8 @@ export function withoutContent(task: TaskSpec): TaskSpec {
   };
 }
 
-/** Restores what `withoutContent` has hidden, because clients read a service and send all of it back. */
-export function withStoredContent<S extends ServiceSpec>(spec: S, present: ServiceSpec): S {
+/** Restores what `withPlainImageName` has hidden, because clients read a service and send all of it back. */
+export function withStoredDigest<S extends ServiceSpec>(spec: S, present: ServiceSpec): S {
   const { ContainerSpec, Placement } = present.TaskTemplate ?? {};
   const image = ContainerSpec?.Image ?? "";
   if (!isClusterImage(image) || spec.TaskTemplate?.ContainerSpec?.Image !== givenName(image)) {
@@ -126,16 +126,16 @@ export function withObjectIds<S extends ServiceSpec>(
 
 /** `docker stack deploy` notes the image of the stack's file here. */
 export const IMAGE_NOTE = "com.docker.stack.image";
-const OPERATED_LABELS: readonly string[] = [IMAGE_NOTE, CANARY_LABEL, STOPPED_LABEL];
+const OPERATIONAL_LABELS: readonly string[] = [IMAGE_NOTE, CANARY_LABEL, STOPPED_LABEL];
 
 /**
- * Returns `spec` with the fields of `next` that only operate a service: its image, its number of
- * replicas, restarts, whether it is stopped, and the canary phase of updates.
+ * Returns `spec` with those fields of `next` that the role `operate` may change: the image, the number of
+ * replicas, forced restarts, whether the service is stopped, and the canary phase of updates.
  */
-export function operatedAs(spec: ServiceSpec, next: ServiceSpec): ServiceSpec {
+export function withOperationalFieldsOf(spec: ServiceSpec, next: ServiceSpec): ServiceSpec {
   const labels = [
-    ...Object.entries(spec.Labels ?? {}).filter(([key]) => !OPERATED_LABELS.includes(key)),
-    ...Object.entries(next.Labels ?? {}).filter(([key]) => OPERATED_LABELS.includes(key)),
+    ...Object.entries(spec.Labels ?? {}).filter(([key]) => !OPERATIONAL_LABELS.includes(key)),
+    ...Object.entries(next.Labels ?? {}).filter(([key]) => OPERATIONAL_LABELS.includes(key)),
   ];
   const { ForceUpdate = 0, Placement, ContainerSpec } = next.TaskTemplate ?? {};
   const replicas = next.Mode?.Replicated?.Replicas;
@@ -151,7 +151,7 @@ export function operatedAs(spec: ServiceSpec, next: ServiceSpec): ServiceSpec {
   };
 }
 
-/** Gives the containers of a stateful service their host name, if it has none of its own. */
+/** Writes the default host name of a stateful service's containers into the spec, unless it has one. */
 export function withHostname(spec: ServiceSpec): ServiceSpec {
   const { hostname, container } = readService(spec);
   return hostname === (container.Hostname ?? "")
@@ -221,7 +221,7 @@ export function withNewestAuth<S extends ServiceSpec>(
     : withRegistryAuth(earlier, authOf(source));
 }
 
-/** Removes the credentials, and leaves a mark that there were some. */
+/** Removes the registry credentials. The empty `PullOptions` shows that there were some. */
 export function withoutAuth<S extends ServiceSpec>(spec: S): S {
   return withContainer(spec, { PullOptions: {} });
 }

@@ -4,7 +4,12 @@ import type { StateView } from "../state/view.ts";
 import type { TRAEFIK_RULES } from "./options/traefik-labels.ts";
 import { readService } from "./read-service.ts";
 
-/** Other tools whose labels a cluster can read, with the images that run them. */
+/**
+ * swarmd can act on the labels of Traefik and swarm-cronjob, so that a cluster can drop these tools. It
+ * does so only if a user has turned that on, and the tool itself does not run in the cluster.
+ */
+
+/** The images that run each tool. */
 const TOOLS = {
   cronjob: /(?:^|\/)swarm-cronjob(?:[:@]|$)/,
   traefik: /(?:^|\/)traefik(?:[:@]|$)/,
@@ -13,6 +18,7 @@ export type ForeignLabels = keyof typeof TOOLS;
 
 export const FOREIGN_LABELS: readonly string[] = Object.keys(TOOLS);
 
+/** Whether the cluster is set to act on these labels (`swarmd update --foreign-labels`). */
 export function understands(
   view: StateView,
   labels: ForeignLabels | typeof TRAEFIK_RULES,
@@ -20,7 +26,7 @@ export function understands(
   return [...view.table("cluster").all()].some(row => row.foreignLabels?.includes(labels));
 }
 
-/** A socket, or a folder that has Docker's or swarmd's. */
+/** Matches a socket, or a directory that contains the socket of Docker or swarmd. */
 const SOCKET = /\.sock$|^(?:\/var)?\/run(?:\/docker|\/swarmd)?\/?$/;
 
 function runsTool({ spec, pendingDelete }: Service, labels: ForeignLabels): boolean {

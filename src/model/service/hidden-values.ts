@@ -52,6 +52,7 @@ export function withStoredValues(given: unknown, present: ServiceSpec): unknown 
   const container = fieldsOf(task["ContainerSpec"]);
   const variables = container["Env"];
   if (!Array.isArray(variables)) return sent;
+  // The stored variables by their hidden form, `NAME=(hidden)`. A name may occur several times.
   const stored = groupBy(present.TaskTemplate?.ContainerSpec?.Env ?? [], hidden);
   const Env = variables.map(
     (variable: unknown) => stored.get(String(variable))?.shift() ?? variable,

@@ -3,9 +3,9 @@ import type { DockerSettings } from "./docker-settings.ts";
 import { REMOTE_FILE_SYSTEMS } from "./local-volumes.ts";
 
 /**
- * What gives a service power over its hosts: the list that Kubernetes' "baseline" level forbids
- * (kubernetes.io/docs/concepts/security/pod-security-standards), in Docker's fields. swarmd's labels
- * declare the same for themselves (`claims` in options/option.ts).
+ * Finds the settings that give a service power over its hosts, which only admins may deploy. The list is
+ * what Kubernetes' "baseline" level forbids (kubernetes.io/docs/concepts/security/pod-security-standards),
+ * in Docker's fields. swarmd's labels declare their own powers (`claims` in options/option.ts).
  */
 
 /** The capabilities that containers have by default (moby daemon/pkg/oci/caps/defaults.go). */
@@ -67,7 +67,7 @@ const HOST_PATH = /^(?:\/|file:|unix)/i;
 type Settings = Pick<DockerSettings, "mounts" | "networks" | "container" | "ports" | "logDriver">;
 
 /** Each function checks a part of the settings, and returns the powers it finds, as users write them. */
-const PARTS: readonly ((service: Settings) => readonly string[])[] = [
+const CHECKS: readonly ((service: Settings) => readonly string[])[] = [
   ({ mounts }) => mounts.flatMap(powerOfMount),
   ({ networks }) =>
     networks
@@ -108,14 +108,14 @@ function powerOfMount({ Type = "volume", Source = "", VolumeOptions }: Mount): r
   if (Type !== "volume") return [`mount of ${Source}`];
   const { Name: driver = "", Options: options = {} } = VolumeOptions?.DriverConfig ?? {};
   if (Object.keys(options).length === 0) return [];
-  return isElsewhere(driver, options) ? [] : [`volume ${Source} with driver options`];
+  return isRemoteOrTmpfs(driver, options) ? [] : [`volume ${Source} with driver options`];
 }
 
 /**
  * Whether a volume with these options is known to be remote or in memory. False for other drivers,
  * which may do anything, and for templates, which can expand to anything.
  */
-function isElsewhere(driver: string, options: Readonly<Record<string, string>>): boolean {
+function isRemoteOrTmpfs(driver: string, options: Readonly<Record<string, string>>): boolean {
   const { type = "", o = "" } = options;
   const isKnown = driver === "" || driver === "local";
   const isSafe = type === "tmpfs" || REMOTE_FILE_SYSTEMS.test(type);
@@ -125,7 +125,7 @@ function isElsewhere(driver: string, options: Readonly<Record<string, string>>):
 
 /** The powers over its hosts that Docker's fields give a service. */
 export function hostPowers(service: Settings): readonly string[] {
-  return PARTS.flatMap(part => part(service));
+  return CHECKS.flatMap(check => check(service));
 }
 
 /** Whether a container that mounts this path of its host reaches the Engine. */

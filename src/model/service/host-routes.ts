@@ -13,6 +13,8 @@ import { addressesAt } from "./options/publish-address.ts";
 import { TRAEFIK_RULES } from "./options/traefik-labels.ts";
 import { readService } from "./read-service.ts";
 
+/** Decides which service gets the requests to each host name and path of the edge (the reverse proxy). */
+
 /** Requests to a name and path go to a port of a service's containers. */
 export interface EdgeRoute extends HostRoute, HostGuard {
   readonly protocol: HostProtocol;
@@ -40,7 +42,7 @@ export class HostRoutes {
     this.#view = view;
   }
 
-  /** All routes, with those that are refused. */
+  /** All routes of a service, including those that are refused. */
   all(spec: ServiceSpec): readonly EdgeRoute[] {
     const { hostRoutes, hostProtocol: protocol, hostGuard, traefikRoutes } = readService(spec);
     if (hostRoutes.length > 0) {
@@ -49,7 +51,7 @@ export class HostRoutes {
       );
     }
     if (traefikRoutes.length === 0) return NONE;
-    this.#usesTraefik ??= whyNoTraefik(this.#view) === "";
+    this.#usesTraefik ??= whyNoTraefik(this.#view) === null;
     if (!this.#usesTraefik) return NONE;
     return traefikRoutes.map(({ hasRules, ...route }) => {
       const isTooNew = hasRules === true && !understands(this.#view, TRAEFIK_RULES);
@@ -123,8 +125,8 @@ export function usesIngressIn(view: StateView, spec: ServiceSpec): boolean {
   return readService(spec).usesIngress || new HostRoutes(view).served(spec).length > 0;
 }
 
-/** A warning if a published port leads around the service's password or allow-list; else empty. */
-export function publishedBypass(spec: ServiceSpec): string {
+/** A warning if visitors can bypass the service's password or allow-list by a published port. Else null. */
+export function publishedBypass(spec: ServiceSpec): string | null {
   const { hostGuard, traefikRoutes, ports: all, publishAddresses } = readService(spec);
   const ports = all.filter(({ PublishedPort = 0 }) => {
     const places = addressesAt(publishAddresses, PublishedPort);
@@ -132,16 +134,16 @@ export function publishedBypass(spec: ServiceSpec): string {
       places.length === 0 || !places.every(place => place.startsWith("127.") || place === "::1")
     );
   });
-  if (ports.length === 0 || ![hostGuard, ...traefikRoutes].some(isGuarded)) return "";
+  if (ports.length === 0 || ![hostGuard, ...traefikRoutes].some(isGuarded)) return null;
   const list = [...new Set(ports.map(({ TargetPort }) => TargetPort))].join(", ");
   return `the service publishes port ${list} of its containers, where no password or allow-list applies`;
 }
 
-/** Why host names in labels of Traefik have no effect. Empty if they do. */
-export function whyNoTraefik(view: StateView): string {
+/** Why host names in labels of Traefik have no effect. Null if they do. */
+export function whyNoTraefik(view: StateView): string | null {
   const tool = toolIn(view, "traefik");
   if (tool !== null) return `handled by service ${tool.spec.Name}, which runs Traefik`;
-  return understands(view, "traefik") ? "" : "not in use: swarmd update --foreign-labels traefik";
+  return understands(view, "traefik") ? null : "not in use: swarmd update --foreign-labels traefik";
 }
 
 /** The routes that get the requests to a name: its own, or else those of its wildcard. */
@@ -153,7 +155,7 @@ export function routesAt<Route extends Pick<HostRoute, "host">>(
   return own.length > 0 ? own : routes.filter(route => route.host === wildcardOf(host));
 }
 
-/** The route that gets requests to a path: the one with the longest path above it. */
+/** The route that gets requests to a path: the one whose own path is the longest prefix of it. */
 export function mostSpecific<Route extends Pick<HostRoute, "path">>(
   routes: readonly Route[],
   path: string,

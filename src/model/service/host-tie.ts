@@ -2,7 +2,12 @@ import type { NamedSpec, ServiceSpec } from "../api/service-spec.ts";
 import { withConstraintsOf } from "./edit-spec.ts";
 import { readService } from "./read-service.ts";
 
-/** A compose project ties a service to a host with a constraint on this key. */
+/**
+ * A compose service that mounts a path of its host is *tied* to that host by a placement constraint. This
+ * file finds such ties, and keeps a rollback from moving a service back to a host with outdated files.
+ */
+
+/** The key of the constraint that ties a service to a host. */
 export const HOST_KEY = "node.hostname";
 
 /** Paths that are equivalent on every host: the time zone, certificates and kernel modules. */
@@ -34,18 +39,18 @@ export function tiedPaths(spec: ServiceSpec): readonly string[] {
     .filter(path => !isOnAllHosts(path) && !path.endsWith(".sock"));
 }
 
-/** Empty if the constraints name no host, or contradict each other. */
-function namedHost(spec: ServiceSpec | undefined): string {
+/** The host in the constraint `node.hostname==HOST`. Null without one, or if several name different hosts. */
+function namedHost(spec: ServiceSpec | undefined): string | null {
   const hosts = (readService(spec).placement.constraints ?? [])
     .filter(({ key, operator }) => key === HOST_KEY && operator === "==")
     .map(({ value }) => value);
-  return new Set(hosts.map(host => host.toLowerCase())).size > 1 ? "" : (hosts.at(-1) ?? "");
+  return new Set(hosts.map(host => host.toLowerCase())).size > 1 ? null : (hosts.at(-1) ?? null);
 }
 
-/** The only host on which a service of a compose project can run. Empty for other services. */
-export function tiedHost(spec: ServiceSpec | undefined): string {
+/** The only host on which a service of a compose project can run. Null for other services. */
+export function tiedHost(spec: ServiceSpec | undefined): string | null {
   const { isCompose, isGlobal, oneOff } = readService(spec);
-  return isCompose && !isGlobal && oneOff === null ? namedHost(spec) : "";
+  return isCompose && !isGlobal && oneOff === null ? namedHost(spec) : null;
 }
 
 /**
@@ -62,17 +67,17 @@ export function onNewestHosts(
   if (earlier.every(spec => tiedPaths(spec).length === 0)) return earlier;
   // A service that was renamed is found by its paths.
   const keysOf = (spec: NamedSpec): readonly string[] => [spec.Name, ...tiedPaths(spec)];
-  const times = history.map(
+  const versions = history.map(
     specs => new Map(specs.flatMap(spec => keysOf(spec).map(key => [key, spec] as const))),
   );
   return earlier.map(spec => {
     const hasPaths = readService(spec).isCompose && tiedPaths(spec).length > 0;
-    if (!hasPaths && namedHost(spec) === "") return spec;
+    if (!hasPaths && namedHost(spec) === null) return spec;
     const keys = keysOf(spec);
-    const [newest = spec] = times.flatMap(time => keys.flatMap(key => time.get(key) ?? []));
-    return ["", namedHost(spec)].includes(tiedHost(newest))
-      ? spec
-      : withConstraintsOf(spec, newest);
+    const [newest = spec] = versions.flatMap(byKey => keys.flatMap(key => byKey.get(key) ?? []));
+    const newestHost = tiedHost(newest);
+    const hasMoved = newestHost !== null && newestHost !== namedHost(spec);
+    return hasMoved ? withConstraintsOf(spec, newest) : spec;
   });
 }
 
@@ -82,7 +87,7 @@ export function keptHostNotes(
   restored: NamedSpec,
 ): readonly string[] {
   const [old, host] = [namedHost(earlier), tiedHost(restored)];
-  if (old === "" || host === "" || old === host) return [];
+  if (old === null || host === null || old === host) return [];
   return [
     `${restored.Name} stays on ${host}, because ${old} lacks what was written since the move. ` +
       `If its data is still there, deploy it with the constraint ${HOST_KEY}==${old}`,

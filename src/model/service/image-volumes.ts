@@ -16,16 +16,19 @@ export interface ImageVolumes {
  * The suffix that marks the paths of a tool. COMPAT(0.6): that release reads each line of the label as
  * a path. With this suffix it is still the same directory, but no longer looks like a database.
  */
-const OF_TOOL = "/.";
+const TOOL_SUFFIX = "/.";
 
 export function imageVolumesText({ volumes, isTool }: ImageVolumes): string {
-  return volumes.map(path => (isTool ? path + OF_TOOL : path)).join("\n");
+  return volumes.map(path => (isTool ? path + TOOL_SUFFIX : path)).join("\n");
 }
 
 export function imageVolumesOf(labels: Labels): ImageVolumes {
   const paths = (labels[IMAGE_VOLUMES_LABEL] ?? "").split("\n").filter(path => path !== "");
-  const isTool = paths.length > 0 && paths.every(path => path.endsWith(OF_TOOL));
-  return { volumes: isTool ? paths.map(path => path.slice(0, -OF_TOOL.length)) : paths, isTool };
+  const isTool = paths.length > 0 && paths.every(path => path.endsWith(TOOL_SUFFIX));
+  return {
+    volumes: isTool ? paths.map(path => path.slice(0, -TOOL_SUFFIX.length)) : paths,
+    isTool,
+  };
 }
 
 /**
@@ -34,9 +37,9 @@ export function imageVolumesOf(labels: Labels): ImageVolumes {
  */
 export function mayHaveUnkeptVolumes(spec: ServiceSpec | undefined): boolean {
   const { isCompose, mode, data, image, labels } = readService(spec);
-  const isRead =
+  const wasImageRead =
     IMAGE_VOLUMES_LABEL in labels || (image.includes("@") && image !== labels[IMAGE_NOTE]);
-  return isCompose && mode === "replicated" && data !== "disposable" && !isRead;
+  return isCompose && mode === "replicated" && data !== "disposable" && !wasImageRead;
 }
 
 /**
@@ -60,7 +63,7 @@ export function withKeptImageVolumes<S extends ServiceSpec>(earlier: S, present:
   );
 }
 
-/** Whether the Engine has made up this name of a volume. */
+/** Whether this is the random name that the Engine gives an anonymous volume. */
 export function isEngineVolumeName(name: string): boolean {
   return /^[0-9a-f]{64}$/.test(name);
 }

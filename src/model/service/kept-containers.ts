@@ -12,19 +12,20 @@ import { runsContinuously } from "./role.ts";
 import { sameTasks } from "./spec-equality.ts";
 
 /**
- * Whether replicas keep their containers. Those of a compose service do, while their definition and
- * host stay the same. A task still runs only once, and its successor adopts the stopped container
- * (docs/design/containers.md).
+ * As with docker compose, a replica of a compose service keeps its container across restarts, while its
+ * definition and host stay the same. A task still runs only once, so the next task *adopts* the stopped
+ * container of its predecessor (docs/design/containers.md).
  */
 
+/** Whether the service's replicas keep their containers. */
 export function keepsContainers(spec: ServiceSpec | undefined): boolean {
   return readService(spec).isCompose && runsContinuously(spec);
 }
 
 /**
- * A restart raises `ForceUpdate` by this step, and a forced update by 1. So a restart is an ordinary
- * update for clients and earlier managers, yet two specs show whether a forced update lies between
- * them.
+ * A restart, which keeps the containers, raises `ForceUpdate` by this step. A forced update, which
+ * replaces them, raises it by 1. Clients and earlier managers see an ordinary update in both cases. But if
+ * the values of two specs differ by a multiple of this step, only restarts lie between them.
  */
 const RESTART_STEP = 1_000_000;
 
@@ -99,7 +100,10 @@ export function containerHolder(view: StateView, replica: Replica): Task | null 
   return started.slice(at + 1).some(later => hasReplaced(later, holder)) ? null : holder;
 }
 
-/** Whether another version has taken the holder's place. In a failed start-first update, it has not. */
+/**
+ * Whether a later task of another version has taken the place of `holder`. After a failed start-first
+ * update it has not, because `holder` has outlived it.
+ */
 function hasReplaced(later: Task, holder: Task): boolean {
   if (isWanted(holder.desiredState) && !isTerminal(holder.status.state)) return false;
   if (!isTerminal(later.status.state)) return true;

@@ -1,6 +1,7 @@
 /**
- * All that swarmd knows about particular programs. Each column is a guess, and its comment says what
- * follows from it. Some results are stored in specs, so a change of a row can change deployed projects.
+ * A table of everything that swarmd knows about particular programs, mostly databases. Each field of
+ * `KnownProgram` is a heuristic, and its comment says what swarmd concludes from it. Some conclusions are
+ * stored in specs, so a change of the table can change deployed projects.
  */
 
 /** How to recognise a database server, and where it keeps its data. */
@@ -64,7 +65,7 @@ export interface KnownProgram {
   readonly networkChecks?: readonly string[];
   /** A page with this header and text fails a release, although its status is 200. */
   readonly errorPage?: { readonly poweredBy: string; readonly text: RegExp };
-  /** Git ignores these folders, but they follow the project: new code must not run with the old ones. */
+  /** Directories of build output. Deployments update them although git ignores them. */
   readonly buildFolders?: readonly string[];
 }
 
@@ -194,7 +195,7 @@ export const KNOWN_PROGRAMS: readonly KnownProgram[] = [
   },
 ];
 
-/** One column of the table, without the programs that have no entry in it. */
+/** The values of one field, for all programs that have it. */
 export function known<Column extends keyof KnownProgram>(
   column: Column,
 ): readonly NonNullable<KnownProgram[Column]>[] {

@@ -4,6 +4,11 @@ import { readDockerSettings } from "./docker-settings.ts";
 import { ALL_OPTIONS, readOptions } from "./options/all-options.ts";
 import type { LabelRow } from "./options/option.ts";
 
+/**
+ * Validates the `swarmd.*` labels of a service. Their rules come from the options in
+ * options/all-options.ts.
+ */
+
 /** The prefix of all labels that swarmd reads. */
 const SWARMD_LABEL_PREFIX = "swarmd.";
 

@@ -5,26 +5,32 @@ import { type StateView, specOfTask } from "../state/view.ts";
 import { hasCallers } from "./callers.ts";
 import { readService } from "./read-service.ts";
 
+/**
+ * Infers whether a service's tasks are meant to keep running, and so whether the end of a task is a crash.
+ */
+
 /** With a longer restart delay, the service is meant to run at intervals. */
 const RESTART_AT_ONCE_MS = 10_000;
 
 /**
- * How the tasks of a service are meant to run. A task that exits with 0 has done its work, unless it
- * should run `always`: it is restarted at once, or it takes the requests of a compose project.
+ * How the tasks of a service are meant to run:
+ * - `once`: a task that exits with 0 has done its work.
+ * - `at intervals`: it runs again after a long restart delay.
+ * - `always`: it is restarted at once, or it is a server in a compose project.
  */
 export function lifetimeOf(spec: ServiceSpec | undefined): "once" | "at intervals" | "always" {
   const service = readService(spec);
   const { isJob, isCompose, startsFirst, restart } = service;
   if (isJob) return "once";
-  // Start-first alone does not make a server: a one-time step may share a server's health check. But
-  // such a step has `restart: "no"`.
+  // swarmd compose chooses start-first for services that look like servers. A one-time step that shares a
+  // server's health check looks the same, but it has `restart: "no"` and no ports.
   const isServer = restart.condition !== "none" || hasCallers(service);
   if (isCompose && startsFirst && isServer) return "always";
   if (restart.condition !== "any") return "once";
   return restart.delayMs > RESTART_AT_ONCE_MS ? "at intervals" : "always";
 }
 
-/** A task that ran longer did not fail fast. */
+/** A task that ends within this time of its start has only run briefly. */
 const FAST_MS = 10_000;
 
 export function ranBriefly(task: Task): boolean {

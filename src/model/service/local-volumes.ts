@@ -3,7 +3,10 @@ import type { Mount, ServiceSpec } from "../api/service-spec.ts";
 import { expandName, type PlaceholderFacts, placeholderContext } from "../text/template.ts";
 import type { DockerSettings } from "./docker-settings.ts";
 
-/** Volumes whose data exists on one host only. */
+/**
+ * Finds a service's local volumes, whose data exists on one host only, and computes their names. A name
+ * can be a template, such as `data-{{.Task.Slot}}`, so it may depend on the task and its node.
+ */
 
 type MountSettings = Pick<DockerSettings, "name" | "labels" | "mounts">;
 
@@ -16,15 +19,18 @@ export function isLocalFileSystem(type: string): boolean {
 }
 
 /**
- * Whether the data of the mount exists on one host only. `global` lists the drivers whose volumes
+ * Whether the data of the mount exists on one host only. `globalDrivers` lists the drivers whose volumes
  * are available on every node. Null: unknown, and then only volumes of the driver `local` count.
  */
-function isLocal(mount: Mount, global: readonly string[] | null): boolean {
+function isLocal(mount: Mount, globalDrivers: readonly string[] | null): boolean {
   const { Type = "volume", Source = "", VolumeOptions } = mount;
   if (Type !== "volume" || Source === "") return false;
   const { Name: driver = "", Options: { type = "" } = {} } = VolumeOptions?.DriverConfig ?? {};
   if (driver === "" || driver === "local") return isLocalFileSystem(type);
-  return global !== null && !global.some(name => name === driver || name === `${driver}:latest`);
+  return (
+    globalDrivers !== null &&
+    !globalDrivers.some(name => name === driver || name === `${driver}:latest`)
+  );
 }
 
 /** The local mounts of a service, and the names that have been computed from them. */
@@ -40,29 +46,32 @@ interface LocalVolumes {
  * Caches `localVolumes`: planners call it for each task and volume, and a service may have thousands of
  * both.
  */
-const known = new WeakMap<MountSettings, Map<string, LocalVolumes>>();
+const LOCAL_VOLUMES = new WeakMap<MountSettings, Map<string, LocalVolumes>>();
 /** Limits the cached names of one service. Only templates that read the node can exceed it. */
 const KNOWN_NAMES_MAX = 100_000;
 
-function localVolumes(service: MountSettings, global: readonly string[] | null): LocalVolumes {
-  const byDrivers = known.get(service) ?? new Map<string, LocalVolumes>();
-  const key = global === null ? "unknown" : `[${global.join()}]`;
+function localVolumes(
+  service: MountSettings,
+  globalDrivers: readonly string[] | null,
+): LocalVolumes {
+  const byDrivers = LOCAL_VOLUMES.get(service) ?? new Map<string, LocalVolumes>();
+  const key = globalDrivers === null ? "unknown" : `[${globalDrivers.join()}]`;
   let volumes = byDrivers.get(key);
   if (volumes === undefined) {
-    const mounts = service.mounts.filter(mount => isLocal(mount, global));
+    const mounts = service.mounts.filter(mount => isLocal(mount, globalDrivers));
     const readsNode = mounts.some(({ Source = "" }) => Source.includes(".Node"));
     volumes = { mounts, hasTemplates: mounts.some(isTemplate), readsNode, names: new Map() };
-    known.set(service, byDrivers.set(key, volumes));
+    LOCAL_VOLUMES.set(service, byDrivers.set(key, volumes));
   }
   return volumes;
 }
 
-/** The mounts whose data exists on one host only. `global` is as in `isLocal`. */
+/** The mounts whose data exists on one host only. `globalDrivers` is as in `isLocal`. */
 export function localMounts(
   service: MountSettings,
-  global: readonly string[] | null,
+  globalDrivers: readonly string[] | null,
 ): readonly Mount[] {
-  return service.mounts.length === 0 ? [] : localVolumes(service, global).mounts;
+  return service.mounts.length === 0 ? [] : localVolumes(service, globalDrivers).mounts;
 }
 
 /** Cheaper than `readService`, which reads all settings. */
@@ -79,6 +88,7 @@ export function hasSlotVolumes({ mounts }: MountSettings): boolean {
   return mounts.some(isTemplate);
 }
 
+/** The task for which the names of volumes are computed. A missing node gets placeholder values. */
 export interface VolumePlace {
   readonly slot: string;
   readonly taskId?: string;
@@ -135,7 +145,7 @@ function expandedNames(
 }
 
 /** A local volume whose name changes with each task, or null. */
-export function unsteadyVolume(service: MountSettings): string | null {
+export function perTaskVolume(service: MountSettings): string | null {
   return firstVolumeWhere(service, { slot: "1", taskId: "a" }, { slot: "1", taskId: "b" }, false);
 }
 

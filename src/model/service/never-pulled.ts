@@ -3,8 +3,9 @@ import { IMAGE_NOTE } from "./edit-spec.ts";
 import { readService } from "./read-service.ts";
 
 /**
- * Whether the image has `pull_policy: never` and no manager has it. Only then does `compose up` deploy
- * an image without a digest.
+ * Whether the image must already be on the nodes: it has `pull_policy: never`, and no manager has it. This
+ * is the only case in which `compose up` deploys an image without a digest, so the missing digest shows
+ * it.
  */
 export function isNeverPulled(spec: ServiceSpec, image: string): boolean {
   const { isCompose, labels } = readService(spec);

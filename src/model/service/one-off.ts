@@ -2,7 +2,10 @@ import type { ServiceSpec } from "../api/service-spec.ts";
 import { COMPOSE_LABEL } from "./options/compose.ts";
 import { type OneOff, RUN_LABEL } from "./options/one-off.ts";
 
-/** A job that runs one container of this spec, once. If a client attaches, the container waits for it. */
+/**
+ * Turns a spec into a job that runs one container once, as for `compose run`. With `isAttached`, the
+ * container is created but not started, so that the client can attach to it first.
+ */
 export function asOneOff(spec: ServiceSpec, isAttached: boolean): ServiceSpec {
   const job: ServiceSpec = {
     ...spec,

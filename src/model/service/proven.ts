@@ -7,7 +7,12 @@ import { sameContainers } from "./kept-containers.ts";
 import { hasCrashed } from "./lifetime.ts";
 import { readService } from "./read-service.ts";
 
-/** When a volume of the project has last got another home or other data, or 0. */
+/**
+ * Decides when a command need not wait for the monitor period after it starts a compose service: if the
+ * same version has already worked with the same data.
+ */
+
+/** The last time at which a volume of the project moved to another node or got other data. 0: never. */
 export function dataChangedAtMs(view: StateView, stack: string): number {
   return view
     .table("volumes")
@@ -16,13 +21,16 @@ export function dataChangedAtMs(view: StateView, stack: string): number {
     .reduce((ms, { updatedAtMs }) => Math.max(ms, updatedAtMs), 0);
 }
 
-/** Whether the service has only the tasks with which an unchanged `up` after `down` has started it. */
+/**
+ * Whether the last release only restarts the project unchanged after `compose down`, and no task of the
+ * service has ended or been replaced since.
+ */
 export function isRepeated(view: StateView, { id, spec }: Service): boolean {
-  const isFirst = ({ desiredState, status }: Task): boolean =>
+  const isAlive = ({ desiredState, status }: Task): boolean =>
     isWanted(desiredState) && !isTerminal(status.state);
   return (
     releasesOf(view, stackOf(spec.Labels)).at(-1)?.isRepetition === true &&
-    view.tasksOfService(id).every(isFirst)
+    view.tasksOfService(id).every(isAlive)
   );
 }
 

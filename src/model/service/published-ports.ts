@@ -13,13 +13,13 @@ export function heldPorts(service: Service): readonly PortConfig[] {
 }
 
 /**
- * The published ports that the service has and will keep. Those that a changed spec no longer has
- * are left out: they become free with the next allocation.
+ * The published ports that the service has and will keep: those in its spec, and those that the allocator
+ * has chosen for it. Ports that a changed spec no longer has become free with the next allocation.
  */
 function keptPorts({ spec, endpoint }: Service): readonly PortConfig[] {
   const asked = readService(spec).ports;
-  const open = new Set(asked.filter(port => publishedKey(port) === null).map(targetKey));
-  return [...asked, ...endpoint.ports.filter(port => open.has(targetKey(port)))];
+  const unnumbered = new Set(asked.filter(port => publishedKey(port) === null).map(targetKey));
+  return [...asked, ...endpoint.ports.filter(port => unnumbered.has(targetKey(port)))];
 }
 
 /** A requested published port, and the service that already has it. */

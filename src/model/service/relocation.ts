@@ -3,6 +3,8 @@ import type { StateView } from "../state/view.ts";
 import { localMounts } from "./local-volumes.ts";
 import { readService } from "./read-service.ts";
 
+/** Decides whether swarmd may move a service's tasks to other nodes on its own, as for a rebalancing. */
+
 /** Why swarmd must not move the service's running tasks to other nodes. Null if it may. */
 export function reasonToStay(view: StateView, spec: ServiceSpec): string | null {
   const { name, mode, schedule, main, stateful, fixedAddresses, restart } = readService(spec);
@@ -17,8 +19,8 @@ export function reasonToStay(view: StateView, spec: ServiceSpec): string | null 
 }
 
 /**
- * Whether another node can run a task of the service while the container of the last one may still exist.
- * Data forbids that: a local volume would stay behind, and shared storage would get a second writer.
+ * Whether another node may start a replacement task while the old task's container may still exist. Not if
+ * the service has data: a local volume would stay behind, and shared storage would get a second writer.
  */
 export function mayLeaveContainer(view: StateView, spec: ServiceSpec): boolean {
   const { name, isGlobal, stateful, fixedAddresses } = readService(spec);

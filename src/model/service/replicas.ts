@@ -4,15 +4,15 @@ import { SCALE_LABEL, type Scale } from "./options/scale.ts";
 import { readService } from "./read-service.ts";
 
 /**
- * The replicas of a service that follows its load are not part of its spec. So deployments, rollbacks and
- * releases neither see nor reset them.
+ * The number of replicas of a service. With autoscaling, that number is in `Service.scaledTo` and not in
+ * the spec, so deployments, rollbacks and releases neither see nor reset it.
  */
 
 export function withinRange({ min, max }: Scale, replicas: number): number {
   return Math.min(max, Math.max(min, replicas));
 }
 
-/** Null if the number of replicas is fixed. A service that was scaled to 0 is stopped. */
+/** The autoscaling settings. Null if the service has none, or was stopped by scaling it to 0. */
 export function activeScale(spec: ServiceSpec): Scale | null {
   const { scale, replicas } = readService(spec);
   return replicas === 0 ? null : scale;
@@ -39,7 +39,7 @@ export function scaledAfter(service: Service, spec: ServiceSpec): Pick<Service, 
   return { scaledTo: withinRange(scale, Math.max(replicasOf(service), given)) };
 }
 
-/** Warns that a changed number of replicas has no effect, because the service follows its load. */
+/** Warns that a changed number of replicas has no effect, because the service is autoscaled. */
 export function replicasWarnings(service: Service, spec: ServiceSpec): readonly string[] {
   const { name, replicas } = readService(spec);
   const present = replicasOf(service);
@@ -52,7 +52,10 @@ export function followsLoadText(name: string): string {
   return `the replicas of ${name} follow its load: change label ${SCALE_LABEL} instead`;
 }
 
-/** The most slots that the spec can have: one for a global service, and for one without replicas. */
+/**
+ * The most replicas that the spec can have, or a job's completions. At least 1, and 1 for a global
+ * service.
+ */
 export function mostSlotsOf(spec: ServiceSpec): number {
   const { mode, startedReplicas, scale, completions, schedule } = readService(spec);
   const count =

@@ -10,6 +10,11 @@ import { readService } from "./read-service.ts";
 import { servicesAfter } from "./start-order.ts";
 
 /**
+ * Infers what kind of work a service does. The role decides, for example, when it is stopped for a
+ * restore, and whether an exit with 0 is expected (docs/design/interruptions.md).
+ */
+
+/**
  * - `server`: visitors or other services call it.
  * - `worker`: it keeps running, and nobody is known to call it.
  * - `step`: it does its work once, like a migration.
@@ -20,8 +25,8 @@ export type ServiceRole = "server" | "worker" | "step" | "scheduled job";
 type Named = Pick<Service, "id" | "spec">;
 
 /**
- * An exit with 0 within this time is normal for a step, even if it has listened, as a database does
- * during its setup.
+ * A task that exits with 0 within this time counts as a step, even if it has listened on a port, as a
+ * database does during its setup.
  */
 const STEP_MS = 10 * MS_PER_MINUTE;
 /**
@@ -30,10 +35,7 @@ const STEP_MS = 10 * MS_PER_MINUTE;
  */
 const LONGEST_STEP_MS = 180 * MS_PER_MINUTE;
 
-/**
- * The role of a service. What the spec declares wins over what its tasks have done
- * (docs/design/interruptions.md).
- */
+/** The role of a service. What its spec declares has priority over what its tasks have done. */
 export function roleOf(view: StateView, service: Named): ServiceRole {
   const declared = declaredRole(service.spec);
   if (declared !== null) return declared;

@@ -6,10 +6,14 @@ import { readService } from "./read-service.ts";
 import { type DueTimes, scheduleIn } from "./schedule.ts";
 import { isStopped } from "./stopping.ts";
 
-/** Changes the state of a schedule: which due times were handled, and which runs were started. */
+/**
+ * Updates the stored state of a service's schedule. A *due time* is a time that its cron expression
+ * matches. The state has the recent runs, and the *open* spans of time, whose due times were not handled
+ * yet.
+ */
 
 /** Marks all due times up to now as handled. */
-function from(nowMs: number): Pick<ScheduleState, "open"> {
+function openFrom(nowMs: number): Pick<ScheduleState, "open"> {
   return { open: [{ afterMs: nowMs, beforeMs: null }] };
 }
 
@@ -27,16 +31,16 @@ export function nextScheduleState(
   if (schedule === null) return null;
   const before = service?.schedule ?? null;
   if (service === null || before === null) {
-    const runs = service === null ? [] : presentRun(view, service);
-    return { suspended: false, ...from(nowMs), runs, skipped: null, completed: 0, failed: 0 };
+    const runs = service === null ? [] : runOfExistingTasks(view, service);
+    return { suspended: false, ...openFrom(nowMs), runs, skipped: null, completed: 0, failed: 0 };
   }
   const { expression, timezone } = readService(service.spec).schedule ?? schedule;
   const isSame = expression === schedule.expression && timezone === schedule.timezone;
-  const next = isSame ? before : { ...before, ...from(nowMs) };
+  const next = isSame ? before : { ...before, ...openFrom(nowMs) };
   return isStopped(spec) === isStopped(service.spec) ? next : suspend(next, isStopped(spec), nowMs);
 }
 
-function presentRun(view: StateView, service: Service): readonly ScheduledRun[] {
+function runOfExistingTasks(view: StateView, service: Service): readonly ScheduledRun[] {
   const { id, jobIteration: iteration, jobLastExecutionMs: startedAtMs } = service;
   const tasks = view.tasksOfService(id).filter(task => task.jobIteration === iteration);
   return tasks.length === 0
@@ -47,7 +51,7 @@ function presentRun(view: StateView, service: Service): readonly ScheduledRun[] 
 /** Suspending does not end a present run. Due times during the suspension are skipped. */
 export function suspend(state: ScheduleState, suspended: boolean, nowMs: number): ScheduleState {
   if (state.suspended === suspended) return state;
-  return { ...state, suspended, ...(suspended ? {} : from(nowMs)) };
+  return { ...state, suspended, ...(suspended ? {} : openFrom(nowMs)) };
 }
 
 /** Whether the tasks of the service run only at due times. */
@@ -61,21 +65,20 @@ export function currentRun({ schedule }: Pick<Service, "schedule">): ScheduledRu
   return newest?.endedAtMs === 0 ? newest : null;
 }
 
-const isIn =
-  (dueMs: number) =>
-  ({ afterMs, beforeMs }: TimeSpan): boolean =>
-    afterMs < dueMs && (beforeMs === null || dueMs < beforeMs);
+function contains({ afterMs, beforeMs }: TimeSpan, dueMs: number): boolean {
+  return afterMs < dueMs && (beforeMs === null || dueMs < beforeMs);
+}
 
 /** Whether the due time was not handled yet. */
 export function isOpen({ open }: ScheduleState, dueMs: number): boolean {
-  return open.some(isIn(dueMs));
+  return open.some(span => contains(span, dueMs));
 }
 
 /** Returns the next due time at which something can start; null if there is none. */
 export function nextDue({ open }: ScheduleState, times: DueTimes, nowMs: number): number | null {
   for (const span of open) {
     const dueMs = times.next(Math.max(span.afterMs, nowMs));
-    if (dueMs !== null && isIn(dueMs)(span)) return dueMs;
+    if (dueMs !== null && contains(span, dueMs)) return dueMs;
   }
   return null;
 }
@@ -87,8 +90,12 @@ const OPEN_SPANS_MAX = 8;
  * Removes a due time from the open spans. Earlier due times stay open: if the leader's clock was
  * ahead, they are still to come.
  */
-function without({ open }: ScheduleState, dueMs: number, times: DueTimes): readonly TimeSpan[] {
-  const hasAny = ({ afterMs, beforeMs }: TimeSpan): boolean => {
+function withoutDueTime(
+  { open }: ScheduleState,
+  dueMs: number,
+  times: DueTimes,
+): readonly TimeSpan[] {
+  const hasDueTime = ({ afterMs, beforeMs }: TimeSpan): boolean => {
     const first = times.next(afterMs);
     return beforeMs === null || (first !== null && first < beforeMs);
   };
@@ -96,8 +103,10 @@ function without({ open }: ScheduleState, dueMs: number, times: DueTimes): reado
     [
       { afterMs, beforeMs: dueMs },
       { afterMs: dueMs, beforeMs },
-    ].filter(hasAny);
-  return open.flatMap(span => (isIn(dueMs)(span) ? split(span) : [span])).slice(-OPEN_SPANS_MAX);
+    ].filter(hasDueTime);
+  return open
+    .flatMap(span => (contains(span, dueMs) ? split(span) : [span]))
+    .slice(-OPEN_SPANS_MAX);
 }
 
 /** Why nothing was started at a due time, for users. */
@@ -110,7 +119,7 @@ export function skip(
   skipped: NonNullable<ScheduleState["skipped"]>,
   times: DueTimes,
 ): ScheduleState {
-  return { ...state, open: without(state, skipped.dueMs, times), skipped };
+  return { ...state, open: withoutDueTime(state, skipped.dueMs, times), skipped };
 }
 
 type StartFields = Pick<Service, "schedule" | "jobIteration" | "jobLastExecutionMs">;
@@ -127,7 +136,7 @@ export function startDueRun(
   due: { readonly ms: number; readonly times: DueTimes },
   nowMs: number,
 ): StartFields {
-  const open = without(state, due.ms, due.times);
+  const open = withoutDueTime(state, due.ms, due.times);
   return start(service, { ...state, open, skipped: null }, due.ms, nowMs);
 }
 

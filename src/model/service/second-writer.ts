@@ -1,6 +1,7 @@
 import type { ServiceSpec } from "../api/service-spec.ts";
 import { readService } from "./read-service.ts";
 
+/** The volumes that the service mounts writable, if it keeps its data (`swarmd.data=keep`). */
 function keptWrites(spec: ServiceSpec | undefined): readonly string[] {
   const { data, mounts } = readService(spec);
   const own = mounts.filter(({ Type, ReadOnly }) => Type === "volume" && ReadOnly !== true);
@@ -8,8 +9,12 @@ function keptWrites(spec: ServiceSpec | undefined): readonly string[] {
 }
 
 /**
- * An error message if a wanted service would start to write to a kept volume of one of the `others`;
- * else null. After a rename, the old service would keep writing beside the new one.
+ * Checks a deployment for a second writer of a kept volume. For example, if `db` was renamed to `postgres`
+ * in the file, the old `db` would keep writing beside the new service. Returns an error message, or null.
+ *
+ * @param wanted - the specs to deploy.
+ * @param deployed - the specs that run now.
+ * @param others - the names of the running services that the deployment leaves alone.
  */
 export function secondWriter(
   wanted: readonly ServiceSpec[],

@@ -4,13 +4,10 @@ import { affinityLabel } from "./options/affinity.ts";
 import { USERS_LABEL } from "./options/host-guard.ts";
 import { AFTER_LABEL } from "./options/start-order.ts";
 
-/*
- * In a stack, these labels may name a service or secret without the name of the stack. If the stack has
- * none of that name when it is looked up, one outside the stack counts.
- */
+/** The labels that may have such short names. */
 const LABELS = [AFTER_LABEL, affinityLabel("near"), affinityLabel("apart"), USERS_LABEL];
 
-/** The name with which each entry of such a label begins. */
+/** Matches the name at the start of each comma-separated entry: `db` and `cache` in `db:healthy,cache`. */
 const NAME = /(?=[\w.-])(?<=(?:^|,)\s*)[\w.-]+/g;
 
 /**
@@ -36,7 +33,10 @@ export function withFullNames<S extends ServiceSpec>(
   return { ...spec, Labels };
 }
 
-/** Prefixes the names that `present` has in full, so that a file means the same whoever deploys it. */
+/**
+ * Prefixes the names that the deployed spec `present` has with a prefix, so that the same file means the
+ * same whoever deploys it.
+ */
 export function withFullNamesOf<S extends ServiceSpec>(spec: S, present: ServiceSpec = {}): S {
   const stack = stackOf(spec.Labels);
   return withFullNames(

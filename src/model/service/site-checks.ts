@@ -6,11 +6,12 @@ import { HostRoutes } from "./host-routes.ts";
 import { routeKey } from "./options/host-names.ts";
 import { readService } from "./read-service.ts";
 
+/** Replaces the `*` of a wildcard host name in a request. */
 const WILDCARD_PART = "swarmd-check";
 
 /**
- * The requests that show whether tasks of this spec serve their sites: one for each port and path. With
- * `among`, only those for these routes.
+ * The HTTP requests that show whether tasks of this spec serve their sites: one for each port and path.
+ * `among` limits them to these sites. Redirects and sites in maintenance are not checked.
  */
 export function siteChecks(
   view: StateView,
@@ -24,8 +25,8 @@ export function siteChecks(
   for (const route of routes.served(spec)) {
     const { host, target: port, protocol, redirect } = route;
     const [site, path] = [routeKey(route), hostCheck || `${route.path}/`];
-    const isClosed = view.table("maintenance").get(host)?.isOn === true;
-    if (redirect !== undefined || isClosed || among?.includes(site) === false) continue;
+    const isInMaintenance = view.table("maintenance").get(host)?.isOn === true;
+    if (redirect !== undefined || isInMaintenance || among?.includes(site) === false) continue;
     const check = { site, host: host.replace("*", WILDCARD_PART), path, port, protocol };
     if (checks.has(`${port}${path}`)) continue;
     const otherPaths = routes

@@ -4,7 +4,7 @@ import { scoped, stackOf } from "../state/stack-names.ts";
 import type { StateView } from "../state/view.ts";
 import { readService } from "./read-service.ts";
 
-/** The users of a site: the secret that the label `swarmd.host.users` names, and its lines. */
+/** Reads the logins of a password-protected site from the secret that the label `swarmd.host.users` names. */
 
 const USERS_MAX = 1_000;
 /** Matches the hashes of `htpasswd`. Used as a password, a hash would admit whoever has seen it. */
@@ -33,27 +33,28 @@ export function findUsersSecret(
 export interface SiteUsers {
   /** Each as `user:password`. None if there is a problem. */
   readonly logins: readonly string[];
-  /** Why the secret cannot be used. The message never quotes the secret's content. */
-  readonly problem: string;
+  /** Why the secret cannot be used, or null. The message never quotes the secret's content. */
+  readonly problem: string | null;
 }
 
 export function readUsers({ spec }: Secret): SiteUsers {
   const text = Buffer.from(spec.Data ?? "", "base64").toString("utf8");
   const lines = text.replace(/^\uFEFF/, "").split(/\r?\n/);
   const isLogin = (line: string): boolean => line.trim() !== "" && !line.startsWith("#");
-  const wrong = lines.findIndex(line => isLogin(line) && lineProblem(line) !== "");
+  const refused = (problem: string): SiteUsers => ({ logins: [], problem });
+  for (const [i, line] of lines.entries()) {
+    const problem = isLogin(line) ? lineProblem(line) : null;
+    if (problem !== null) return refused(`line ${i + 1} of secret ${spec.Name} ${problem}`);
+  }
   const logins = lines.filter(isLogin);
-  const problem =
-    (wrong < 0
-      ? ""
-      : `line ${wrong + 1} of secret ${spec.Name} ${lineProblem(lines[wrong] ?? "")}`) ||
-    (logins.length === 0 ? `secret ${spec.Name} has no line user:password` : "") ||
-    (logins.length > USERS_MAX ? `secret ${spec.Name} has more than ${USERS_MAX} users` : "");
-  return { logins: problem === "" ? logins : [], problem };
+  if (logins.length === 0) return refused(`secret ${spec.Name} has no line user:password`);
+  if (logins.length > USERS_MAX)
+    return refused(`secret ${spec.Name} has more than ${USERS_MAX} users`);
+  return { logins, problem: null };
 }
 
-/** Why the secret of this name admits nobody. Empty if it is valid. */
-export function usersProblem(view: StateView, spec: ServiceSpec, name: string): string {
+/** Why nobody can log in with the secret of this name. Null if it is valid. */
+export function usersProblem(view: StateView, spec: ServiceSpec, name: string): string | null {
   const secret = findUsersSecret(view, spec, name);
   return secret === undefined
     ? `secret ${name} does not exist: create it with a line user:password for each user`
@@ -62,12 +63,14 @@ export function usersProblem(view: StateView, spec: ServiceSpec, name: string): 
 
 export function usersWarnings(view: StateView, spec: ServiceSpec): readonly string[] {
   const { name, hostGuard } = readService(spec);
-  const problem = hostGuard.users === undefined ? "" : usersProblem(view, spec, hostGuard.users);
-  return problem === "" ? [] : [`the host names of service ${name} are closed, because ${problem}`];
+  const problem = hostGuard.users === undefined ? null : usersProblem(view, spec, hostGuard.users);
+  return problem === null
+    ? []
+    : [`the host names of service ${name} are closed, because ${problem}`];
 }
 
-function lineProblem(line: string): string {
+function lineProblem(line: string): string | null {
   const [, password] = /^[^:]+:(.+)$/.exec(line) ?? [];
   if (password === undefined) return "is not user:password";
-  return HASHED.test(password) ? "has a hash: write the password itself" : "";
+  return HASHED.test(password) ? "has a hash: write the password itself" : null;
 }

@@ -1,5 +1,7 @@
 import { serviceSpecDto } from "./spec-json.ts";
 
+/** Lists the differences between two specs of a service, field by field, for users. */
+
 /** One difference between two specs of a service. */
 export interface SpecChange {
   /** `Image`, `Env FOO`, `Mode.Replicated.Replicas`. */
@@ -10,7 +12,7 @@ export interface SpecChange {
 }
 
 /** The common prefixes of paths, which are left out for display. */
-const PLAIN = /^TaskTemplate\.(ContainerSpec\.)?/;
+const HIDDEN_PREFIX = /^TaskTemplate\.(ContainerSpec\.)?/;
 
 /** Values that the cluster adds to a spec without them. */
 const DEFAULTS = new Map(
@@ -26,17 +28,17 @@ const DEFAULTS = new Map(
 const IMAGE_NOTE = "Labels.com.docker.stack.image";
 
 /** Matches the paths of user-defined strings, where "false" differs from a missing value. */
-const USERS_TEXT = /[ ]|\]$|\b(?:Labels|Options|DriverOpts|Sysctls)\./;
+const USER_DEFINED = /[ ]|\]$|\b(?:Labels|Options|DriverOpts|Sysctls)\./;
 
 /** Lists the differences. A missing value equals its default. */
 export function specChanges(before: unknown, after: unknown): SpecChange[] {
   const [old, now] = [before, after].map(spec => new Map(leaves("", spec)));
   const paths = new Set([...(old?.keys() ?? []), ...(now?.keys() ?? [])]);
   return [...paths].flatMap(path => {
-    const what = path.replace(PLAIN, "");
+    const what = path.replace(HIDDEN_PREFIX, "");
     const [a = null, b = null] = [old?.get(path), now?.get(path)];
-    const missing = DEFAULTS.get(path) ?? (USERS_TEXT.test(what) ? null : "false");
-    const isSame = what === IMAGE_NOTE || (a ?? missing) === (b ?? missing);
+    const fallback = DEFAULTS.get(path) ?? (USER_DEFINED.test(what) ? null : "false");
+    const isSame = what === IMAGE_NOTE || (a ?? fallback) === (b ?? fallback);
     return isSame ? [] : { what, before: a, after: b };
   });
 }

@@ -13,12 +13,12 @@ import { readService } from "./read-service.ts";
  * defaults. Such differences are not a change.
  */
 
-function isNothing(shape: Shape | undefined, value: unknown): boolean {
+function isUnset(shape: Shape | undefined, value: unknown): boolean {
   if (value === undefined || value === null || value === "" || shape?.unused) return true;
   if (value === 0 || value === false) return shape?.zero !== "value";
   if (value === shape?.usual) return true;
   if (typeof value !== "object") return false;
-  return Object.entries(value).every(([name, item]) => isNothing(partOf(shape, name), item));
+  return Object.entries(value).every(([name, item]) => isUnset(partOf(shape, name), item));
 }
 
 function partOf(shape: Shape | undefined, name: string): Shape | undefined {
@@ -28,7 +28,7 @@ function partOf(shape: Shape | undefined, name: string): Shape | undefined {
 /** Whether two values of this shape have the same meaning. */
 export function sameSpec(shape: Shape | undefined, a: unknown, b: unknown): boolean {
   if (a === b) return true;
-  if (isNothing(shape, a) || isNothing(shape, b)) return isNothing(shape, a) && isNothing(shape, b);
+  if (isUnset(shape, a) || isUnset(shape, b)) return isUnset(shape, a) && isUnset(shape, b);
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
   if (Array.isArray(a) !== Array.isArray(b)) return false;
   if (Array.isArray(a) && Array.isArray(b) && a.length !== b.length) return false;
@@ -48,16 +48,20 @@ const SAME_TASKS = new WeakMap<ServiceSpec, WeakMap<ServiceSpec, boolean>>();
 /** Whether both specs lead to the same containers. The placement of the tasks does not matter. */
 export function sameTasks(a: ServiceSpec, b: ServiceSpec): boolean {
   const known = remembered(SAME_TASKS, a, () => new WeakMap<ServiceSpec, boolean>());
-  return remembered(known, b, () => sameSpec(SERVICE_SPEC_SHAPE, taskEssence(a), taskEssence(b)));
+  return remembered(known, b, () =>
+    sameSpec(SERVICE_SPEC_SHAPE, containerFields(a), containerFields(b)),
+  );
 }
 
 /** Whether an update from one spec to the other changes nothing. */
 export function sameService(a: ServiceSpec, b: ServiceSpec): boolean {
-  const outside = ({ TaskTemplate, ...spec }: ServiceSpec): ServiceSpec => {
+  const nonContainerFields = ({ TaskTemplate, ...spec }: ServiceSpec): ServiceSpec => {
     const { Placement } = TaskTemplate ?? {};
     return { ...spec, ...(Placement && { TaskTemplate: { Placement } }) };
   };
-  return sameTasks(a, b) && sameSpec(SERVICE_SPEC_SHAPE, outside(a), outside(b));
+  return (
+    sameTasks(a, b) && sameSpec(SERVICE_SPEC_SHAPE, nonContainerFields(a), nonContainerFields(b))
+  );
 }
 
 /**
@@ -65,7 +69,7 @@ export function sameService(a: ServiceSpec, b: ServiceSpec): boolean {
  * image. A change of those two does not make a running task outdated. Nor does the order of the
  * mounts, which `docker service update` changes each time.
  */
-function taskEssence(spec: ServiceSpec): object {
+function containerFields(spec: ServiceSpec): object {
   const { TaskTemplate, Networks, EndpointSpec, Labels } = spec;
   const { Placement: _where, ContainerSpec, RestartPolicy, ...task } = TaskTemplate ?? {};
   const { PullOptions: _credentials, Mounts, ...container } = ContainerSpec ?? {};

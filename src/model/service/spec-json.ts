@@ -15,7 +15,9 @@ import type {
 import { fieldShape, type Shape } from "../api/shape.ts";
 import { shownTarget } from "../state/predefined-networks.ts";
 import { SERVICE_DEFAULTS } from "./defaults.ts";
-import { withoutContent } from "./edit-spec.ts";
+import { withPlainImageName } from "./edit-spec.ts";
+
+/** Converts stored specs to the JSON that Docker's API returns, with the same fields present and absent. */
 
 /** A client's object as Docker would return it, without the fields that Go leaves out. */
 export function asGoJson(shape: Shape | undefined, value: unknown): unknown {
@@ -81,7 +83,7 @@ function taskSpecFields(template: TaskSpec): object {
     ForceUpdate: _f,
     Runtime: _r,
     ...rest
-  } = withoutContent(template);
+  } = withPlainImageName(template);
   return {
     ...(ContainerSpec ? { ContainerSpec: containerSpecDto(ContainerSpec) } : {}),
     ...(asGoJson(TASK_SPEC, rest) as object),

@@ -90,13 +90,13 @@ const LIMITS: readonly ListLimit[] = [
   },
 ];
 
-/** A limit of what all replicas of a service have together. */
+/** A limit for the sum over all replicas of a service. */
 interface TotalLimit {
   readonly unit: string;
   readonly max: number;
   /** The amount per replica that is allowed whatever the total. */
-  readonly free: number;
-  readonly ofOne: (spec: ServiceSpec) => number;
+  readonly alwaysAllowed: number;
+  readonly perReplica: (spec: ServiceSpec) => number;
 }
 
 const TOTAL_LIMITS: readonly TotalLimit[] = [
@@ -104,28 +104,28 @@ const TOTAL_LIMITS: readonly TotalLimit[] = [
     // Each volume has a row, and an entry in its task.
     unit: "local volumes",
     max: 20_000,
-    free: 0,
-    ofOne: spec => localMounts(readService(spec), []).length,
+    alwaysAllowed: 0,
+    perReplica: spec => localMounts(readService(spec), []).length,
   },
   {
     // Each attachment is an address, which is sent to all nodes of the network.
     unit: "networks",
     max: 20_000,
-    free: 4,
-    ofOne: spec => attachmentsOf(spec).length,
+    alwaysAllowed: 4,
+    perReplica: spec => attachmentsOf(spec).length,
   },
   {
     // A node gets the spec with each task.
     unit: "characters in their spec",
     max: 100_000_000,
-    free: 4_096,
-    ofOne: spec => JSON.stringify(spec).length,
+    alwaysAllowed: 4_096,
+    perReplica: spec => JSON.stringify(spec).length,
   },
 ];
 
-function exceeds(spec: ServiceSpec, { max, free, ofOne }: TotalLimit): boolean {
-  const size = ofOne(spec);
-  return size > free && size * mostSlotsOf(spec) > max;
+function exceeds(spec: ServiceSpec, { max, alwaysAllowed, perReplica }: TotalLimit): boolean {
+  const size = perReplica(spec);
+  return size > alwaysAllowed && size * mostSlotsOf(spec) > max;
 }
 
 /**
@@ -142,8 +142,8 @@ export function checkSpecLimits(spec: ServiceSpec, present?: ServiceSpec): void 
   }
   for (const limit of TOTAL_LIMITS) {
     if (!exceeds(spec, limit) || (present !== undefined && exceeds(present, limit))) continue;
-    const { unit, max, ofOne } = limit;
-    const has = `${mostSlotsOf(spec)} replicas with ${ofOne(spec)} ${unit} each`;
+    const { unit, max, perReplica } = limit;
+    const has = `${mostSlotsOf(spec)} replicas with ${perReplica(spec)} ${unit} each`;
     throw refusal(
       `the service has ${has}, at most ${max} are allowed together: use fewer replicas, or several services`,
     );

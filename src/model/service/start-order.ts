@@ -9,7 +9,12 @@ import { readService, type ServiceSettings } from "./read-service.ts";
 import { sameTasks } from "./spec-equality.ts";
 import { isStopped } from "./stopping.ts";
 
-/** The full names that the name in a label can stand for. The first one has priority. */
+/**
+ * Resolves the dependencies between services (the label `swarmd.after`, or `depends_on` in a compose
+ * file), finds cycles among them, and decides when the tasks of a service must wait for its dependencies.
+ */
+
+/** The services that a name in a label can mean, by priority: in stack `shop`, `db` is `shop_db` or `db`. */
 export function fullNames({ Labels: labels }: ServiceSpec, name: string): readonly string[] {
   const stack = stackOf(labels);
   return stack === "" ? [name] : [scoped(stack, name), name];
@@ -44,10 +49,10 @@ export function startsAfter(spec: ServiceSpec): readonly string[] {
 }
 
 /**
- * The names of services that would wait for each other if `service` had its new spec. Null if there
- * are none.
+ * The dependency cycle that `service` would be in with its new spec, as names that begin and end with its
+ * own. Null if there is none.
  */
-export function circleThrough(
+export function cycleThrough(
   view: Pick<StateView, "serviceByName" | "departingServices">,
   service: Named,
 ): readonly string[] | null {
@@ -57,14 +62,14 @@ export function circleThrough(
       : (view.serviceByName(name) ?? view.departingServices(name)[0]);
   /** For each service found: the one that starts after it. */
   const foundFrom = new Map<Named, Named>();
-  const open = [service];
-  for (let other = open.pop(); other !== undefined; other = open.pop()) {
+  const unvisited = [service];
+  for (let other = unvisited.pop(); other !== undefined; other = unvisited.pop()) {
     for (const name of startsAfter(other.spec)) {
       const next = findDependency(byName, other.spec, name);
       if (next === undefined || foundFrom.has(next)) continue;
       foundFrom.set(next, other);
       if (next === service) return namesBetween(service, foundFrom);
-      open.push(next);
+      unvisited.push(next);
     }
   }
   return null;
@@ -98,8 +103,8 @@ export interface FoundDependency extends Dependency {
 }
 
 /**
- * The direct and indirect dependencies; an application often names only its migration, and not its
- * database. Empty if the service is in a cycle.
+ * The direct and indirect dependencies. The indirect ones matter, because an application often names only
+ * its migration, and not its database. Empty if the service is in a cycle.
  */
 export function allDependencies(view: StateView, service: Named): readonly FoundDependency[] {
   return dependenciesThrough(view, service, () => true);
@@ -148,7 +153,7 @@ export const CONDITION_TEXTS: Readonly<Record<StartCondition, string>> = {
   completed: "to complete",
 };
 
-/** Whether the task is healthy, or has started. A node reports the process before the checks succeed. */
+/** Whether the task has reached `healthy`, or for other conditions, whether its process has started. */
 export function reaches(view: StateView, task: Task, condition: StartCondition): boolean {
   if (condition === "healthy") return isServing(view, task);
   return task.status.pid > 0 || task.runningSinceMs > 0 || task.status.state === "complete";
@@ -165,7 +170,7 @@ export function isAvailable(view: StateView, { id }: Named, condition: StartCond
 }
 
 /** The error for a dependency cycle. `names` begins and ends with the same service. */
-export function circleText(names: readonly string[]): string {
+export function cycleText(names: readonly string[]): string {
   const [first, ...others] = names.slice(0, -1);
   if (others.length === 0) return `service ${first} would wait for itself`;
   return `services ${[first, ...others].join(", ")} would wait for each other`;
@@ -196,7 +201,10 @@ export function neverMeets(spec: ServiceSpec, condition: StartCondition): string
   );
 }
 
-/** The wait of a new or updated service. Null if its tasks may start at once. */
+/**
+ * The field `startWait` of a new or updated service. Null if its tasks may start at once. `runs` is the
+ * spec version that keeps running during the wait.
+ */
 export function nextStartWait(
   service: Service | null,
   spec: ServiceSpec,
@@ -211,7 +219,7 @@ export function nextStartWait(
   return { ...since, runs: runsAsJob ? 0 : service.specVersion };
 }
 
-/** Shows a waiting update to users. Null if no update waits. */
+/** The update status that users see while an update waits for dependencies. Null if none waits. */
 export function waitingUpdate({ startWait }: Service): UpdateStatus | null {
   if (!startWait || startWait.reason === "") return null;
   const { sinceMs: startedAtMs, reason: message } = startWait;

@@ -11,8 +11,9 @@ import { readService } from "./read-service.ts";
 import { sameService } from "./spec-equality.ts";
 
 /**
- * The marks that `swarmd compose stop`, `restart` and `pull` leave in a spec. They are a service's
- * state, not its version, so releases neither record nor undo them.
+ * Stops and starts a service by editing its spec, for `swarmd compose stop` and `start`. A stopped service
+ * has `STOPPED_LABEL` with its former number of replicas. This label, like the traces of `restart` and
+ * `pull`, is the service's state and not its version, so releases neither record nor undo it.
  */
 
 /** A constraint that no node meets. It stops a global service, which has no replicas to set to 0. */
@@ -34,8 +35,8 @@ export function isStopped(spec: ServiceSpec): boolean {
 }
 
 /**
- * Returns the spec as stopped. A job without a schedule ends by itself, so only `compose create` stops
- * one, until its first run.
+ * Returns the spec of the stopped service. A job without a schedule gets 0 completions; only `compose
+ * create` stops such a job, to hold back its first run.
  */
 export function stopped<S extends ServiceSpec>(spec: S): S {
   if (isStopped(spec)) return spec;
@@ -52,6 +53,7 @@ function withCompletions<S extends ServiceSpec>(spec: S, TotalCompletions: numbe
   return { ...spec, Mode: { ReplicatedJob: { ...spec.Mode?.ReplicatedJob, TotalCompletions } } };
 }
 
+/** The reverse of `stopped`. */
 export function started<S extends ServiceSpec>(spec: S): S {
   const replicas = spec.Labels?.[STOPPED_LABEL];
   if (replicas === undefined) return spec;
@@ -59,16 +61,17 @@ export function started<S extends ServiceSpec>(spec: S): S {
   const { mode, completions } = readService(spec);
   if (mode === "replicated-job" && completions === 0)
     return withCompletions(unmarked, Number(replicas));
-  const isEmpty = isStopped(spec) && mode === "replicated";
-  return isEmpty ? withReplicas(unmarked, Number(replicas)) : unmarked;
+  const hasNoReplicas = isStopped(spec) && mode === "replicated";
+  return hasNoReplicas ? withReplicas(unmarked, Number(replicas)) : unmarked;
 }
 
-/** The spec as a release keeps it. */
+/** The spec as a release stores it: started, and without the label of `compose pull`. */
 export function asReleased<S extends ServiceSpec>(spec: S): S {
   const isPulled = spec.Labels?.[PULLED_LABEL] !== undefined;
   return started(isPulled ? withLabel(spec, PULLED_LABEL, undefined) : spec);
 }
 
+/** Whether the specs are equal, apart from the effects of `compose stop`, `restart` and `pull`. */
 export function sameVersion(a: ServiceSpec, b: ServiceSpec): boolean {
   return sameService(withForceUpdateOf(asReleased(a), b), asReleased(b));
 }

@@ -19,10 +19,7 @@ export interface ServiceStatus {
   readonly completed: number;
 }
 
-/**
- * The tasks of a service in numbers. All lists, metrics and pages use this class, so they agree on
- * what runs.
- */
+/** Counts the tasks of a service. All lists, metrics and pages use this class, so that they agree. */
 export class TaskCounts {
   /**
    * Running tasks that take connections, and those that are still ending. The latter count because
@@ -33,14 +30,14 @@ export class TaskCounts {
   notReady = 0;
   /** Completed tasks of a job. */
   completed = 0;
-  readonly #places = new Set<number | string>();
+  readonly #wantedSlots = new Set<number | string>();
 
   /**
    * The tasks that should run and have not completed. A task that waits for its restart counts. Two
    * tasks count once while one replaces the other.
    */
   get wanted(): number {
-    return this.#places.size;
+    return this.#wantedSlots.size;
   }
 
   /**
@@ -52,7 +49,7 @@ export class TaskCounts {
     const isDone = status.state === "complete" && desiredState === "complete";
     if (status.state === "complete") this.completed += 1;
     if (isWanted(desiredState) && !isDone && !(isHostSilent && slot === 0)) {
-      this.#places.add(slot || nodeId);
+      this.#wantedSlots.add(slot || nodeId);
     }
     if (isHostSilent || status.state !== "running") return;
     if (isNotReady(task)) this.notReady += 1;
@@ -61,8 +58,8 @@ export class TaskCounts {
 }
 
 /**
- * The tasks that a service should have, if it has a number of replicas. This number counts even if all
- * tasks have given up. Null for global services, and for those that run as jobs.
+ * The number of tasks that a replicated service should have, even if none is restarted any more. Null for
+ * global services, jobs and services on a schedule.
  */
 export function fixedReplicas(service: Service): number | null {
   const { mode } = readService(service.spec);

@@ -1,6 +1,7 @@
 /**
- * Reads the usual forms of Traefik's middleware `redirectregex` that add or remove `www.`. Users'
- * expressions are compared with these forms, and never run.
+ * Recognizes the usual forms of Traefik's middleware `redirectregex` that add or remove `www.`, such as
+ * the regex `^https?://www\.(.+)` with the replacement `https://${1}`. The user's regex is only compared
+ * with these forms, and never run.
  */
 
 /**

@@ -58,6 +58,7 @@ function tokensOf(text: string): readonly Token[] | null {
   return tokens;
 }
 
+/** A recursive-descent parser. Each method returns the alternatives that its part of the rule matches. */
 class RuleReader {
   readonly #tokens: readonly Token[];
   #next = 0;
@@ -67,29 +68,29 @@ class RuleReader {
   }
 
   read(): readonly Match[] {
-    const matches = this.#any();
+    const matches = this.#or();
     if (this.#peek().kind !== "end") throw new UnsupportedRule("its rule cannot be parsed");
     return matches;
   }
 
-  #any(): readonly Match[] {
-    const matches = [...this.#all()];
-    while (this.#takes("||")) matches.push(...this.#all());
+  #or(): readonly Match[] {
+    const matches = [...this.#and()];
+    while (this.#accept("||")) matches.push(...this.#and());
     return limited(matches);
   }
 
-  #all(): readonly Match[] {
-    let matches = this.#one();
-    while (this.#takes("&&")) {
-      const others = this.#one();
+  #and(): readonly Match[] {
+    let matches = this.#operand();
+    while (this.#accept("&&")) {
+      const others = this.#operand();
       matches = limited(matches.flatMap(match => others.map(other => both(match, other))));
     }
     return matches;
   }
 
-  #one(): readonly Match[] {
-    if (this.#takes("(")) {
-      const matches = this.#any();
+  #operand(): readonly Match[] {
+    if (this.#accept("(")) {
+      const matches = this.#or();
       this.#expect(")");
       return matches;
     }
@@ -100,7 +101,7 @@ class RuleReader {
     this.#expect("(");
     const texts: string[] = [];
     do texts.push(this.#take().value);
-    while (this.#takes(","));
+    while (this.#accept(","));
     this.#expect(")");
     return texts.map(text => matcher(value, text));
   }
@@ -115,7 +116,7 @@ class RuleReader {
     return token;
   }
 
-  #takes(sign: string): boolean {
+  #accept(sign: string): boolean {
     const { kind, value } = this.#peek();
     if (kind !== "sign" || value !== sign) return false;
     this.#next += 1;
@@ -123,7 +124,7 @@ class RuleReader {
   }
 
   #expect(sign: string): void {
-    if (!this.#takes(sign)) throw new UnsupportedRule("its rule cannot be parsed");
+    if (!this.#accept(sign)) throw new UnsupportedRule("its rule cannot be parsed");
   }
 }
 
@@ -149,6 +150,7 @@ function matcher(name: string, text: string): Match {
   }
 }
 
+/** Combines the two sides of `&&`. */
 function both(a: Match, b: Match): Match {
   if ((a.host && b.host) || (a.path && b.path)) {
     throw new UnsupportedRule("its rule asks for two names or two paths at once");

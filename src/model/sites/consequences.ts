@@ -5,15 +5,19 @@ export interface Consequences {
   /** For the update of the site's service, while a new task is held back or is a canary. */
   readonly update: "continue" | "fail";
   /**
-   * For the release of its project. `blame` fails the command, and keeps the release: a page may be gone on
-   * purpose, and a stranger who causes errors must not be able to undo a security fix.
+   * For the release of its project. `fail` fails the release. `blame` only fails the command, and keeps
+   * the release: a page may be gone on purpose, and an outsider who causes errors must not be able to undo
+   * a security fix.
    */
   readonly release: "succeed" | "wait" | "warn" | "blame" | "fail";
   /** For any other command that waits for tasks. */
   readonly command: "succeeded" | "waiting" | "warning" | "failed";
   /** The level of its problem in `swarmd status`. */
   readonly status: "warning" | "urgent" | null;
-  /** The kind of problem that receivers are sent. With `hold`, an earlier problem does not end for them. */
+  /**
+   * For notifications. `errors` and `site` are the kinds of problem to send. `resolve` reports that an
+   * earlier problem has ended, and `hold` sends nothing.
+   */
   readonly receivers: "resolve" | "hold" | "errors" | "site";
 }
 

@@ -3,8 +3,10 @@ import { ERRORS_AWAITED_MS, LASTING_ERRORS_MS, PAUSE_MS, RETURN_MS } from "./thr
 import type { VisitorErrors } from "./visitor-errors.ts";
 
 /**
- * Decides the state of a site, for all callers (docs/design/sites.md). `consequences.ts` says what
- * follows.
+ * Decides whether a site (a host name with an optional path) works, for updates, releases and `swarmd
+ * status` (docs/design/sites.md). There are two sources of evidence: the *check*, a request that swarmd
+ * sends itself, and the errors that visitors get. Visitors' errors count only if the check finds nothing
+ * wrong. Callers pass each observation to `nextHealth`, and look up the result in consequences.ts.
  */
 
 export type SiteState =
@@ -42,7 +44,7 @@ export interface Check {
   readonly startedAtMs?: number;
   /** Whether a lost host or a starting service may explain a failure. */
   readonly isDisturbed?: boolean;
-  /** Whether the health check has failed too, so that errors need not last. */
+  /** Whether the container's health check has failed too. Errors then count at once, however brief. */
   readonly isConfirmed?: boolean;
   /** Whether a migration may explain the lack of a response, so that the deadline must not fail the site. */
   readonly mayBeMigrating?: boolean;
@@ -62,11 +64,12 @@ export interface SiteHealth {
   readonly isOfVisitors: boolean;
   /** It is still starting after its deadline. */
   readonly isOverdue: boolean;
-  /** The current runs of errors, in checks and for visitors. */
+  /** The current series of errors, in checks and for visitors. */
   readonly checkErrors: ErrorRun | null;
   readonly visitorErrors: (ErrorRun & { readonly paths: string }) | null;
 }
 
+/** An unbroken series of errors. */
 interface ErrorRun {
   readonly firstMs: number;
   readonly lastMs: number;
@@ -79,7 +82,7 @@ export function nextHealth(last: SiteHealth | undefined, seen: SiteObservation):
   const { atMs, check, visitors } = seen;
   const failingSinceMs = last && last.state !== "healthy" ? last.sinceMs : atMs;
   const checkErrors =
-    check && (check.condition === "error" || isPageGone(check)) && !check.isDisturbed
+    check && showsError(check)
       ? { firstMs: last?.checkErrors?.firstMs ?? atMs, lastMs: atMs }
       : null;
   const visitorErrors = nextVisitorErrors(last?.visitorErrors ?? null, seen);
@@ -87,10 +90,10 @@ export function nextHealth(last: SiteHealth | undefined, seen: SiteObservation):
     ? judgeCheck(check, checkErrors, atMs - (check.startedAtMs ?? failingSinceMs))
     : "healthy";
   const judgement = ofCheck === "healthy" ? judgeVisitors(visitors, visitorErrors, atMs) : ofCheck;
-  const isStillHealthy = judgement === "healthy" && last?.state === "healthy";
+  const healthySinceMs = last?.state === "healthy" ? last.sinceMs : atMs;
   return {
     state: judgement === "overdue" ? "starting" : judgement,
-    sinceMs: isStillHealthy ? last.sinceMs : judgement === "healthy" ? atMs : failingSinceMs,
+    sinceMs: judgement === "healthy" ? healthySinceMs : failingSinceMs,
     isOfVisitors: judgement !== ofCheck,
     isOverdue: judgement === "overdue",
     checkErrors,
@@ -101,6 +104,11 @@ export function nextHealth(last: SiteHealth | undefined, seen: SiteObservation):
 /** Whether the errors have lasted longer than those of a normal start. */
 function haveLasted(errors: ErrorRun | null): boolean {
   return errors !== null && errors.lastMs - errors.firstMs >= LASTING_ERRORS_MS;
+}
+
+/** Whether the check got an error or a new 404 that nothing else explains. */
+function showsError(check: Check): boolean {
+  return (check.condition === "error" || isPageGone(check)) && !check.isDisturbed;
 }
 
 function isPageGone({ status, baseline }: Check): boolean {
@@ -132,12 +140,13 @@ function judgeCheck(check: Check, errors: ErrorRun | null, waitedMs: number): Ju
   return check.isDisturbed ? "unknown" : "broken";
 }
 
-/** How long a site is waited for, if its failure would prove nothing about the change. */
+/** How long to wait for a site whose failure would prove nothing about the change, before it is `unknown`. */
 function graceMs({ baseline, condition }: Check): number {
   if (baseline === "returning") return condition === "silent" ? RETURN_MS : 0;
   return baseline === "failed" ? 0 : LASTING_ERRORS_MS;
 }
 
+/** Starts or extends the series of visitors' errors, and ends it after `PAUSE_MS` without any. */
 function nextVisitorErrors(
   last: SiteHealth["visitorErrors"],
   { atMs, visitors }: SiteObservation,

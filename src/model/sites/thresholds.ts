@@ -59,7 +59,7 @@ export const SHARE_BROKEN = 0.5;
 export const HANDOVER_MS = 2_000;
 /** How long errors are expected after a task's start, for example while a database recovers. */
 export const SETTLING_MS = 15_000;
-/** Errors that have paused for this long belonged to a start. The leader learns of errors up to 15 s late. */
+/** A series of errors is over after this time without one. The leader learns of errors up to 15 s late. */
 export const PAUSE_MS = 25_000;
 /** The longest wait for errors to end, even if hosts have stopped reporting. */
 export const ERRORS_AWAITED_MS = 2 * LASTING_ERRORS_MS;

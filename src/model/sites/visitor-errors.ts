@@ -20,14 +20,18 @@ import {
   TRAFFIC_MS,
 } from "./thresholds.ts";
 
-/** Reads the traffic of a site for `nextHealth`. Visitors find broken pages that swarmd does not request. */
+/**
+ * Judges the errors that real visitors of a site get, for `nextHealth`. Visitors find broken pages that
+ * swarmd's own check does not request. The rules keep one misbehaving client, or the short burst of errors
+ * during a restart, from counting as a fault. Their numbers are in thresholds.ts.
+ */
 
 const PATHS_NAMED = 3;
 
 export type VisitorErrors =
-  /** `unknown`: the traffic says nothing. `possible`: it does not show that earlier errors have ended. */
+  /** `unknown`: there is no traffic to judge. `possible`: earlier errors may not have ended. */
   | { readonly extent: "none" | "unknown" | "possible" }
-  /** The errors have lasted long enough to count. */
+  /** Clearly more errors than usual (`many`), or more errors than successes (`most`). */
   | { readonly extent: "many" | "most" }
   /** Visitors get errors, but not clearly more than before a change. */
   | ({ readonly extent: "usual" } & LatestErrors)
@@ -65,6 +69,7 @@ export function remainingErrors(traffic: Traffic): VisitorErrors {
   return { extent: traffic.requests > 0 && shareOf(traffic) < SHARE_MIN ? "none" : "possible" };
 }
 
+/** Compares the errors since a change with those before it. */
 export function errorsSince(traffic: SeenTraffic, change: SiteChange): VisitorErrors {
   const failures = addedFailures(traffic, change);
   if (failures.length === 0) return presentErrors(traffic, change.ageMs);
@@ -72,8 +77,8 @@ export function errorsSince(traffic: SeenTraffic, change: SiteChange): VisitorEr
 }
 
 /**
- * The errors of the last seconds, without comparing them to earlier ones. The last task started `ageMs`
- * ago.
+ * The errors of the last seconds, without comparing them to earlier ones. `ageMs` is the time since the
+ * newest task started.
  */
 export function presentErrors(traffic: SeenTraffic, ageMs: number): VisitorErrors {
   const failures = failuresWithin(traffic, Math.min(PAUSE_MS, ageMs - HANDOVER_MS));
@@ -102,7 +107,7 @@ export function shareOf({ requests, errors }: Traffic): number {
   return errors / Math.max(1, requests);
 }
 
-/** The share of errors before the last minutes. */
+/** The share of errors from the daemon's start until the last few minutes. */
 function usualShare({ total, requests, errors }: SeenTraffic): number {
   return shareOf({ requests: total.requests - requests, errors: total.errors - errors });
 }

@@ -3,7 +3,7 @@
  * description with the value `true`. Released names never change.
  */
 const ABILITY_FLAGS = [
-  // Says which volumes it has.
+  // Reports which volumes it has.
   "findsVolumes",
   // Runs the checks that labels request.
   "checks",
@@ -21,13 +21,13 @@ const ABILITY_FLAGS = [
   "keepsLogs",
   // Backs up volumes to the bucket, and restores them.
   "backsUp",
-  // Writes on its disk whether its copy of a volume is the current one, or was left.
+  // Marks each volume on its disk as the current copy, or as one that was left behind.
   "marksVolumes",
   // Sends and expects a list of files before each copy of a move.
   "listsFiles",
   // Exports files of a backup.
   "exportsBackups",
-  // Knows pools, rounds and gates.
+  // Supports standbys.
   "keepsStandbys",
   // Pauses for a backup together with other nodes, and restores a volume from one that was set aside.
   "joinsBackups",
@@ -35,7 +35,7 @@ const ABILITY_FLAGS = [
   "probesLinks",
   // Makes requests to the tasks of sites.
   "checksSites",
-  // Keeps a stamp that shows whether its disk has gone back in time.
+  // Keeps a stamp on its disk, which shows if the disk was reverted to an earlier state.
   "stampsDisk",
   // Reports the ports of all tasks with clients, also before the tasks are healthy.
   "reportsPorts",

@@ -3,6 +3,8 @@ import { isAtLeast } from "../access/projects.ts";
 import type { AccessEntry } from "./rows.ts";
 import type { TableView } from "./view.ts";
 
+/** Reads the table `access`, which has an entry for each key that a user has for the API. */
+
 /** A key's last use is stored at most this often, so that requests cause few writes. */
 export const USE_STEP_MS = 3_600_000;
 
@@ -30,8 +32,9 @@ export function replaces(later: Right & { readonly name: string }, earlier: Acce
 export function renewalCommand({ name, role, project, address }: AccessEntry): string {
   // Quotes the address if needed: a shell would read the brackets of an IPv6 address as a pattern.
   const word = /^[\w.:-]*$/.test(address) ? address : `'${address.replaceAll("'", "'\\''")}'`;
-  const flags = `${project && ` --project ${project}`}${word && ` --address ${word}`}`;
-  return `swarmd access add ${name} --role ${role}${flags} > ${name}.tar`;
+  const projectFlag = project === "" ? "" : ` --project ${project}`;
+  const addressFlag = address === "" ? "" : ` --address ${word}`;
+  return `swarmd access add ${name} --role ${role}${projectFlag}${addressFlag} > ${name}.tar`;
 }
 
 /** The person to whom a key belongs; null without a valid entry for it. */

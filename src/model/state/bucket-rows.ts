@@ -1,5 +1,11 @@
 import type { RowMeta } from "./row-meta.ts";
 
+/**
+ * The stored rows about backups: the bucket, and one row for each volume (docs/design/bucket.md). A backup
+ * counts as complete only with its *receipt*, a file in the bucket that has a sequence number, its
+ * `order`.
+ */
+
 /** All that is needed to read and write a bucket. The recovery file has the same. */
 export interface BucketAccess {
   /** As restic takes it: `s3:…`, `sftp:…` or an absolute path. */
@@ -18,8 +24,9 @@ export interface Bucket extends RowMeta, BucketAccess {
    */
   readonly isPaused: boolean;
   /**
-   * When this cluster was created or restored. With it, the cluster tells its own backups from those
-   * of its original. COMPAT(0.3): without it, the time of the row's creation.
+   * Identifies this cluster in its backups: the time when it was created or restored. So a restored
+   * cluster can tell its own backups from those of the original. COMPAT(0.3): if absent, `createdAtMs`
+   * counts.
    */
   readonly writer?: number;
   /** A user has accepted that backups with receipts before this order may be gone. */
@@ -55,8 +62,8 @@ export const CLUSTER_BACKUP = "(cluster)";
 /** The backups of one volume, whose name is the id. Times are start times, by the leader's clock. */
 export interface Backup extends RowMeta {
   /**
-   * When the volume last got other data, by a restore or a fresh start. The last backup of each
-   * generation is kept.
+   * When the volume's data was last replaced, by a restore or by an empty start. That begins a new
+   * generation of backups, and the last backup of each generation is kept.
    */
   readonly generation: number;
   /**

@@ -1,6 +1,10 @@
 import { MS_PER_MINUTE } from "../../base/units.ts";
 
-/** The longest wait for a task that is being replaced, in the kernel and in the reverse proxy. */
+/**
+ * While a service's only task is being replaced, new connections wait for the new task instead of failing.
+ */
+
+/** The longest time for which a connection waits, in the kernel and in the reverse proxy. */
 export const CLIENT_WAIT_MS = MS_PER_MINUTE;
 
 /** New connections to these TCP ports of a service wait instead of being refused. */

@@ -34,15 +34,15 @@ export function clusterPorts(view: StateView): readonly ClusterPort[] {
     .flatMap(({ description }) => description ?? []);
   const members = view.table("members").unordered();
   const clusterAddrs = [...members.map(({ addr }) => addr), ...nodes.map(node => node.listenAddr)];
-  const of = (addrs: readonly (string | undefined)[], use: string): readonly ClusterPort[] =>
+  const portsOf = (addrs: readonly (string | undefined)[], use: string): readonly ClusterPort[] =>
     [...new Set(addrs.flatMap(addr => portOf(addr ?? "") ?? []))].map(port => tcp(port, use));
   return [
-    ...of(clusterAddrs, "connections between its nodes"),
-    ...of(
+    ...portsOf(clusterAddrs, "connections between its nodes"),
+    ...portsOf(
       nodes.map(node => node.apiAddr),
       "its API (api-addr)",
     ),
-    ...of(
+    ...portsOf(
       nodes.map(node => node.httpAddr),
       "its metrics (http-addr)",
     ),

@@ -6,7 +6,11 @@ import type { ProbedCondition } from "./host-faults.ts";
 import type { Node } from "./rows.ts";
 import type { StateView } from "./view.ts";
 
-/** The conditions of a host whose daemon answers (docs/design/conditions.md). */
+/**
+ * A *condition* is a partial failure of a host whose daemon still answers, such as a hanging Engine or a
+ * read-only disk. Each condition has *effects*, which say how the cluster works around that host
+ * (docs/design/conditions.md).
+ */
 
 export type ConditionName = ProbedCondition | "engine-stopped" | "network" | "disk-space";
 
@@ -79,18 +83,18 @@ export function conditionLabels(node: Evidence): string {
     .join(", ");
 }
 
-/** Whether one of the node's conditions has the effect. Unlike `isUnder`, it ignores the other nodes. */
-export function callsFor(node: Evidence, effect: Effect): boolean {
+/** Whether the node has a condition with this effect. Unlike `isUnder`, it ignores the other nodes. */
+export function hasConditionWith(node: Evidence, effect: Effect): boolean {
   return conditionsOf(node).some(name => CONDITIONS[name].effects.includes(effect));
 }
 
 /**
- * The ids of the nodes on which the effect acts. None if it would act on most nodes: then the cause is not
- * in a host, and the few others could not carry the load.
+ * The ids of the nodes to which the effect applies. It applies to none if most ready nodes have such a
+ * condition: then the cause is not in a host, and the few other nodes could not carry the load.
  */
 export function nodesUnder(view: StateView, effect: Effect): ReadonlySet<string> {
   const nodes = view.table("nodes").unordered();
-  const sick = nodes.filter(node => callsFor(node, effect));
+  const sick = nodes.filter(node => hasConditionWith(node, effect));
   const isMost = sick.length > 0 && 2 * sick.length > nodes.filter(isReady).length;
   return new Set(isMost ? [] : sick.map(({ id }) => id));
 }
@@ -99,9 +103,12 @@ function isReady({ status }: Evidence): boolean {
   return status.state === "ready";
 }
 
+/** Whether the effect applies to the node; see `nodesUnder`. */
 export function isUnder(view: StateView, nodeId: string, effect: Effect): boolean {
   const node = view.table("nodes").get(nodeId);
-  return node !== undefined && callsFor(node, effect) && nodesUnder(view, effect).has(nodeId);
+  return (
+    node !== undefined && hasConditionWith(node, effect) && nodesUnder(view, effect).has(nodeId)
+  );
 }
 
 /** Whether the change of a row can change `nodesUnder`, also for other nodes than its own. */

@@ -1,7 +1,12 @@
 import { boundedText, countOf, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
 
-/** Which code has run on the data of a project. Releases and backups record it (docs/design/undo.md). */
+/**
+ * The history of a project's data: which code has run on it, and which writes restores have discarded.
+ * Releases and backups record it, so that a restore knows which migrations must run again, and what it
+ * will discard (docs/design/undo.md).
+ */
 
+/** The history up to one moment. */
 export interface DataHistory {
   /** When the project got its first release. Release numbers may begin again after `compose down`. */
   readonly beganAtMs: number;
@@ -16,6 +21,7 @@ export interface DataHistory {
   readonly gaps: readonly Gap[];
 }
 
+/** A period whose writes a restore has discarded: from the time of the restored data until the restore. */
 interface Gap {
   readonly fromMs: number;
   readonly toMs: number;
@@ -31,25 +37,30 @@ export function withGap(history: DataHistory, { fromMs, toMs, isWhole }: Gap): D
 }
 
 /**
- * The earliest time from which the current data may have writes that the saved data lacks. Usually that
- * is the time of the saved data. It is earlier if that was saved after a restore which has since been
- * undone.
+ * The earliest time from which a restore of `saved` may discard writes. Usually that is the time of the
+ * saved data, but it is earlier if the saved data has a gap that the present data lacks.
+ *
+ * For example, at 12:00 a user restores the data of 10:00, a backup follows at 13:00, and the user then
+ * undoes the restore. That backup lacks the writes since 10:00, so restoring it discards those too.
  */
 export function lossBeginsAt(
   saved: { readonly atMs: number; readonly history?: DataHistory | undefined },
   present: DataHistory | undefined,
 ): number {
-  const known = present?.gaps ?? [];
-  const forgottenMs = known.length === GAPS_MAX ? (known[0]?.toMs ?? 0) : 0;
-  const own = (saved.history?.gaps ?? []).filter(
-    ({ toMs }) => toMs > forgottenMs && known.every(gap => gap.toMs !== toMs),
+  const presentGaps = present?.gaps ?? [];
+  // A full list has dropped its oldest gaps, so gaps up to this time cannot be compared.
+  const forgottenMs = presentGaps.length === GAPS_MAX ? (presentGaps[0]?.toMs ?? 0) : 0;
+  const savedOnly = (saved.history?.gaps ?? []).filter(
+    ({ toMs }) => toMs > forgottenMs && presentGaps.every(gap => gap.toMs !== toMs),
   );
   // Skips gaps of the current data: writes that it already lacks cannot be lost again.
   const firstKept = (atMs: number): number => {
-    const gap = known.find(({ fromMs, toMs, isWhole }) => isWhole && fromMs <= atMs && atMs < toMs);
+    const gap = presentGaps.find(
+      ({ fromMs, toMs, isWhole }) => isWhole && fromMs <= atMs && atMs < toMs,
+    );
     return gap === undefined ? atMs : firstKept(gap.toMs);
   };
-  const losses = own.filter(({ fromMs, toMs }) => firstKept(fromMs) < toMs);
+  const losses = savedOnly.filter(({ fromMs, toMs }) => firstKept(fromMs) < toMs);
   return Math.min(saved.atMs, ...losses.map(({ fromMs }) => firstKept(fromMs)));
 }
 

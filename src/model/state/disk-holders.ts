@@ -1,5 +1,7 @@
 import { boundedText, countOf, fieldsOf, itemsOf } from "../api/untrusted.ts";
 
+/** What takes up the space on a node's disk. A node reports this while the disk is almost full. */
+
 const KINDS = [
   "images",
   "unused-images",
@@ -15,10 +17,10 @@ const KINDS = [
 /** How many volumes a node lists by name. It lists the largest. */
 export const VOLUMES_NAMED_MAX = 6;
 
-/** Something of Docker or swarmd that takes space on a node's disk. */
+/** One large volume, or the total of one kind of data of Docker or swarmd. */
 export interface DiskHolder {
   readonly kind: (typeof KINDS)[number];
-  /** The name of a volume. Empty for sums. */
+  /** The name of a volume. Empty for a total. */
   readonly name: string;
   readonly bytes: number;
 }

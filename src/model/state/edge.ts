@@ -4,7 +4,10 @@ import type { HostProtocol } from "./host-protocol.ts";
 import type { EdgeFront, SiteCertificate } from "./rows.ts";
 import type { StateView, TableView } from "./view.ts";
 
-/** What the nodes of the edge need to serve the host names of services. */
+/**
+ * The *edge* is the reverse proxy that serves the host names of services. This file has the settings that
+ * the leader sends to its nodes (docs/design/edge.md).
+ */
 
 /** The id of the row in the table `edge`, and of the settings that nodes get. No host has this name. */
 export const EDGE_ID = "@edge";
@@ -22,9 +25,9 @@ export const EDGE_PORT_MAX = PORT_MAX;
 export const SHARED_EDGE_ADDRESS = "127.83.87.1";
 
 /**
- * The loopback address for a port of a service's containers, hashed from both. An edge port is soon
- * reused for another service, but with another address. So an outdated route, or a request that still
- * waits, cannot reach the wrong service.
+ * The loopback address at which the proxy reaches a port of a service. It is a hash of both, within
+ * `EDGE_NETWORK`. Edge ports are soon reused for other services, but then with another address, so an
+ * outdated route or a waiting request cannot reach the wrong service.
  */
 export function edgeAddress(serviceId: string, target: number): string {
   const bits = fnvHash(`${target}/${serviceId}`);
@@ -89,6 +92,7 @@ export function encodePage(html: string): string {
 /** Load balancers ask here whether a host takes visitors. */
 export const HEALTH_PATH = "/.well-known/swarmd/health";
 
+/** The settings if there is no load balancer or CDN in front of the edge. */
 export const NO_FRONT: EdgeFront = {
   trusted: [],
   proxyProtocol: false,

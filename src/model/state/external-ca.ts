@@ -1,11 +1,13 @@
 import type { Cluster } from "./rows.ts";
 
+/** Finds the external CAs that sign the certificates of nodes (`CAConfig.ExternalCAs`). */
+
 /** A root CA. The key is empty if an external CA has it. */
 export type Root = Cluster["rootCa"];
 
 const BLOCK = /-----BEGIN ([A-Z0-9 ]+)-----\s*([A-Za-z0-9+/=\s]*?)\s*-----END \1-----/g;
 
-/** Brings PEM blocks into one form, so that texts can be compared. Empty if there are none. */
+/** Normalizes PEM blocks, so that they can be compared as strings. Empty if there are none. */
 export function normalizePem(text: string): string {
   return [...text.matchAll(BLOCK)]
     .map(([, label, body = ""]) => {

@@ -10,7 +10,7 @@ export type FailedProbes = { readonly [Name in ProbedCondition]?: string };
 /** Packets from another node that do not arrive at the node which has this record. */
 export interface LinkFault {
   readonly fromId: string;
-  /** Tunnels without and with encryption, or connections to a manager's cluster port. */
+  /** What fails: tunnels without (`plain`) or with encryption (`sealed`), or a manager's cluster port. */
   readonly way: "plain" | "sealed" | "control";
   /** The size of the largest packet that does arrive; 0 if none does. */
   readonly passingBytes: number;
@@ -18,7 +18,7 @@ export interface LinkFault {
 
 /** Another server that has tried to connect as the node. */
 export interface Clone {
-  /** As in the description of a node. */
+  /** The fingerprint of its hardware, as in `NodeDescription.machine`. */
   readonly machine: string;
   readonly ip: string;
   readonly seenAtMs: number;

@@ -21,10 +21,7 @@ export const MAX_HOST_NETWORKS = 256;
  */
 const DEFAULT_ROUTE_BITS_MAX = 7;
 const V4_OFFSET_BITS = 96;
-/**
- * The assumed size of a site's network (/16). Clouds and companies give each host a part of such a
- * network.
- */
+/** The assumed size of a data center's network (/16). Clouds and companies give each host a part of one. */
 const SITE_BITS = 16 + V4_OFFSET_BITS;
 /** 169.254.0.0/16 and 127.0.0.0/8 are never used for networks. */
 const NEVER_GIVEN = ["169.254.0.0/16", "127.0.0.0/8"].flatMap(text => parseCidr(text) ?? []);
@@ -35,22 +32,22 @@ export function hostNetworks(cidrs: Iterable<string>): readonly string[] {
     const parsed = parseCidr(text);
     return parsed === null ? [] : masked(parsed);
   });
-  const real = all.filter(
+  const usable = all.filter(
     network =>
       network.prefixBits > DEFAULT_ROUTE_BITS_MAX + V4_OFFSET_BITS &&
       !NEVER_GIVEN.some(other => networksOverlap(other, network)),
   );
   // Sorts each network right before its subnets, so that one pass suffices: a router can have thousands.
-  real.sort((a, b) => (a.base === b.base ? a.prefixBits - b.prefixBits : a.base < b.base ? -1 : 1));
-  const whole: IpNetwork[] = [];
-  for (const network of real) {
-    const last = whole.at(-1);
-    if (last === undefined || !networkContains(last, network.base)) whole.push(network);
+  usable.sort((a, b) => Number(a.base - b.base) || a.prefixBits - b.prefixBits);
+  const outermost: IpNetwork[] = [];
+  for (const network of usable) {
+    const last = outermost.at(-1);
+    if (last === undefined || !networkContains(last, network.base)) outermost.push(network);
   }
-  return whole.map(cidrText).sort().slice(0, MAX_HOST_NETWORKS);
+  return outermost.map(cidrText).sort().slice(0, MAX_HOST_NETWORKS);
 }
 
-/** The network of a site that a host's own network is likely a part of. */
+/** The data center's network of which a host's own network is probably a part. */
 export function siteOf(network: IpNetwork): IpNetwork {
   return masked({ ...network, prefixBits: Math.min(network.prefixBits, SITE_BITS) });
 }
@@ -61,7 +58,7 @@ export interface OverlaySubnets {
   readonly subnets: readonly { readonly subnet: string }[];
 }
 
-/** An overlay network whose containers cannot reach a part of what the host can. */
+/** An overlay network whose `subnet` overlaps with `used`, a network of the host. */
 export interface SubnetClash {
   readonly network: string;
   readonly ingress: boolean;

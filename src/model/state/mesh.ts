@@ -1,5 +1,10 @@
 import type { Cluster } from "./rows.ts";
 
+/**
+ * The *mesh* is the set of WireGuard tunnels between hosts that carries encrypted overlay networks. Each
+ * rotation of its keys begins a new generation.
+ */
+
 /** The most hosts that a node reports as lacking the latest keys. A full list may be incomplete. */
 export const MESH_LAGGING_MAX = 256;
 

@@ -1,6 +1,9 @@
 import type { Labels } from "../api/service-spec.ts";
 
-/** The labels of a cluster that takes over a Docker swarm (docs/design/from-swarm.md). */
+/**
+ * The labels that record the progress of a takeover of a Docker swarm (docs/design/from-swarm.md). "The
+ * swarm" is that old cluster, and "the switch" is the moment when its services move to swarmd.
+ */
 
 /**
  * Cluster label with the `Phase`. It exists from the cluster's creation until the Engines leave swarm
@@ -29,7 +32,10 @@ export function phaseOf(labels: Labels | undefined): Phase | null {
   return PHASES.find(phase => phase === labels?.[PHASE_LABEL]) ?? null;
 }
 
-/** The input of the fingerprint. Versions are left out, because an election changes them. */
+/**
+ * The input of the fingerprint in `SERVICES_LABEL`. Versions are left out, because an election changes
+ * them.
+ */
 export function specsById(
   services: readonly { readonly ID?: string; readonly Spec?: unknown }[],
 ): Readonly<Record<string, unknown>> {

@@ -2,6 +2,11 @@ import type { IdSource } from "../../base/ids.ts";
 import type { Change, RowEvent } from "./change.ts";
 import type { StateView } from "./view.ts";
 
+/**
+ * The interface between the leader's planner loop and the planners, such as the orchestrator and the
+ * scheduler. A planner is a pure function from the state to a list of changes (docs/design/planning.md).
+ */
+
 /** The reason for a plan, as text for the log and the events. */
 export interface PlanNote {
   readonly kind: "service" | "task" | "node" | "network";

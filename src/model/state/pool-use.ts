@@ -1,7 +1,13 @@
 import { boundedText, countOf, fieldsOf, itemsOf } from "../api/untrusted.ts";
 
+/**
+ * What a node reports about its *pool*: the btrfs file system, in one file, that holds its volumes with a
+ * standby and its standby copies for other nodes (docs/design/pool.md).
+ */
+
 /** What a node reports about its pool (docs/design/pool.md). */
 export interface PoolUse {
+  /** The path of the file with the pool. */
   readonly file: string;
   readonly sizeBytes: number;
   /** How much can still be written to the pool, including the disk space by which it may grow. */
@@ -13,7 +19,7 @@ export interface PoolUse {
   readonly shortage?: Shortage;
   /** The names of the Engine's volumes whose data it has. */
   readonly volumes: readonly string[];
-  /** The ids of the standbys whose last round found no room. */
+  /** The ids of the standbys whose last snapshot did not fit into the pool. */
   readonly stopped: readonly string[];
   /** What fills it, the largest first. It is measured only while room is short. */
   readonly largest: readonly PoolItem[];

@@ -5,15 +5,18 @@ import type { DataHistory } from "./data-history.ts";
 import type { RowMeta } from "./row-meta.ts";
 import type { ReleaseSites } from "./site-check.ts";
 
-/** An earlier release would neither finish a deployment nor keep the images of a stack's history. */
+/** The stored form of a release: one deployment of a stack or compose project (docs/design/releases.md). */
+
+/** A state feature: an older swarmd would neither finish a deployment nor keep the images of the history. */
 export const RELEASES_FEATURE = "releases of stacks";
 
 /**
  * - `deploying`: the leader watches its services.
- * - `failed`: one has failed, and the stack stays as it is.
- * - `rolled back`: one has failed, and the stack has returned to an earlier release.
- * - `replaced`: the next release, or a change from outside, came before the result.
- * - `down`: it has only removed services. It stays so if the project remained down for an hour.
+ * - `failed`: a service has failed, and the stack stays as it is.
+ * - `rolled back`: a service has failed, and the stack has returned to an earlier release.
+ * - `replaced`: the next release, or a change by another client, came before the result.
+ * - `down`: the release has only removed services. It keeps this state if the project stayed down for an
+ *   hour.
  */
 export type ReleaseState =
   "deploying" | "deployed" | "failed" | "rolled back" | "replaced" | "down";
@@ -78,6 +81,7 @@ export interface Release extends RowMeta {
   readonly down?: Down;
 }
 
+/** Whether the images and networks for an automatic rollback are available yet. */
 export type WayBack =
   /** The names of the services that would return. */
   | { readonly state: "preparing"; readonly services: readonly string[] }
@@ -127,7 +131,7 @@ export interface ReplacedVolume {
   readonly keptAs: string;
 }
 
-/** What a client says about a release. Managers of 0.3 neither pass it on nor record it. */
+/** Who made a release, and from which commit. Managers of 0.3 neither pass this on nor record it. */
 export type Provenance = {
   readonly user?: string;
   readonly commit?: string;

@@ -2,6 +2,11 @@ import type { NamedSpec } from "../api/service-spec.ts";
 import type { DataBefore, Down, Release, ReleaseFields } from "./release-rows.ts";
 import type { StateView } from "./view.ts";
 
+/**
+ * Queries on a stack's history of releases: which release is current, and to which a rollback returns. An
+ * *undo* is a rollback that restores the data too (`rollback --data`).
+ */
+
 /** The releases of a stack, the oldest first. */
 export function releasesOf(view: StateView, stack: string): readonly Release[] {
   const found: Release[] = [];
@@ -12,7 +17,7 @@ export function releasesOf(view: StateView, stack: string): readonly Release[] {
   return found;
 }
 
-/** The release whose specs the cluster has last given to the stack. */
+/** The release whose specs the stack has now: the last one, or the one to which that was rolled back. */
 export function currentOf(releases: readonly Release[]): Release | undefined {
   const last = releases.at(-1);
   if (last?.state !== "rolled back") return last;
@@ -33,8 +38,9 @@ export function isRollbackTarget(release: ReleaseFields): boolean {
 }
 
 /**
- * The release to which the stack returns if its last release fails. It is never one from before an
- * undo, which does not fit the data, or from before a long `compose down`, whose return nobody expects.
+ * The release to which the stack returns if its last release fails. Releases from before an undo are
+ * skipped, because their code does not fit the data. So are those from before a long `compose down`,
+ * because nobody expects them to return.
  */
 export function fallbackOf(releases: readonly Release[]): Release | undefined {
   const earlier = releases.slice(0, -1);
@@ -53,12 +59,13 @@ export function lastTargetOf(
 ): Release | undefined {
   const targets = releases.filter(isRollbackTarget);
   const down = lastDownOf(releases);
-  const whole = down?.down?.isRecent
+  const beforeDown = down?.down?.isRecent
     ? targets.findLast(target => target.number < down.number)
     : undefined;
   const has = (release: Release | undefined, { Name }: NamedSpec): boolean =>
     release?.services.some(spec => spec.Name === Name) === true;
-  const returned = whole?.services.filter(spec => has(from, spec) && !has(down, spec)) ?? [];
+  // The services that `compose down` has removed, and that `from` has again. The target must have them all.
+  const returned = beforeDown?.services.filter(spec => has(from, spec) && !has(down, spec)) ?? [];
   return targets.findLast(target => returned.every(spec => has(target, spec)));
 }
 

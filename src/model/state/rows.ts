@@ -28,6 +28,12 @@ import type { Standby } from "./standby-rows.ts";
 import type { DesiredState, TaskState } from "./task-state.ts";
 import type { SlotVolume, VolumeMove } from "./volume-rows.ts";
 
+/**
+ * The rows of the replicated state, one type for each table (`Tables`). They are stored, and managers of
+ * other releases read them, so a field's name and meaning never change. "Read it with X" means that the
+ * function X interprets the field, for example for rows of earlier releases.
+ */
+
 export type NodeRole = "manager" | "worker";
 export type Availability = "active" | "pause" | "drain";
 export type NodeState = "unknown" | "down" | "ready" | "disconnected";

@@ -2,6 +2,8 @@ import type { Network, Node, Task, TaskStatus } from "./rows.ts";
 import { compareTaskStates, isTerminal, isWanted, UNHEALTHY_TEXT } from "./task-state.ts";
 import type { StateView } from "./view.ts";
 
+/** Predicates that say whether a node or task gets traffic, and whether a task counts as running. */
+
 /** COMPAT(0.1): nodes of release 0.1 report the health only through the error text. */
 export function isUnhealthy({ health, err }: Pick<TaskStatus, "health" | "err">): boolean {
   return health === "unhealthy" || err === UNHEALTHY_TEXT;
@@ -20,12 +22,12 @@ export function lacksOnlyDaemon(node: Node | null | undefined): boolean {
   return node?.status.state === "down" && node.isHostOn === true;
 }
 
-/** Whether the containers of the node may send and receive packets. Routes and keys both follow this. */
+/** Whether the node's containers may send and receive packets. Only then does it get routes and mesh keys. */
 export function carriesTraffic(node: Node | null | undefined): boolean {
   return node?.status.state !== "down" || lacksOnlyDaemon(node);
 }
 
-/** Whether the task must end on a node that is down. Other hosts have no route to such a task. */
+/** Whether the task was told to stop, and its node is down. Other hosts have no route to such a task. */
 export function isGivenUp(view: StateView, { nodeId, desiredState }: Task): boolean {
   return !isWanted(desiredState) && view.table("nodes").get(nodeId)?.status.state === "down";
 }

@@ -1,5 +1,10 @@
 import type { HostProtocol } from "./host-protocol.ts";
 
+/**
+ * The HTTP requests with which swarmd checks a site, and the meaning of their status codes. A *pseudo
+ * status* stands for a result that has no real status code (docs/design/sites.md).
+ */
+
 /** A request that swarmd makes to a task of a site, as the reverse proxy would (docs/design/sites.md). */
 export interface SiteCheck {
   /** The route, as in `routeKey`. Two versions of a service are compared by it. */
@@ -144,6 +149,7 @@ export interface ReleaseSites {
   readonly redirects?: readonly { readonly service: string; readonly reason: string }[];
 }
 
+/** A site that a release has made worse, but not badly enough to roll the release back. */
 export interface Blame {
   readonly service: string;
   readonly reason: string;

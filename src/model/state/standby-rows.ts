@@ -1,8 +1,13 @@
 import type { RowMeta } from "./row-meta.ts";
 
 /**
- * A series of rounds, each sent as a difference to the one before. Verifying one also verifies the
- * later ones.
+ * The stored form of a standby: a copy of volumes on another node, which takes over if their node, the
+ * *home*, fails. Each *round* sends one snapshot to that node (docs/design/standby.md).
+ */
+
+/**
+ * A series of rounds, each sent as the difference to the one before. Once a round is verified to equal the
+ * original, the later rounds of its chain count as verified too.
  */
 export interface CopyChain {
   /** The id of the chain's first round. */
@@ -28,13 +33,13 @@ export interface StandbyCopy {
   readonly chain?: CopyChain;
   /** What the snapshot leaves out of the volumes. */
   readonly omitted?: string;
-  /** The home lacks this snapshot for a known reason, and not because its disk has gone back in time. */
+  /** Set if the home lacks this snapshot for a known reason. Otherwise that would suggest a reverted disk. */
   readonly isDetached?: true;
   /** Set if the home sent this snapshot while it shut down. Read it with `hasAllWrites`. */
   readonly isLast?: true;
 }
 
-/** The index of the latest round that a node may have, as far as this state knows. */
+/** The newest round that a node may have, by the Raft index at which that round began. */
 export interface SentRounds {
   readonly nodeId: string;
   readonly hostname: string;
@@ -66,8 +71,8 @@ export interface Standby extends RowMeta {
   /** Which rounds each node may have, the most recent node first. */
   readonly sent?: readonly SentRounds[];
   /**
-   * Whether the leader may promote the copy, because the home's gate closes within a lease after this
-   * row was written.
+   * Whether the leader may promote the copy. That is safe because the home's firewall (its gate) then cuts
+   * off its containers at most `LEASE_MS` after this row was written.
    */
   readonly isArmed: boolean;
   /** Why the last round has failed, or was not armed. Empty if there is no lasting reason. */

@@ -1,3 +1,4 @@
+import { compareText } from "../../base/text.ts";
 import type { Task } from "./rows.ts";
 
 /**
@@ -10,7 +11,7 @@ export function compareByAge(a: Task, b: Task): number {
     a.specVersion - b.specVersion ||
     a.createdAtMs - b.createdAtMs ||
     compareEnds(a.endedAtMs, b.endedAtMs) ||
-    (a.id < b.id ? -1 : a.id > b.id ? 1 : 0)
+    compareText(a.id, b.id)
   );
 }
 

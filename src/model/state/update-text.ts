@@ -1,9 +1,10 @@
 import type { Service, UpdateStatus } from "./rows.ts";
 import { isWaitReason } from "./wait-reasons.ts";
 
-/*
- * The messages of updates. Docker's API and older rows have only this one text for what has
- * happened, so each form is written and recognised here. Running clusters have stored these forms.
+/**
+ * The status messages of updates. Docker's API and older rows have only the message to tell what has
+ * happened, so this file both writes and recognizes each form. Running clusters have stored these forms,
+ * so they must not change.
  */
 
 const ROLLED_BACK = "update rolled back";
@@ -74,6 +75,7 @@ export function laterFailureOf(message: string): string | null {
 const FAILED_TASK =
   / due to (?:failure or early termination of task \w+|task \w+ (not running after \d+s)): /g;
 
+/** Captures the part of a message that swarm mode has too, without the details that swarmd appends. */
 const SWARM_MODE =
   /^(rollback completed); .*$|^(.* due to failure or early termination of task \w+): .*$/s;
 

@@ -1,6 +1,12 @@
 import type { DataHistory } from "./data-history.ts";
 import type { RowMeta } from "./row-meta.ts";
 
+/**
+ * The stored rows about local volumes: a record for each copy on a node, and the moves between nodes. The
+ * *home* of a volume is the node whose copy the tasks use. A copy is *left* when tasks no longer use it
+ * (docs/design/volumes.md).
+ */
+
 /** A local volume on one node, as it is stored. `readVolume` says what the row means. */
 export interface SlotVolume extends RowMeta {
   readonly name: string;
@@ -12,8 +18,8 @@ export interface SlotVolume extends RowMeta {
   readonly serviceName: string;
   readonly slot: number;
   /**
-   * Null while the node is the home. Afterwards: the last task of the owner's slot that had a container
-   * when this copy was left, or an empty string.
+   * Null while the node is the home. For a left copy: the id of the last task of the owner's slot that had
+   * a container when the copy was left, or an empty string.
    */
   readonly releasedTask: string | null;
   /**
@@ -31,8 +37,8 @@ export interface SlotVolume extends RowMeta {
    */
   readonly isSuperseded?: true;
   /**
-   * An id that moves pass on with the data. A left copy with the home's lineage is an older state of
-   * the home.
+   * An id that a move gives to both copies. If a left copy has the same lineage as the home, it is only an
+   * older state of the home's data.
    */
   readonly lineage?: string;
   /** The mark that the leader last had the node write to its disk, or has read from there. */
@@ -43,7 +49,10 @@ export interface SlotVolume extends RowMeta {
   readonly newerOn?: string;
   /** Set on the old home's copy after a failover. Read it with `lostWritesOf`. */
   readonly lostWrites?: LostWrites;
-  /** Set on a home whose disk has gone back in time. It is dropped when the user chooses the data. */
+  /**
+   * Set on a home whose disk was reverted to an earlier state. It is dropped when the user chooses the
+   * data.
+   */
   readonly wentBack?: { readonly byMs: number; readonly hasNewerBackup: boolean };
   /** Read it with `failedInitOf`. It is dropped when the user chooses the data. */
   readonly hasFailedInit?: true;
@@ -66,7 +75,9 @@ export interface LostWrites {
   readonly wasDamaged?: true;
 }
 
-/** What a copy says about itself on its disk. Unlike the record, it survives the loss of the state. */
+/**
+ * A note beside a copy on its node's disk. Unlike the record, it survives the loss of the cluster's state.
+ */
 export interface VolumeMark {
   /** Whether the copy was left. Otherwise it is a home. */
   readonly isLeft: boolean;
@@ -150,7 +161,7 @@ export interface VolumeMove extends RowMeta {
   readonly message: string;
 }
 
-/** An earlier release would end each move by itself, and start the services on half of the data. */
+/** A state feature: an earlier release would end each move separately, and start services on partial data. */
 export const PROJECT_RESTORE_FEATURE = "restores of projects";
 
 /** What the moves of one restore of a project have in common (docs/design/undo.md). */
@@ -167,7 +178,10 @@ export interface ProjectRestore {
   readonly history?: DataHistory;
 }
 
-/** The states of a project's restore. docs/design/undo.md has their order. */
+/**
+ * The states of a project's restore (docs/design/undo.md). `torn`: it has failed after it began to replace
+ * data. `accepted`: a user has accepted that partly restored data.
+ */
 export type RestorePhase =
   | "fetching"
   | "waiting"

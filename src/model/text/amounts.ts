@@ -1,5 +1,6 @@
 import { GIB, KIB, MIB, TIB } from "../../base/units.ts";
 
+/** Formats a size for users, such as `1.5 GiB` or `20 MiB`. */
 export function bytes(value: number): string {
   if (value >= TIB) return `${rounded(value / TIB)} TiB`;
   if (value >= GIB) return `${rounded(value / GIB)} GiB`;

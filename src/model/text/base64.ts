@@ -1,4 +1,4 @@
-const GROUP = 4;
+const GROUP_CHARS = 4;
 
 function isDigit(char: string | undefined): boolean {
   return char !== undefined && /^[A-Za-z0-9+/]$/.test(char);
@@ -9,12 +9,12 @@ function isDigit(char: string | undefined): boolean {
  * fault as Go's decoder reports it. Skips line breaks, as Go does.
  */
 export function base64Problem(text: string): number | null {
-  if (text.length % GROUP === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(text)) return null;
+  if (text.length % GROUP_CHARS === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(text)) return null;
   let inGroup = 0;
   for (let i = 0; i < text.length; i++) {
     const char = text[i];
     if (isBreak(char)) continue;
-    if (isDigit(char)) inGroup = (inGroup + 1) % GROUP;
+    if (isDigit(char)) inGroup = (inGroup + 1) % GROUP_CHARS;
     else if (char === "=" && inGroup >= 2) return paddingProblem(text, i, inGroup);
     else return i;
   }
@@ -49,8 +49,8 @@ function paddingProblem(text: string, at: number, digits: number): number | null
 
 /** The number of bytes in valid base64 without line breaks. */
 export function base64ByteLength(text: string): number {
-  const padding = text.endsWith("==") ? 2 : text.endsWith("=") ? 1 : 0;
-  return Math.floor((text.length * 3) / GROUP) - padding;
+  const padding = text.slice(-2).match(/=+$/)?.[0].length ?? 0;
+  return Math.floor((text.length * 3) / GROUP_CHARS) - padding;
 }
 
 /** Decodes valid base64. */

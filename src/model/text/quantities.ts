@@ -65,7 +65,9 @@ function decimal(ns: number, unit: number): string {
 }
 
 const BINARY = "kmgtp";
-/** Docker does not accept "Mi". */
+/**
+ * What may follow the letter of a unit, as in `64mb` and `64MiB`. Unlike Docker, this also accepts `64Mi`.
+ */
 const SUFFIX_ENDS: readonly string[] = ["", "b", "i", "ib"];
 const GO_FLOAT = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i;
 

@@ -4,6 +4,8 @@ import { FunctionFault, type TemplateFunction } from "./go-template/functions.ts
 import { compileGoTemplate, TemplateFault } from "./go-template/template.ts";
 import { GoStruct, type Value } from "./go-template/values.ts";
 
+/** Expands the placeholders in a service's spec, such as `{{.Task.Slot}}`. */
+
 /** Limit of characters in a template. It is above the largest config. */
 const TEMPLATE_LIMIT_CHARS = 1_024_000;
 

@@ -3,6 +3,8 @@ import type { Shape, ShapeOf } from "../api/shape.ts";
 import { badRequest } from "../api/validate-errors.ts";
 import { base64Problem } from "../text/base64.ts";
 
+/** Decodes a client's JSON by a shape (api/shape.ts), with the rules and errors of Go's encoding/json. */
+
 /** Limit of entries in one JSON object or array. */
 export const JSON_ENTRIES_MAX = 10_000;
 

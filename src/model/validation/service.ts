@@ -24,7 +24,7 @@ import type {
   UpdateConfig,
 } from "../api/service-spec.ts";
 import { isOneOf } from "../api/shape.ts";
-import { badRequest, oddlyInternal, refusal } from "../api/validate-errors.ts";
+import { badRequest, badRequestAs500, refusal } from "../api/validate-errors.ts";
 import { validateDnsName } from "../api/validate-names.ts";
 import { validateOptions, validateServiceLabels } from "../service/labels.ts";
 import { CRON_LABEL } from "../service/options/schedule.ts";
@@ -68,7 +68,7 @@ function checkSwap({ TaskTemplate: task }: ServiceSpec): void {
 function checkRuntime({ TaskTemplate: task }: ServiceSpec): void {
   const runtime = task?.Runtime ?? "";
   if (runtime === "plugin" && task?.PluginSpec !== undefined) {
-    throw oddlyInternal('runtime type "plugin" only supported in experimental');
+    throw badRequestAs500('runtime type "plugin" only supported in experimental');
   }
   if (runtime !== "" && runtime !== "container" && runtime !== "plugin") {
     throw badRequest("unsupported runtime");

@@ -7,6 +7,12 @@ import { fieldsFor, type StateFeature } from "../state/state-feature.ts";
 import type { StateView } from "../state/view.ts";
 import { PROJECT_RESTORE_FEATURE } from "../state/volume-rows.ts";
 
+/**
+ * A *state feature* is a kind of stored data that managers of an earlier release would misread. The leader
+ * stores it only when all managers can read it (docs/design/state.md). The comment on each feature says
+ * what an earlier release would do wrong.
+ */
+
 /** An earlier release would accept every request without checking the user's rights. */
 export const ACCESS_FEATURE = "access for people";
 

@@ -37,12 +37,13 @@ export function validateTemplates(spec: ServiceSpec, present?: ServiceSpec): voi
   const budget = serviceBudget();
   const expand = (text: string): string => expandTemplate(text, context, { budget });
   const { Hostname: hostname = "", Env: env = [], Mounts: mounts = [] } = container;
-  wrapped("expanding hostname failed", () => expandName(hostname, context));
-  wrapped("expanding env failed", () => {
+  withErrorPrefix("expanding hostname failed", () => expandName(hostname, context));
+  withErrorPrefix("expanding env failed", () => {
     if (readService(spec).isCompose) return;
-    for (const entry of env) wrapped(`expanding env ${goQuote(entry)}`, () => expand(entry));
+    for (const entry of env)
+      withErrorPrefix(`expanding env ${goQuote(entry)}`, () => expand(entry));
   });
-  wrapped("expanding mounts failed", () => {
+  withErrorPrefix("expanding mounts failed", () => {
     for (const mount of mounts) checkMount(mount, context, expand);
   });
 }
@@ -67,20 +68,20 @@ export function samplePlaceholders({ Name = "", Labels = {} }: ServiceSpec): GoS
 
 function checkMount(mount: Mount, context: GoStruct, expand: Expand): void {
   const { Source: source = "", Target: target = "", VolumeOptions: volume } = mount;
-  wrapped(`expanding mount target ${goQuote(target)}`, () => expand(target));
-  wrapped(`expanding mount source ${goQuote(source)}`, () => {
+  withErrorPrefix(`expanding mount target ${goQuote(target)}`, () => expand(target));
+  withErrorPrefix(`expanding mount source ${goQuote(source)}`, () => {
     expand(source);
     expandName(source, context);
   });
   for (const [key, value] of Object.entries(volume?.Labels ?? {})) {
-    wrapped(`expanding volume label ${goQuote(key)}`, () => expand(value));
+    withErrorPrefix(`expanding volume label ${goQuote(key)}`, () => expand(value));
   }
   for (const [key, value] of Object.entries(volume?.DriverConfig?.Options ?? {})) {
-    wrapped(`expanding volume driver option ${goQuote(key)}`, () => expand(value));
+    withErrorPrefix(`expanding volume driver option ${goQuote(key)}`, () => expand(value));
   }
 }
 
-function wrapped(what: string, work: () => unknown): void {
+function withErrorPrefix(what: string, work: () => unknown): void {
   try {
     work();
   } catch (error) {

@@ -4,7 +4,10 @@ import type { StateView } from "../state/view.ts";
 import { homesOf } from "./homes.ts";
 import { moveOf } from "./moves.ts";
 
-/** What a backup means for the tasks of its volume. */
+/**
+ * What backups mean for the tasks of a volume. Once a volume has a backup, it is *awaited*: if no node has
+ * it, its tasks wait for a restore instead of starting with an empty volume.
+ */
 
 export function bucketOf(view: StateView): Bucket | undefined {
   return view.table("bucket").get(BUCKET_ID);
@@ -24,7 +27,10 @@ export function awaitsRestore(view: StateView, name: string): boolean {
   return isAwaited(view, name) && homesOf(view, name).length === 0;
 }
 
-/** Begins a new generation of the volumes. With `isAwaited: false`, their tasks may start empty. */
+/**
+ * Records that the volumes' data was replaced, which begins a new generation of their backups. With
+ * `isAwaited: false`, their tasks may start with empty volumes.
+ */
 export function newGeneration(
   view: StateView,
   names: readonly string[],
@@ -70,7 +76,7 @@ export function lastRemoval(view: StateView, name: string, untilMs: number): num
   return backupOf(view, name)?.removedAtMs?.findLast(atMs => atMs <= untilMs);
 }
 
-/** Whether a restore has yet to read the copy that the volume's node holds. */
+/** Whether a restore still has to read the local backup copy that the volume's node holds. */
 export function isCopyInUse(view: StateView, name: string): boolean {
   const { step, names = [], backups = [] } = moveOf(view, name) ?? {};
   return step === undefined && backups[names.indexOf(name)]?.heldAtMs !== undefined;

@@ -8,8 +8,9 @@ import { composeCommand } from "../text/compose-commands.ts";
 import { homesOf, hostOfVolume } from "./homes.ts";
 
 /**
- * The images of databases run their init scripts only at the first start. If that fails, the next start
- * succeeds on half of the data. The volume's record remembers it until a user deletes or accepts the data.
+ * The images of databases run their init scripts only at the first start. If that start fails, the next
+ * one succeeds, but on an incomplete database. The volume's record remembers the failure until a user
+ * deletes or accepts the data.
  */
 
 /** The volume of the service's database whose first start has failed. Null if there is none. */

@@ -1,7 +1,11 @@
 import { SwarmError } from "../../base/errors.ts";
 import { MS_PER_DAY, MS_PER_S } from "../../base/units.ts";
 
-/** The rules of a gate, for `nft -f` in the network namespace of a container. */
+/**
+ * The nftables rules of a *gate*: a firewall in a container's network namespace that drops its outgoing
+ * packets when a lease runs out. It ensures that a container has stopped answering before its standby
+ * takes over (docs/design/standby.md).
+ */
 
 export const GATE_TABLE = "inet swarmd_gate";
 

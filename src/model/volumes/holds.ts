@@ -13,20 +13,27 @@ import { homesOf, hostOfVolume } from "./homes.ts";
 import { commandToRepeat, partialRestoreOf } from "./project-restores.ts";
 import { volumesOn } from "./slot-volumes.ts";
 import { hostOf, isCurrent } from "./standbys.ts";
-import { isInDoubt, restoredHomeAdvice } from "./trust.ts";
+import { mayBeOutdatedHome, restoredHomeAdvice } from "./trust.ts";
 import { isKept, type Mounting, namesOfSlot, withCompanions } from "./users.ts";
 
 /**
- * A volume is on hold while it may have the wrong data. Holds are derived from the state and never stored.
- * docs/design/volumes.md gives the reasons for the table.
+ * A volume is *on hold* while it may have the wrong data. A hold forbids certain actions, such as starting
+ * tasks or making backups, usually until a user chooses the data. Holds are derived from the state and
+ * never stored. docs/design/volumes.md explains why each kind forbids what it does.
  */
 
 export type HoldKind =
+  /** A cluster that was restored from this one's backups has taken its place. */
   | "replaced-cluster"
+  /** A restore of the project has failed after it began to replace data. */
   | "partial-restore"
+  /** The cluster's state was restored, and the volume may have moved since that state was saved. */
   | "restored-state"
+  /** The volume's standby has newer data than its home. */
   | "behind-standby"
+  /** The home's disk was reverted, and the bucket has a newer backup. */
   | "behind-backup"
+  /** The home's disk was reverted, and there is no newer backup. */
   | "older-disk";
 
 /**
@@ -37,45 +44,45 @@ export type HeldAction = "start" | "run" | "backup" | "move" | "removal";
 
 export interface Hold {
   readonly kind: HoldKind;
-  /** The node whose copy is in doubt. Absent if the hold concerns all nodes. */
+  /** The node whose copy may be wrong. Absent if the hold concerns all nodes. */
   readonly nodeId?: string;
   readonly reason: string;
-  /** What ends the hold. Empty if it ends by itself. */
-  readonly remedy: string;
+  /** How a user ends the hold. Null if it ends by itself. */
+  readonly remedy: string | null;
 }
 
 type HoldCause = Omit<Hold, "kind">;
 
 interface HoldRule {
-  readonly bars: Readonly<Record<HeldAction, boolean>>;
+  readonly forbids: Readonly<Record<HeldAction, boolean>>;
   readonly find: (view: StateView, name: string) => readonly HoldCause[];
 }
 
 /** If a volume has several holds, users are told of the first one. */
 const HOLDS: Readonly<Record<HoldKind, HoldRule>> = {
   "replaced-cluster": {
-    bars: { start: true, run: true, backup: true, move: true, removal: true },
+    forbids: { start: true, run: true, backup: true, move: true, removal: true },
     find: (view, name) => (bucketOf(view)?.replacedAtMs && isKept(view, name) ? [REPLACED] : []),
   },
   "partial-restore": {
-    bars: { start: true, run: false, backup: true, move: false, removal: false },
+    forbids: { start: true, run: false, backup: true, move: false, removal: false },
     find: (view, name) =>
       view
         .table("moves")
         .unordered()
         .filter(({ isTorn, names }) => isTorn && isIn(names, name))
         .flatMap(({ project }) => partialRestoreOf(view, project?.stack ?? "") ?? [])
-        .map(halfRestored),
+        .map(partlyRestored),
   },
   "restored-state": {
-    bars: { start: true, run: false, backup: true, move: true, removal: true },
+    forbids: { start: true, run: false, backup: true, move: true, removal: true },
     find: (view, name) =>
       homesOf(view, name)
-        .filter(isInDoubt)
+        .filter(mayBeOutdatedHome)
         .map(home => ({ nodeId: home.nodeId, ...restoredHomeAdvice(view, home) })),
   },
   "behind-standby": {
-    bars: { start: true, run: true, backup: true, move: true, removal: true },
+    forbids: { start: true, run: true, backup: true, move: true, removal: true },
     find: (view, name) =>
       view
         .table("standbys")
@@ -84,14 +91,14 @@ const HOLDS: Readonly<Record<HoldKind, HoldRule>> = {
         .map(row => behindStandby(view, row, name)),
   },
   "behind-backup": {
-    bars: { start: false, run: false, backup: true, move: true, removal: true },
+    forbids: { start: false, run: false, backup: true, move: true, removal: true },
     find: (view, name) =>
       homesOf(view, name)
         .filter(({ wentBack }) => wentBack?.hasNewerBackup === true)
         .map(home => behindBackup(view, home)),
   },
   "older-disk": {
-    bars: { start: false, run: false, backup: false, move: true, removal: true },
+    forbids: { start: false, run: false, backup: false, move: true, removal: true },
     find: (view, name) =>
       homesOf(view, name)
         .filter(({ wentBack }) => wentBack?.hasNewerBackup === false)
@@ -110,11 +117,11 @@ function holdsAgainst(
   names: readonly string[],
   action: HeldAction,
 ): readonly Hold[] {
-  const kinds = HOLD_KINDS.filter(kind => HOLDS[kind].bars[action]);
+  const kinds = HOLD_KINDS.filter(kind => HOLDS[kind].forbids[action]);
   return kinds.flatMap(kind => names.flatMap(name => holdsOfKind(view, name, kind)));
 }
 
-/** The refusal if a hold on one of the volumes bars the action. Else null. */
+/** The error message if a hold on one of the volumes forbids the action. Else null. */
 export function whyHeld(
   view: StateView,
   names: readonly string[],
@@ -125,7 +132,7 @@ export function whyHeld(
 }
 
 export function holdText({ reason, remedy }: Hold): string {
-  return remedy === "" ? reason : `${reason}: ${remedy}`;
+  return remedy === null ? reason : `${reason}: ${remedy}`;
 }
 
 /**
@@ -138,11 +145,11 @@ export function holdOnProject(
   action: HeldAction,
 ): Hold | undefined {
   const kind = "partial-restore";
-  const restore = HOLDS[kind].bars[action] ? partialRestoreOf(view, stack) : undefined;
-  return restore && { ...halfRestored(restore), kind };
+  const restore = HOLDS[kind].forbids[action] ? partialRestoreOf(view, stack) : undefined;
+  return restore && { ...partlyRestored(restore), kind };
 }
 
-/** The hold that bars the task on the node. With an empty `nodeId`: one that bars it on every node. */
+/** The hold that forbids the action for the task on the node. With an empty `nodeId`: on every node. */
 export function holdOnTask(
   view: StateView,
   task: Task,
@@ -196,7 +203,7 @@ const REPLACED: HoldCause = {
   remedy: "choose one of the two, as swarmd status explains",
 };
 
-function halfRestored(restore: ProjectRestore): HoldCause {
+function partlyRestored(restore: ProjectRestore): HoldCause {
   return {
     reason: `a restore of ${restore.stack} has failed half-way, so its volumes may not fit each other`,
     remedy:

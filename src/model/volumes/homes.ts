@@ -8,7 +8,10 @@ import type { SlotVolume, VolumeFields } from "../state/volume-rows.ts";
 import { AS_LEFT, readVolume } from "./read-volume.ts";
 import { slotVolumeId, volumesOfTask } from "./slot-volumes.ts";
 
-/** Which node is the home of a volume, and how that changes. docs/design/volumes.md has the rules. */
+/**
+ * The *home* of a local volume is the node with the copy that its tasks use. These functions find homes,
+ * and make the changes with which a volume leaves one (docs/design/volumes.md).
+ */
 
 export function isHome(volume: VolumeFields): boolean {
   return readVolume(volume).state === "home";
@@ -23,10 +26,10 @@ export function recordOn(view: StateView, nodeId: string, name: string): SlotVol
   return view.table("volumes").get(slotVolumeId(nodeId, name));
 }
 
-/** The lineage of the node's copy. Empty if it has none, or is not recorded. */
-export function lineageOn(view: StateView, nodeId: string, name: string): string {
+/** The lineage of the node's copy (see `VolumeRecord`). Null if it has none, or is not recorded. */
+export function lineageOn(view: StateView, nodeId: string, name: string): string | null {
   const volume = recordOn(view, nodeId, name);
-  return volume === undefined ? "" : readVolume(volume).lineage;
+  return volume === undefined ? null : readVolume(volume).lineage;
 }
 
 /** The name of the volume's host, also after its node was removed. */
@@ -46,13 +49,16 @@ export function lastRuns(tasks: readonly Task[]): readonly Task[] {
 }
 
 /**
- * Sorts the task with the newest data last. If two tasks run, that is the older one, until it is told
- * to stop.
+ * Sorts the task with the newest data last: first the ended tasks by their end, then those that are
+ * stopping, then those that should run. Of two that should run, the older one counts as having the data.
  */
 function compareByEnd(a: Task, b: Task): number {
-  const rank = ({ status, desiredState }: Task): number =>
-    isTerminal(status.state) ? 0 : 1 + Number(isWanted(desiredState));
-  const byAge = rank(a) === 2 ? b.createdAtMs - a.createdAtMs : a.createdAtMs - b.createdAtMs;
+  const [ENDED, STOPPING, WANTED] = [0, 1, 2];
+  const rank = ({ status, desiredState }: Task): number => {
+    if (isTerminal(status.state)) return ENDED;
+    return isWanted(desiredState) ? WANTED : STOPPING;
+  };
+  const byAge = rank(a) === WANTED ? b.createdAtMs - a.createdAtMs : a.createdAtMs - b.createdAtMs;
   return rank(a) - rank(b) || a.endedAtMs - b.endedAtMs || byAge || (a.id < b.id ? -1 : 1);
 }
 
@@ -64,6 +70,7 @@ export function tasksMounting(
 ): readonly Task[] {
   return view.tasksOfNode(nodeId).filter(task => {
     const own = volumesOfTask(view, task);
+    // Both branches are equivalent. Looping over the shorter list is faster.
     return own.length < names.length
       ? own.some(name => isIn(names, name))
       : names.some(name => isIn(own, name));

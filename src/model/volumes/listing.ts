@@ -15,9 +15,12 @@ import { standbysOf } from "./standbys.ts";
 import { isDormant } from "./superseded.ts";
 import { isKept, isRemote, mountedNames, usersOf } from "./users.ts";
 
-/** The lists of volumes that users see. */
+/** Builds the lists of `swarmd volume ls` from the stored records, the tasks, and the reports of nodes. */
 
-/** Whether tasks go to this volume. A stateful replica that was scaled down has left its own. */
+/**
+ * Whether tasks use this copy, or would. The volume of a stateful replica that was scaled away is not in
+ * use.
+ */
 export function isInUse(view: StateView, volume: VolumeFields): boolean {
   if (!isHome(volume)) return false;
   const owner = view.serviceByName(volume.serviceName);
@@ -40,7 +43,8 @@ function viewOf(view: StateView, volume: VolumeFields): VolumeView {
   const { name, nodeId, serviceName: service, slot } = volume;
   const record = readVolume(volume);
   const isBehind = record.state === "left" && record.owner === "plain" && !volume.isSuperseded;
-  const state = isInUse(view, volume) ? "in use" : isBehind ? "left behind" : "left";
+  const unusedState = isBehind ? "left behind" : "left";
+  const state = isInUse(view, volume) ? "in use" : unusedState;
   const row = isHome(volume)
     ? standbysOf(view, [name]).find(standby => standby.homeId === nodeId)
     : undefined;
@@ -126,6 +130,7 @@ export function allVolumes(
     const serviceName = usersOf(view, name)[0]?.service.spec.Name ?? "";
     return { id, name, nodeId, serviceName, slot: 0, kind: "plain", ...AS_LEFT };
   });
+  // If a copy is in several of these lists, the entry of the last list wins.
   const rows = [...copies, ...mounted.values(), ...view.table("volumes").all()];
   return [...new Map(rows.map(row => [row.id, row])).values()]
     .filter(row => !isRemote(view, row.name) && !isDormant(view, row))
@@ -133,7 +138,8 @@ export function allVolumes(
       const users = usersOf(view, row.name).map(({ service }) => service);
       const isRecorded = recordOn(view, row.nodeId, row.name) !== undefined;
       const shown = viewOf(view, row);
-      const state = mounted.has(row.id) ? "in use" : isRecorded ? shown.state : "left";
+      const recordedState = isRecorded ? shown.state : "left";
+      const state = mounted.has(row.id) ? "in use" : recordedState;
       const names = users.map(({ spec }) => spec.Name).sort();
       return {
         ...shown,
@@ -145,6 +151,7 @@ export function allVolumes(
     });
 }
 
+/** What the volume's tasks do if its node is down; see `VolumeDetails.data`. */
 function dataOf(
   view: StateView,
   volume: VolumeFields,

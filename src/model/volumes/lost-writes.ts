@@ -5,10 +5,11 @@ import type { LostWrites, VolumeFields } from "../state/volume-rows.ts";
 import { hostOfVolume, isHome, recordOn } from "./homes.ts";
 
 /**
- * The failover whose lost writes this copy has, if any. Those writes exist nowhere else, and the record
- * says so until the copy is removed.
+ * After a failover, the old home still has the last writes that never reached the standby: the *lost
+ * writes*. They exist nowhere else, so that copy must not be overwritten.
  */
 
+/** The failover whose lost writes this copy has, if any. The record says so until the copy is removed. */
 export function lostWritesOf(record: VolumeFields | undefined): LostWrites | undefined {
   return record === undefined || isHome(record) ? undefined : record.lostWrites;
 }

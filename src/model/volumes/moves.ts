@@ -14,14 +14,20 @@ import type { MovePhase, VolumeMove } from "../state/volume-rows.ts";
 import { stopsSlowly } from "./slow-workers.ts";
 import { namesOfSlot, servicesOfVolumes, withCompanions } from "./users.ts";
 
+/**
+ * A *move* is any operation that changes a volume's home or data while its tasks are stopped: a move to
+ * another node, but also an import, a restore or a failover. These functions tell which tasks a move
+ * stops, and which services it must start again (docs/design/volumes.md).
+ */
+
 /** The most volumes in one move, because their records change in one transaction. */
 export const MOVED_AT_ONCE_MAX = 50;
 
 interface KindRules {
   /**
    * - `new home`: the same data is on another node.
-   * - `other data`: the tasks continue with data that they did not have, and all other copies are left.
-   * - `in place`: no record changes.
+   * - `other data`: the tasks continue with different data, and all other copies become unused.
+   * - `in place`: the data stays the same, on the same node.
    */
   readonly result: "new home" | "other data" | "in place";
   /** The phases in which a user can cancel the move, until the target has the order to install. */
@@ -41,7 +47,7 @@ export const MOVE_KINDS: Readonly<Record<VolumeMove["kind"], KindRules>> = {
   unpool: { result: "in place", cancelableIn: [] },
 };
 
-/** Whether the tasks have the right data already, so that the move is not urgent. */
+/** Whether the move keeps the data as it is. Such a move is not urgent. */
 export function isRoutine({ kind }: VolumeMove): boolean {
   return MOVE_KINDS[kind].result !== "other data";
 }
@@ -134,9 +140,9 @@ export function interruptingMove(view: StateView, task: Task): VolumeMove | unde
   const isNewJob = isJob && compareTaskStates(task.status.state, "assigned") < 0;
   const stops = (move: VolumeMove): boolean =>
     stopsTasks(move) || (stopsWorkers(move) && (isNewJob || isSlowWorker(view, task)));
-  const own = moves.unordered().find(move => stops(move) && isInterruptedBy(view, task, move));
+  const direct = moves.unordered().find(move => stops(move) && isInterruptedBy(view, task, move));
   const isNextRun = isJob && !mayHaveStarted(task);
-  return own ?? (isNextRun ? delayingRestore(view, specOfTask(view, task)?.spec) : undefined);
+  return direct ?? (isNextRun ? delayingRestore(view, specOfTask(view, task)?.spec) : undefined);
 }
 
 /**

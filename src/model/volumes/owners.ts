@@ -4,9 +4,15 @@ import type { Service } from "../state/rows.ts";
 import { scoped, stackOf } from "../state/stack-names.ts";
 import type { StateView } from "../state/view.ts";
 
-/** Which project a volume belongs to. With `name:` in their files, two projects can claim the same. */
+/**
+ * Finds the project that a volume belongs to. With `name:` in their files, two projects can claim one
+ * volume.
+ */
 
-/** The volumes that the service's file declares. The mount of an external one lacks the stack's label. */
+/**
+ * The volumes that the service's own file declares. External volumes are left out: they lack the stack's
+ * label.
+ */
 export function claimedVolumes(spec: ServiceSpec): readonly string[] {
   return readService(spec).mounts.flatMap(({ Source = "", VolumeOptions }) =>
     stackOf(VolumeOptions?.Labels) === "" ? [] : Source,
@@ -20,7 +26,10 @@ export function otherClaimant(view: StateView, stack: string, name: string): Ser
     .find(({ spec }) => stackOf(spec.Labels) !== stack && claimedVolumes(spec).includes(name));
 }
 
-/** Whether the service that has used a volume last, and that may be gone, was of another project. */
+/**
+ * Whether `service`, the last user of the volume, belonged to another project than `stack`. It may be
+ * gone, so only the prefixes of the names decide.
+ */
 export function wasOfOtherProject(stack: string, volume: string, service: string): boolean {
   const isOwn = (name: string): boolean => name.startsWith(scoped(stack, ""));
   return service.includes("_") && !isOwn(service) && !isOwn(volume);

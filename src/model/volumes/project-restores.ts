@@ -5,7 +5,11 @@ import type { MovePhase, ProjectRestore, RestorePhase, VolumeMove } from "../sta
 import { undoCommand } from "../text/compose-commands.ts";
 import { isUnderWay } from "./moves.ts";
 
-/** The restore of a project has a move for each node. They end together (docs/design/undo.md). */
+/**
+ * A restore of a whole project consists of one move for each node, its *parts*. They succeed or fail
+ * together, and the state of the restore is derived from them. A restore is *partial* (`isTorn` in the
+ * rows) if it has failed after it began to replace data (docs/design/undo.md).
+ */
 
 /** One restore, as derived from its moves. */
 export interface Restore extends ProjectRestore {

@@ -1,5 +1,7 @@
 import type { VolumeFields } from "../state/volume-rows.ts";
 
+/** Interprets the stored record of a volume's copy on one node, whose fields encode its state indirectly. */
+
 /**
  * What the node's copy is to the cluster:
  * - `home`: tasks use it.
@@ -25,26 +27,26 @@ export interface VolumeRecord {
   readonly state: VolumeState;
   /** Null for a remote volume. */
   readonly owner: OwnerKind | null;
-  /** Copies with the same lineage come from one another by moves. Empty if it has none. */
-  readonly lineage: string;
-  /** The last task of the owner's slot that had a container when the copy was left, or empty. */
-  readonly releasedTask: string;
+  /** An id that copies share if moves made them from one another. Null if it has none. */
+  readonly lineage: string | null;
+  /** The id of the last task of the owner's slot that had a container when the copy was left, or null. */
+  readonly releasedTask: string | null;
   readonly trust: Trust;
-  /** The id of the node with a newer copy than this home. Empty if none is known. */
-  readonly newerOn: string;
+  /** The id of the node with a newer copy than this home. Null if none is known. */
+  readonly newerOn: string | null;
 }
 
 /** Interprets the row of a volume. All other code learns the row's meaning from this function. */
 export function readVolume(row: VolumeFields): VolumeRecord {
-  const { kind = "stateful", lineage = "", trust = "certain", newerOn = "" } = row;
+  const { kind = "stateful", trust = "certain" } = row;
   const state = stateOf(row);
   return {
     state,
     owner: kind === "remote" ? null : kind,
-    lineage,
-    releasedTask: row.releasedTask ?? "",
+    lineage: row.lineage || null,
+    releasedTask: row.releasedTask || null,
     trust: state === "home" ? trust : "certain",
-    newerOn: state === "home" ? newerOn : "",
+    newerOn: state === "home" ? row.newerOn || null : null,
   };
 }
 

@@ -8,8 +8,11 @@ import { supersede } from "./superseded.ts";
 import { isKept } from "./users.ts";
 
 /**
- * The changes of the records when a node is removed. Kept volumes stay, so that their tasks go on
- * waiting. Stateful replicas start with new ones.
+ * Updates the records of a node's volumes when the node is removed:
+ * - The home of a kept volume stays, so that its tasks keep waiting. So do lost writes that were set
+ *   aside.
+ * - An old copy of a kept or stateful volume is marked as superseded, in case the host joins again.
+ * - All other records are deleted, so stateful replicas start with new volumes.
  */
 export function recordsAfterRemoval(view: StateView, nodeId: string): readonly Change[] {
   const node = view.table("nodes").get(nodeId);
@@ -20,9 +23,9 @@ export function recordsAfterRemoval(view: StateView, nodeId: string): readonly C
     // Lost writes are remembered only if they were set aside. Under the volume's own name, they could
     // not be told from a later copy on a host of that name.
     const isSetAside = (lostWritesOf(row)?.name ?? name) !== name;
-    const stays =
-      isSetAside ||
-      (state === "home" && owner !== "stateful" && (owner === "kept" || isKept(view, name)));
+    const isKeptHome =
+      state === "home" && owner !== "stateful" && (owner === "kept" || isKept(view, name));
+    const stays = isSetAside || isKeptHome;
     const isOld = state === "left" || state === "moved";
     if (!stays && isOld && (owner !== "plain" || row.isSuperseded)) return supersede(view, row);
     if (!stays || node === undefined) return { op: "delete", table: "volumes", id };
@@ -35,7 +38,7 @@ export function recordsAfterRemoval(view: StateView, nodeId: string): readonly C
   });
 }
 
-/** The volumes of stateful replicas on the node. They start with new ones if it is removed. */
+/** The volumes of stateful replicas on the node. If it is removed, those replicas start with new volumes. */
 export function lostWithNode(view: StateView, nodeId: string): readonly string[] {
   return [...view.table("volumes").all()]
     .filter(row => row.nodeId === nodeId && readVolume(row).owner === "stateful" && isHome(row))

@@ -6,9 +6,13 @@ import { filesOf, outranksLabel, splitRank } from "../service/options/project-fi
 import { readService } from "../service/read-service.ts";
 
 /**
- * `up SERVICE` can change files in a volume that other services also mount. A task fills its volumes from
- * its own spec, so those services would bring the old files back. Returns their specs with the new files.
- * Jobs without a schedule are skipped: they get no new task unless their spec changes.
+ * `compose up SERVICE` can change files in a volume that other services also mount. A task fills its
+ * volumes from its own spec, so those services would bring the old files back. This returns new specs,
+ * with the new files, for the affected services among `leftOut`. Jobs without a schedule are skipped,
+ * because they get no new task unless their spec changes.
+ *
+ * @param leftOut - the project's services that the command does not deploy.
+ * @param changed - the new specs of the services that it deploys.
  */
 export function withSharedFiles(
   leftOut: readonly NamedSpec[],
@@ -17,8 +21,10 @@ export function withSharedFiles(
   const isFilled = (mount: Mount): boolean => mount.Type === "volume" && filesOf(mount) !== null;
   const mounts = changed.flatMap(spec => readService(spec).mounts);
   const newest = new Map(mounts.filter(isFilled).map(mount => [mount.Source, mount]));
-  const whole = mounts.filter(mount => pathOf(mount) !== null && !mount.VolumeOptions?.Subpath);
-  const volumes = [...new Map(whole.map(mount => [mount.Source, mount])).values()];
+  const wholeVolumeMounts = mounts.filter(
+    mount => pathOf(mount) !== null && !mount.VolumeOptions?.Subpath,
+  );
+  const volumes = [...new Map(wholeVolumeMounts.map(mount => [mount.Source, mount])).values()];
   const renewed = (mount: Mount): Mount => {
     const other = isFilled(mount) ? newest.get(mount.Source) : undefined;
     if (other === undefined || filesOf(other) === filesOf(mount)) return mount;
@@ -46,8 +52,9 @@ function joined(directory: string, path: string): string {
 }
 
 /**
- * A path that gets its own volume leaves only an empty mount point in the volume above it. Returns the
- * mounts of such volumes that a service lacks below `outer`.
+ * The mounts that a service lacks below its mount `outer`. For example, if `./app/uploads` gets a volume
+ * of its own, the volume of `./app` has only an empty directory there, so each service that mounts `./app`
+ * needs the new volume too.
  */
 function innerMounts(
   outer: Mount,

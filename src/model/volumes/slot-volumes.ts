@@ -9,7 +9,10 @@ import type { SlotVolume, VolumeFields } from "../state/volume-rows.ts";
 import { readVolume } from "./read-volume.ts";
 import { namesOfSlot } from "./users.ts";
 
-/** The local volumes of one slot of a service, and the records that lead the slot to their node. */
+/**
+ * The local volumes of one slot (replica) of a service, and its *ties*: the records of those volumes'
+ * homes, by which the scheduler sends the slot's tasks to the node with their data.
+ */
 
 export function slotVolumeId(nodeId: string, name: string): string {
   return `${nodeId}/${name}`;

@@ -13,7 +13,12 @@ import type { VolumeMove } from "../state/volume-rows.ts";
 import { homesOf } from "./homes.ts";
 import { groupOf, isKept, mountedNames } from "./users.ts";
 
-/** Which volumes have a standby, and what a move means for it (docs/design/standby.md). */
+/**
+ * Queries and changes of standbys (docs/design/standby.md). A standby is a copy of volumes on another
+ * node, which takes over if their node, the *home*, fails. Each *round* sends it one snapshot. It is
+ * *armed* while it may take over automatically, and the home's *gate* is the firewall rule that then
+ * prevents two writers.
+ */
 
 /** The longest time between two rounds. It applies while nothing is written. */
 export const ROUND_MS = 10_000;
@@ -37,6 +42,7 @@ const SENT_NODES_MAX = 16;
 export const STARTING = "a container is starting (see swarmd ps)";
 export const LATE = `a round took more than ${ROUND_MS / MS_PER_S} s: lower the load of its two hosts`;
 
+/** The node's host name, or its id if that is unknown. */
 export function hostOf(view: StateView, nodeId: string): string {
   const node = view.table("nodes").get(nodeId);
   return (node && hostnameOf(node)) || nodeId;
@@ -113,8 +119,8 @@ export function fenceStandbys(view: StateView, names: readonly string[]): readon
 }
 
 /**
- * Takes a volume out of its standby when a user removes its home. Nothing else gives up a copy whose
- * home is gone.
+ * Takes a volume out of its standby, because a user has removed the volume. In no other case is a copy
+ * given up when its home is gone.
  */
 export function withoutStandby(view: StateView, name: string): readonly Change[] {
   return standbysOf(view, [name]).map(({ id, names: all }) => {
@@ -141,7 +147,7 @@ export function indexOfRound(round: string): number {
   return Number(/^(\d+)_/.exec(round)?.[1] ?? 0);
 }
 
-/** The index up to which the node may have rounds. A host that has joined again is known by its name. */
+/** The Raft index of the newest round that the node may have. A host that rejoined is found by its name. */
 export function sentIndexOf(view: StateView, { sent = [] }: Standby, nodeId: string): number {
   const own = sent.find(rounds => rounds.nodeId === nodeId);
   const isFormerSelf = (rounds: SentRounds): boolean => {
@@ -166,6 +172,7 @@ export function sentTo(
   return { sent: [...raised, ...others].slice(0, SENT_NODES_MAX) };
 }
 
+/** Marks the copy as one whose snapshot the home lacks for a known reason. */
 export function detached({ copy }: Standby): Pick<Standby, "copy"> {
   return { copy: copy && { ...copy, isDetached: true } };
 }

@@ -4,11 +4,14 @@ import type { SlotVolume, VolumeFields } from "../state/volume-rows.ts";
 import { hostOfVolume, putVolume } from "./homes.ts";
 import { AS_LEFT } from "./read-volume.ts";
 
-/** Data that was replaced or deleted is still on the disk of a removed host, which may return. */
+/**
+ * A *superseded* copy is an outdated volume on the disk of a removed host. Its record is kept, so that the
+ * copy is not taken for current data if the host joins again.
+ */
 
 /**
- * Marks a record as superseded instead of deleting it. It becomes `plain`, because scripts remove kept
- * volumes that are left.
+ * Marks a record as superseded instead of deleting it. Its kind becomes `plain`, which keeps it out of
+ * `keptVolumes`: users' scripts remove the unused volumes in that list.
  */
 export function supersede(view: StateView, volume: SlotVolume): Change {
   const { id, name, nodeId, serviceName, slot, mark } = volume;

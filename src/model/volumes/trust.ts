@@ -3,10 +3,13 @@ import type { SlotVolume, VolumeFields } from "../state/volume-rows.ts";
 import { hostOfVolume } from "./homes.ts";
 import { readVolume } from "./read-volume.ts";
 
-/** A restored state may name a home that was left since (docs/design/volumes.md). */
+/**
+ * After the cluster's state is restored from a backup, it may name a home that a volume has since left.
+ * These functions tell whether a home may be outdated, and what a user can do (docs/design/volumes.md).
+ */
 
 /** Whether this is a home that may not have the newest data. */
-export function isInDoubt(volume: VolumeFields): boolean {
+export function mayBeOutdatedHome(volume: VolumeFields): boolean {
   const { trust } = readVolume(volume);
   return trust === "unverified" || trust === "outdated";
 }
@@ -14,7 +17,7 @@ export function isInDoubt(volume: VolumeFields): boolean {
 /** The host with a newer copy than this home. Null if none is known. */
 export function hostOfNewer(view: StateView, home: SlotVolume): string | null {
   const { newerOn: nodeId } = readVolume(home);
-  if (!view.table("nodes").get(nodeId)) return null;
+  if (nodeId === null || !view.table("nodes").get(nodeId)) return null;
   return hostOfVolume(view, { ...home, nodeId });
 }
 
@@ -24,11 +27,11 @@ export function isOldEntry(view: StateView, home: SlotVolume): boolean {
   return isDown && hostOfNewer(view, home) === hostOfVolume(view, home);
 }
 
-/** Why a home is in doubt, and what a user can do about it. */
+/** Why a home may be outdated, and what a user can do about it. `remedy` is null if waiting is enough. */
 export function restoredHomeAdvice(
   view: StateView,
   home: SlotVolume,
-): { readonly reason: string; readonly remedy: string } {
+): { readonly reason: string; readonly remedy: string | null } {
   const { name } = home;
   const [host, newer] = [hostOfVolume(view, home), hostOfNewer(view, home)];
   const use = (on: string): string => `swarmd volume use ${on}/${name}`;
@@ -47,7 +50,7 @@ export function restoredHomeAdvice(
   if (readVolume(home).trust === "unverified") {
     return {
       reason: `not all nodes have said whether they have a newer copy of volume ${name} than node ${host}`,
-      remedy: "",
+      remedy: null,
     };
   }
   return {

@@ -7,7 +7,10 @@ import type { StateView } from "../state/view.ts";
 import type { VolumeFields } from "../state/volume-rows.ts";
 import { readVolume } from "./read-volume.ts";
 
-/** Which services mount a local volume, and which therefore belong on one node. */
+/**
+ * The *users* of a local volume are the services that mount it. This file finds them, and the groups of
+ * volumes and services that must therefore be on one node.
+ */
 
 export type Mounting = Pick<Service, "id" | "spec">;
 
@@ -35,11 +38,11 @@ export function namesOfSlot({ id, spec }: Mounting, slot: number): readonly stri
   return volumeNames(readService(spec), id, { slot: String(slot), globalDrivers: [] });
 }
 
-const known = new WeakMap<Service["spec"], ReadonlyMap<string, number | null>>();
+const MOUNTED_NAMES = new WeakMap<Service["spec"], ReadonlyMap<string, number | null>>();
 
 /** The names that a service mounts, each with its slot, or with null if all slots mount it. */
 export function mountedNames(service: Mounting): ReadonlyMap<string, number | null> {
-  return remembered(known, service.spec, () => readNames(service));
+  return remembered(MOUNTED_NAMES, service.spec, () => readNames(service));
 }
 
 function readNames(service: Mounting): ReadonlyMap<string, number | null> {
@@ -128,13 +131,15 @@ export function groupOf(
   const names = new Set(start);
   const users = new Map<string, VolumeUser>();
   const orphans = new Set<string>();
+  // A breadth-first search: the loop also visits the names that it adds.
   for (const name of names) {
     const own = usersOf(view, name);
-    for (const other of own.length > 0 || orphans.has(name) ? [] : orphanedWith(view, name)) {
+    const isNewOrphan = own.length === 0 && !orphans.has(name);
+    for (const other of isNewOrphan ? orphanedWith(view, name) : []) {
       orphans.add(other);
       if (joins(other)) names.add(other);
     }
-    for (const user of own.flatMap(other => besideUser(view, other))) {
+    for (const user of own.flatMap(other => userWithCompanions(view, other))) {
       const key = `${user.service.id}.${user.slot}`;
       if (users.has(key) || readService(user.service.spec).isGlobal) continue;
       users.set(key, user);
@@ -164,7 +169,7 @@ function orphanedWith(view: StateView, name: string): readonly string[] {
     .map(row => row.name);
 }
 
-function besideUser(view: StateView, { service, slot }: VolumeUser): readonly VolumeUser[] {
+function userWithCompanions(view: StateView, { service, slot }: VolumeUser): readonly VolumeUser[] {
   const rows = withCompanions(view, service).flatMap(({ id }) => {
     return view.table("services").get(id) ?? [];
   });

@@ -1,4 +1,4 @@
-import { circleThrough, servicesAfter } from "../../model/service/start-order.ts";
+import { cycleThrough, servicesAfter } from "../../model/service/start-order.ts";
 import type { Change, RowEvent } from "../../model/state/change.ts";
 import {
   EMPTY_PLAN,
@@ -48,7 +48,7 @@ export class RemovalOrderPlanner implements Planner {
     if (service?.isNeeded !== true) return EMPTY_PLAN;
     // Do not wait if a new service has this name, because clients would reach both services.
     const isReplaced = view.serviceByName(service.spec.Name) !== undefined;
-    if (!isReplaced && circleThrough(view, service) === null) {
+    if (!isReplaced && cycleThrough(view, service) === null) {
       const dependents = servicesAfter(view, service);
       if (dependents.some(other => other.pendingDelete && mayStillRun(view, other)))
         return EMPTY_PLAN;

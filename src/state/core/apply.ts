@@ -12,6 +12,8 @@ import { canonicalJson } from "./canonical.ts";
 import { deepFreeze } from "./freeze.ts";
 import type { StateTables } from "./tables.ts";
 
+/** Applies a committed transaction to the tables. Every manager runs this code, with the same result. */
+
 export interface ApplyOutcome {
   readonly result: TransactionResult;
   /** Null if nothing has changed. */
@@ -35,7 +37,7 @@ function outOfSequence(): Refusal {
 }
 
 /** A writable copy of a row, which no reader has seen yet. */
-type Fresh<Row> = { -readonly [Field in keyof Row]: Row[Field] };
+type Writable<Row> = { -readonly [Field in keyof Row]: Row[Field] };
 
 /** A transaction in progress. It writes directly to the tables, and `rollBack` undoes the writes. */
 class Draft {
@@ -65,7 +67,7 @@ class Draft {
     before: RowMeta | undefined,
     fields: object = {},
   ): Refusal | null {
-    const after: Fresh<RowMeta> = {
+    const after: Writable<RowMeta> = {
       ...row,
       ...fields,
       id: row.id,
@@ -120,7 +122,7 @@ class Draft {
    * Records when a task began to run or ended. Returns false if its observed or desired state would
    * regress.
    */
-  #stampTask(after: Fresh<Task>, before: Task | undefined): boolean {
+  #stampTask(after: Writable<Task>, before: Task | undefined): boolean {
     const { desiredState, status } = after;
     if (before !== undefined) {
       if (compareTaskStates(desiredState, before.desiredState) < 0) return false;

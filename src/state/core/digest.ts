@@ -8,7 +8,7 @@ const FNV_PRIME = 0x01000193;
 const FNV_OFFSET = 0x811c9dc5;
 const MIX = 0x85ebca6b;
 
-/** Two hashes of 32 bits: FNV-1a, and a multiply-rotate with another constant. */
+/** A 64-bit hash that consists of two 32-bit hashes: FNV-1a, and a multiply-rotate with another constant. */
 class Hash64 {
   #a = FNV_OFFSET;
   #b = MIX;

@@ -17,10 +17,10 @@ export class ServiceNamesIndex {
   changed(before: Service | undefined, after: Service | undefined): void {
     if (before?.spec === after?.spec) return;
     if (before !== undefined) {
-      for (const name of this.#namesOf(before)) this.#leave(name, before.id);
+      for (const name of this.#namesOf(before)) this.#remove(name, before.id);
     }
     if (after !== undefined) {
-      for (const name of this.#namesOf(after)) this.#enter(name, after.id);
+      for (const name of this.#namesOf(after)) this.#add(name, after.id);
     }
   }
 
@@ -28,13 +28,13 @@ export class ServiceNamesIndex {
     return this.#ids.get(name) ?? [];
   }
 
-  #enter(name: string, id: string): void {
+  #add(name: string, id: string): void {
     const ids = this.#ids.get(name);
     if (ids === undefined) this.#ids.set(name, new Set([id]));
     else ids.add(id);
   }
 
-  #leave(name: string, id: string): void {
+  #remove(name: string, id: string): void {
     const ids = this.#ids.get(name);
     ids?.delete(id);
     if (ids?.size === 0) this.#ids.delete(name);

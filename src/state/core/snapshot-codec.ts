@@ -8,6 +8,8 @@ import { deepFreeze } from "./freeze.ts";
 import { sortInSlices } from "./sort-in-slices.ts";
 import { StateTables, type StateTablesOptions } from "./tables.ts";
 
+/** Encodes the whole state as a Raft snapshot, and decodes it. The format is lines of JSON; see `lines`. */
+
 /** The format of a state without state features. Every release can read it. */
 const PLAIN_FORMAT = 1;
 /** The format of a state whose header names its features. Older releases refuse it. */

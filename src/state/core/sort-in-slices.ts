@@ -1,3 +1,4 @@
+import { compareText } from "../../base/text.ts";
 import type { RowMeta } from "../../model/state/row-meta.ts";
 
 /** Rows that one step sorts or merges. A step takes a few milliseconds. */
@@ -43,5 +44,5 @@ function* merge(a: readonly RowMeta[], b: readonly RowMeta[]): Generator<null, r
 }
 
 function byId(a: RowMeta, b: RowMeta): number {
-  return a.id < b.id ? -1 : a.id > b.id ? 1 : 0;
+  return compareText(a.id, b.id);
 }

@@ -34,12 +34,17 @@ import { mountedNames } from "../../model/volumes/users.ts";
 import { ServiceNamesIndex } from "./service-names-index.ts";
 
 /**
+ * The replicated state in memory: its tables, and the secondary indexes behind the lookups of `StateView`.
+ */
+
+/**
  * A secondary index: the key under which a row is found. Rows with the key null are not indexed.
  */
 export interface IndexRule<Row> {
   keyOf(row: Row): string | null;
 }
 
+/** The rows with one key. */
 interface Bucket<Row> {
   readonly ids: SortedSet<string>;
   /**
@@ -90,8 +95,8 @@ export class Index<Row extends RowMeta> implements RowIndex<Row> {
     const from = before === undefined ? null : this.#rule.keyOf(before);
     const to = after === undefined ? null : this.#rule.keyOf(after);
     if (from !== to) {
-      if (from !== null && before !== undefined) this.#leave(from, before.id);
-      if (to !== null && after !== undefined) this.#enter(to, after.id);
+      if (from !== null && before !== undefined) this.#remove(from, before.id);
+      if (to !== null && after !== undefined) this.#add(to, after.id);
       return;
     }
     const rows = to === null ? null : (this.#buckets.get(to)?.rows ?? null);
@@ -114,7 +119,7 @@ export class Index<Row extends RowMeta> implements RowIndex<Row> {
     return rows;
   }
 
-  #enter(key: string, id: string): void {
+  #add(key: string, id: string): void {
     let bucket = this.#buckets.get(key);
     if (bucket === undefined) {
       bucket = { ids: newSortedTexts(), rows: null };
@@ -124,7 +129,7 @@ export class Index<Row extends RowMeta> implements RowIndex<Row> {
     bucket.rows = null;
   }
 
-  #leave(key: string, id: string): void {
+  #remove(key: string, id: string): void {
     const bucket = this.#buckets.get(key);
     if (bucket === undefined) return;
     bucket.ids.remove(id);
@@ -403,14 +408,14 @@ export class StateTables implements StateView {
   }
 
   servicesMounting(name: string): readonly Service[] {
-    return this.#staying(this.#mounting.of(name));
+    return this.#undeletedServices(this.#mounting.of(name));
   }
 
   servicesNaming(host: string): readonly Service[] {
-    return this.#staying(this.#naming.of(host));
+    return this.#undeletedServices(this.#naming.of(host));
   }
 
-  #staying(ids: Iterable<string>): readonly Service[] {
+  #undeletedServices(ids: Iterable<string>): readonly Service[] {
     return [...ids]
       .sort()
       .flatMap(id => this.#tables.services.get(id) ?? [])

@@ -7,6 +7,8 @@ import { TASK_STATES } from "../../model/state/task-state.ts";
 import { featuresIn, firstUnknown, STATE_FEATURES } from "../../model/validation/state-features.ts";
 import { checkFeatures } from "./check-features.ts";
 
+/** Encodes transactions as entries of the Raft log, and decodes and validates them. */
+
 /** The format of an entry without state features. Every release can read it. */
 const PLAIN_FORMAT = 1;
 /**

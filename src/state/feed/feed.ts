@@ -7,6 +7,11 @@ import type { Commit } from "../../model/state/change.ts";
 import type { StateStore, WatchEvent } from "../ports.ts";
 import { changesOf, snapshotOf } from "./core/changes.ts";
 
+/**
+ * The feed is the stream behind `GET /swarmd/v1/watch`, from which the command line and the web UI follow
+ * the cluster (docs/design/feed.md).
+ */
+
 /** Number of recent commits to keep. A reader that missed no more can resume without a snapshot. */
 const KEPT_COMMITS = 2_000;
 /** Limit of commits that wait for a slow reader. Above it, the reader gets a new snapshot. */
@@ -15,7 +20,7 @@ const STATUS_EVERY_MS = 1_000;
 /** Without changes, a line is sent at this interval to show that the manager runs. */
 const ALIVE_EVERY_MS = 10_000;
 /** A snapshot yields to the event loop after this many objects. */
-const SLICE = 200;
+const OBJECTS_PER_SLICE = 200;
 
 /** The leader, and the managers that answer. */
 export interface FeedStatus {
@@ -72,8 +77,8 @@ export class Feed {
     both.signal.addEventListener("abort", end, { once: true });
     if (both.signal.aborted) end();
     try {
-      const isOther = cluster !== "" && cluster !== this.#cluster;
-      const missed = since === null || isOther ? null : this.#since(since);
+      const isOtherCluster = cluster !== "" && cluster !== this.#cluster;
+      const missed = since === null || isOtherCluster ? null : this.#commitsAfter(since);
       let index = store.view.index;
       if (missed === null) yield* this.#snapshot();
       else yield this.#readyLine("resumed", since ?? 0) + missed.map(this.#textOf).join("");
@@ -116,7 +121,7 @@ export class Feed {
   };
 
   /** The commits after `index`. Null if some of them are no longer kept. */
-  #since(index: number): readonly Commit[] | null {
+  #commitsAfter(index: number): readonly Commit[] | null {
     const now = this.#deps.store.view.index;
     const [oldest] = this.#recent;
     if (index === now) return [];
@@ -133,7 +138,7 @@ export class Feed {
     for (const change of changes) {
       text += line(change);
       objects += 1;
-      if (objects % SLICE !== 0) continue;
+      if (objects % OBJECTS_PER_SLICE !== 0) continue;
       yield text;
       text = "";
       await pause();

@@ -19,7 +19,7 @@ import { imagesOf } from "../../model/service/images.ts";
 import { keepsContainers } from "../../model/service/kept-containers.ts";
 import { isNeverPulled } from "../../model/service/never-pulled.ts";
 import type { CheckTarget } from "../../model/service/options/checks.ts";
-import { nameOnNode, withoutPins } from "../../model/service/options/cluster-image.ts";
+import { nameOnNode, withoutClusterDigests } from "../../model/service/options/cluster-image.ts";
 import { hostRequirements } from "../../model/service/options/container-options.ts";
 import type { Hook } from "../../model/service/options/hooks.ts";
 import { readService } from "../../model/service/read-service.ts";
@@ -264,7 +264,7 @@ export class DockerExecutor implements Executor {
     if (registryAuth === null) {
       throw new SwarmError(
         "unavailable",
-        `the credentials for ${withoutPins(service.image)} have not arrived yet`,
+        `the credentials for ${withoutClusterDigests(service.image)} have not arrived yet`,
       );
     }
     const images = new Set(
@@ -437,7 +437,7 @@ export class DockerExecutor implements Executor {
           throw error;
         const { volume, image } = source;
         notes.push(
-          `volume ${volume} lacks the files of ${withoutPins(image)}: ${errorMessage(error)}`,
+          `volume ${volume} lacks the files of ${withoutClusterDigests(image)}: ${errorMessage(error)}`,
         );
       }
     }

@@ -3,7 +3,7 @@ import {
   contentHexOf,
   givenName,
   nameOnNode,
-  withoutPins,
+  withoutClusterDigests,
 } from "../../../src/model/service/options/cluster-image.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { parseImageReference } from "../../../src/model/text/reference.ts";
@@ -31,7 +31,7 @@ t.test("the parts of such a name", async t => {
   const image = `app:2@${DIGEST}`;
   t.equal(givenName(image), "app:2");
   t.equal(`sha384:${contentHexOf(image)}`, DIGEST);
-  t.equal(withoutPins(`image ${image} is missing`), "image app:2 is missing");
+  t.equal(withoutClusterDigests(`image ${image} is missing`), "image app:2 is missing");
   t.equal(contentHexOf("app:2"), "");
   t.equal(readService({ TaskTemplate: { ContainerSpec: { Image: image } } }).isClusterImage, true);
   t.equal(

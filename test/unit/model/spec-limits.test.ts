@@ -1,7 +1,7 @@
 import t from "tap";
 import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { compileConstraints, parseConstraints } from "../../../src/model/service/constraint.ts";
-import { circleThrough } from "../../../src/model/service/start-order.ts";
+import { cycleThrough } from "../../../src/model/service/start-order.ts";
 import type { Node } from "../../../src/model/state/rows.ts";
 import { demandOf } from "../../../src/scheduler/core/demand.ts";
 import { SCHEDULER_KEY } from "../../../src/scheduler/core/scheduler.ts";
@@ -190,9 +190,9 @@ t.test("a chain of many services is searched without recursion", async t => {
     departingServices: () => [],
   };
   const first = { id: "s0", spec: { Name: "s0", Labels: { "swarmd.after": "s1" } } };
-  t.equal(circleThrough(view, first), null);
+  t.equal(cycleThrough(view, first), null);
   const closing = { id: "x", spec: { Name: `s${last}`, Labels: { "swarmd.after": "s0" } } };
-  t.equal(circleThrough(view, closing)?.length, last + 2);
+  t.equal(cycleThrough(view, closing)?.length, last + 2);
 });
 
 t.test("all templates of a service share one budget", async t => {

@@ -6,7 +6,7 @@ import {
   parseDependencies,
 } from "../../../src/model/service/options/start-order.ts";
 import {
-  circleThrough,
+  cycleThrough,
   findDependency,
   isHeldBack,
 } from "../../../src/model/service/start-order.ts";
@@ -76,7 +76,7 @@ t.test("services that would wait for each other are refused", t => {
     ...createService(aService({ id: "b", spec: named("b", "c") })),
     ...createService(aService({ id: "log", spec: named("log") })),
   );
-  const circle = (spec: NamedSpec) => circleThrough(store.view, { id: "new", spec });
+  const circle = (spec: NamedSpec) => cycleThrough(store.view, { id: "new", spec });
   t.equal(circle(named("c", "log")), null);
   t.same(circle(named("c", "log,a")), ["c", "a", "b", "c"]);
   t.same(circle(named("c", "c")), ["c", "c"]);

@@ -1,6 +1,6 @@
 import { isSwarmError } from "../../../base/errors.ts";
 import type { NamedSpec, ServiceSpec } from "../../../model/api/service-spec.ts";
-import { oddlyInternal } from "../../../model/api/validate-errors.ts";
+import { badRequestAs500 } from "../../../model/api/validate-errors.ts";
 import { withTargets } from "../../../model/service/edit-spec.ts";
 import { usesIngressIn } from "../../../model/service/host-routes.ts";
 import { readService } from "../../../model/service/read-service.ts";
@@ -59,7 +59,7 @@ function findNetworkOf(view: StateView, target: string): Network {
   try {
     return findNetwork(view, target);
   } catch (error) {
-    if (isSwarmError(error, "not_found")) throw oddlyInternal(error.message);
+    if (isSwarmError(error, "not_found")) throw badRequestAs500(error.message);
     throw error;
   }
 }

@@ -2,8 +2,8 @@ import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { AFTER_LABEL } from "../../../model/service/options/start-order.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import {
-  circleText,
-  circleThrough,
+  cycleText,
+  cycleThrough,
   findDependency,
   neverMeets,
 } from "../../../model/service/start-order.ts";
@@ -23,8 +23,8 @@ export function checkStartOrder(view: StateView, spec: NamedSpec, id: string): v
     const why = service === undefined || optional ? null : neverMeets(service.spec, condition);
     if (why !== null) throw refused(`service ${service?.spec.Name} ${why}`);
   }
-  const circle = circleThrough(view, { id, spec });
-  if (circle !== null) throw refused(circleText(circle));
+  const cycle = cycleThrough(view, { id, spec });
+  if (cycle !== null) throw refused(cycleText(cycle));
 }
 
 function refused(why: string): Error {

@@ -132,7 +132,7 @@ export class Sites {
   #usersProblem({ spec }: Service, { users, redirect }: EdgeRoute): string | null {
     if (users === undefined || redirect !== undefined) return null;
     const problem = usersProblem(this.#view, spec, users);
-    return problem === "" ? null : `closed, because ${problem}`;
+    return problem === null ? null : `closed, because ${problem}`;
   }
 
   /** COMPAT(0.2): hosts of release 0.2 do not get routes that have rules. */
@@ -155,7 +155,7 @@ export class Sites {
       .filter(other => other.route.path.startsWith(`${route.path}/`))
       .filter(other => !this.#routes.served(other.service.spec).some(isGuarded))
       .map(other => `${routeKey(other.route)} belongs to another service, and is not protected`);
-    return [publishedBypass(service.spec), ...open].filter(text => text !== "").join("; ");
+    return [publishedBypass(service.spec), ...open].filter(text => text !== null).join("; ");
   }
 
   #certificateProblem(host: string): string | null {

@@ -1,6 +1,6 @@
 import { isSwarmError, SwarmError } from "../../../base/errors.ts";
 import { groupBy } from "../../../base/group-by.ts";
-import { oddlyInternal } from "../../../model/api/validate-errors.ts";
+import { badRequestAs500 } from "../../../model/api/validate-errors.ts";
 import { taskName } from "../../../model/service/task-context.ts";
 import type { Change } from "../../../model/state/change.ts";
 import { VNI_OPTION, withoutPrefix } from "../../../model/state/overlay.ts";
@@ -101,7 +101,7 @@ const PREDEFINED: ReadonlySet<string> = new Set(["bridge", "host"]);
 
 /** Refuses an empty or used name. Docker checks this before the rest of the spec. */
 function refuseTakenName(view: StateView, id: string, name: string): void {
-  if (name === "") throw oddlyInternal("invalid name: ");
+  if (name === "") throw badRequestAs500("invalid name: ");
   const isTaken = [...view.table("networks").all()].some(
     network => network.spec.Name === name && network.id !== id,
   );

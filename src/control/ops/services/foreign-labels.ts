@@ -49,7 +49,7 @@ async function understandLabels(
 /** Why names of services are not served yet, and what to do. */
 function hostNameNotes(view: StateView): readonly string[] {
   const why = whyNoTraefik(view);
-  if (why !== "") return [why];
+  if (why !== null) return [why];
   const routes = new HostRoutes(view);
   const withoutEdgePort = [...visibleServices(view)].filter(
     ({ spec, endpoint }) => routes.served(spec).length > 0 && endpoint.edge === undefined,

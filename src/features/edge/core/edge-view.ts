@@ -16,7 +16,7 @@ export function edgeView(view: StateView, nowMs: number): EdgeView {
     front: frontOf(view),
     sites: new Sites(view, nowMs).all(),
     nodes: edgeNodes(view),
-    traefikNote: hasTraefikLabels(view) ? whyNoTraefik(view) : "",
+    traefikNote: hasTraefikLabels(view) ? (whyNoTraefik(view) ?? "") : "",
   };
 }
 

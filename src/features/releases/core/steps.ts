@@ -104,13 +104,14 @@ function onPresentHosts(
   const past = releasesOf(view, stack)
     .filter(({ id, state }) => id !== failed?.id && state !== "rolled back")
     .map(release => release.services);
-  const hasHost = (spec: NamedSpec): boolean => view.nodesByHostname(tiedHost(spec)).length > 0;
+  const hasHost = (spec: NamedSpec): boolean => {
+    const host = tiedHost(spec);
+    return host !== null && view.nodesByHostname(host).length > 0;
+  };
   return onNewestHosts(services, [settled, ...past.toReversed()]).map(spec => {
-    if (tiedHost(spec) === "" || hasHost(spec)) return spec;
+    if (tiedHost(spec) === null || hasHost(spec)) return spec;
     const own = present.find(other => other.Name === spec.Name);
-    return own !== undefined && tiedHost(own) !== "" && hasHost(own)
-      ? withConstraintsOf(spec, own)
-      : spec;
+    return own !== undefined && hasHost(own) ? withConstraintsOf(spec, own) : spec;
   });
 }
 

@@ -132,7 +132,7 @@ export function isReplaceable(
   const lineage = lineageOn(view, fromId, copy.name);
   const record = recordOn(view, toId, copy.name);
   if (copy.obstacle !== "" || (record !== undefined && isHome(record))) return false;
-  return copy.isEmpty || (lineage !== "" && lineageOn(view, toId, copy.name) === lineage);
+  return copy.isEmpty || (lineage !== null && lineageOn(view, toId, copy.name) === lineage);
 }
 
 /** Objects to removing a copy that a service uses. Moves are exempt, because they stop the tasks. */

@@ -4,7 +4,7 @@ import type { StateView } from "../../../model/state/view.ts";
 import type { SlotVolume, VolumeMark } from "../../../model/state/volume-rows.ts";
 import { isUnderWay } from "../../../model/volumes/moves.ts";
 import { readVolume } from "../../../model/volumes/read-volume.ts";
-import { isInDoubt } from "../../../model/volumes/trust.ts";
+import { mayBeOutdatedHome } from "../../../model/volumes/trust.ts";
 
 /**
  * Decides which marks the nodes still have to write. A *mark* is a small file next to a volume's data. It
@@ -31,7 +31,7 @@ export function dueMarks(view: StateView): ReadonlyMap<string, readonly DueMark[
   const volumes = view.table("volumes").unordered();
   const moves = view.table("moves").unordered().filter(isUnderWay);
   const held = new Set([
-    ...volumes.filter(isInDoubt).map(({ name }) => name),
+    ...volumes.filter(mayBeOutdatedHome).map(({ name }) => name),
     ...moves.flatMap(({ names }) => names),
   ]);
   const due = volumes.flatMap(volume => {

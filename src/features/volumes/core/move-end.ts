@@ -49,7 +49,7 @@ function targetRecord(
 }
 
 function lineageOf(view: StateView, move: VolumeMove, name: string): string {
-  return lineageOn(view, move.fromId, name) || move.id;
+  return lineageOn(view, move.fromId, name) ?? move.id;
 }
 
 /**

@@ -4,7 +4,7 @@ import type { DiskAmount, VolumeReport } from "../../../model/node/volume-work.t
 import { DATA_LABEL } from "../../../model/service/options/data.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { formatBytes } from "../../../model/service/resources.ts";
-import { callsFor, conditionLabels } from "../../../model/state/conditions.ts";
+import { conditionLabels, hasConditionWith } from "../../../model/state/conditions.ts";
 import { hostnameOf, type Node } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
@@ -176,7 +176,7 @@ export class MoveTargets {
   #objection(node: Node, { names }: VolumeGroup, demand: Demand, size: DiskAmount): string | null {
     const host = hostnameOf(node) || node.id;
     if (node.description?.isEngineLost) return `the Docker Engine of node ${host} does not answer`;
-    if (callsFor(node, "skip")) return `node ${host} is sick: ${conditionLabels(node)}`;
+    if (hasConditionWith(node, "skip")) return `node ${host} is sick: ${conditionLabels(node)}`;
     const info = this.#cluster.get(node.id);
     const why = info && dataRefusal({ serviceId: "", demand }, info);
     if (why) return `node ${host} cannot run the tasks (${nodeUnsuitable(why)})`;

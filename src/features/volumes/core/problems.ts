@@ -43,7 +43,7 @@ function homesOnHold(
 export function oldCopyProblems(view: StateView): readonly Problem[] {
   const problems = new Map<string, Problem>();
   for (const { home, hold } of homesOnHold(view, "restored-state")) {
-    if (hold.remedy === "") continue;
+    if (hold.remedy === null) continue;
     for (const { service } of usersOf(view, home.name)) {
       const { name: owner, isGlobal } = readService(service.spec);
       if (isGlobal || problems.has(service.id)) continue;

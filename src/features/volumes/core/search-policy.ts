@@ -17,7 +17,7 @@ import {
   readVolume,
 } from "../../../model/volumes/read-volume.ts";
 import { slotVolumeId } from "../../../model/volumes/slot-volumes.ts";
-import { isInDoubt } from "../../../model/volumes/trust.ts";
+import { mayBeOutdatedHome } from "../../../model/volumes/trust.ts";
 import {
   isKept,
   isRemote,
@@ -100,7 +100,7 @@ function recordOf(
 ): VolumeFields {
   const known = recordOn(view, node.id, name);
   // A mark without a record shows that the state has lost a part of the volume's history.
-  const needsCheck = known === undefined ? mark !== undefined : isInDoubt(known);
+  const needsCheck = known === undefined ? mark !== undefined : mayBeOutdatedHome(known);
   return {
     id: slotVolumeId(node.id, name),
     name,

@@ -118,7 +118,7 @@ export function copiesWarning(
   nowMs: number,
 ): string | null {
   const isRival = ({ nodeId, size }: VolumeDetails): boolean =>
-    size?.files !== 1 && lineageOn(view, nodeId, name) === "";
+    size?.files !== 1 && lineageOn(view, nodeId, name) === null;
   const copies = volumes.filter(
     volume => volume.name === name && (volume.state === "in use" || isRival(volume)),
   );

@@ -1,7 +1,7 @@
 import type { Labels } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
-import { type CheckedService, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+import { type CheckedService, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 const KINDS = ["near", "apart"] as const;
 export type AffinityKind = (typeof KINDS)[number];
@@ -58,7 +58,7 @@ const EFFECTS: Readonly<Record<AffinityKind, string>> = {
 };
 
 export const AFFINITY: ServiceOption<readonly AffinityRule[]> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: rules => rules.map(({ name }) => ({ kind: "dependency", name })),
   conflicts: rules => (rules.length > 0 ? ["affinity"] : []),
   labels: KINDS.map(kind => ({

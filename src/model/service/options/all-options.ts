@@ -80,7 +80,7 @@ export function readOptions(service: DockerSettings): OptionValues {
   return values as OptionValues;
 }
 
-/** What the options of a service take outside its containers. */
+/** The resources and privileges that the options of a service use outside its containers. */
 export function claimsOfOptions(values: OptionValues, labels: Labels): readonly Claim[] {
   const known: Readonly<Record<string, unknown>> = { ...values };
   return ENTRIES.flatMap(([name, option]) => option.claims(known[name], labels));

@@ -2,9 +2,11 @@ import type { Labels } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
 import type { Retention } from "../../state/bucket-rows.ts";
 import { parseDurationMs } from "../../text/durations.ts";
-import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+import { NO_CLAIMS, NO_CONFLICTS, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
-/** An earlier release would start tasks with an empty volume although it has a backup. */
+/** The labels `swarmd.backup*`, which say when and how a service's volumes are backed up. */
+
+/** A state feature: an earlier release would start tasks with an empty volume although it has a backup. */
 export const BUCKET_FEATURE = "backups in a bucket";
 
 export const BACKUP_LABEL = "swarmd.backup";
@@ -63,7 +65,7 @@ function read(labels: Labels): BackupLabels {
 }
 
 export const BACKUP: ServiceOption<BackupLabels> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   // No claims, because the command runs in the service's own container.
   claims: NO_CLAIMS,
   conflicts: NO_CONFLICTS,

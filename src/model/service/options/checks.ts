@@ -7,7 +7,7 @@ import {
   labelsWith,
   NO_CLAIMS,
   NO_CONFLICTS,
-  NOTHING_ELSE,
+  OPTION_DEFAULTS,
   type ServiceOption,
 } from "./option.ts";
 
@@ -187,7 +187,7 @@ function isOption(name: string): name is OptionName {
 }
 
 export const CHECKS: ServiceOption<Checks> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: NO_CLAIMS,
   conflicts: NO_CONFLICTS,
   labels: [],

@@ -1,5 +1,5 @@
 import { fieldsFor } from "../../state/state-feature.ts";
-import { NO_CLAIMS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+import { NO_CLAIMS, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 /**
  * A cluster image is an image that no registry has, and that nodes get from managers. A service names
@@ -18,7 +18,7 @@ export function isClusterImage(image: string): boolean {
   return CLUSTER_IMAGE.test(image);
 }
 
-/** The hexadecimal digits of the digest; empty for other images. */
+/** The hexadecimal digits of a cluster image's digest. Empty for other images. */
 export function contentHexOf(image: string): string {
   return CLUSTER_IMAGE.exec(image)?.[2] ?? "";
 }
@@ -27,7 +27,7 @@ export function contentHexOf(image: string): string {
  * Removes the digests of cluster images from a message for clients. They mean nothing outside the
  * cluster.
  */
-export function withoutPins(text: string): string {
+export function withoutClusterDigests(text: string): string {
   return text.replace(/@sha384:[0-9a-f]{96}/g, "");
 }
 
@@ -37,7 +37,7 @@ export function givenName(image: string): string {
 }
 
 /** The start of the suffix that swarmd adds to the tag of a cluster image. */
-const OWN_TAG = ".swarmd-";
+const TAG_SUFFIX = ".swarmd-";
 
 /**
  * The name of the image on each node's Engine. An image of the cluster gets a tag of its own there,
@@ -50,8 +50,8 @@ export function nameOnNode(image: string): string {
   const tag = TAG.exec(name)?.[1] ?? "";
   const repository = tag === "" ? name : name.slice(0, -tag.length - 1);
   const digest = hex.slice(0, SHORT_DIGEST_LENGTH);
-  const start = (tag || "latest").slice(0, TAG_LENGTH_MAX - OWN_TAG.length - digest.length);
-  return `${repository}:${start}${OWN_TAG}${digest}`;
+  const start = (tag || "latest").slice(0, TAG_LENGTH_MAX - TAG_SUFFIX.length - digest.length);
+  return `${repository}:${start}${TAG_SUFFIX}${digest}`;
 }
 
 /** The short digest in a name from `nameOnNode`; empty if there is none. */
@@ -60,7 +60,7 @@ export function shortDigestOf(name: string): string {
 }
 
 export const CLUSTER_IMAGE_OPTION: ServiceOption<boolean> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: NO_CLAIMS,
   conflicts: isUsed => (isUsed ? ["platforms"] : []),
   labels: [],

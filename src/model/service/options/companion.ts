@@ -3,7 +3,7 @@ import { refusal } from "../../api/validate-errors.ts";
 import { isDnsName } from "../../api/validate-names.ts";
 import { scoped, stackOf, unscoped } from "../../state/stack-names.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
-import { type CheckedService, labelsWith, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+import { type CheckedService, labelsWith, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 /**
  * Companions: services whose tasks accompany those of a main service. Each task of the main service
@@ -62,7 +62,7 @@ function refuse(service: CheckedService): void {
 }
 
 export const COMPANION: ServiceOption<string | null> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: main => (main === null ? [] : [{ kind: "service", name: main }]),
   conflicts: main => (main === null ? [] : ["start order"]),
   labels: [

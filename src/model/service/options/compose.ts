@@ -5,7 +5,7 @@ import {
   labelsWith,
   NO_CLAIMS,
   NO_CONFLICTS,
-  NOTHING_ELSE,
+  OPTION_DEFAULTS,
   oneOf,
   type ServiceOption,
 } from "./option.ts";
@@ -23,7 +23,7 @@ export const STOPPED_LABEL = "swarmd.compose.stopped";
 /** The image that `swarmd compose pull` has found for the next deployment. */
 export const PULLED_LABEL = "swarmd.compose.pulled";
 
-/** An earlier release would stop unhealthy containers, and forget the files of projects. */
+/** A state feature: an earlier release would stop unhealthy containers, and forget the files of projects. */
 export const COMPOSE_FEATURE = "compose projects";
 
 /**
@@ -47,7 +47,7 @@ function checkProjectFiles({ labels, mounts }: CheckedService): void {
 }
 
 export const COMPOSE: ServiceOption<boolean> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: NO_CLAIMS,
   conflicts: NO_CONFLICTS,
   labels: [

@@ -4,7 +4,7 @@ import { fieldsFor } from "../../state/state-feature.ts";
 import { parseSize } from "../../text/quantities.ts";
 import type { Claim } from "../claim.ts";
 import { type DeviceOptions, parseDevices, parseGpus } from "./devices.ts";
-import { labelsWith, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+import { labelsWith, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 /**
  * Options of `docker run` that Docker's API of services has no field for. A service has them as labels:
@@ -235,7 +235,7 @@ export function hostRequirements(options: HostOptions): readonly string[] {
 }
 
 export const CONTAINER_OPTIONS: ServiceOption<HostOptions> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: (_options, labels) => powersOf(labels),
   conflicts: options => (hostAccess(options).length > 0 ? ["privileged"] : []),
   labels: [...byKey].map(([key, { allowed, effect, read }]) => ({

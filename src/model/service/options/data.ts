@@ -1,9 +1,11 @@
 import type { Labels } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
-import { unsteadyVolume } from "../local-volumes.ts";
-import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, oneOf, type ServiceOption } from "./option.ts";
+import { perTaskVolume } from "../local-volumes.ts";
+import { NO_CLAIMS, NO_CONFLICTS, OPTION_DEFAULTS, oneOf, type ServiceOption } from "./option.ts";
 import { isStateful } from "./stateful.ts";
+
+/** The label `swarmd.data`, which says what a service's tasks do when the node with their volumes is away. */
 
 export const DATA_LABEL = "swarmd.data";
 export const STANDBY_VALUE = "standby";
@@ -13,14 +15,14 @@ export function saysKeep(labels: Labels = {}): boolean {
   return labels[DATA_LABEL] === "keep" || labels[DATA_LABEL] === STANDBY_VALUE;
 }
 
-/** An earlier release would start the tasks anywhere, and list their volumes as left. */
+/** A state feature: an earlier release would start the tasks anywhere, and list their volumes as unused. */
 export const HOMES_FEATURE = "homes of volumes";
 
 /**
  * What a task does if the node with its local volumes cannot run it:
- * - `keep`: it waits.
- * - `prefer`: it starts elsewhere, and says so.
- * - `disposable`: its volumes have no home.
+ * - `keep`: it waits for that node.
+ * - `prefer`: it starts on another node with empty volumes, and a warning.
+ * - `disposable`: it runs on any node, because its data does not matter.
  */
 export type DataRule = "keep" | "prefer" | "disposable";
 
@@ -31,7 +33,7 @@ function ruleIn(labels: Labels): DataRule {
 }
 
 export const DATA: ServiceOption<DataRule> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: NO_CLAIMS,
   // Conflicts come from the mounts instead, because any service may mount a volume that another one keeps.
   conflicts: NO_CONFLICTS,
@@ -51,9 +53,9 @@ export const DATA: ServiceOption<DataRule> = {
     if (value === "disposable" && service.stateful) {
       throw refusal(`label ${DATA_LABEL}=disposable: a stateful service always keeps its data`);
     }
-    const unsteady = saysKeep(service.labels) ? unsteadyVolume(service) : null;
-    if (unsteady === null) return;
-    throw refusal(`label ${DATA_LABEL}=${value}: volume ${unsteady} has another name in each task`);
+    const perTask = saysKeep(service.labels) ? perTaskVolume(service) : null;
+    if (perTask === null) return;
+    throw refusal(`label ${DATA_LABEL}=${value}: volume ${perTask} has another name in each task`);
   },
   features: [
     {

@@ -63,6 +63,7 @@ function gpuCount(text: string): number | null {
 
 /** One request in the form of `docker run --gpus`. */
 function gpuRequest(text: string): DeviceRequest | null {
+  // A bare number or `all` is short for `count=…`.
   const pairs = csvPairs(text).map(([key, value]) =>
     gpuCount(key) === null ? ([key, value] as const) : (["count", key] as const),
   );
@@ -87,9 +88,10 @@ export function gpuText(request: DeviceRequest): string {
   const { Driver, Count, DeviceIDs, Capabilities, Options } = request;
   const others = (Capabilities[0] ?? []).filter(name => name !== GPU);
   const options = Object.entries(Options).map(([key, value]) => `${key}=${value}`);
+  const count = Count === ALL ? "all" : String(Count);
   const parts = [
     ["driver", Driver],
-    ["count", Count === 0 ? "" : Count === ALL ? "all" : String(Count)],
+    ["count", Count === 0 ? "" : count],
     ["device", DeviceIDs.join(",")],
     ["capabilities", others.join(",")],
     ["options", csvText(options)],

@@ -1,10 +1,10 @@
 import { fieldsFor } from "../../state/state-feature.ts";
-import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+import { NO_CLAIMS, NO_CONFLICTS, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 /** Stores the key `expose` of compose files, for which Docker's services have no field. */
 export const EXPOSE_LABEL = "swarmd.compose.expose";
 
-/** An earlier release would refuse every update of a service with the label. */
+/** A state feature: an earlier release would refuse every update of a service with the label. */
 export const EXPOSE_FEATURE = "exposed ports";
 
 export interface PortRange {
@@ -15,7 +15,7 @@ export interface PortRange {
 const RANGE = /^(\d+)(?:-(\d+))?$/;
 
 export const EXPOSED_PORTS: ServiceOption<readonly PortRange[]> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: NO_CLAIMS,
   conflicts: NO_CONFLICTS,
   labels: [

@@ -1,12 +1,15 @@
 import { fieldsFor } from "../../state/state-feature.ts";
 import { parseDurationMs } from "../../text/durations.ts";
-import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+import { NO_CLAIMS, NO_CONFLICTS, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 export const FAILOVER_LABEL = "swarmd.failover";
 
-/** How long a standby waits for its home, if longer than the default. Infinity: only a user promotes it. */
+/**
+ * How many milliseconds a standby waits for the failed host before it takes over. 0: the default.
+ * Infinity: it never takes over automatically.
+ */
 export const FAILOVER: ServiceOption<number> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: NO_CLAIMS,
   conflicts: NO_CONFLICTS,
   labels: [

@@ -1,7 +1,7 @@
 import type { Labels } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
 import { canonicalIp, familyOf, type IpFamily } from "../../text/ip.ts";
-import { type CheckedService, NO_CLAIMS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+import { type CheckedService, NO_CLAIMS, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 /** Labels of a service for fixed addresses: `swarmd.network.NETWORK.KIND`. */
 export const NETWORK_LABEL_PREFIX = "swarmd.network.";
@@ -33,15 +33,16 @@ function address(family: IpFamily, effect: string): KindRule {
   };
 }
 
-const OWN = "For services that never have two tasks: at most one replica, order stop-first.";
+const SINGLE_TASK_ONLY =
+  "For services that never have two tasks: at most one replica, order stop-first.";
 
 const NETWORK_LABEL_KINDS: Readonly<Record<NetworkLabelKind, KindRule>> = {
-  ipv4: address("ipv4", `The task's address on this network. ${OWN}`),
-  ipv6: address("ipv6", `The task's IPv6 address on this network. ${OWN}`),
+  ipv4: address("ipv4", `The task's address on this network. ${SINGLE_TASK_ONLY}`),
+  ipv6: address("ipv6", `The task's IPv6 address on this network. ${SINGLE_TASK_ONLY}`),
   vip: address("ipv4", "The service's virtual address on this network."),
   vip6: address("ipv6", "The service's virtual IPv6 address on this network."),
   mac: {
-    effect: `The MAC address of the task's device on this network. ${OWN}`,
+    effect: `The MAC address of the task's device on this network. ${SINGLE_TASK_ONLY}`,
     allowed: "the MAC address of one device, such as 02:00:00:12:34:56",
     read: value => {
       const text = value.toLowerCase();
@@ -96,30 +97,37 @@ function refuse(service: CheckedService): void {
     const other = asked.get(`${network} ${value}`);
     if (other !== undefined) throw refusal(`labels ${other} and ${key} ask for the same address`);
     asked.set(`${network} ${value}`, key);
-    if (isOfService(kind)) {
+    if (isVirtualIp(kind)) {
       if (service.usesVips) continue;
       throw refusal(`label ${key}: a service with endpoint mode dnsrr has no virtual address`);
     }
-    const why = manyTasks(service);
-    if (why !== "")
+    const why = whySeveralTasks(service);
+    if (why !== null)
       throw refusal(`label ${key} sets an address that only one task can have, ${why}`);
   }
 }
 
-function manyTasks({ isGlobal, isJob, replicas, concurrent, startsFirst }: CheckedService): string {
+/** Why the service can have several tasks at once, as the end of a sentence. Null if it cannot. */
+function whySeveralTasks({
+  isGlobal,
+  isJob,
+  replicas,
+  concurrent,
+  startsFirst,
+}: CheckedService): string | null {
   if (isGlobal) return "and a global service has one on every node";
   const count = isJob ? concurrent : replicas;
   if (count > 1) return `and the service runs ${count} at once`;
-  return startsFirst ? "and order start-first runs two during an update" : "";
+  return startsFirst ? "and order start-first runs two during an update" : null;
 }
 
 /** Whether the address is one of the service, and not of its task. */
-function isOfService(kind: NetworkLabelKind): boolean {
+function isVirtualIp(kind: NetworkLabelKind): boolean {
   return kind === "vip" || kind === "vip6";
 }
 
 export const FIXED_ADDRESSES: ServiceOption<readonly NetworkLabel[]> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: NO_CLAIMS,
   conflicts: fixed => (fixed.length > 0 ? ["addresses"] : []),
   labels: [],
@@ -137,7 +145,7 @@ export const FIXED_ADDRESSES: ServiceOption<readonly NetworkLabel[]> = {
   refuse,
   // A changed address replaces the task, because a running container cannot change its addresses.
   ofTasks: labels => {
-    const fixed = networkLabelsOf(labels).filter(({ kind }) => !isOfService(kind));
+    const fixed = networkLabelsOf(labels).filter(({ kind }) => !isVirtualIp(kind));
     return Object.fromEntries(fixed.map(({ key, value }) => [key, value]));
   },
 };

@@ -1,7 +1,7 @@
 import { isIn } from "../../../base/lookups.ts";
 import { fieldsOf, jsonOf } from "../../api/untrusted.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
-import { labelsWith, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+import { labelsWith, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 export const HOOKS_LABEL = "swarmd.compose.hooks";
 const HOOKS_FEATURE = "hooks of compose services";
@@ -49,7 +49,7 @@ export function hostAccessOfHooks(hooks: Hooks): readonly string[] {
 }
 
 export const HOOKS: ServiceOption<Hooks> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: hooks => hostAccessOfHooks(hooks).map(name => ({ kind: "power", name })),
   conflicts: hooks => (hostAccessOfHooks(hooks).length > 0 ? ["privileged"] : []),
   labels: [

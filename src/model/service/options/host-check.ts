@@ -1,4 +1,4 @@
-import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+import { NO_CLAIMS, NO_CONFLICTS, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 export const HOST_CHECK_LABEL = "swarmd.host.check";
 /** Visible ASCII, as in the first line of a request. */
@@ -6,7 +6,7 @@ const PATH = /^\/[!-~]{0,1000}$/;
 
 /** The path that swarmd requests to check a service's sites. Empty: each site's own path. Null: no check. */
 export const HOST_CHECK: ServiceOption<string | null> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: NO_CLAIMS,
   conflicts: NO_CONFLICTS,
   labels: [

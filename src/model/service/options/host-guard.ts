@@ -1,7 +1,7 @@
 import type { Labels } from "../../api/service-spec.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
 import { parseNetworks } from "../../text/address-list.ts";
-import { NO_CONFLICTS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+import { NO_CONFLICTS, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 /** Service label with the networks from which visitors may come. */
 export const ALLOW_LABEL = "swarmd.host.allow";
@@ -36,7 +36,7 @@ function read({ [ALLOW_LABEL]: allow, [USERS_LABEL]: users }: Labels): HostGuard
 }
 
 export const HOST_GUARD: ServiceOption<HostGuard> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: ({ users }) => (users === undefined ? [] : [{ kind: "secret of users", name: users }]),
   conflicts: NO_CONFLICTS,
   labels: [

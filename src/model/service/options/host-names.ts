@@ -8,7 +8,7 @@ import {
   type CheckedService,
   NO_CLAIMS,
   NO_CONFLICTS,
-  NOTHING_ELSE,
+  OPTION_DEFAULTS,
   oneOf,
   type ServiceOption,
 } from "./option.ts";
@@ -118,7 +118,7 @@ function refuseRedirects({ labels }: CheckedService): void {
 
 /** The host names at which the edge serves the service. */
 export const HOST_NAMES: ServiceOption<readonly HostRoute[]> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: routes => routes.map(route => ({ kind: "host name", name: routeKey(route) })),
   refuse: refuseRedirects,
   conflicts: routes => (routes.length > 0 ? ["host names"] : []),
@@ -162,7 +162,7 @@ export const HOST_NAMES: ServiceOption<readonly HostRoute[]> = {
 };
 
 export const HOST_PROTOCOL: ServiceOption<HostProtocol> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: NO_CLAIMS,
   conflicts: NO_CONFLICTS,
   labels: [

@@ -1,6 +1,6 @@
 import { refusal } from "../../api/validate-errors.ts";
 import { COMPOSE_LABEL } from "./compose.ts";
-import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, oneOf, type ServiceOption } from "./option.ts";
+import { NO_CLAIMS, NO_CONFLICTS, OPTION_DEFAULTS, oneOf, type ServiceOption } from "./option.ts";
 
 export const RUN_LABEL = "swarmd.run";
 
@@ -12,7 +12,7 @@ export type OneOff = "waiting" | "started";
 
 /** A job that runs one container for a user, like `docker run --rm`. It is not part of any release. */
 export const ONE_OFF: ServiceOption<OneOff | null> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: NO_CLAIMS,
   conflicts: NO_CONFLICTS,
   labels: [

@@ -5,7 +5,7 @@ import type { Claim } from "../claim.ts";
 import type { ConflictKind } from "../conflicts.ts";
 import type { DockerSettings } from "../docker-settings.ts";
 
-/** A row in the reference of labels. */
+/** A row in the documentation's table of labels. */
 export interface LabelRow {
   readonly key: string;
   /** Describes the allowed values. */
@@ -44,9 +44,9 @@ export interface CheckedService extends DockerSettings {
 }
 
 /**
- * One of the options of services that Docker's API does not have. Most are set by labels. All lists
- * of options are made from these objects, so a new option needs a file with one of them and its name
- * in all-options.ts. `null` means that there is nothing to declare.
+ * An option of services that Docker's API does not have. Most are set by labels. Validation, access
+ * control and the documentation are all derived from these objects, so a new option needs only a file with
+ * such an object, and an entry in all-options.ts. A field that does not apply to the option is null.
  */
 export interface ServiceOption<T> {
   readonly labels: readonly LabelRule[];
@@ -57,9 +57,9 @@ export interface ServiceOption<T> {
    */
   readonly read: (labels: Labels, service: DockerSettings) => T;
   /**
-   * Returns what a value takes outside the service's own containers, such as power over the host or a
-   * host name. Access rules use it to decide who may set the option. With `NO_CLAIMS`, anybody who may
-   * deploy the service may set it.
+   * Returns the resources and privileges that a value uses outside the service's containers, such as a
+   * host name. Access control uses them to decide who may set the option. With `NO_CLAIMS`, anybody who
+   * may deploy the service may set it.
    */
   claims(value: T, labels: Labels): readonly Claim[];
   /**
@@ -81,7 +81,7 @@ export const NO_CLAIMS = (): readonly Claim[] => [];
 export const NO_CONFLICTS = (): readonly ConflictKind[] => [];
 
 /** Defaults for an option's fields. `claims` and `conflicts` have none, so that no option can forget them. */
-export const NOTHING_ELSE = {
+export const OPTION_DEFAULTS = {
   family: null,
   refuse: null,
   ofTasks: null,

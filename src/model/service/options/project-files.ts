@@ -3,10 +3,12 @@ import type { Mount } from "../../api/service-spec.ts";
 import { givenName, isClusterImage } from "./cluster-image.ts";
 
 /**
- * Files of a compose project travel as images without a registry, one for each mounted path. A mount of
- * type `image` with such a source gives a container the files, read-only. A volume with this label is
- * filled from the image that the label names.
+ * The files of a compose project reach the nodes as cluster images, one for each mounted path. A mount of
+ * type `image` with such a source gives a container the files read-only. A volume is filled from the image
+ * that its `FILES_LABEL` names (docs/design/project-files.md).
  */
+
+/** A label of a volume mount: the image with the files for the volume. */
 export const FILES_LABEL = "swarmd.files";
 
 /** The place of the file or directory in its image. */
@@ -26,8 +28,8 @@ export function isProjectImage(image: string): boolean {
 }
 
 /**
- * Whether compose built the image. One copied from the user's Docker has the same tag, but a name that
- * ends in a hash.
+ * Whether `swarmd compose` has built the image. An image that was only copied from the user's Docker has
+ * the same tag, but its repository ends in a hash.
  */
 export function isBuiltImage(image: string): boolean {
   const [repository = "", tag] = givenName(image).split(":");
@@ -56,8 +58,8 @@ export function isFilesImage(image: string): boolean {
 }
 
 /**
- * A label of a mount: the services that this one outranks, one on each line. If they share the volume,
- * this service's user owns the files.
+ * If several services write to one volume, the user of the highest-ranking service owns its files. This
+ * label of a mount lists the services that rank lower, one on each line.
  */
 const OUTRANKS_LABEL = "swarmd.files.outranks";
 

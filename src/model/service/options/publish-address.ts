@@ -8,15 +8,22 @@ import {
   type CheckedService,
   NO_CLAIMS,
   NO_CONFLICTS,
-  NOTHING_ELSE,
+  OPTION_DEFAULTS,
   type ServiceOption,
 } from "./option.ts";
 
-/** Service label with the hosts' addresses at which the published ports of the service answer. */
+/**
+ * The label that limits published ports to certain addresses of the hosts, like `-p 127.0.0.1:80:80` does
+ * for a container. In this file, a *place* is an IP address or a network in CIDR form.
+ */
+
+/** Its value is described at `parsePublishAddresses`. */
 export const PUBLISH_ADDRESS_LABEL = "swarmd.publish.address";
 /** Limit of entries in one label. */
 const PUBLISH_ADDRESSES_MAX = 32;
 const FULL_BITS = 128;
+/** `parseCidr` maps IPv4 networks into IPv6, which makes their prefixes longer by this many bits. */
+const V4_OFFSET_BITS = 96;
 
 export interface PublishAddresses {
   /**
@@ -67,7 +74,7 @@ function canonicalPlace(text: string): string | null {
   if (network === null) return null;
   const { base, prefixBits } = masked(network);
   if (prefixBits === FULL_BITS) return ipText(base);
-  const bits = text.includes(":") ? prefixBits : prefixBits - 96;
+  const bits = text.includes(":") ? prefixBits : prefixBits - V4_OFFSET_BITS;
   return `${ipText(base)}/${bits}`;
 }
 
@@ -224,7 +231,7 @@ function refuse({ labels, ports }: CheckedService): void {
 }
 
 export const PUBLISH_ADDRESSES: ServiceOption<PublishAddresses> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: NO_CLAIMS,
   conflicts: NO_CONFLICTS,
   labels: [

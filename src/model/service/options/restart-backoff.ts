@@ -1,12 +1,12 @@
 import { parseDurationMs } from "../../text/durations.ts";
-import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+import { NO_CLAIMS, NO_CONFLICTS, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 const BACKOFF_LABEL = "swarmd.restart.backoff";
 const DEFAULT_LIMIT_MS = 300_000;
 
 /** The longest restart delay after repeated fast failures. 0 if the delay does not grow. */
 export const RESTART_BACKOFF: ServiceOption<number> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: NO_CLAIMS,
   conflicts: NO_CONFLICTS,
   labels: [

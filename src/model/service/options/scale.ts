@@ -9,9 +9,11 @@ import {
   type CheckedService,
   NO_CLAIMS,
   NO_CONFLICTS,
-  NOTHING_ELSE,
+  OPTION_DEFAULTS,
   type ServiceOption,
 } from "./option.ts";
+
+/** The labels `swarmd.scale*`, which turn on autoscaling and set its targets. */
 
 export const SCALE_LABEL = "swarmd.scale";
 const CPU_LABEL = `${SCALE_LABEL}.cpu`;
@@ -19,7 +21,7 @@ const MEMORY_LABEL = `${SCALE_LABEL}.memory`;
 const METRIC_LABEL = `${SCALE_LABEL}.metric`;
 const TARGET_LABEL = `${METRIC_LABEL}.target`;
 
-/** The number of replicas follows the load of the tasks. */
+/** The autoscaling settings of a service. */
 export interface Scale {
   readonly min: number;
   readonly max: number;
@@ -82,8 +84,8 @@ export function capacityOf(
   return reservations[field] || limits[field];
 }
 
-/** Why the replicas of the service cannot follow its load, or an empty string. */
-function reasonAgainst(service: CheckedService, { goals }: Scale): string {
+/** Why the service cannot be autoscaled. Null if it can. */
+function reasonAgainst(service: CheckedService, { goals }: Scale): string | null {
   const { mode, schedule, main, stateful, labels } = service;
   if (mode !== "replicated") return `the service must be replicated, and its mode is ${mode}`;
   if (schedule !== null) return "the service cannot have a schedule";
@@ -100,9 +102,10 @@ function reasonAgainst(service: CheckedService, { goals }: Scale): string {
       `service has neither: set --reserve-${kind} (deploy.resources.reservations in a compose file)`
     );
   }
-  return "";
+  return null;
 }
 
+/** Pairs of labels in which the first has no effect without the second. */
 const NEEDS = [
   [CPU_LABEL, SCALE_LABEL],
   [MEMORY_LABEL, SCALE_LABEL],
@@ -118,8 +121,8 @@ function refuse(service: CheckedService): void {
     throw refusal(`label ${key} has no effect without label ${needed}`);
   }
   const scale = scaleOf(labels);
-  const why = scale === null ? "" : reasonAgainst(service, scale);
-  if (why !== "") throw refusal(`label ${SCALE_LABEL}: ${why}`);
+  const why = scale === null ? null : reasonAgainst(service, scale);
+  if (why !== null) throw refusal(`label ${SCALE_LABEL}: ${why}`);
 }
 
 const PERCENT = {
@@ -128,7 +131,7 @@ const PERCENT = {
 };
 
 export const SCALE: ServiceOption<Scale | null> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: NO_CLAIMS,
   conflicts: NO_CONFLICTS,
   labels: [

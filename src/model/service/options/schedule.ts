@@ -7,10 +7,12 @@ import {
   GO_TRUE,
   NO_CLAIMS,
   NO_CONFLICTS,
-  NOTHING_ELSE,
+  OPTION_DEFAULTS,
   oneOf,
   type ServiceOption,
 } from "./option.ts";
+
+/** The labels `swarmd.cron*`, which run a service on a schedule. The labels of swarm-cronjob are read too. */
 
 /** The schedule in a service's labels. */
 export interface Schedule {
@@ -27,7 +29,7 @@ export interface Schedule {
    * because they would run all the time.
    */
   readonly replicas: number;
-  /** Whether the labels enable the tool swarm-cronjob, which has priority if it runs. */
+  /** Whether the labels enable swarm-cronjob. If that tool runs in the cluster, it starts the service. */
   readonly asksTool: boolean;
   /** Whether the schedule comes only from the labels of swarm-cronjob. */
   readonly isForeign: boolean;
@@ -59,6 +61,7 @@ const CRON_LENGTH_MAX = 256;
 
 const TOOL_PREFIX = "swarm.cronjob.";
 
+/** Whether the labels enable swarm-cronjob for the service. */
 function asksTool(labels: Labels): boolean {
   return GO_TRUE.includes(labels[`${TOOL_PREFIX}enable`]);
 }
@@ -119,7 +122,7 @@ function refuse({ labels, isJob, mode, replicas, restart }: CheckedService): voi
 }
 
 export const SCHEDULE: ServiceOption<Schedule | null> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: NO_CLAIMS,
   conflicts: NO_CONFLICTS,
   labels: [

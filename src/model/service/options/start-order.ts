@@ -1,6 +1,6 @@
 import type { Labels } from "../../api/service-spec.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
-import { NOTHING_ELSE, type ServiceOption } from "./option.ts";
+import { OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 /**
  * The order in which services start. The label `swarmd.after` names other services. New tasks of
@@ -52,7 +52,7 @@ export function dependenciesOf(labels: Labels): readonly Dependency[] {
 }
 
 export const START_ORDER: ServiceOption<readonly Dependency[]> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: dependencies => dependencies.map(({ name }) => ({ kind: "dependency", name })),
   conflicts: dependencies => (dependencies.length > 0 ? ["start order"] : []),
   labels: [

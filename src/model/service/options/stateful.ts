@@ -3,15 +3,17 @@ import { refusal } from "../../api/validate-errors.ts";
 import { stackOf, unscoped } from "../../state/stack-names.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
 import type { DockerUpdate } from "../docker-settings.ts";
-import { sharedVolume, unsteadyVolume } from "../local-volumes.ts";
+import { perTaskVolume, sharedVolume } from "../local-volumes.ts";
 import {
   type CheckedService,
   NO_CLAIMS,
   NO_CONFLICTS,
-  NOTHING_ELSE,
+  OPTION_DEFAULTS,
   oneOf,
   type ServiceOption,
 } from "./option.ts";
+
+/** The labels of stateful services, whose replicas each keep their host name, addresses and volumes. */
 
 const STATEFUL_LABEL = "swarmd.stateful";
 const START_LABEL = "swarmd.start";
@@ -29,31 +31,31 @@ export function shortName({ name, labels }: Pick<CheckedService, "name" | "label
   return stack === "" ? name : unscoped(stack, name);
 }
 
-/** Why the service cannot be stateful, or an empty string. */
-function reasonAgainst(service: CheckedService): string {
+/** Why the service cannot be stateful. Null if it can. */
+function reasonAgainst(service: CheckedService): string | null {
   const { mode, schedule, update, rollback, replicas, container } = service;
   if (mode !== "replicated") return `the service must be replicated, and its mode is ${mode}`;
   if (schedule?.isForeign === false) return "the service cannot have a schedule";
-  const problem = reasonAgainstUpdate(update) || reasonAgainstUpdate(rollback);
-  if (problem !== "") return problem;
+  const problem = reasonAgainstUpdate(update) ?? reasonAgainstUpdate(rollback);
+  if (problem !== null) return problem;
   const hostname = `${shortName(service)}-${replicas}`;
   if (!container.Hostname && hostname.length > HOSTNAME_MAX_CHARS) {
     return `host name ${hostname} has more than ${HOSTNAME_MAX_CHARS} characters: set --hostname`;
   }
-  const unsteady = unsteadyVolume(service);
-  if (unsteady !== null) return `volume ${unsteady} would be another one for each task`;
+  const perTask = perTaskVolume(service);
+  if (perTask !== null) return `volume ${perTask} would be another one for each task`;
   const shared = replicas > 1 ? sharedVolume(service) : null;
-  if (shared === null) return "";
+  if (shared === null) return null;
   return `replicas on one node would share volume ${shared}: name it ${shared}-{{.Task.Slot}}`;
 }
 
-function reasonAgainstUpdate({ order, parallelism }: DockerUpdate): string {
+function reasonAgainstUpdate({ order, parallelism }: DockerUpdate): string | null {
   if (order === "start-first") return "two tasks of a slot cannot run at once (order start-first)";
-  return parallelism === 1 ? "" : "its replicas are updated one at a time: set parallelism to 1";
+  return parallelism === 1 ? null : "its replicas are updated one at a time: set parallelism to 1";
 }
 
 export const STATEFUL: ServiceOption<boolean> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: NO_CLAIMS,
   conflicts: stateful => (stateful ? ["volumes"] : []),
   labels: [
@@ -66,8 +68,8 @@ export const STATEFUL: ServiceOption<boolean> = {
   ],
   read: isStateful,
   refuse: service => {
-    const why = service.stateful ? reasonAgainst(service) : "";
-    if (why !== "") throw refusal(`label ${STATEFUL_LABEL}=true: ${why}`);
+    const why = service.stateful ? reasonAgainst(service) : null;
+    if (why !== null) throw refusal(`label ${STATEFUL_LABEL}=true: ${why}`);
   },
   // A change of the label replaces the tasks, because a running container cannot change its identity.
   ofTasks: labels => (isStateful(labels) ? { [STATEFUL_LABEL]: "true" } : {}),
@@ -82,7 +84,7 @@ export const STATEFUL: ServiceOption<boolean> = {
 };
 
 export const START_IN_ORDER: ServiceOption<boolean> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: NO_CLAIMS,
   conflicts: NO_CONFLICTS,
   labels: [

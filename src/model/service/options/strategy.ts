@@ -1,11 +1,11 @@
-import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, oneOf, type ServiceOption } from "./option.ts";
+import { NO_CLAIMS, NO_CONFLICTS, OPTION_DEFAULTS, oneOf, type ServiceOption } from "./option.ts";
 
 const STRATEGY_LABEL = "swarmd.placement.strategy";
 const STRATEGIES = ["spread", "binpack", "random"] as const;
 export type Strategy = (typeof STRATEGIES)[number];
 
 export const STRATEGY: ServiceOption<Strategy> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: NO_CLAIMS,
   conflicts: NO_CONFLICTS,
   labels: [

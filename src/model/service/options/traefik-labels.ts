@@ -7,7 +7,7 @@ import { readWwwRedirect, type WwwRedirect } from "../traefik-redirect.ts";
 import { readRule } from "../traefik-rule.ts";
 import { ALLOWED_MAX, USERS_LABEL } from "./host-guard.ts";
 import { type HostRoute, routeKey } from "./host-names.ts";
-import { GO_TRUE, NO_CONFLICTS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+import { GO_TRUE, NO_CONFLICTS, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 /**
  * Reads the labels with which users of Traefik give services their host names. A service with an option
@@ -65,6 +65,7 @@ function read(labels: Labels): readonly TraefikRoute[] {
   }));
 }
 
+/** The refusal if the routes have different allow-lists, because swarmd has only one for each service. */
 function differentLists(routes: readonly TraefikRoute[]): string {
   const served = routes.filter(({ redirect }) => redirect === undefined);
   const lists = new Set(served.map(({ allow }) => allow?.toSorted().join()));
@@ -123,10 +124,13 @@ function routerOf(name: string, options: Options, parts: Parts): Router {
   // An unreadable rule yields no host name, so the router's name is shown instead.
   const found = typeof targets === "string" ? [{ host: name, path: "" }] : targets;
   const { allow, redirects } = middlewares;
-  const routes = found.map((other): TraefikRoute => {
-    const redirect = redirects.map(lead => lead(other.host)).find(host => host !== other.host);
-    const rule = redirect === undefined ? allow !== undefined && { allow } : { redirect };
-    return { ...other, target, protocol: protocol ?? "http", refusal, ...rule };
+  const routes = found.map((match): TraefikRoute => {
+    const redirect = redirects
+      .map(targetOf => targetOf(match.host))
+      .find(host => host !== match.host);
+    const route = { ...match, target, protocol: protocol ?? "http", refusal };
+    if (redirect !== undefined) return { ...route, redirect };
+    return allow === undefined ? route : { ...route, allow };
   });
   return { isPlain, hasRules: allow !== undefined || redirects.length > 0, routes };
 }
@@ -198,7 +202,7 @@ function withoutProvider(name: string): string {
 
 /** The routes of Traefik's labels. They have an effect only if the cluster understands them. */
 export const TRAEFIK_LABELS: ServiceOption<readonly TraefikRoute[]> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: routes =>
     routes
       .filter(({ refusal }) => refusal === "")

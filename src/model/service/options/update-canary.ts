@@ -1,11 +1,11 @@
 import { parseDurationMs } from "../../text/durations.ts";
-import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+import { NO_CLAIMS, NO_CONFLICTS, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 export const CANARY_LABEL = "swarmd.update.canary";
 
 /** How long an update watches its first new task before it replaces the others. 0 for no such wait. */
 export const UPDATE_CANARY: ServiceOption<number> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: NO_CLAIMS,
   conflicts: NO_CONFLICTS,
   labels: [

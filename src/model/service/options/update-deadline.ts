@@ -1,12 +1,12 @@
 import { parseDurationMs } from "../../text/durations.ts";
-import { NO_CLAIMS, NO_CONFLICTS, NOTHING_ELSE, type ServiceOption } from "./option.ts";
+import { NO_CLAIMS, NO_CONFLICTS, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 const DEADLINE_LABEL = "swarmd.update.deadline";
 const DEFAULT_DEADLINE_MS = 600_000;
 
 /** The time after which a new task that is not running counts as failed. Infinity for no limit. */
 export const UPDATE_DEADLINE: ServiceOption<number> = {
-  ...NOTHING_ELSE,
+  ...OPTION_DEFAULTS,
   claims: NO_CLAIMS,
   conflicts: NO_CONFLICTS,
   labels: [

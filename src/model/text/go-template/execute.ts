@@ -13,6 +13,8 @@ import {
   type Value,
 } from "./values.ts";
 
+/** Executes a parsed Go template. As in Go, `dot` is the current value, which a template writes as `.`. */
+
 /** How the execution handles missing fields. */
 export interface ExecuteOptions {
   readonly functions: ReadonlyMap<string, TemplateFunction>;
@@ -267,7 +269,7 @@ class Execution {
     this.#budget.step();
     const { command, rest = [], piped = [] } = call;
     this.#checkCount(name, rest.length + piped.length, command);
-    if (name === "and" || name === "or") return this.#firstThat(name, rest, piped, frame);
+    if (name === "and" || name === "or") return this.#shortCircuit(name, rest, piped, frame);
     const args = [...rest.map(operand => this.#operand(operand, frame)), ...piped];
     for (const arg of args) {
       if (typeof arg === "string" || !LOOKUPS.has(name)) this.#budget.handle(arg);
@@ -283,15 +285,15 @@ class Execution {
     }
   }
 
+  /** The fewest and the most arguments that a function takes. */
+  #argumentRange(name: string): readonly [number, number] {
+    if (name === "and" || name === "or") return [1, Number.POSITIVE_INFINITY];
+    const ofBuiltin = this.#options.functions.has(name) ? undefined : ARGUMENTS.get(name);
+    return ofBuiltin ?? [0, Number.POSITIVE_INFINITY];
+  }
+
   #checkCount(name: string, count: number, command: { at: number; text: string }): void {
-    const bounds: readonly [number, number] =
-      name === "and" || name === "or"
-        ? [1, Number.POSITIVE_INFINITY]
-        : ((this.#options.functions.has(name) ? undefined : ARGUMENTS.get(name)) ?? [
-            0,
-            Number.POSITIVE_INFINITY,
-          ]);
-    const [least, most] = bounds;
+    const [least, most] = this.#argumentRange(name);
     if (count >= least && count <= most) return;
     const wanted = least === most ? `want ${least}` : `want at least ${least}`;
     const problem = `wrong number of args for ${name}: ${wanted} got ${count}`;
@@ -302,7 +304,7 @@ class Execution {
    * `and` returns the first empty argument, `or` the first non-empty one. The arguments after it
    * are not evaluated.
    */
-  #firstThat(
+  #shortCircuit(
     name: "and" | "or",
     rest: readonly Operand[],
     piped: readonly Value[],

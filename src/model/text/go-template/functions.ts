@@ -1,3 +1,4 @@
+import { compareText } from "../../../base/text.ts";
 import { sprintf } from "./printf.ts";
 import { type GoMap, isList, isMap, isTrue, show, typeName, type Value } from "./values.ts";
 
@@ -23,20 +24,20 @@ export const BUILTINS: ReadonlyMap<string, TemplateFunction> = new Map<string, T
   ["not", ([value]) => !isTrue(value)],
   ["len", ([value]) => lengthOf(value)],
   ["index", ([value, ...keys]) => keys.reduce(itemOf, value)],
-  ["slice", ([value, from = 0, to = lengthOf(value)]) => partOf(value, from, to)],
+  ["slice", ([value, from = 0, to = lengthOf(value)]) => sliceOf(value, from, to)],
   ["print", args => printed(args)],
   ["println", args => `${args.map(show).join(" ")}\n`],
   ["printf", ([format, ...args]) => sprintf(textOf(format), args)],
-  ["html", args => textsOf(args).replace(/[&<>"']/g, char => HTML[char] ?? char)],
+  ["html", args => printed(args).replace(/[&<>"']/g, char => HTML[char] ?? char)],
   [
     "js",
     args =>
-      JSON.stringify(textsOf(args))
+      JSON.stringify(printed(args))
         .slice(1, -1)
         .replace(/[<>&=']/g, jsEscape),
   ],
-  ["urlquery", args => new URLSearchParams([["", textsOf(args)]]).toString().slice(1)],
-  ["eq", isAny],
+  ["urlquery", args => new URLSearchParams([["", printed(args)]]).toString().slice(1)],
+  ["eq", equalsAny],
   ["ne", ([a, b]) => compare(a, b) !== 0],
   ["lt", ([a, b]) => ordered(a, b) < 0],
   ["le", ([a, b]) => ordered(a, b) <= 0],
@@ -66,10 +67,6 @@ function jsEscape(char: string): string {
 function textOf(value: Value): string {
   if (typeof value === "string") return value;
   throw new FunctionFault(`expected string; found ${show(value)}`);
-}
-
-function textsOf(args: readonly Value[]): string {
-  return printed(args);
 }
 
 /** `fmt.Sprint`: adds a space between two arguments if neither is a string. */
@@ -118,7 +115,7 @@ export function zeroOf(map: GoMap): Value {
   return typeName(map) === "map[string]string" ? "" : null;
 }
 
-function partOf(value: Value, from: Value, to: Value): Value {
+function sliceOf(value: Value, from: Value, to: Value): Value {
   if (typeof value !== "string" && !isList(value)) {
     throw new FunctionFault(`can't slice item of type ${typeName(value)}`);
   }
@@ -132,11 +129,12 @@ function partOf(value: Value, from: Value, to: Value): Value {
 }
 
 /** Whether the first argument equals one of the others. */
-function isAny([first, ...others]: readonly Value[]): boolean {
+function equalsAny([first, ...others]: readonly Value[]): boolean {
   if (others.length === 0) throw new FunctionFault("missing argument for comparison");
   return others.some(other => compare(first, other) === 0);
 }
 
+/** 0 if the values are equal, else 1. */
 function compare(a: Value, b: Value): number {
   const [nothingA, nothingB] = [a ?? null, b ?? null];
   if (nothingA === null || nothingB === null) return nothingA === nothingB ? 0 : 1;
@@ -149,7 +147,7 @@ function compare(a: Value, b: Value): number {
 
 function ordered(a: Value, b: Value): number {
   if (typeof a === "number" && typeof b === "number") return a - b;
-  if (typeof a === "string" && typeof b === "string") return a < b ? -1 : a > b ? 1 : 0;
+  if (typeof a === "string" && typeof b === "string") return compareText(a, b);
   throw new FunctionFault(
     typeof a === typeof b ? "invalid type for comparison" : "incompatible types for comparison",
   );

@@ -2,6 +2,8 @@ import type { TemplateBudget } from "./budget.ts";
 import { SyntaxFault, type Token, type TokenKind, tokenize } from "./lexer.ts";
 import type { Command, Operand, OperandValue, Pipeline, Statement, Template } from "./syntax.ts";
 
+/** A recursive-descent parser for Go templates. Its error messages are those of Go's text/template. */
+
 /** Limit of nested blocks and parentheses. Go has none, but here the stack would overflow. */
 const MAX_DEPTH = 100;
 /** Every template has this variable. Its value is the argument of the execution. */
@@ -205,7 +207,7 @@ class Parser {
           throw this.#fault(`too many declarations in ${context}`);
         }
         if (sign.text === ":=") this.#variables.push(...variables);
-        else for (const name of variables) this.#knows(name);
+        else for (const name of variables) this.#checkDeclared(name);
         return { variables, assigns: sign.text === "=" };
       }
       if (context !== "range" || !isSymbol(sign, ",")) break;
@@ -241,7 +243,8 @@ class Parser {
     while (this.#peek().kind === "field") {
       const field = this.#take();
       // For errors, Go uses the position of the second name.
-      if (fields.length === 1 || value.kind !== "dot") at = at === start ? field.at : at;
+      const isSecondName = fields.length === 1 || value.kind !== "dot";
+      if (isSecondName && at === start) at = field.at;
       fields.push(field.text.slice(1));
     }
     if (fields.length > 0 && (value.kind === "nil" || value.kind === "literal")) {
@@ -262,7 +265,7 @@ class Parser {
       case "number":
         return { kind: "literal", literal: token.value ?? "" };
       case "variable":
-        this.#knows(token.text);
+        this.#checkDeclared(token.text);
         return { kind: "variable", name: token.text };
       case "word":
         return this.#word(token);
@@ -289,7 +292,7 @@ class Parser {
     });
   }
 
-  #knows(variable: string): void {
+  #checkDeclared(variable: string): void {
     if (this.#variables.includes(variable)) return;
     throw this.#fault(`undefined variable ${JSON.stringify(variable)}`);
   }

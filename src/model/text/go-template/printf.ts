@@ -1,6 +1,8 @@
 import { goFloat, goQuote } from "../../../base/go-text.ts";
 import { show, typeName, type Value } from "./values.ts";
 
+/** Go's `fmt.Sprintf`, for the function `printf` of templates. */
+
 const VERB = /%([-+# 0]*)(\d+|\*)?(?:\.(\d+|\*)?)?(.|$)/gsu;
 const HAS_PRECISION = /\./;
 /** Go's limit. */
@@ -26,12 +28,12 @@ export function sprintf(format: string, args: readonly Value[]): string {
   const text = format.replace(
     VERB,
     (all: string, flags: string, width, precision, verb: string) => {
-      const star = (given: string | undefined): number =>
+      const numberOrArgument = (given: string | undefined): number =>
         given === "*" ? Number(args[next++]) : Number(given ?? 0);
       const directive = {
         flags,
-        width: Math.min(star(width), MAX_WIDTH),
-        precision: HAS_PRECISION.test(all.slice(0, -1)) ? star(precision) : null,
+        width: Math.min(numberOrArgument(width), MAX_WIDTH),
+        precision: HAS_PRECISION.test(all.slice(0, -1)) ? numberOrArgument(precision) : null,
         verb,
       };
       if (verb === "%") return "%";
@@ -58,15 +60,16 @@ function print(directive: Directive, value: Value): string {
   const { verb } = directive;
   if (verb === "v") return show(value);
   if (verb === "T") return typeName(value);
-  const text =
-    typeof value === "string"
-      ? printText(directive, value)
-      : typeof value === "number"
-        ? printNumber(directive, value)
-        : typeof value === "boolean" && verb === "t"
-          ? String(value)
-          : printParts(directive, value);
+  const text = printByType(directive, value);
   return text ?? `%!${verb}(${typeName(value)}=${show(value)})`;
+}
+
+/** Null if the verb does not fit the type of the value. */
+function printByType(directive: Directive, value: Value): string | null {
+  if (typeof value === "string") return printText(directive, value);
+  if (typeof value === "number") return printNumber(directive, value);
+  if (typeof value === "boolean" && directive.verb === "t") return String(value);
+  return printParts(directive, value);
 }
 
 /** Prints the items of a list with the same verb. */
@@ -91,12 +94,13 @@ function beginningOf(text: string, count: number): string {
 }
 
 function printNumber({ verb, precision, flags }: Directive, value: number): string | null {
-  const sign = value < 0 ? "-" : flags.includes("+") ? "+" : flags.includes(" ") ? " " : "";
+  const sign = signOf(value, flags);
   const size = Math.abs(value);
   const radix = RADIX[verb];
   if (radix !== undefined && Number.isInteger(value)) {
     const digits = size.toString(radix);
-    const prefix = verb === "O" ? "0o" : flags.includes("#") && radix === 16 ? "0x" : "";
+    const hexPrefix = flags.includes("#") && radix === 16 ? "0x" : "";
+    const prefix = verb === "O" ? "0o" : hexPrefix;
     return sign + (verb === "X" ? (prefix + digits).toUpperCase() : prefix + digits);
   }
   if (verb === "c" && Number.isInteger(value)) return character(value);
@@ -112,6 +116,12 @@ function printNumber({ verb, precision, flags }: Directive, value: number): stri
   if (verb === "e")
     return sign + size.toExponential(precision ?? 6).replace(/e([+-])(\d)$/, "e$10$2");
   return null;
+}
+
+function signOf(value: number, flags: string): string {
+  if (value < 0) return "-";
+  if (flags.includes("+")) return "+";
+  return flags.includes(" ") ? " " : "";
 }
 
 function character(code: number): string {

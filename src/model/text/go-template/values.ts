@@ -1,4 +1,5 @@
 import { goFloat } from "../../../base/go-text.ts";
+import { compareText } from "../../../base/text.ts";
 
 /** The values in templates: JSON, Go structs, and undefined for "no value". */
 export type Value =
@@ -38,7 +39,7 @@ export function isStruct(value: Value): value is GoStruct {
 
 /** The entries of a map in Go's order for printing and loops. */
 export function sortedEntries(map: GoMap): readonly (readonly [string, Value])[] {
-  return Object.entries(map).sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
+  return Object.entries(map).sort(([a], [b]) => compareText(a, b));
 }
 
 /** Whether Go considers the value non-empty. `if`, `and`, `or` and `not` use this. */

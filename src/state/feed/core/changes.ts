@@ -11,6 +11,8 @@ import {
   feedTask,
 } from "./objects.ts";
 
+/** Converts commits, and the whole state, to the lines of the feed (docs/design/feed.md). */
+
 /** One line of the feed about an object. */
 export type FeedChange =
   | { readonly [T in FeedType]: Put<T> }[FeedType]
@@ -55,9 +57,11 @@ type RowOf<T extends RowEvent["table"]> = NonNullable<
  */
 export function changesOf({ events }: Pick<Commit, "events">): FeedChange[] {
   return events.flatMap<FeedChange>(({ table, before, after }) => {
-    const [was, is] = [before, after].map(row => (row === null ? null : objectChange(table, row)));
-    if (is) return was && deepEqual(was.object, is.object) ? [] : [is];
-    return was ? [{ kind: "gone", type: was.type, id: was.object.id }] : [];
+    const [old, next] = [before, after].map(row =>
+      row === null ? null : objectChange(table, row),
+    );
+    if (next) return old && deepEqual(old.object, next.object) ? [] : [next];
+    return old ? [{ kind: "gone", type: old.type, id: old.object.id }] : [];
   });
 }
 
@@ -70,10 +74,10 @@ const TABLES = ["nodes", "networks", "secrets", "configs", "services", "tasks"] 
  */
 export function* snapshotOf(view: StateView): Generator<FeedChange, void> {
   const tables = TABLES.map(table => ({ table, rows: [...view.table(table).all()] }));
-  yield* each(tables);
+  yield* changesOfRows(tables);
 }
 
-function* each(
+function* changesOfRows(
   tables: readonly { readonly table: RowEvent["table"]; readonly rows: readonly unknown[] }[],
 ): Generator<FeedChange, void> {
   for (const { table, rows } of tables) {

@@ -1,5 +1,5 @@
 import { changeLine } from "../../../model/service/change-words.ts";
-import { withoutPins } from "../../../model/service/options/cluster-image.ts";
+import { withoutClusterDigests } from "../../../model/service/options/cluster-image.ts";
 import { routeKey } from "../../../model/service/options/host-names.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { completePort } from "../../../model/service/service-port.ts";
@@ -173,7 +173,7 @@ export function feedService(service: Service): FeedService | null {
     ...(main === null ? {} : { main }),
     mode,
     replicas: mode === "replicated-job" ? completions : fixedReplicas(service),
-    image: withoutPins(image),
+    image: withoutClusterDigests(image),
     ports: service.endpoint.ports.map(completePort).map(port => ({
       published: port.PublishedPort,
       target: port.TargetPort,

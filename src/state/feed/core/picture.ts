@@ -1,6 +1,8 @@
 import type { FeedChange } from "./changes.ts";
 import type { FeedObjects, FeedType } from "./objects.ts";
 
+/** The reader's side of the feed, for the command line and the web UI (docs/design/feed.md). */
+
 /** The commit that made a change. The fields are absent in the lines of a snapshot. */
 interface Origin {
   readonly index?: number;

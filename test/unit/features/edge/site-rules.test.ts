@@ -163,7 +163,7 @@ t.test("ways around a rule are named", async t => {
   rig.serve("api", { "swarmd.host": `${HOST}/api` });
   t.match(rig.shown()?.warning, /publishes port 80 .*; shop.example.com\/api .* is not protected$/);
   const local = { "swarmd.host.allow": "192.0.2.0/24", "swarmd.publish.address": "127.0.0.1" };
-  t.equal(publishedBypass({ Labels: { ...NAMED, ...local }, EndpointSpec }), "");
+  t.equal(publishedBypass({ Labels: { ...NAMED, ...local }, EndpointSpec }), null);
 });
 
 t.test("a name moves between services together with its protection", async t => {

@@ -1,6 +1,6 @@
 import { MS_PER_MINUTE, MS_PER_S, NS_PER_S } from "../../../../base/units.ts";
 import type { Problem } from "../../../../model/answers/problem.ts";
-import { callsFor, conditionLabels } from "../../../../model/state/conditions.ts";
+import { conditionLabels, hasConditionWith } from "../../../../model/state/conditions.ts";
 import { hostnameOf } from "../../../../model/state/rows.ts";
 import type { Standby } from "../../../../model/state/standby-rows.ts";
 import type { StateView } from "../../../../model/state/view.ts";
@@ -68,7 +68,7 @@ function copyFinding(view: StateView, row: Standby, nowMs: number): Finding | nu
   const age = formatDuration(Math.round(ageMs / MS_PER_S) * NS_PER_S);
   const where = `its standby on ${copy.hostname} is ${age} behind`;
   const home = nodeOf(view, row.homeId);
-  if (home !== undefined && callsFor(home, "skip") && ageMs > BEHIND_MS) {
+  if (home !== undefined && hasConditionWith(home, "skip") && ageMs > BEHIND_MS) {
     return {
       level: "urgent",
       text: `${name} does not fail over by itself, although its host is sick: ${conditionLabels(home)}`,
