@@ -13,7 +13,7 @@ const KINDS = [
   // Tasks have failed.
   "task",
   "failover",
-  // A host has started.
+  // A host or its daemon has started, or the recording has a gap.
   "start",
   // A backup has paused containers.
   "pause",
