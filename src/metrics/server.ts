@@ -17,7 +17,7 @@ const MAX_CLIENTS = 32;
  * Maximum number of connections that have not sent a request yet. With TLS, only these can lack a
  * certificate. They have their own limit, so that they can never displace a real client.
  */
-const MAX_STRANGERS = 128;
+const MAX_PENDING = 128;
 const TIMEOUTS = {
   /** For the TLS handshake. */
   handshakeTimeout: 5_000,
@@ -56,7 +56,7 @@ export class MetricsServer {
   readonly #deps: MetricsServerDeps;
   readonly #server: Server;
   readonly #tasks = new TaskGroup();
-  readonly #strangers = new NewestConnections(MAX_STRANGERS);
+  readonly #pending = new NewestConnections(MAX_PENDING);
   readonly #clients = new NewestConnections(MAX_CLIENTS);
   readonly #tls: { readonly files: TlsFiles; readonly server: TlsServer } | null;
 
@@ -75,7 +75,7 @@ export class MetricsServer {
       this.#tls = { files, server };
       this.#server = server;
     }
-    this.#server.on("connection", (socket: Socket) => this.#strangers.add(socket));
+    this.#server.on("connection", (socket: Socket) => this.#pending.add(socket));
   }
 
   /** Starts listening, and resolves with the port. Rejects with `unavailable` if binding fails. */
@@ -97,7 +97,7 @@ export class MetricsServer {
     const closed = new Promise<void>(resolve => {
       this.#server.close(() => resolve());
       this.#server.closeAllConnections();
-      this.#strangers.close();
+      this.#pending.close();
     });
     await Promise.all([closed, this.#tasks.close()]);
   }
@@ -114,7 +114,7 @@ export class MetricsServer {
   }
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const client = this.#strangers.take(request.socket);
+    const client = this.#pending.take(request.socket);
     if (client !== null) this.#clients.add(client);
     try {
       if (request.method !== "GET" && request.method !== "HEAD") {

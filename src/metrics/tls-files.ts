@@ -33,8 +33,8 @@ export class TlsFiles {
   readonly #paths: Readonly<Record<Name, string>>;
   readonly #logger: Logger;
   #inUse: TlsContents;
-  /** The last fault that was logged; empty if there is none. */
-  #loggedFault = "";
+  /** The last fault that was logged; null if there is none. */
+  #loggedFault: string | null = null;
 
   /** Throws invalid_argument if a file cannot be read, or if the three do not match. */
   constructor({ cert, key, clientCa }: MetricsTls, deps: { readonly logger: Logger }) {
@@ -72,7 +72,7 @@ export class TlsFiles {
       const contents = { cert, key, ca };
       checkContents(contents);
       this.#inUse = contents;
-      this.#loggedFault = "";
+      this.#loggedFault = null;
       this.#logger.info("reloaded the metrics certificate", { path: this.#paths.cert });
       return contents;
     } catch (error) {

@@ -26,10 +26,10 @@ export async function takeBackup(
   await raft.readBarrier(signal);
   // State, index and term must be captured together, so there is no await between them.
   const chunks = store.snapshot();
-  const { passphrase, ...whose } = options;
+  const { passphrase, ...origin } = options;
   const { index } = store.view;
   const { term } = raft.status();
-  return encodeBackup({ ...whose, index, term, takenAtMs: clock.nowMs() }, chunks, passphrase);
+  return encodeBackup({ ...origin, index, term, takenAtMs: clock.nowMs() }, chunks, passphrase);
 }
 
 export interface LoadedBackup {

@@ -30,9 +30,9 @@ export interface Health {
   readonly conditions?: readonly string[];
 }
 
-const STATES: Readonly<Record<HealthFacts["state"], string>> = {
-  active: "",
-  error: "",
+const STATES: Readonly<Record<HealthFacts["state"], string | null>> = {
+  active: null,
+  error: null,
   inactive: "this node is not part of a swarm: use swarmd init or swarmd join",
   pending: "a change of this node's membership is in progress",
   locked: "this manager is locked: use swarmd unlock",
@@ -44,7 +44,8 @@ export function healthOf(facts: HealthFacts): Health {
     if (applies) reasons.push(reason);
   };
   const isMember = facts.state === "active" || facts.state === "error";
-  addReason(STATES[facts.state] !== "", STATES[facts.state]);
+  const stateReason = STATES[facts.state];
+  if (stateReason !== null) reasons.push(stateReason);
   addReason(facts.problem !== "", facts.problem);
   addReason(
     isMember && facts.isManager && !facts.hasLeader,

@@ -21,11 +21,11 @@ export function minuteFamilies(all: readonly Measured[]): Family[] {
   return METRICS.map(([kind, figure, ending, help]) => {
     const at = FIGURES[kind].findIndex(({ name }) => name === figure);
     const factor = BASE_UNITS[FIGURES[kind][at]?.unit ?? ""];
-    const samples = all.flatMap(({ kind: own, name, values: { [at]: value = null } }) =>
-      own !== kind || value === null
-        ? []
-        : { labels: kind === "host" ? {} : { [kind]: name }, value: value * factor },
-    );
+    const samples = all.flatMap(({ kind: measuredKind, name, values }) => {
+      const value = values[at] ?? null;
+      if (measuredKind !== kind || value === null) return [];
+      return { labels: kind === "host" ? {} : { [kind]: name }, value: value * factor };
+    });
     return family("gauge", `swarmd_${kind}_${ending}`, `${help}, in the last minute.`, samples);
   });
 }

@@ -23,10 +23,7 @@ interface ServiceCounts {
 
 interface ClusterCounts {
   readonly byState: Map<TaskState, number>;
-  /**
-   * The key is the id, because a new service may have the name of a removed one whose tasks still
-   * run.
-   */
+  /** Keyed by id, because a new service may have the name of a removed one whose tasks still run. */
   readonly byService: Map<string, ServiceCounts>;
 }
 

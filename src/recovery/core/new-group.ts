@@ -34,11 +34,11 @@ export function firstIndexOfGroup(oldIndex: number, nowMs: number): number {
 type RowEdit = (row: RowMeta) => RowMeta | null;
 
 /**
- * Builds the first state of the new group from the old state. The founder is the only member, and the
- * other managers become workers. A returning manager learns this when it renews its certificate, and
- * can be promoted again. The state of all other nodes is unknown until they connect, and the homes of
- * volumes are unverified. All rows get the new index as their version. `founderRow` is added if the
- * founder is not among the nodes.
+ * Builds the first state of the new Raft group from the old state, after a restore or
+ * `--force-new-cluster`. The founder is the only member, and the other managers become workers. A
+ * returning manager learns this when it renews its certificate, and can be promoted again. The state of
+ * all other nodes is unknown until they connect, and the homes of volumes are unverified. All rows get
+ * the new index as their version. `founderRow` is added if the founder is not among the nodes.
  */
 export function imageOfNewGroup(
   view: StateView,
