@@ -11,8 +11,9 @@ const HEAD_BYTES = 16 * 1024;
 const END_OF_HEAD = "\r\n\r\n";
 
 /**
- * Streams an image archive from an Engine or a manager. It reuses a few buffers, because garbage
- * collection of new ones would stall the daemon.
+ * Downloads an image archive from an Engine or a manager, and pipes it to a receiver: first call `ask`,
+ * then `pipe`. It speaks HTTP on the raw socket and reuses a few buffers, because garbage collection of a
+ * new buffer for each chunk would stall the daemon.
  */
 export class ArchiveFlow extends EventEmitter implements EngineBody {
   readonly #filter: ArchiveFilter;

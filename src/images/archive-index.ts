@@ -1,6 +1,8 @@
 import { parseImageReference } from "../model/text/reference.ts";
 import type { ArchiveFile } from "./archive-writer.ts";
 
+/** The files and descriptors that make up an image archive, in the format of `docker save`. */
+
 /** The prefix of the media types of indexes, manifests and so on. */
 export const OCI = "application/vnd.oci.image";
 
@@ -63,8 +65,8 @@ export function blobName(digest: string): string {
 }
 
 /**
- * The first `skip` layers, which need not be sent, except those that occur again later in the image. An
- * empty layer can repeat, and the archive must then contain it.
+ * The layers that an archive may omit: the first `skip`, except those that occur again later in the
+ * image, as an empty layer can.
  */
 export function knownLayers(layers: readonly string[], skip: number): readonly string[] {
   return layers.slice(0, skip).filter(layer => !layers.includes(layer, skip));

@@ -24,8 +24,9 @@ export interface ImageArchivesDeps {
 }
 
 /**
- * A manager's copies, outside the Engine, of the images that services need and no container runs. Only a
- * running container protects an image from `docker system prune -a`.
+ * Keeps tar files, on a manager, of the images that services need but no container runs, such as those of
+ * schedules. Only a running container protects an image from `docker system prune -a`. After such a
+ * prune, `reload` brings the image back.
  */
 export class ImageArchives {
   readonly #dir: string;

@@ -7,6 +7,11 @@ import { type ImageNeed, nodesToAsk } from "./core/needs.ts";
 import { imageQuestion } from "./core/orders.ts";
 import { mayTake } from "./core/rights.ts";
 
+/**
+ * Has nodes pull images before a move, drain, restore or rollback stops a service, so that the service
+ * can start again. In an answer, `lack` says why the image is missing, and is empty if it is there.
+ */
+
 export type AskForImage = (nodeId: string, question: Question<"get-image">) => Promise<ImageStatus>;
 
 const PRESENT: ImageStatus = { lack: "" };
@@ -39,7 +44,8 @@ async function fetchImage(
     if (answer.lack === "") return PRESENT;
     const what = `the image ${withoutClusterDigests(image)} of ${service}`;
     const reason = `node ${hostOf(view, nodeId)} lacks ${what}: ${answer.lack}`;
-    // Do not wait for a worker without the task: it can only get the image from managers, who lack it.
+    // A worker gets an image of the cluster only from managers, and only for its tasks. If a manager has
+    // already failed to provide it, waiting for this worker's pull is pointless.
     const isFutile =
       failure !== undefined && isClusterImage(image) && !mayTake(view, image, nodeId);
     if (answer.isPulling && !isFutile) return { ...answer, lack: reason };

@@ -6,6 +6,11 @@ import { blobName, type Descriptor, indexFiles, knownLayers, OCI } from "./archi
 import type { ArchiveFile } from "./archive-writer.ts";
 import type { ImageAnswer, ImageContent } from "./content.ts";
 
+/**
+ * Reads images straight from the content store of containerd, for Engines that use it. layer-files.ts
+ * does the same for the classic store.
+ */
+
 /** containerd's note of the registries that have an image: `HOST` → `REPOSITORY[,REPOSITORY…]`. */
 const SOURCE = "containerd.io/distribution.source.";
 
@@ -77,10 +82,7 @@ export async function repositoriesOf(
     .flatMap(([key, paths]) => paths.split(",").map(path => `${key.slice(SOURCE.length)}/${path}`));
 }
 
-/**
- * The archive that `docker save` would write for an image of this name, without its first `skip`
- * layers.
- */
+/** The files of the archive that `docker save` would write, without the first `skip` layers. */
 export async function filesOfBlobs(
   content: ContainerdContent,
   image: ImageAnswer,
@@ -124,9 +126,10 @@ function shownVariant(
   );
 }
 
+/** Walks from the image's index through its manifests, and collects the blobs that the store has. */
 async function blobsOf(content: ContainerdContent, id: string): Promise<Blobs> {
   const sizes = new Map<string, number>();
-  const isHere = async (digest: string): Promise<boolean> => {
+  const noteIfStored = async (digest: string): Promise<boolean> => {
     const info = await content.info(digest);
     if (info !== null) sizes.set(digest, info.size);
     return info !== null;
@@ -136,18 +139,18 @@ async function blobsOf(content: ContainerdContent, id: string): Promise<Blobs> {
     JSON.parse(await readFile(pathOf(folder, digest), "utf8"));
   const variants: Variant[] = [];
   let mediaType = "";
-  const open = [id];
-  for (let digest = open.pop(); digest !== undefined; digest = open.pop()) {
+  const pending = [id];
+  for (let digest = pending.pop(); digest !== undefined; digest = pending.pop()) {
     // An image has manifests for other processors, whose content is absent.
-    if (!(await isHere(digest))) continue;
+    if (!(await noteIfStored(digest))) continue;
     const manifest = (await read(digest)) as Manifest;
     // The field is optional, but containerd loads no image without a type.
     const type = manifest.manifests === undefined ? "manifest" : "index";
     if (digest === id) mediaType = manifest.mediaType ?? `${OCI}.${type}.v1+json`;
-    open.push(...(manifest.manifests ?? []).map(child => child.digest));
+    pending.push(...(manifest.manifests ?? []).map(child => child.digest));
     const [layers, config] = [manifest.layers ?? [], manifest.config?.digest];
-    for (const layer of layers) await isHere(layer.digest);
-    if (config !== undefined && (await isHere(config)))
+    for (const layer of layers) await noteIfStored(layer.digest);
+    if (config !== undefined && (await noteIfStored(config)))
       variants.push({ layers, config, settings: (await read(config)) as Config });
   }
   return { sizes, variants, mediaType };

@@ -2,6 +2,11 @@ import { createHash } from "node:crypto";
 import { SwarmError } from "../base/errors.ts";
 import { CONTENT_ALGORITHM } from "../model/service/options/cluster-image.ts";
 
+/**
+ * Identifies an image by its content. An image's id differs between Engines and their image stores, so
+ * swarmd computes a digest of its own from the layers and the configuration.
+ */
+
 interface ImageManifest {
   readonly Available: boolean;
   readonly ImageData?: { readonly Platform: object } | undefined;
@@ -77,7 +82,7 @@ export function contentDigest(image: ImageContent): string {
  */
 export function literalDigest({ Architecture, Os, RootFS, Config }: ImageContent): string {
   const config = Object.fromEntries(CONFIG_FIELDS.map(name => [name, Config?.[name]]));
-  const content = [Os, Architecture, RootFS.Layers ?? [], normal(config)];
+  const content = [Os, Architecture, RootFS.Layers ?? [], normalized(config)];
   const hex = createHash(CONTENT_ALGORITHM).update(JSON.stringify(content)).digest("hex");
   return `${CONTENT_ALGORITHM}:${hex}`;
 }
@@ -124,11 +129,10 @@ export function platformsFor({ architecture, os }: ImagePlatform): readonly Imag
 }
 
 /** Sorts keys and drops empty values, because Engines differ in both. */
-function normal(value: unknown): unknown {
-  if (Array.isArray(value)) return value.length === 0 ? undefined : value.map(normal);
+function normalized(value: unknown): unknown {
+  if (Array.isArray(value)) return value.length === 0 ? undefined : value.map(normalized);
   if (typeof value !== "object" || value === null) return value || undefined;
   const entries = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
-  return entries.length === 0
-    ? undefined
-    : Object.fromEntries(entries.map(([key, item]) => [key, normal(item) ?? ""]));
+  if (entries.length === 0) return undefined;
+  return Object.fromEntries(entries.map(([key, item]) => [key, normalized(item) ?? ""]));
 }

@@ -15,10 +15,7 @@ import type { ImageReservations } from "./reservations.ts";
 import type { ImageStore } from "./store.ts";
 import type { ImageTaker } from "./taker.ts";
 
-/**
- * Interval of the full check. An attempt may have failed, or somebody may have removed an image or its
- * hold.
- */
+/** The interval of the full check, which repeats failed attempts and replaces what users have removed. */
 export const RECHECK_MS = 30_000;
 const CATCH_UP_MS = 1_000;
 
@@ -37,8 +34,10 @@ export interface ManagerCopiesDeps {
 }
 
 /**
- * Gives this manager a copy of each image that services need, if it has room, and keeps it from being
- * pruned. So the host that has built an image may fail. Rejects when the signal aborts.
+ * Runs on each manager. It fetches a copy of each image that services need, if there is room, and
+ * protects it from a prune with a *hold* (holds.ts). So the cluster survives the loss of the host that
+ * built an image. *Essential* images (core/ranks.ts) come before those of older releases. Rejects when
+ * the signal aborts.
  */
 export async function keepCopies(deps: ManagerCopiesDeps, signal: AbortSignal): Promise<void> {
   const { store, clock } = deps;
@@ -78,7 +77,7 @@ export async function keepCopies(deps: ManagerCopiesDeps, signal: AbortSignal): 
   signal.throwIfAborted();
 }
 
-/** Waits until this manager's state is current. By an outdated state, it would remove needed copies. */
+/** Waits until this manager's state is current. With an outdated state, it would remove needed copies. */
 async function catchUp(
   { raft, clock, logger }: ManagerCopiesDeps,
   signal: AbortSignal,
@@ -125,6 +124,9 @@ class Copies {
         await this.#deps.images.reservations.settle(image);
   }
 
+  /**
+   * Fetches an image as a spare. If that does not fit and too few managers have it, it may fill the disk.
+   */
   async #takeEssential(image: string, signal: AbortSignal): Promise<void> {
     const { taker } = this.#deps.images;
     try {
@@ -140,7 +142,7 @@ class Copies {
   async complete({ needed, archived }: Wanted, signal: AbortSignal): Promise<boolean> {
     const { images, logger } = this.#deps;
     await images.archives.keepOnly(archived);
-    let heldIds: ReadonlyMap<string, string>;
+    let heldIds: ReadonlyMap<string, string | null>;
     try {
       heldIds = await images.holds.keepOnly(needed, signal);
     } catch (error) {
@@ -180,10 +182,7 @@ class Copies {
     return true;
   }
 
-  /**
-   * Fetches images of older releases. Stops at the first failure, so that a new release's image need
-   * not wait.
-   */
+  /** Fetches images of older releases. Stops at the first failure, so as not to delay a new release. */
   async #takeOld(missing: readonly string[], signal: AbortSignal): Promise<void> {
     const { images, clock, logger } = this.#deps;
     for (const [image, untilMs] of this.#restingUntilMs)

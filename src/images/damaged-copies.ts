@@ -20,7 +20,7 @@ export class DamagedCopies {
     this.#logger = logger;
   }
 
-  /** Describes the image's damage, or returns null. Cached layers are skipped below the index `againFrom`. */
+  /** Describes the image's damage, or returns null. Layers from `againFrom` on are examined anew. */
   async damageOf(found: ImageAnswer, againFrom = Number.POSITIVE_INFINITY): Promise<string | null> {
     for (const [i, layer] of (layersOf(found)?.layers ?? []).entries()) {
       if (i >= againFrom) this.#examined.delete(layer.dir);

@@ -66,6 +66,7 @@ export async function relieveDisks(deps: ReliefDeps, signal: AbortSignal): Promi
   await onChanges(duty, deps, signal);
 }
 
+/** Has one node remove images: first unneeded and old ones, and then those that other nodes have too. */
 async function relieve(
   deps: ReliefDeps,
   nodeId: string,

@@ -81,8 +81,8 @@ export class EngineImages {
   }
 
   /**
-   * Removes the layers of canceled pulls, which containerd keeps until the next prune, with a prune
-   * that matches no image.
+   * Removes the layers of canceled pulls. containerd keeps them until the next prune, so this runs a
+   * prune that matches no image.
    */
   async discardPartial(signal: AbortSignal): Promise<void> {
     if (!usesContainerd(await this.#info(signal))) return;

@@ -35,7 +35,7 @@ export interface ImageGiverDeps {
   readonly logger: Logger;
 }
 
-/** Gives images of the cluster to other nodes. It runs on managers. */
+/** The HTTP server on managers from which other nodes download images of the cluster (see taker.ts). */
 export class ImageGiver {
   readonly #deps: ImageGiverDeps;
   readonly #server: Server;

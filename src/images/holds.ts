@@ -11,8 +11,8 @@ const LABEL = "swarmd.keeps-image";
 const NAME_DIGITS = 24;
 
 /**
- * Manages containers that never start and only protect images. `docker image prune -a` removes every
- * image without a container, such as that of a schedule or a rollback.
+ * Manages *holds*: containers that never start, and exist only to keep their image. `docker image prune
+ * -a` removes every image without a container, such as that of a schedule or a rollback.
  */
 export class ImageHolds {
   readonly #engine: Pick<DockerEngine, "docker">;
@@ -32,17 +32,17 @@ export class ImageHolds {
     return new Set([...holds, ...untagged].map(({ ImageID }) => ImageID));
   }
 
-  /** Removes the holds of all other images. Returns the held image id for each of `images`, or "". */
+  /** Removes the holds of all other images. Returns the held image's id for each of `images`, or null. */
   async keepOnly(
     images: readonly string[],
     signal: AbortSignal,
-  ): Promise<ReadonlyMap<string, string>> {
+  ): Promise<ReadonlyMap<string, string | null>> {
     const holds = new Map(
       (await this.#list(LABEL, signal)).map(container => [container.Labels[LABEL], container]),
     );
     const wanted = new Set(images.map(imageKey));
     for (const [key = "", { Id }] of holds) if (!wanted.has(key)) await this.#remove(Id, signal);
-    return new Map(images.map(image => [image, holds.get(imageKey(image))?.ImageID ?? ""]));
+    return new Map(images.map(image => [image, holds.get(imageKey(image))?.ImageID ?? null]));
   }
 
   /** Creates the hold for `found`, this node's copy of the image, and replaces an earlier hold. */

@@ -14,8 +14,8 @@ export interface LastImage {
 }
 
 /**
- * Remembers each service's last image, even after its removal. The Engine pulls by digest and keeps no
- * tag.
+ * Remembers each service's last image, even after the service's removal. The Engine pulls by digest and
+ * keeps no tag, so only this list knows which local image a tag last meant.
  */
 export class LastImages {
   /** The last change first. */

@@ -19,7 +19,7 @@ import type { ImageAnswer } from "./content.ts";
  */
 const DRIVER = "overlay2";
 
-/** The type of lines with bytes of the archive. The others stand for files, and have a checksum. */
+/** The `type` of the lines that hold raw bytes of the archive. The other lines stand for files. */
 const BYTES = 2;
 
 /** A line of `tar-split.json.gz`. */

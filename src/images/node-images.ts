@@ -76,7 +76,7 @@ function meterOf(
   images: EngineImages,
   { readDisk, clock, logger }: NodeImagesDeps,
 ): NodeImages["measure"] {
-  let known = "";
+  let known: string | null = null;
   let dueMs = 0;
   const failed = (error: unknown): null => {
     logger.debug("cannot measure the disk of images", { error: errorMessage(error) });
@@ -87,9 +87,10 @@ function meterOf(
     known = (await images.folder(new AbortController().signal).catch(failed)) ?? known;
   };
   return async () => {
-    if (known === "") await learn();
+    if (known === null) await learn();
     else if (clock.monoMs() >= dueMs) void learn();
     const folder = known;
+    if (folder === null) return null;
     const disk = await readDisk(folder).catch(failed);
     return disk && { ...disk, folder };
   };

@@ -59,7 +59,11 @@ export interface UsedImage {
   readonly layers: readonly string[];
 }
 
-/** Offers images of this manager to the cluster, for users of its API. */
+/**
+ * What the API of a manager does with its local images. To *offer* an image is to give it a name with a
+ * digest of its content (`app:2@sha384:…`), by which services can use it and other nodes can download it
+ * from managers, without a registry.
+ */
 export class ImageOffers {
   readonly #deps: ImageOffersDeps;
   /** Offered images for which `noteCopies` has not reported yet. */
@@ -81,9 +85,9 @@ export class ImageOffers {
   }
 
   /**
-   * Offers a local image to the cluster. Null if this manager has no such image, if it is in a
-   * registry, or if a node is too old. Only the host that built it has the tag, until a prune. Without
-   * the tag, the name means the image that services run.
+   * Offers a local image to the cluster. Null if this manager has no such image, if it is in a registry,
+   * or if a node is too old. Only the host that built an image has its tag. On a manager without the tag,
+   * the name means the image that services already run under it.
    */
   async offer(name: string, signal: AbortSignal): Promise<OfferedImage | null> {
     const { store, view } = this.#deps;
@@ -184,12 +188,12 @@ export class ImageOffers {
 
   /**
    * Waits until another manager has a copy of a newly offered image, and returns a message for the
-   * user. Empty if the image is not new, or if there is no other manager.
+   * user. Null if the image is not new, or if there is no other manager.
    */
-  async noteCopies(image: string, signal: AbortSignal): Promise<string> {
+  async noteCopies(image: string, signal: AbortSignal): Promise<string | null> {
     const { nodeId, view, taker, clock } = this.#deps;
     const others = [...view.table("members").all()].filter(member => member.nodeId !== nodeId);
-    if (!this.#fresh.delete(image) || others.length === 0) return "";
+    if (!this.#fresh.delete(image) || others.length === 0) return null;
     const nameOf = (id: string): string => {
       const node = view.table("nodes").get(id);
       return (node && hostnameOf(node)) || id;

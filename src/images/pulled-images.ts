@@ -10,7 +10,7 @@ import { ListFile } from "../system/files/list-file.ts";
 import type { ImageAnswer } from "./content.ts";
 import { isPinned } from "./core/pull-query.ts";
 
-/** The times of use only give an order, so they are saved rarely. */
+/** The times of use only decide the order of removal, so they are saved rarely. */
 const SAVE_USE_MS = MS_PER_HOUR;
 const REMOVE_TIMEOUT_MS = 60_000;
 
@@ -107,8 +107,9 @@ export class PulledImages {
 }
 
 /**
- * Whether swarmd has brought all names of the image. Any other tag or repository is a user's. A pull by
- * digest brings no tag, and an image whose tag has moved on keeps its digest.
+ * Whether all of the image's tags and repositories are among `names`, those that swarmd has brought. Any
+ * other belongs to a user, so the image must stay. A pull by digest brings no tag, and an image whose tag
+ * has moved on keeps its digest.
  */
 export function isBroughtBy(
   names: readonly string[],
@@ -127,7 +128,6 @@ export function isBroughtBy(
 function readPulled(value: unknown): Pulled | null {
   const { id, names, usedAtMs } = fieldsOf(value);
   const texts = itemsOf(names, IMAGES_PAGE, name => boundedText(name) || null);
-  return boundedText(id) === ""
-    ? null
-    : { id: boundedText(id), names: texts, usedAtMs: timeOf(usedAtMs) };
+  if (boundedText(id) === "") return null;
+  return { id: boundedText(id), names: texts, usedAtMs: timeOf(usedAtMs) };
 }

@@ -92,7 +92,8 @@ export class ImagePuller {
     const own = await this.#deps.engine.architecture(signal);
     const linux = platforms
       .filter(({ os }) => os === "linux")
-      .map(otherPlatform => otherPlatform.architecture);
+      .map(({ architecture }) => architecture);
+    // If the image has no variant for this node's processor, pull one for another processor.
     const other = linux.some(architecture => architecture === own) ? undefined : linux[0];
     const platform = other && { platform: `linux/${other}` };
     await this.#join({ image, registryAuth, purpose: "inspection", ...platform }, signal);
@@ -123,6 +124,7 @@ export class ImagePuller {
     );
   }
 
+  /** Starts the transfer, or joins a running one of the same image. */
   #join(wanted: Wanted, signal: AbortSignal): Promise<void> {
     const key = [wanted.image, wanted.registryAuth, wanted.platform].join(" ");
     return this.#transfers.join(key, wanted.purpose, own => this.#get(wanted, own), signal);
@@ -159,20 +161,21 @@ export class ImagePuller {
     logger.warn("no image from the registry", { image, error });
   }
 
+  /** Updates an image that this node has. A registry that is slow to answer is then avoided for a while. */
   async #refresh(wanted: Wanted, known: ImageAnswer, own: AbortSignal): Promise<void> {
     const { clock, engine } = this.#deps;
     const { image } = wanted;
     const isWhole = isPinned(image) && !known.isPartial;
     if (isWhole && known.Architecture === (await engine.architecture(own))) return;
     const registry = registryOf(image);
-    if (clock.monoMs() < (this.#silent.get(registry) ?? 0)) throw silence(registry);
+    if (clock.monoMs() < (this.#silent.get(registry) ?? 0)) throw noAnswerFrom(registry);
     this.#silent.delete(registry);
     try {
       await this.#fromRegistry(wanted, own, REGISTRY_PATIENCE_MS);
     } catch (error) {
       if (!isSwarmError(error, "deadline_exceeded")) throw error;
       this.#silent.set(registry, clock.monoMs() + REGISTRY_REST_MS);
-      throw silence(registry, error);
+      throw noAnswerFrom(registry, error);
     }
   }
 
@@ -221,7 +224,7 @@ export class ImagePuller {
   }
 }
 
-function silence(registry: string, cause?: unknown): SwarmError {
+function noAnswerFrom(registry: string, cause?: unknown): SwarmError {
   const text = `the registry ${registry} does not answer`;
   return new SwarmError("failed_precondition", text, {}, cause);
 }

@@ -33,10 +33,8 @@ export class PushedTags {
   }
 
   /**
-   * Records the tags that a push has loaded, except those that the image had before, as on its build
-   * host.
-   *
-   * @param before - the Engine's images when the push began.
+   * Records the tags that a push has loaded. Tags that the image already had, as on its build host, are
+   * the user's and are left out. `before` are the Engine's images when the push began.
    */
   async record(loaded: readonly Tag[], before: Listed): Promise<void> {
     const ids = new Map(
@@ -72,10 +70,7 @@ export class PushedTags {
     );
   }
 
-  /**
-   * The pushed tags to remove together with swarmd's own name. The caller checks that they kept their
-   * ids.
-   */
+  /** The pushed tags to remove together with swarmd's own name for an image. They may have moved since. */
   async goingWith(name: string): Promise<readonly Tag[]> {
     return (await this.#file.read()).filter(({ ownName }) => ownName === taggedNameOf(name));
   }

@@ -41,7 +41,10 @@ interface Candidate {
   readonly allowed: ReadonlySet<string>;
 }
 
-/** Removes the images that the leader names, for as long as this node lacks room. */
+/**
+ * Removes the images that the leader names (disk-relief.ts), for as long as this node lacks room. It goes
+ * through the ranks of `Surplus` in order, and skips images that are in use or have a user's tag.
+ */
 export class ImageRemover {
   readonly #deps: ImageRemoverDeps;
 

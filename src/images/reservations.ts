@@ -8,7 +8,10 @@ export const RESERVED_MS = 10 * MS_PER_MINUTE;
 /** Longest time that an order to remove images may have been in flight. */
 const ORDER_DELAY_MS = 5_000;
 
-/** Protects images whose use the leader did not know of when it ordered their removal. */
+/**
+ * Protects an image that is about to be used. The leader orders removals by its state, which does not yet
+ * name the image of a deployment or move that is just starting.
+ */
 export class ImageReservations {
   readonly #clock: Clock;
   readonly #untilMs = new Map<string, number>();
@@ -25,8 +28,7 @@ export class ImageReservations {
   }
 
   /**
-   * Ends a reservation, because the state now names the image and the leader's next orders account for
-   * it.
+   * Ends a reservation, because the state now names the image, so the leader's next orders will spare it.
    */
   settle(image: string): Promise<void> {
     return this.#set(keyOf(image), this.#clock.monoMs() + ORDER_DELAY_MS);

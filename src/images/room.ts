@@ -56,13 +56,17 @@ interface Want {
   readonly wake: () => void;
 }
 
-/** Keeps image transfers within the disk limit of their purpose. Every image arrives through `transfer`. */
+/**
+ * Keeps image transfers from filling the disk. Every image arrives through `transfer`, with a purpose
+ * that sets its limit (core/limits.ts). If the image does not fit, this asks the leader to free space,
+ * and waits. It watches the disk during the transfer, and cancels it at the limit.
+ */
 export class ImageRoom {
   readonly #deps: ImageRoomDeps;
   readonly #wants = new Set<Want>();
   /**
-   * Transfers that did not fit, by purpose and image. `bytes` is the room that was too small, or 0 if
-   * untried.
+   * The transfers that did not fit, by purpose and image. `bytes` is the room that was too small, or 0 if
+   * the transfer was not even started.
    */
   readonly #declined = new Map<string, { readonly bytes: number; readonly untilMs: number }>();
   #requests = 0;
@@ -84,19 +88,22 @@ export class ImageRoom {
     const { purpose, sizeBytes } = transfer;
     const disk = await this.#deps.measure();
     if (disk === null) return work(signal);
-    if (isPrecaution(purpose)) return this.#ifItFits(transfer, disk, work, signal);
+    if (isPrecaution(purpose)) return this.#transferIfItFits(transfer, disk, work, signal);
     const needed = sizeBytes === undefined ? 0 : sizeBytes * SPACE_FACTOR + RESERVE_BYTES;
     const mayFit = disk.freeBytes < needed && needed < disk.totalBytes;
     const now = (mayFit && (await this.#askFor(purpose, needed, signal))) || disk;
-    if (now.freeBytes >= needed) return this.#watched(transfer, now, work, signal);
+    if (now.freeBytes >= needed) return this.#transferWatched(transfer, now, work, signal);
     const [needs, has] = [needed, now.freeBytes].map(megabytes);
     throw noRoom(transfer, `it needs ${needs} in ${now.folder}, ${has} are free`);
   }
 
   /** Whether images of this rank must be removed. A spare is never removed to make room for another spare. */
   isShort(rank: keyof Surplus, disk: Disk): boolean {
-    const isUnmet = ({ purpose, freeBytes }: Want): boolean =>
-      purpose === "spare" && rank !== "old" ? rank === "unneeded" : disk.freeBytes < freeBytes;
+    const isUnmet = ({ purpose, freeBytes }: Want): boolean => {
+      if (purpose === "spare" && rank === "spare") return false;
+      if (purpose === "spare" && rank === "unneeded") return true;
+      return disk.freeBytes < freeBytes;
+    };
     return lacksRoom(disk) || [...this.#wants].some(isUnmet);
   }
 
@@ -108,7 +115,8 @@ export class ImageRoom {
     };
   }
 
-  async #ifItFits<T>(
+  /** Transfers an image that is only a precaution. It remembers failures, so as not to repeat them. */
+  async #transferIfItFits<T>(
     transfer: Transfer,
     first: ImageDisk,
     work: Work<T>,
@@ -124,7 +132,7 @@ export class ImageRoom {
       const neededBytes = Math.max(sizeBytes * SPACE_FACTOR, (known?.bytes ?? 0) * RETRY_FACTOR);
       const isWorthTrying = bytes > neededBytes;
       try {
-        if (isWorthTrying) return await this.#watched(transfer, disk, work, signal);
+        if (isWorthTrying) return await this.#transferWatched(transfer, disk, work, signal);
       } catch (error) {
         if (!isDiskFull(error)) throw error;
       }
@@ -155,26 +163,27 @@ export class ImageRoom {
     return measure();
   }
 
-  async #watched<T>(
+  /** Runs the transfer, and cancels it if the disk reaches its limit. */
+  async #transferWatched<T>(
     transfer: Transfer,
     atStart: ImageDisk,
     work: Work<T>,
     signal: AbortSignal,
   ): Promise<T> {
-    const [brake, ended] = [new LinkedController(signal), new AbortController()];
+    const [canceler, ended] = [new LinkedController(signal), new AbortController()];
     this.#running += 1;
     await this.#discarding;
     const stop = (): void => {
       this.#hasPartial = true;
-      brake.abort(overLimit(transfer, atStart));
+      canceler.abort(overLimit(transfer, atStart));
     };
     const watching = this.#watch(ended.signal, disk => {
       if (!ended.signal.aborted && roomFor(transfer.purpose, disk, atStart) < 0) stop();
     });
     try {
-      return await work(brake.signal);
+      return await work(canceler.signal);
     } finally {
-      brake.unlink();
+      canceler.unlink();
       ended.abort();
       await watching;
       this.#running -= 1;

@@ -69,7 +69,13 @@ export interface ImageArchive extends EngineBody {
   destroy(): void;
 }
 
-/** The cluster's images on this node's Engine. */
+/**
+ * The images of the cluster (those without a registry, see core/rights.ts) on this node's Engine: it
+ * finds, offers, exports, loads and removes them. A spec names such an image `app:2@sha384:…`, with a
+ * digest of its content. The Engine does not know that digest, so the image has a tag of swarmd's own
+ * there, `nameOnNode`. `givenName` is the user's name, `app:2`. A parameter `found` is the Engine's
+ * description of the image.
+ */
 export class ImageStore {
   readonly #engine: DockerEngine;
   readonly #deps: EngineImagesDeps;
@@ -150,10 +156,7 @@ export class ImageStore {
     return found === null ? null : offerOf(image, found);
   }
 
-  /**
-   * For each service, newest first: the image that it last ran under this registry name, if this node
-   * has it.
-   */
+  /** For each service, newest first: the image that it last ran under this registry name, if it is here. */
   async offerLast(name: string, signal: AbortSignal): Promise<ReadonlyMap<string, OfferedImage>> {
     const offers = new Map<string, OfferedImage>();
     const all = (await this.last?.named(name)) ?? [];
@@ -304,15 +307,16 @@ export class ImageStore {
     among: readonly string[] | null,
     signal: AbortSignal,
   ): Promise<SharedBase | null> {
-    let best = { image: "", count: 0 };
+    let best: SharedBase | null = null;
     for (const image of among ?? (await this.#images.list(signal)).map(({ Id }) => Id)) {
       const found = await this.#findBase(image, signal);
       const shared = countShared(layers, found?.RootFS.Layers ?? []);
-      if (found === null || shared <= best.count) continue;
+      const bestCount: number = best?.count ?? 0;
+      if (found === null || shared <= bestCount) continue;
       const count = Math.min(shared, (await this.#heldLayers(found, signal)).length);
-      if (count > best.count) best = { image, count };
+      if (count > bestCount) best = { image, count };
     }
-    return best.count === 0 ? null : best;
+    return best;
   }
 
   #findBase(image: string, signal: AbortSignal): Promise<ImageAnswer | null> {
@@ -343,7 +347,9 @@ export class ImageStore {
     return held;
   }
 
-  /** Lists or removes images for a manager. */
+  /**
+   * Answers a manager with a page of this node's images. With `keep`, removes all others and lists those.
+   */
   async answer(
     { keep, after = "" }: Question<"images">,
     signal: AbortSignal,
@@ -385,9 +391,7 @@ export class ImageStore {
     }
   }
 
-  /**
-   * An archive of a found image for `docker load`, without its first `skip` layers if that is possible.
-   */
+  /** An archive of the image for `docker load`, without its first `skip` layers if that is possible. */
   async archive(
     image: string,
     found: ImageAnswer,

@@ -58,7 +58,7 @@ const HEADERS_MAX_BYTES = 64 * 1024;
  */
 type Outcome = "taken" | "absent" | "later";
 
-/** Gets images of the cluster from managers. */
+/** Downloads images of the cluster from managers, whose side is giver.ts. It runs on every node. */
 export class ImageTaker {
   readonly #deps: ImageTakerDeps;
   readonly #transfers = new SharedTransfers();

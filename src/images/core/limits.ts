@@ -10,7 +10,7 @@ import { type Disk, inodePercent, RELIEF_PERCENT } from "../../model/state/disk.
  */
 export type Purpose = "need" | "inspection" | "spare" | "history";
 
-/** Left for containers and everything else on the disk. */
+/** The disk space that is left for containers and everything else. */
 export const RESERVE_BYTES = 256 * MIB;
 /** A safety margin, because an Engine keeps writing for a moment after a pull is canceled. */
 const CANCEL_MARGIN = { share: 0.05, minBytes: 100 * MB, maxBytes: 1_000 * MB };
@@ -21,6 +21,7 @@ const HISTORY_GAP_SHARE = 0.15;
 /** An inspection must leave at most this share of the free space, so a small image fits on a full disk. */
 const INSPECTION_LEAVES_SHARE = 0.5;
 
+/** Whether the image is fetched only in case it is needed later. */
 export function isPrecaution(purpose: Purpose): boolean {
   return purpose === "spare" || purpose === "history";
 }

@@ -21,7 +21,10 @@ import { platformKey } from "../../scheduler/core/demand.ts";
 import { fitsAny } from "../../scheduler/core/filters.ts";
 import { mayTake } from "./rights.ts";
 
-/** The images that must be in place before an operation stops a service (docs/design/interruptions.md). */
+/**
+ * Computes which images must be on which nodes before an operation stops a service, so that the service
+ * can start again (docs/design/interruptions.md). before-stop.ts then has them pulled.
+ */
 
 export interface ImageNeed {
   readonly service: string;
@@ -42,10 +45,7 @@ export function needsOfMove(view: StateView, move: MoveScope): readonly ImageNee
     .map(need => ({ ...need, registryAuth: newestAuth.get(need.image) ?? need.registryAuth }));
 }
 
-/**
- * The images that a drain needs. Services with kept volumes are skipped: they wait, or are moved
- * separately.
- */
+/** The images that a drain needs. Services with kept volumes are skipped, as they wait or are moved. */
 export function needsOfDrain(view: StateView, nodeId: string): readonly ImageNeed[] {
   if (!isReady(view, nodeId)) return [];
   return specsToRestart(view, view.tasksOfNode(nodeId)).flatMap(spec => {
@@ -86,9 +86,9 @@ export function needsOfRollback(
 }
 
 /**
- * The images that must be on a service's nodes before its rollback. Usually none, because a new task is
- * prepared beside the old one. That is impossible if it needs the old task's address, port or
- * resources.
+ * The images that must be on a service's nodes before its rollback. Usually none, because the new task
+ * pulls its image while the old one still runs. That is impossible if the new task needs the old one's
+ * address, port or resources.
  */
 export function needsOfServiceRollback(
   view: StateView,
@@ -122,8 +122,8 @@ export function nodesToAsk(view: StateView, { image, nodeIds }: ImageNeed): read
 }
 
 /**
- * The specs of those tasks that run now. The image of a service that is down must not block a data
- * rescue.
+ * The specs of the tasks that run now. Others are left out, so that a missing image of a service that is
+ * down anyway does not block the rescue of its data.
  */
 function specsToRestart(view: StateView, tasks: readonly Task[]): readonly NamedSpec[] {
   const specs = tasks
@@ -135,6 +135,7 @@ function specsToRestart(view: StateView, tasks: readonly Task[]): readonly Named
   return [...new Set(specs)].filter(spec => !readService(spec).isGlobal);
 }
 
+/** The spec's images that no task of its service runs on any of the candidate nodes. */
 function needsOn(
   view: StateView,
   spec: NamedSpec,

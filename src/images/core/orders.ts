@@ -8,6 +8,7 @@ import type { StateView } from "../../model/state/view.ts";
 import { platformKey } from "../../scheduler/core/demand.ts";
 import { fitsAny } from "../../scheduler/core/filters.ts";
 
+/** A request to a manager to pull a spare copy of an image (see spread.ts). */
 export interface ImageOrder {
   readonly nodeId: string;
   readonly image: string;

@@ -1,7 +1,4 @@
-/**
- * The parameters of `POST /images/create`. The tag defaults to "latest", or the Engine would pull all
- * tags.
- */
+/** The parameters of `POST /images/create`. Without a tag, the Engine would pull all tags. */
 export function pullQuery(image: string): Readonly<Record<string, string>> {
   if (image.includes("@")) return { fromImage: image };
   const lastPart = image.slice(image.lastIndexOf("/") + 1);

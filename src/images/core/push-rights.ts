@@ -20,8 +20,8 @@ export function pushRefusal(view: StateView, person: Person, image: string): str
     const { project = "PROJECT" } = person.rights.find(({ role }) => role === "deploy") ?? {};
     return `use a name in your project, such as ${project}_web:2 or ${project}/web:2`;
   }
-  // Check the whole repository: `operate` may start any tag of a service's image, even with host
-  // privileges.
+  // Check all tags of the repository, because a user with the role `operate` can make a service run any
+  // of them, even a service with host privileges.
   const repository = repositoryOf(image);
   const uses = (spec: ServiceSpec): boolean =>
     imagesOf(readService(spec)).some(used => repositoryOf(used) === repository);

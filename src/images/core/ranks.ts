@@ -26,7 +26,11 @@ import { mountedNames } from "../../model/volumes/users.ts";
 import { copyNameOf, isCopy, mayHaveCopy, neededAs } from "./registry-copies.ts";
 import { arrivingImages, namedImages } from "./rights.ts";
 
-/** The rule for which images a host keeps when it lacks room (docs/design/disks.md). */
+/**
+ * Ranks the images of a host, to decide which it removes when it lacks room (docs/design/disks.md).
+ * *Current* images are those of services and their live tasks. *Previous* images are those to which a
+ * rollback would return. Together they are *essential*: the cluster never removes their last copies.
+ */
 
 /** No registry can replace a built image, so it must survive the loss of a manager. */
 export const MANAGER_COPIES_MIN = 2;

@@ -3,9 +3,10 @@ import { BUILD_TAG } from "../../model/service/options/project-files.ts";
 import { parseImageReference } from "../../model/text/reference.ts";
 
 /**
- * Managers keep the images of registries, and give a copy to a node that the registry refuses. An Engine
- * gives a registry's digest only to what it has pulled, so a copy is an image of the cluster with a name
- * of its own (docs/adr/0011-images-from-managers.md).
+ * The names of *copies*. Managers keep the images that come from registries, and give a copy to a node
+ * whose own pull fails. An Engine gives a registry's digest only to what it has pulled itself, so a copy
+ * is treated like an image without a registry, under the name `swarmd-copies/REGISTRY/PATH/DIGEST`
+ * (docs/adr/0011-images-from-managers.md).
  */
 
 const COPIES = "swarmd-copies/";
@@ -26,10 +27,7 @@ export function isCopy(name: string): boolean {
   return name.startsWith(COPIES);
 }
 
-/**
- * Maps a name on a node to its form in `neededNames`: a copy loses its content suffix, which the state
- * lacks.
- */
+/** The form in which `neededNames` lists a name on a node: a copy loses the suffix with its digest. */
 export function neededAs(name: string): string {
   return isCopy(name) ? name.replace(/\.swarmd-\w+$/, "") : name;
 }

@@ -15,6 +15,12 @@ import { isUnderWay } from "../../model/volumes/moves.ts";
 import { imagesToTakeOver } from "../../model/volumes/standbys.ts";
 import { copyNameOf, mayHaveCopy } from "./registry-copies.ts";
 
+/**
+ * Decides which *images of the cluster* are needed, and which nodes may have them. These are the images
+ * that no registry has, because they were built on a manager or pushed to it. Specs name them with a
+ * digest of their content (content.ts), and nodes get them from managers.
+ */
+
 /** The feature of the state (state-features.ts) that a service with such an image needs. */
 export const IMAGES_FEATURE = "images without a registry";
 
@@ -73,7 +79,7 @@ export function imagesNeededBy(view: StateView, service: Service): ReadonlySet<s
   return images;
 }
 
-/** The same for all services, and those of the releases to which stacks can return. */
+/** The images of the cluster that any service needs, and those of all stored releases. */
 export function neededImages(view: StateView): ReadonlySet<string> {
   const services = view.table("services").unordered();
   const released = view
