@@ -71,8 +71,8 @@ export interface PauseCue {
    */
   readonly way: "hold" | "only" | "apart";
   /**
-   * Set if the backup was prepared for a deployment that never came, so the job ends here. COMPAT(0.6):
-   * nodes of that release complete the backup.
+   * Set if the backup was prepared for a deployment that never came, so the job ends here.
+   * COMPAT(0.6): nodes of that release complete the backup.
    */
   readonly isDropped?: true;
 }
