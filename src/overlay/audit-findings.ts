@@ -15,7 +15,10 @@ export interface AuditRecord {
 
 const NEVER: AuditRecord = { auditedAtMs: 0, repairs: 0, findings: [] };
 
-/** Findings of audits, for each network and for the host. */
+/**
+ * Keeps what audits (upkeep/data-path-auditor.ts) have found and repaired, for reports to managers. A
+ * `scope` is a network's id or `HOST_SCOPE`.
+ */
 export class AuditFindings {
   readonly #clock: Clock;
   readonly #counters: OverlayCounters;
@@ -31,16 +34,16 @@ export class AuditFindings {
   }
 
   /** Records an audit. `what` describes the fault that it found, or is null. */
-  looked(scope: string, what: string | null): void {
+  record(scope: string, what: string | null): void {
     const { repairs, findings } = this.of(scope);
     this.#counters.audits += 1;
     if (what !== null) this.#counters.repairs += 1;
     const atMs = this.#clock.nowMs();
-    const record =
+    const next =
       what === null
         ? { repairs, findings }
         : { repairs: repairs + 1, findings: [...findings, { atMs, what }].slice(-MAX_FINDINGS) };
-    this.#records.set(scope, { ...record, auditedAtMs: atMs });
+    this.#records.set(scope, { ...next, auditedAtMs: atMs });
   }
 
   forget(scope: string): void {

@@ -20,10 +20,13 @@ export interface DataPathCounts extends OverlayCounts {
   readonly endpoints: number;
 }
 
-/** The overlay networks of this node, as the rest of the daemon knows them. */
+/**
+ * The overlay networks of this node, as the rest of the daemon knows them. The *data path* is everything
+ * that moves packets between containers: tunnels, routes and nftables rules. `Overlay` implements it.
+ */
 export interface DataPath extends TaskNetworks {
-  /** Why this host has no overlay networks; empty if it has. */
-  readonly problem: string;
+  /** Why this host has no overlay networks; null if it has. */
+  readonly problem: string | null;
   /** Present faults of the networks. swarmd keeps trying to repair them. */
   troubles(): readonly string[];
   /** What this host's networks lack although they work. */
@@ -59,7 +62,7 @@ export type DataPathAnswers = Answerers<
 
 /** For nodes without overlay networks. */
 export class NoDataPath extends NoNetworks implements DataPath {
-  readonly problem = "";
+  readonly problem = null;
 
   troubles(): readonly string[] {
     return [];

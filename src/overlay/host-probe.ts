@@ -20,8 +20,8 @@ export class HostProbe {
 
   async #inspect(): Promise<HostFacts> {
     const facts = await probeHost(this.#commands);
-    const { problem, wireguard, warnings } = facts;
-    if (problem !== "" || wireguard !== "" || warnings.length > 0) this.#facts = null;
+    const { problem, wireguardProblem, warnings } = facts;
+    if (problem !== null || wireguardProblem !== null || warnings.length > 0) this.#facts = null;
     return facts;
   }
 }

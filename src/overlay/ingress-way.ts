@@ -1,23 +1,23 @@
 import { gatewayOf } from "./core/names.ts";
 import type { OverlayTable } from "./core/table.ts";
-import type { IngressWay } from "./kernel/sandboxes.ts";
+import type { IngressReplyRoute } from "./kernel/sandboxes.ts";
 import type { LocalEndpoint, LocalState } from "./local-state.ts";
-import { placeKey } from "./names/naming.ts";
+import { addressKey } from "./names/naming.ts";
 
-export interface IngressWayDeps {
+export interface IngressReplyRouteDeps {
   readonly table: OverlayTable;
   readonly state: LocalState;
 }
 
 /**
- * How a container answers requests from the ingress network although its default route is the
- * Engine's bridge, because it also has host ports. Null for other containers.
+ * A container that also has host ports has its default route on the Engine's bridge. Returns the route by
+ * which it must answer requests from the ingress network instead. Null for other containers.
  */
-export function ingressWayOf(
+export function ingressReplyRouteOf(
   { networkId, addr, addr6 }: LocalEndpoint,
-  { table, state }: IngressWayDeps,
-): IngressWay | null {
-  const udpPorts = state.bridged.get(placeKey(networkId, addr));
+  { table, state }: IngressReplyRouteDeps,
+): IngressReplyRoute | null {
+  const udpPorts = state.bridged.get(addressKey(networkId, addr));
   const network = table.network(networkId)?.network;
   if (udpPorts === undefined || network === undefined) return null;
   const gateways = { gateway: gatewayOf(network, "ipv4"), gateway6: gatewayOf(network, "ipv6") };

@@ -6,8 +6,8 @@ import type { AskedAddress } from "../model/state/rows.ts";
 import { canonicalIp, familyOf } from "../model/text/ip.ts";
 import type { OverlayTable } from "./core/table.ts";
 import type { LocalState } from "./local-state.ts";
-import { placeKey } from "./names/naming.ts";
-import { Lasting } from "./upkeep/lasting.ts";
+import { addressKey } from "./names/naming.ts";
+import { PersistenceTracker } from "./upkeep/lasting.ts";
 
 /** Leaked address reservations are released after this time. */
 export const IDLE_LEASE_MS = 60_000;
@@ -41,15 +41,19 @@ export interface LocalLeasesDeps {
   readonly logger: Logger;
 }
 
-/** Addresses of this node's standalone containers, leased from the cluster's allocator. */
+/**
+ * Addresses of this node's standalone containers on overlay networks. Each is a *lease* from the cluster's
+ * allocator, which reserves it with a task row in the cluster's state. The node stores the row's id, and
+ * `audit` repairs cases in which only one side knows of a lease.
+ */
 export class LocalLeases {
   readonly #deps: LocalLeasesDeps;
   /** Addresses leased to bring a network to this node. The next container uses them. By network. */
   readonly #spare = new Map<string, Lease[]>();
   /** Tracks for how long each leased address has been unused. */
-  readonly #idle = new Lasting({ leastMs: IDLE_LEASE_MS });
+  readonly #idle = new PersistenceTracker({ leastMs: IDLE_LEASE_MS });
   /** Tracks for how long a row has lacked a container, or a container's lease has lacked a row. */
-  readonly #mismatches = new Lasting({ leastMs: IDLE_LEASE_MS });
+  readonly #mismatches = new PersistenceTracker({ leastMs: IDLE_LEASE_MS });
   source: LeaseSource | null = null;
 
   constructor(deps: LocalLeasesDeps) {
@@ -83,7 +87,7 @@ export class LocalLeases {
   async #lease(networkRef: string, asked: AskedAddress): Promise<Lease> {
     if (this.source === null) throw new SwarmError("unavailable", "no manager answers yet");
     const lease = await this.source.lease(networkRef, asked);
-    const key = placeKey(lease.networkId, withoutPrefix(lease.address));
+    const key = addressKey(lease.networkId, withoutPrefix(lease.address));
     this.#deps.state.leases.set(key, lease.taskId);
     // Drop the name servers of a task that had this address before.
     this.#deps.state.nameservers.delete(key);
@@ -93,7 +97,7 @@ export class LocalLeases {
 
   /** Releases an address. Without a manager, `audit` tries again. */
   async release(networkId: string, addr: string): Promise<void> {
-    const key = placeKey(networkId, addr);
+    const key = addressKey(networkId, addr);
     const taskId = this.#deps.state.leases.get(key);
     if (taskId === undefined) return;
     const spares = this.#spare.get(networkId) ?? [];
@@ -119,7 +123,7 @@ export class LocalLeases {
     const { state, clock } = this.#deps;
     const used = new Set(
       [...state.endpoints.values()].flatMap(endpoint =>
-        addressesOf(endpoint).map(addr => placeKey(endpoint.networkId, addr)),
+        addressesOf(endpoint).map(addr => addressKey(endpoint.networkId, addr)),
       ),
     );
     await this.#releaseIdle(used, clock.monoMs());
@@ -151,7 +155,7 @@ export class LocalLeases {
   /** Restores the lost local record of a lease if a container has its address. Returns whether it did. */
   #recover({ networkId, taskId, ...row }: LeaseRow, used: ReadonlySet<string>): boolean {
     const key = addressesOf(row)
-      .map(addr => placeKey(networkId, addr))
+      .map(addr => addressKey(networkId, addr))
       .find(place => used.has(place) && !this.#deps.state.leases.has(place));
     if (key !== undefined) this.#deps.state.leases.set(key, taskId);
     return key !== undefined;

@@ -46,7 +46,11 @@ export interface LocalStateOptions {
   readonly memoryDir: string | null;
 }
 
-/** What this node stores about its overlay networks. */
+/**
+ * What this node stores about its overlay networks: what the Engine has told the plugin, which it says
+ * only once, and the last tables from the leader. `nameservers`, `leases` and `bridged` are keyed by
+ * `addressKey`.
+ */
 export class LocalState {
   readonly #file: StateFile<Stored>;
   readonly #tables: StateFile<TableSnapshot>;

@@ -40,7 +40,7 @@ import {
   type Underlay,
   underlayOf,
 } from "./kernel/host-facts.ts";
-import { HostProgram } from "./kernel/host-rules.ts";
+import { HostRulesKeeper } from "./kernel/host-rules.ts";
 import { NamespaceRepairs } from "./kernel/namespace-repairs.ts";
 import { Namespaces } from "./kernel/namespaces.ts";
 import { NetworkPrograms } from "./kernel/network-programs.ts";
@@ -49,7 +49,7 @@ import { TunnelGuard } from "./kernel/tunnel-guard.ts";
 import { LocalLeases, leaseRowsOf } from "./leases.ts";
 import { type LocalEndpoint, LocalState } from "./local-state.ts";
 import { Mesh } from "./mesh/mesh.ts";
-import { passFirewall } from "./mesh/mesh-firewall.ts";
+import { setMeshFirewall } from "./mesh/mesh-firewall.ts";
 import { MeshKeeper } from "./mesh/mesh-keeper.ts";
 import type { DnsServer } from "./names/dns-server.ts";
 import { Naming } from "./names/naming.ts";
@@ -62,18 +62,18 @@ import type { StandInLink } from "./stand-in/link.ts";
 import { TaskNetworkAttachments } from "./task-attachments.ts";
 import { DataPathAuditor } from "./upkeep/data-path-auditor.ts";
 
-/** Most tables are saved this long after a change. Managers send them again if they are lost. */
+/** The tables are saved this long after a change, except for keys. Managers send lost tables again. */
 const SAVE_TABLES_DELAY_MS = 2_000;
 /** Time to repair existing networks before the Engine gets answers. */
 const START_TIMEOUT_MS = 10_000;
 
 /** Until the host has been examined. */
 const UNKNOWN_HOST: HostFacts = {
-  problem: "",
+  problem: null,
   ipv6: false,
-  publishing: "",
-  wireguard: "",
-  sctp: "",
+  publishingProblem: null,
+  wireguardProblem: null,
+  sctpProblem: null,
   warnings: [],
 };
 
@@ -103,7 +103,15 @@ export interface OverlayDeps extends Pick<ChangeMonitorsDeps, "subscribe"> {
   readonly logger: Logger;
 }
 
-/** Builds the parts that make up the data path, and connects them. */
+/**
+ * The overlay networks of this node (docs/design/overlay.md). This class builds the parts and connects
+ * them:
+ * - `apply` puts the leader's changes into `OverlayTable`, and `NetworkPrograms` puts them into the
+ *   kernel.
+ * - The Engine calls `PluginServer` to connect containers; the worker calls `TaskNetworkAttachments`.
+ * - `Naming` answers DNS queries, and `Mesh` encrypts.
+ * - `DataPathAuditor` repairs what other programs have changed.
+ */
 export class Overlay implements DataPath {
   readonly #options: OverlayOptions;
   readonly #deps: OverlayDeps;
@@ -116,7 +124,7 @@ export class Overlay implements DataPath {
   readonly #monitors: ChangeMonitors;
   readonly #namespaces: Namespaces;
   readonly #programs: NetworkPrograms;
-  readonly #host: HostProgram;
+  readonly #host: HostRulesKeeper;
   readonly #guard: TunnelGuard;
   readonly #naming: Naming;
   readonly #leases: LocalLeases;
@@ -128,7 +136,7 @@ export class Overlay implements DataPath {
   readonly #prober: Prober;
   readonly #server: PluginServer;
   #pendingMesh: Promise<void> = Promise.resolve();
-  #known: Promise<void> = Promise.resolve();
+  #hostExamined: Promise<void> = Promise.resolve();
   #started: Promise<void> = Promise.resolve();
   /** Saved tables were found, so mesh devices of an earlier daemon may still be up. */
   #hasSavedTables = false;
@@ -153,7 +161,7 @@ export class Overlay implements DataPath {
       state,
       rows: () => (this.#confirmed ? leaseRowsOf(this.#table, options.nodeId) : null),
       onFound: (networkId, what) => {
-        audits.looked(networkId, what);
+        audits.record(networkId, what);
         deps.logger.warn("an address did not match its lease", { network: networkId, what });
       },
     });
@@ -175,7 +183,11 @@ export class Overlay implements DataPath {
     const sandboxes = new Sandboxes({ ...deps, namespaces });
     const repairs = new NamespaceRepairs({ ...deps, table, state, namespaces, sandboxes });
     const flows = new Flows(deps);
-    this.#host = new HostProgram({ ...retrying, flows, rules: plans => this.#hostRules(plans) });
+    this.#host = new HostRulesKeeper({
+      ...retrying,
+      flows,
+      rules: plans => this.#hostRules(plans),
+    });
     this.#guard = new TunnelGuard(familyOf(options.addr), {
       ...retrying,
       rules: () => this.#guardRules(),
@@ -251,7 +263,7 @@ export class Overlay implements DataPath {
     return (ingress?.ports.get(`tcp . ${port}`)?.backends.length ?? 0) > 0;
   }
 
-  get problem(): string {
+  get problem(): string | null {
     return this.#local.facts.problem;
   }
 
@@ -260,14 +272,14 @@ export class Overlay implements DataPath {
       const name = this.#table.network(id)?.network.name ?? id;
       return `the network ${name} does not work on this node: ${why}`;
     });
-    const problem = this.#local.facts.publishing || this.#host.problem;
+    const problem = this.#local.facts.publishingProblem ?? this.#host.problem;
     const { problem: mesh } = this.#meshKeeper;
     const { problem: guard } = this.#guard;
     return [
       ...networks,
-      ...(mesh === "" ? [] : [`encrypted networks do not work on this node: ${mesh}`]),
-      ...(problem === "" ? [] : [`published ports do not answer on this node: ${problem}`]),
-      ...(guard === ""
+      ...(mesh === null ? [] : [`encrypted networks do not work on this node: ${mesh}`]),
+      ...(problem === null ? [] : [`published ports do not answer on this node: ${problem}`]),
+      ...(guard === null
         ? []
         : [`this node accepts packets of overlay networks from any address: ${guard}`]),
       ...this.#host.warnings,
@@ -276,12 +288,12 @@ export class Overlay implements DataPath {
 
   warnings(): readonly string[] {
     const { problem, ipv6 } = this.#local.facts;
-    const without6 = problem === "" && ipv6 ? this.#ipv6Problem() : "";
-    return without6 === "" ? [] : [`containers on this node have no IPv6: ${without6}`];
+    const without6 = problem === null && ipv6 ? this.#ipv6Problem() : null;
+    return without6 === null ? [] : [`containers on this node have no IPv6: ${without6}`];
   }
 
-  /** Why unencrypted networks have no IPv6 on this host; empty if they can have it. */
-  #ipv6Problem(): string {
+  /** Why unencrypted networks have no IPv6 on this host; null if they can have it. */
+  #ipv6Problem(): string | null {
     return ipv6Problem({ encrypted: false }, this.#facts());
   }
 
@@ -307,7 +319,8 @@ export class Overlay implements DataPath {
       sync: (networkId: string) => void this.#programs.sync(networkId),
       tried: (networkId: string) => this.#programs.attempt(networkId),
       programmed,
-      isTasks: (networkId: string, addr: string) => this.#attachments.isTasks(networkId, addr),
+      belongsToTask: (networkId: string, addr: string) =>
+        this.#attachments.belongsToTask(networkId, addr),
       macOf: (networkId: string, addr: string) => this.#attachments.macOf(networkId, addr),
       lease: (networkId: string, asked: AskedAddress) =>
         this.#attachments.lease(networkId, asked, this.#stop.signal),
@@ -320,21 +333,21 @@ export class Overlay implements DataPath {
   start({ leases, onCapability }: ManagerLink): Promise<void> {
     this.#leases.source = leases;
     this.#onCapability = onCapability;
-    this.#known = this.#learn();
-    this.#started = this.#known.then(() => this.#open());
+    this.#hostExamined = this.#examineHost();
+    this.#started = this.#hostExamined.then(() => this.#open());
     return this.#started;
   }
 
   /** Finds out what this host supports. */
-  async #learn(): Promise<void> {
+  async #examineHost(): Promise<void> {
     const { probe, logger } = this.#deps;
     const facts = await probe.facts();
     for (const warning of facts.warnings) logger.warn("overlay networks are limited", { warning });
     this.#local.facts = facts;
     this.#local.underlay = await this.#askUnderlay();
-    if (this.problem !== "") return;
-    await this.#mesh.open(facts.wireguard);
-    if (this.#mesh.problem !== "") {
+    if (this.problem !== null) return;
+    await this.#mesh.open(facts.wireguardProblem);
+    if (this.#mesh.problem !== null) {
       logger.warn("encrypted networks are off on this node", { reason: this.#mesh.problem });
     }
     const tables = await this.#state.loadTables();
@@ -360,7 +373,7 @@ export class Overlay implements DataPath {
 
   async #open(): Promise<void> {
     const { logger, clock } = this.#deps;
-    if (this.problem === "") {
+    if (this.problem === null) {
       await this.#auditor.auditEndpoints().catch((error: unknown) => {
         if (!isDiskFull(error)) throw error;
         logger.warn("cannot record containers that have ended", { error: errorMessage(error) });
@@ -375,14 +388,15 @@ export class Overlay implements DataPath {
       await this.#guard.update();
       this.#local.facts = { ...this.#local.facts, problem: await this.#listen() };
     }
-    if (this.problem === "") return;
+    if (this.problem === null) return;
     logger.error("overlay networks are off on this node", { reason: this.problem });
   }
 
-  async #listen(): Promise<string> {
+  /** Opens the plugin's socket. Returns the reason if that fails, else null. */
+  async #listen(): Promise<string | null> {
     try {
       await this.#server.listen();
-      return "";
+      return null;
     } catch (error) {
       return `cannot serve the Engine's plugin socket: ${errorMessage(error)}`;
     }
@@ -390,14 +404,14 @@ export class Overlay implements DataPath {
 
   async run(signal: AbortSignal): Promise<void> {
     const group = new TaskGroup(signal);
-    if (this.problem === "") group.start("overlay audit", inner => this.#auditor.run(inner));
+    if (this.problem === null) group.start("overlay audit", inner => this.#auditor.run(inner));
     await aborted(group.signal);
     this.#stop.abort(new SwarmError("canceled", "shutting down"));
     this.#saveTimer?.cancel();
     this.#meshKeeper.close();
     this.#monitors.close();
     await Promise.all([this.#commandPool.close(), this.#prober.stop()]);
-    if (this.problem === "") {
+    if (this.problem === null) {
       await this.#server.close();
       await this.#saveTables();
     }
@@ -407,7 +421,7 @@ export class Overlay implements DataPath {
   }
 
   async clear(signal: AbortSignal): Promise<void> {
-    if (this.problem !== "") return;
+    if (this.problem !== null) return;
     this.#phase = "left";
     this.#table.apply([], true);
     for (const { id } of [...this.#state.networks.values()]) {
@@ -421,16 +435,16 @@ export class Overlay implements DataPath {
     await this.#host.remove();
     await this.#guard.update();
     await this.#mesh.remove();
-    await passFirewall(this.#deps, false);
+    await setMeshFirewall(this.#deps, false);
     await this.#state.save();
     await this.#state.saveTables(() => this.#table.snapshot());
   }
 
   async capability(): Promise<OverlayCapability> {
-    await this.#known;
+    await this.#hostExamined;
     if (this.#hasSavedTables) await this.#started;
     const { addr } = this.#options;
-    if (this.problem !== "") return { addr, publicKey: "", problem: this.problem };
+    if (this.problem !== null) return { addr, publicKey: "", problem: this.problem };
     const { publicKey, publicKeys, lagging } = this.#mesh;
     const { hasAddr, ownAddrs = [] } = this.#local.underlay;
     return {
@@ -438,7 +452,7 @@ export class Overlay implements DataPath {
       publicKey,
       problem: "",
       ...(!hasAddr && { translated: true, ownAddrs }),
-      ...(this.#ipv6Problem() === "" && { ipv6: true }),
+      ...(this.#ipv6Problem() === null && { ipv6: true }),
       ...(publicKey !== "" && { changesKeys: true }),
       ...(publicKeys.length > 0 && { meshKeys: publicKeys }),
       ...(lagging.length > 0 && { lagging }),
@@ -449,7 +463,7 @@ export class Overlay implements DataPath {
     if (changes.length === 0 && !isComplete) return;
     const touched = this.#table.apply(changes, isComplete);
     this.#naming.changed(touched);
-    if (this.problem !== "") return;
+    if (this.problem !== null) return;
     this.#program(touched);
     if (isComplete || changes.some(({ kind }) => kind === "host" || kind === "network")) {
       void this.#guard.update();
@@ -477,7 +491,7 @@ export class Overlay implements DataPath {
   }
 
   async #programEncrypted(networkIds: readonly string[]): Promise<void> {
-    if (this.#mesh.problem !== "") return;
+    if (this.#mesh.problem !== null) return;
     try {
       await this.#meshKeeper.request();
       for (const id of networkIds) void this.#programs.sync(id);
@@ -488,7 +502,7 @@ export class Overlay implements DataPath {
   }
 
   async programmed(): Promise<void> {
-    if (this.problem !== "") return;
+    if (this.problem !== null) return;
     const settled = this.#meshSettled().then(() => this.#programs.settled());
     if (this.#confirmed) this.#deps.standIn?.releaseAfter(settled);
     await settled;
@@ -525,7 +539,9 @@ export class Overlay implements DataPath {
 
   knowsAddresses({ task }: AssignedTask): boolean {
     return task.networks.every(({ networkId, addresses }) =>
-      addresses.every(address => this.#attachments.isTasks(networkId, withoutPrefix(address))),
+      addresses.every(address =>
+        this.#attachments.belongsToTask(networkId, withoutPrefix(address)),
+      ),
     );
   }
 
@@ -543,7 +559,7 @@ export class Overlay implements DataPath {
       joined: this.#state.joined(),
       used: this.#state.used(),
       ipv6: this.#local.facts.ipv6,
-      publishes: this.#local.facts.publishing === "",
+      publishes: this.#local.facts.publishingProblem === null,
       underlay: this.#local.underlay,
       mesh: this.#mesh.facts,
     };

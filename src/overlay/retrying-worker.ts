@@ -28,13 +28,13 @@ export class RetryingWorker {
   #waiting: Promise<void> | null = null;
   #failed = newDeferred<void>();
   #isRunning = false;
-  /** Error of the last run; empty if it succeeded. */
-  #error = "";
+  /** Error of the last run; null if it succeeded. */
+  #error: string | null = null;
   /**
-   * Why the work cannot be done; empty if it is done or under way. A single failure is not a problem:
+   * Why the work cannot be done; null if it is done or under way. A single failure is not a problem:
    * another change at the same moment may be the cause, and the next run follows at once.
    */
-  problem = "";
+  problem: string | null = null;
 
   constructor(name: string, work: () => Promise<void>, deps: RetryingWorkerDeps) {
     this.#name = name;
@@ -70,8 +70,8 @@ export class RetryingWorker {
    * Returns false if the last run failed.
    */
   async tried(): Promise<boolean> {
-    if (this.#error === "") await firstOf([this.settled(), this.#failed.promise]);
-    return this.#error === "";
+    if (this.#error === null) await firstOf([this.settled(), this.#failed.promise]);
+    return this.#error === null;
   }
 
   /** Whether everything requested so far is done. */
@@ -98,14 +98,14 @@ export class RetryingWorker {
       signal.throwIfAborted();
       try {
         await withSignal(this.#work(), signal);
-        this.#error = "";
-        this.problem = "";
+        this.#error = null;
+        this.problem = null;
         this.#isRunning = false;
         return;
       } catch (error) {
         signal.throwIfAborted();
         const text = errorMessage(error);
-        if (this.#error !== "") this.problem = text;
+        if (this.#error !== null) this.problem = text;
         this.#error = text;
         this.#failed.resolve();
         this.#failed = newDeferred();

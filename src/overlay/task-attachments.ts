@@ -28,7 +28,7 @@ import { strandedBefore } from "./core/flows.ts";
 import { gatewayOf } from "./core/names.ts";
 import { ipv6Problem } from "./core/plan.ts";
 import type { OverlayTable } from "./core/table.ts";
-import { ingressWayOf } from "./ingress-way.ts";
+import { ingressReplyRouteOf } from "./ingress-way.ts";
 import type { Flows } from "./kernel/flows.ts";
 import { type LocalHost, localAddresses } from "./kernel/host-facts.ts";
 import type { NetworkPrograms } from "./kernel/network-programs.ts";
@@ -38,7 +38,7 @@ import type { LocalEndpoint, LocalState } from "./local-state.ts";
 import type { Mesh } from "./mesh/mesh.ts";
 import type { MeshKeeper } from "./mesh/mesh-keeper.ts";
 import { engineSearchSettings, hostResolverOptions } from "./names/host-resolver.ts";
-import { placeKey } from "./names/naming.ts";
+import { addressKey } from "./names/naming.ts";
 import type { EngineSide } from "./plugin/engine-side.ts";
 
 /** How long to wait for managers to send a network that a standalone container needs. */
@@ -87,7 +87,7 @@ export class TaskNetworkAttachments {
     const networkId = here?.attachable === true ? here.id : await this.#deps.leases.reserve(ref);
     await this.#awaitNetwork(networkId, signal);
     const network = await this.#ready(networkId, signal);
-    await this.#onEngine(network, signal);
+    await this.#ensureOnEngine(network, signal);
     const hostOptions = await hostResolverOptions();
     return { id: networkId, gateway: gatewayOf(network, "ipv4"), hostOptions };
   }
@@ -112,14 +112,14 @@ export class TaskNetworkAttachments {
   }
 
   /** Whether managers gave the address to a service's task on this node. */
-  isTasks(networkId: string, addr: string): boolean {
+  belongsToTask(networkId: string, addr: string): boolean {
     const serviceId = this.#endpointAt(networkId, addr)?.serviceId ?? "";
     return serviceId !== "";
   }
 
-  /** The MAC address for the task with this address; empty for any. */
-  macOf(networkId: string, addr: string): string {
-    return this.#endpointAt(networkId, addr)?.mac ?? "";
+  /** The MAC address for the task with this address; null if managers have given it none. */
+  macOf(networkId: string, addr: string): string | null {
+    return this.#endpointAt(networkId, addr)?.mac || null;
   }
 
   #endpointAt(networkId: string, addr: string): OverlayEndpoint | undefined {
@@ -142,7 +142,7 @@ export class TaskNetworkAttachments {
     let nameserver = "";
     for (const attachment of ordered) {
       const network = await this.#ready(attachment.networkId, signal);
-      const networkId = await this.#onEngine(network, signal);
+      const networkId = await this.#ensureOnEngine(network, signal);
       const { addr, addr6 } = byFamily(attachment.addresses);
       // The endpoint gets no aliases: swarmd's DNS server answers them, for all tasks of the service.
       const own6 = this.#deps.local.facts.ipv6 && addr6 !== undefined ? { IPv6Address: addr6 } : {};
@@ -151,8 +151,8 @@ export class TaskNetworkAttachments {
       endpoints.push({ networkId, endpoint });
       if (!network.ingress) nameserver ||= gatewayOf(network, "ipv4");
     }
-    await this.#keepNameservers(ordered, own);
-    await this.#keepBridged(ordered, readService(spec).ports);
+    await this.#saveNameservers(ordered, own);
+    await this.#saveBridged(ordered, readService(spec).ports);
     if (nameserver === "") return { endpoints, nameservers: own };
     return {
       endpoints,
@@ -172,8 +172,8 @@ export class TaskNetworkAttachments {
     this.#releaseHostPorts(readService(assigned.spec).ports);
     const endpoints = this.#endpointsOf(assigned.task);
     for (const endpoint of endpoints) {
-      const way = ingressWayOf(endpoint, this.#deps);
-      if (way !== null) await this.#deps.sandboxes.answerBy(endpoint.sandbox, way);
+      const way = ingressReplyRouteOf(endpoint, this.#deps);
+      if (way !== null) await this.#deps.sandboxes.routeIngressReplies(endpoint.sandbox, way);
     }
     await this.#redirect(assigned, endpoints);
   }
@@ -182,11 +182,11 @@ export class TaskNetworkAttachments {
   #endpointsOf({ networks }: Task): readonly LocalEndpoint[] {
     const places = new Set(
       networks.flatMap(({ networkId, addresses }) =>
-        addresses.map(address => placeKey(networkId, withoutPrefix(address))),
+        addresses.map(address => addressKey(networkId, withoutPrefix(address))),
       ),
     );
     return [...this.#deps.state.endpoints.values()].filter(
-      ({ sandbox, networkId, addr }) => sandbox !== "" && places.has(placeKey(networkId, addr)),
+      ({ sandbox, networkId, addr }) => sandbox !== "" && places.has(addressKey(networkId, addr)),
     );
   }
 
@@ -225,25 +225,25 @@ export class TaskNetworkAttachments {
   }
 
   /** Records whether a task on the ingress network also needs the Engine's bridge, for its host ports. */
-  async #keepBridged(
+  async #saveBridged(
     attachments: readonly NetworkAttachment[],
     ports: readonly ServicePort[],
   ): Promise<void> {
-    const mixed = ports.some(isHostPort);
+    const hasHostPorts = ports.some(isHostPort);
     const udp = ports.filter(port => !isHostPort(port) && port.Protocol === "udp");
     const targets = udp.map(port => port.TargetPort);
     let changed = false;
     for (const { networkId, addresses } of attachments) {
       if (!this.#isIngress(networkId)) continue;
-      const key = placeKey(networkId, withoutPrefix(addresses[0] ?? ""));
-      changed = mixed || this.#deps.state.bridged.delete(key) || changed;
-      if (mixed) this.#deps.state.bridged.set(key, targets);
+      const key = addressKey(networkId, withoutPrefix(addresses[0] ?? ""));
+      changed = hasHostPorts || this.#deps.state.bridged.delete(key) || changed;
+      if (hasHostPorts) this.#deps.state.bridged.set(key, targets);
     }
     if (changed) await this.#deps.state.save();
   }
 
   async quiesce({ task }: AssignedTask, signal: AbortSignal): Promise<void> {
-    if (task.serviceId === "" || this.#deps.local.facts.problem !== "") return;
+    if (task.serviceId === "" || this.#deps.local.facts.problem !== null) return;
     const { clock, logger } = this.#deps;
     const sandboxes = [...new Set(this.#endpointsOf(task).map(({ sandbox }) => sandbox))];
     const untilMs = clock.monoMs() + QUIESCE_TIMEOUT_MS;
@@ -262,7 +262,7 @@ export class TaskNetworkAttachments {
   }
 
   /** Creates the network on this node's Engine if it is missing. Returns the Engine's id of it. */
-  async #onEngine(network: OverlayNetwork, signal: AbortSignal): Promise<string> {
+  async #ensureOnEngine(network: OverlayNetwork, signal: AbortSignal): Promise<string> {
     const { engine, state } = this.#deps;
     const id = await withSignal(engine.ensure(network, signal), signal);
     // The Engine describes a network only when it creates it. This node may have lost its data since.
@@ -283,30 +283,30 @@ export class TaskNetworkAttachments {
     if (network === undefined) {
       throw new SwarmError("unavailable", `this node does not know the network ${networkId} yet`);
     }
-    if (network.encrypted && this.#deps.mesh.problem !== "") {
+    if (network.encrypted && this.#deps.mesh.problem !== null) {
       const text = `network ${network.name} is encrypted, and this node cannot encrypt`;
       throw new SwarmError("failed_precondition", `${text}: ${this.#deps.mesh.problem}`);
     }
     if (this.#deps.table.hosts.get(this.#nodeId) === undefined) {
       throw new SwarmError("unavailable", "this node has no index in the data path yet");
     }
-    const { publishing } = this.#deps.local.facts;
-    if (network.ingress && publishing !== "") {
-      const text = `ports cannot be published on this node: ${publishing}`;
+    const { publishingProblem } = this.#deps.local.facts;
+    if (network.ingress && publishingProblem !== null) {
+      const text = `ports cannot be published on this node: ${publishingProblem}`;
       throw new SwarmError("failed_precondition", text);
     }
     const isV4 = ({ subnet }: OverlaySubnet): boolean => familyOf(subnet) === "ipv4";
     const { facts, underlay } = this.#deps.local;
     const { ipv6 } = facts;
-    const without6 = ipv6Problem(network, { ipv6, underlay, mesh: this.#deps.mesh.facts });
-    if (without6 !== "" && !network.ingress && !network.subnets.every(isV4)) {
-      const text = `network ${network.name} has IPv6, and this node does not: ${without6}`;
+    const noIpv6Reason = ipv6Problem(network, { ipv6, underlay, mesh: this.#deps.mesh.facts });
+    if (noIpv6Reason !== null && !network.ingress && !network.subnets.every(isV4)) {
+      const text = `network ${network.name} has IPv6, and this node does not: ${noIpv6Reason}`;
       throw new SwarmError("failed_precondition", text);
     }
     const { programs, meshKeeper } = this.#deps;
-    await this.#inTime(network, signal, async either => {
-      if (network.encrypted) await withSignal(meshKeeper.request(), either);
-      await withSignal(programs.sync(network.id), either);
+    await this.#unlessFailing(network, signal, async inner => {
+      if (network.encrypted) await withSignal(meshKeeper.request(), inner);
+      await withSignal(programs.sync(network.id), inner);
     });
     return ipv6 ? network : { ...network, subnets: network.subnets.filter(isV4) };
   }
@@ -316,14 +316,16 @@ export class TaskNetworkAttachments {
     const { table, programs } = this.#deps;
     const network = table.network(networkId)?.network;
     if (network === undefined) return;
-    await this.#inTime(network, signal, either => withSignal(programs.sync(networkId), either));
+    await this.#unlessFailing(network, signal, inner =>
+      withSignal(programs.sync(networkId), inner),
+    );
   }
 
   /**
    * Runs `work`, and aborts it if the network keeps failing. The container then fails, so that another
    * node can be tried and the user sees the reason.
    */
-  async #inTime(
+  async #unlessFailing(
     { id, name, encrypted }: OverlayNetwork,
     signal: AbortSignal,
     work: (signal: AbortSignal) => Promise<void>,
@@ -332,9 +334,10 @@ export class TaskNetworkAttachments {
     const over = new LinkedController(signal);
     const check = (): Timer =>
       clock.setTimer("network", READY_TIMEOUT_MS, () => {
-        const problem = (encrypted && meshKeeper.problem) || programs.problems().get(id) || "";
+        const meshProblem = encrypted ? meshKeeper.problem : null;
+        const problem = meshProblem ?? programs.problems().get(id) ?? null;
         timer = check();
-        if (problem === "") return;
+        if (problem === null) return;
         const text = `network ${name} cannot be created on this node: ${problem}`;
         over.abort(new SwarmError("failed_precondition", text));
       });
@@ -347,12 +350,15 @@ export class TaskNetworkAttachments {
     }
   }
 
-  async #keepNameservers(
+  /**
+   * Saves the service's own DNS servers for the task's addresses, so that other names are forwarded there.
+   */
+  async #saveNameservers(
     attachments: readonly NetworkAttachment[],
     own: readonly string[],
   ): Promise<void> {
     const keys = attachments.map(({ networkId, addresses }) =>
-      placeKey(networkId, withoutPrefix(addresses[0] ?? "")),
+      addressKey(networkId, withoutPrefix(addresses[0] ?? "")),
     );
     let changed = false;
     for (const key of keys) {
@@ -363,16 +369,16 @@ export class TaskNetworkAttachments {
   }
 
   #refuseSctp(ports: readonly ServicePort[]): void {
-    const reason = this.#deps.local.facts.sctp;
+    const reason = this.#deps.local.facts.sctpProblem;
     const port = ports.find(({ Protocol }) => Protocol === "sctp");
-    if (reason === "" || port === undefined) return;
+    if (reason === null || port === undefined) return;
     const text = `SCTP port ${port.TargetPort} cannot be published on this node: ${reason}`;
     throw new SwarmError("failed_precondition", text);
   }
 
   #requireOverlay(): void {
     const { problem } = this.#deps.local.facts;
-    if (problem === "") return;
+    if (problem === null) return;
     const text = `overlay networks are not available on this node: ${problem}`;
     throw new SwarmError("failed_precondition", text);
   }

@@ -36,8 +36,8 @@ export class HostTables implements Commands, LinePrograms {
 
 export interface OverlayNodeOptions {
   readonly commands: HostTables;
-  /** Why the node cannot encrypt; empty if it can. */
-  readonly wireguard: string;
+  /** Why the node cannot encrypt; null if it can. */
+  readonly wireguard: string | null;
   /** What an earlier daemon has saved. */
   readonly saved?: TableSnapshot;
   /** Networks that the Engine has, by the cluster's id. Its own ids are the same. */
@@ -75,8 +75,8 @@ export async function overlayNode(
   }
   if (records === undefined) await before.save();
   if (saved !== undefined) await before.saveTables(() => saved);
-  const usable = { problem: "", publishing: "", sctp: "", warnings: [] };
-  const facts = { ...usable, ipv6: false, wireguard };
+  const usable = { problem: null, publishingProblem: null, sctpProblem: null, warnings: [] };
+  const facts = { ...usable, ipv6: false, wireguardProblem: wireguard };
   const clock = new VirtualClock();
   const pluginSocket = `${dir}/plugin.sock`;
   const removed: string[] = [];

@@ -341,7 +341,7 @@ export class WorkerSide {
   get problem(): string | null {
     if (this.#session.problem !== null) return this.#session.problem;
     const { problem } = this.#dataPath;
-    if (problem !== "") return `no overlay networks on this node: ${problem}`;
+    if (problem !== null) return `no overlay networks on this node: ${problem}`;
     return this.#dataPath.troubles().join("; ") || null;
   }
 

@@ -31,7 +31,7 @@ export function parseLink(json: string): TunnelConfig | null {
   return {
     vni: Number(data["id"] ?? 0),
     index: indexOfMac(String(row["address"] ?? "")) ?? 0,
-    localAddr: String(data["local"] ?? data["local6"] ?? ""),
+    localAddr: String(data["local"] ?? data["local6"] ?? "") || null,
     port: Number(data["port"] ?? 0),
     mtu: Number(row["mtu"] ?? 0),
   };
@@ -41,12 +41,13 @@ function isUp({ flags }: Row): boolean {
   return Array.isArray(flags) && flags.includes("UP");
 }
 
-/** `ip -j -d link show type vxlan`: the device with that number or port; empty if there is none. */
-export function vxlanWith(json: string, key: "id" | "port", value: number): string {
+/** `ip -j -d link show type vxlan`: the device with that number or port; null if there is none. */
+export function vxlanWith(json: string, key: "id" | "port", value: number): string | null {
   const found = rowsOf(json).find(
     row => objectAt(objectAt(row, "linkinfo"), "info_data")[key] === value,
   );
-  return String(found?.["ifname"] ?? "");
+  const name = found?.["ifname"];
+  return typeof name === "string" ? name : null;
 }
 
 /** `ip -j addr show dev NAME`: its addresses; none while the device is down. */
@@ -78,9 +79,9 @@ export function parseNeighbours(json: string, families: readonly IpFamily[]): Re
     known.add(`${index} ${dst}`);
     indexes.add(index);
   }
-  const isWhole = (index: number): boolean =>
+  const hasAllFamilies = (index: number): boolean =>
     families.every(family => known.has(`${index} ${hostGateway(index, family)}`));
-  return new Set([...indexes].filter(isWhole));
+  return new Set([...indexes].filter(hasAllFamilies));
 }
 
 /**

@@ -7,7 +7,10 @@ import { UPLINK } from "./names.ts";
 import { INGRESS_TABLE, NftChanges, VIP_TABLE } from "./nft.ts";
 import type { NetworkTable } from "./table.ts";
 
-/** Which new connections are held back in a network's namespace while their service is being replaced. */
+/**
+ * Which new connections are held back in a network's namespace while a service's task is being replaced.
+ * Their SYN packets are dropped, so the client's kernel retries until the new task listens.
+ */
 export interface Waits {
   readonly destinations: readonly Destination[];
   /** Local tasks, each with its own service's virtual address. Their connections to it are never held. */

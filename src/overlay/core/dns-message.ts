@@ -95,8 +95,8 @@ function readName(message: Uint8Array): { readonly text: string; readonly end: n
 
 /** The size in an OPT record directly after the question, else the limit without EDNS. */
 function ednsBytes(view: DataView, at: number): number {
-  const alone = view.getUint16(6) + view.getUint16(8) === 0 && view.getUint16(10) > 0;
-  if (!alone || at + 5 > view.byteLength) return MAX_UDP_BYTES;
+  const hasOnlyAdditional = view.getUint16(6) + view.getUint16(8) === 0 && view.getUint16(10) > 0;
+  if (!hasOnlyAdditional || at + 5 > view.byteLength) return MAX_UDP_BYTES;
   if (view.getUint8(at) !== 0 || view.getUint16(at + 1) !== TYPE.opt) return MAX_UDP_BYTES;
   return Math.min(MAX_EDNS_BYTES, Math.max(MAX_UDP_BYTES, view.getUint16(at + 3)));
 }

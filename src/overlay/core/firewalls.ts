@@ -2,7 +2,10 @@ import { ENCRYPTED_PORT } from "../../model/state/overlay.ts";
 import { MESH_PREFIX } from "./names.ts";
 import { HOST_TABLE } from "./nft.ts";
 
-/** Commands that open other programs' firewalls for swarmd's devices if `isOpen`, and otherwise undo that. */
+/**
+ * Computes the commands that let swarmd's devices pass the host's firewall: firewalld, iptables or plain
+ * nftables. With `isOpen`, each function adds what is missing, and without it removes what swarmd added.
+ */
 
 type Command = readonly string[];
 

@@ -20,6 +20,7 @@ export interface FlowGroup {
   readonly serverPort: number;
 }
 
+/** Whether the flows lead to another place than the current rules would choose. */
 export type IsStranded = (flows: FlowGroup) => boolean;
 
 /**
@@ -69,7 +70,11 @@ export function strandedIn({ ingress, ports, vips }: NetworkPlan): IsStranded {
   };
 }
 
-/** Finds stranded flows in the host's namespace, whose addresses are `local`. */
+/**
+ * Finds stranded flows in the host's namespace, whose addresses are `local`: those that lead to the
+ * ingress namespace although their port is no longer published, and those that began before it was
+ * published.
+ */
 export function strandedOnHost(rules: HostRules, local: ReadonlySet<string>): IsStranded {
   const ports = new Map(rules.ports.map(({ key, at }) => [key, at]));
   const isPublished = ({ address, port }: FlowGroup): boolean => {
@@ -79,10 +84,10 @@ export function strandedOnHost(rules: HostRules, local: ReadonlySet<string>): Is
   };
   return flows => {
     const { address, server } = flows;
-    const isDirect = server === address;
+    const isUntranslated = server === address;
     const leadsToTasks = server === UPLINK.innerAddr || server === UPLINK.innerAddr6;
-    if (leadsToTasks) return !isDirect && !isPublished(flows);
-    return isDirect && isLocal(address, local) && isPublished(flows);
+    if (leadsToTasks) return !isUntranslated && !isPublished(flows);
+    return isUntranslated && isLocal(address, local) && isPublished(flows);
   };
 }
 

@@ -1,5 +1,10 @@
 import { UPLINK } from "./names.ts";
 
+/**
+ * Reads the output of `iptables -S`, to see whether the FORWARD chain lets the packets of containers and
+ * of published ports pass. kernel/host-rules.ts runs the commands.
+ */
+
 /** The chain for users' rules (Docker, "Packet filtering and firewalls"). */
 export const USER_CHAIN = "DOCKER-USER";
 export const FORWARD_CHAIN = "FORWARD";
@@ -43,17 +48,17 @@ export const ACCEPT_RULES: readonly (readonly string[])[] = ["-i", "-o"].map(dir
 export function forwardChanges(listing: string): readonly (readonly string[])[] {
   const lines = listing.split("\n").map(line => line.trim());
   const forward = lines.filter(line => line.startsWith(`-A ${FORWARD_CHAIN} `));
-  const users = forward.indexOf(`-A ${FORWARD_CHAIN} -j ${USER_CHAIN}`);
+  const userChainAt = forward.indexOf(`-A ${FORWARD_CHAIN} -j ${USER_CHAIN}`);
   const changes: (readonly string[])[] = [];
   // Positions start at 1.
-  let position = users + 2;
+  let position = userChainAt + 2;
   for (const rule of ACCEPT_RULES) {
     // COMPAT(0.1): release 0.1 put the accept rules into DOCKER-USER, before the users' rules.
     if (lines.includes(["-A", USER_CHAIN, ...rule].join(" "))) {
       changes.push(["-D", USER_CHAIN, ...rule]);
     }
     const at = forward.indexOf(["-A", FORWARD_CHAIN, ...rule].join(" "));
-    if (at > users) continue;
+    if (at > userChainAt) continue;
     if (at >= 0) {
       changes.push(["-D", FORWARD_CHAIN, ...rule]);
       position -= 1;

@@ -2,7 +2,11 @@ import { type IpFamily, parseIp } from "../../model/text/ip.ts";
 import { hostElement, tableFamily, zoneElement } from "./nft.ts";
 import type { Rules, RulesByFamily } from "./program.ts";
 
-/** Compares the output of `nft -s list table` with the rules that were programmed. Pure. */
+/**
+ * Compares the output of `nft -s list table` with the rules that swarmd has programmed, for audits. The
+ * elements of sets and maps are compared with the plan. nft rewrites the text of chains, so they are
+ * compared with the first listing after the table was loaded. nft.ts explains the names of the maps.
+ */
 
 /** The part of a listing that stays the same as long as the table exists. */
 export interface RuleBase {
@@ -12,8 +16,8 @@ export interface RuleBase {
   readonly share: Readonly<Record<string, string>>;
 }
 
-export interface Judgement {
-  /** Null if nothing is wrong. */
+export interface RuleComparison {
+  /** The first difference, in words for the log. Null if there is none. */
   readonly wrong: string | null;
   readonly base: RuleBase;
 }
@@ -26,7 +30,7 @@ interface Listing {
   readonly chains: Map<string, string>;
 }
 
-const SHARE_CHAIN = /^chain (n\d+) \{$/;
+const BALANCE_CHAIN = /^chain (n\d+) \{$/;
 const NAMED = /^(?:map|set) (\S+) \{$/;
 const TABLE = /^table (\S+) \S+ \{$/;
 
@@ -34,24 +38,24 @@ const TABLE = /^table (\S+) \S+ \{$/;
  * Compares a listing with the expected rules. `before` is the tables' first listing, or null if this is
  * it.
  */
-export function judgeRules(
+export function compareRules(
   text: string,
   expected: RulesByFamily,
   families: readonly IpFamily[],
   before: RuleBase | null,
-): Judgement {
+): RuleComparison {
   const listing = parseListing(text);
   const fixed = listing.fixed.join("\n");
   const share: Record<string, string> = { ...before?.share };
-  const verdicts = families.map(family => judgeFamily(listing, family, expected[family], share));
-  const others = before !== null && before.fixed !== fixed ? "its chains were changed" : null;
+  const verdicts = families.map(family => compareFamily(listing, family, expected[family], share));
+  const chainFault = before !== null && before.fixed !== fixed ? "its chains were changed" : null;
   return {
-    wrong: others ?? verdicts.find(wrong => wrong !== null) ?? null,
+    wrong: chainFault ?? verdicts.find(wrong => wrong !== null) ?? null,
     base: { fixed, share },
   };
 }
 
-function judgeFamily(
+function compareFamily(
   { elements, chains }: Listing,
   family: IpFamily,
   rules: Rules,
@@ -60,19 +64,19 @@ function judgeFamily(
   const ip = tableFamily(family);
   for (const [name, wanted] of expectedElements(rules)) {
     const found = elements.get(`${ip} ${name}`) ?? new Set();
-    const should = new Set([...wanted].map(normal));
-    const missing = [...should].find(element => !found.has(element));
+    const expected = new Set([...wanted].map(normalize));
+    const missing = [...expected].find(element => !found.has(element));
     if (missing !== undefined) return `its rules: ${name} lacks ${missing}`;
-    const extra = [...found].find(element => !should.has(element));
+    const extra = [...found].find(element => !expected.has(element));
     if (extra !== undefined) return `its rules: ${name} has ${extra}`;
   }
   for (const count of rules.chains) {
     const body = chains.get(`${ip} n${count}`);
     if (body === undefined) return `its rules: chain n${count} is gone`;
     const [, mod = ""] = / mod (\d+) /.exec(body) ?? [];
-    const does = body.replace(/ mod \d+ /, " mod # ");
-    share[ip] ??= does;
-    if (mod !== String(count) || does !== share[ip])
+    const template = body.replace(/ mod \d+ /, " mod # ");
+    share[ip] ??= template;
+    if (mod !== String(count) || template !== share[ip])
       return `its rules: chain n${count} was changed`;
   }
   return null;
@@ -113,19 +117,19 @@ const ZONE = /^((?:[0-9a-f]{2}:){5}[0-9a-f]{2}) : (\d{1,5})$/;
  * Maps a zone and its byte-swapped form to one number. nftables 0.9 swaps the two bytes when it loads a
  * zone, which is harmless because the zones of all hosts still differ.
  */
-function normalZone(zone: number): number {
+function normalizeZone(zone: number): number {
   return Math.min(zone, ((zone & 0xff) << 8) | (zone >> 8));
 }
 
 /** Gives equal elements the same text, however their numbers and addresses are written. */
-function normal(element: string): string {
+function normalize(element: string): string {
   const [, mac, zone] = ZONE.exec(element.trim()) ?? [];
-  if (zone !== undefined) return `${mac} : ${normalZone(Number(zone))}`;
-  const [first = "", ...words] = element.trim().split(/\s+/).map(normalWord);
+  if (zone !== undefined) return `${mac} : ${normalizeZone(Number(zone))}`;
+  const [first = "", ...words] = element.trim().split(/\s+/).map(normalizeWord);
   return [PROTOCOLS.get(first) ?? first, ...words].join(" ");
 }
 
-function normalWord(word: string): string {
+function normalizeWord(word: string): string {
   if (/^0x[0-9a-f]+$/i.test(word)) return String(Number.parseInt(word, 16));
   if (!word.includes("::") && !/^[0-9a-f]{1,4}(:[0-9a-f]{1,4}){7}$/i.test(word)) return word;
   return parseIp(word)?.toString(16) ?? word;
@@ -140,7 +144,7 @@ function parseListing(text: string): Listing {
     if (line === "") continue;
     family = TABLE.exec(line)?.[1] ?? family;
     named = NAMED.exec(line)?.[1] ?? named;
-    const begun = SHARE_CHAIN.exec(line)?.[1];
+    const begun = BALANCE_CHAIN.exec(line)?.[1];
     if (begun !== undefined) chain = begun;
     else if (chain !== "" && line === "}") chain = "";
     else if (chain !== "") {
@@ -158,6 +162,6 @@ function takeElements({ elements }: Listing, key: string, line: string): void {
   const found = elements.get(key) ?? new Set();
   elements.set(key, found);
   for (const part of line.replace("elements = {", "").replace(/\}$/, "").split(",")) {
-    if (part.trim() !== "") found.add(normal(part));
+    if (part.trim() !== "") found.add(normalize(part));
   }
 }

@@ -1,6 +1,12 @@
 import type { OverlayHost } from "../../model/state/overlay.ts";
 import { meshAddr, meshDevice, meshPort } from "./names.ts";
 
+/**
+ * Rules of the *mesh*, the WireGuard tunnels between the hosts that carry encrypted networks. Its keys are
+ * replaced in numbered *generations*. Each generation has its own device, so that hosts can move to the
+ * new keys one by one without losing contact. mesh/mesh.ts applies the results.
+ */
+
 /** Size of the outer IP, UDP and WireGuard headers. */
 const OVERHEAD_V4 = 60;
 const OVERHEAD_V6 = 80;
@@ -103,16 +109,16 @@ export function chooseRoutes(
   generations: readonly number[],
   selfId: string,
   hosts: ReadonlyMap<string, OverlayHost>,
-  hasMet: (generation: number, publicKey: string) => boolean,
+  hasHandshake: (generation: number, publicKey: string) => boolean,
 ): MeshRoutes {
   const newestFirst = [...generations].sort((a, b) => b - a);
   const routes = new Map<number, number>();
   for (const host of hosts.values()) {
     if (host.id === selfId) continue;
     const common = newestFirst.filter(generation => keyOf(host, generation) !== "");
-    const met = common.find(generation => hasMet(generation, keyOf(host, generation)));
+    const connected = common.find(generation => hasHandshake(generation, keyOf(host, generation)));
     const present = common.find(generation => generation === now.get(host.index));
-    const chosen = met ?? present ?? common[0];
+    const chosen = connected ?? present ?? common[0];
     if (chosen !== undefined) routes.set(host.index, chosen);
   }
   return routes;

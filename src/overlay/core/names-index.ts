@@ -13,7 +13,10 @@ import type { NetworkTable } from "./table.ts";
 const TTL_S = 1;
 const TASKS_PREFIX = "tasks.";
 
-/** What a name can mean. The earliest kind wins, in one network and among several. */
+/**
+ * What a name can mean, in order of precedence, in one network and among several. "own": a service in the
+ * stack of the container that asks. "removed": a removed service that still has tasks.
+ */
 const KINDS = [
   "own name",
   "own alias",
@@ -37,8 +40,8 @@ interface Found {
  * Stacks that share a network often have the same short names, so services of the asker's own stack
  * come first.
  *
- * The tasks of a service are those that take connections. If none does, they are those that shut
- * down: the members of a clustered program tell each other that they leave.
+ * A service resolves to its tasks that accept connections. If there are none, it resolves to the tasks that
+ * are stopping, because the members of a clustered program must still reach each other to leave.
  */
 export class NetworkNames {
   readonly #table: NetworkTable;
@@ -46,7 +49,7 @@ export class NetworkNames {
   readonly #services = new RowIndex(serviceKeys);
   readonly #endpoints = new RowIndex(endpointKeys);
   /** Caches lookups by stack and name until the next change. */
-  readonly #asked = new Map<string, Found>();
+  readonly #cache = new Map<string, Found>();
 
   constructor(table: NetworkTable, nodeId = "") {
     this.#nodeId = nodeId;
@@ -58,16 +61,16 @@ export class NetworkNames {
   update(): void {
     this.#services.update(this.#table.services);
     this.#endpoints.update(this.#table.endpoints);
-    this.#asked.clear();
+    this.#cache.clear();
   }
 
   /**
    * Resolves a lower-case name for a client in `stack`. Undefined if the name does not exist. The list
    * of addresses is empty if the name currently has none.
    */
-  lookUp(name: string, stack: string): Found | undefined {
-    const key = `${stack}/${name}`;
-    const known = this.#asked.get(key);
+  lookUp(name: string, stack: string | null): Found | undefined {
+    const key = `${stack ?? ""}/${name}`;
+    const known = this.#cache.get(key);
     if (known !== undefined) return known;
     const suffix = `.${this.#table.network.name.toLowerCase()}`;
     const names = name.endsWith(suffix) ? [name, name.slice(0, -suffix.length)] : [name];
@@ -77,15 +80,15 @@ export class NetworkNames {
     // Merge all matches of the best kind: services can share an alias, and tasks a host name.
     const addrs = all.filter(other => other.kind === kind).flatMap(other => other.addrs);
     const found = { kind, addrs: [...new Set(addrs)] };
-    this.#asked.set(key, found);
+    this.#cache.set(key, found);
     return found;
   }
 
-  /** The stack of the task with this address; empty if it is unknown. */
-  stackAt(addr: string): string {
+  /** The stack of the task with this address; null if it is unknown. */
+  stackAt(addr: string): string | null {
     const serviceId = this.#endpoints.get(KEY.address + addr).at(-1)?.serviceId ?? "";
     const service = this.#table.services.get(overlayItemId(this.#table.network.id, serviceId));
-    return service === undefined ? "" : stackOf(service);
+    return service === undefined ? null : stackOf(service) || null;
   }
 
   nameOf(addr: string): string | undefined {
@@ -95,7 +98,7 @@ export class NetworkNames {
     return owner === undefined ? undefined : `${owner.name}.${this.#table.network.name}`;
   }
 
-  #meanings(name: string, stack: string): readonly Found[] {
+  #meanings(name: string, stack: string | null): readonly Found[] {
     const containers = this.#endpoints.get(KEY.name + name);
     return [
       ...containers.map((container): Found => ({ kind: "name", addrs: addressesOf(container) })),
@@ -112,12 +115,12 @@ export class NetworkNames {
 
   #servicesNamed(
     name: string,
-    stack: string,
+    stack: string | null,
     addrsOf: (service: OverlayService) => readonly string[],
   ): readonly Found[] {
     return this.#services.get(KEY.name + name).map(service => {
       const as = service.name.toLowerCase() === name ? "name" : "alias";
-      const kind = stack !== "" && stackOf(service) === stack ? (`own ${as}` as const) : as;
+      const kind = stack !== null && stackOf(service) === stack ? (`own ${as}` as const) : as;
       return { kind, addrs: addrsOf(service) };
     });
   }
@@ -223,7 +226,7 @@ function best(all: readonly Found[]): Found | undefined {
 export function resolve(
   networks: readonly NetworkNames[],
   query: { readonly name: string; readonly type: number },
-  stack = "",
+  stack: string | null = null,
 ): Answer | null {
   if (query.type === TYPE.ptr) return resolveReverse(networks, query.name);
   const found = best(networks.flatMap(names => names.lookUp(query.name, stack) ?? []));

@@ -1,7 +1,11 @@
 import { ENCRYPTED_PORT, MESH_PORT, type OverlayNetwork } from "../../model/state/overlay.ts";
 import { cidrText, familyOf, type IpFamily, parseCidr, sizeOf } from "../../model/text/ip.ts";
 
-/** Names, numbers and addresses that all hosts must derive in the same way. */
+/**
+ * Names, numbers and addresses that all hosts must derive in the same way. Most come from a host's
+ * *index*, a small number that the leader gives to each node. For example, index 258 has the MAC address
+ * 02:53:00:00:01:02 and the gateway 169.254.65.2.
+ */
 
 const BYTE = 256;
 /** 169.254.64.0 to 169.254.127.255: the hosts' addresses in the namespaces of networks. */
@@ -133,8 +137,8 @@ export function gatewayOf({ subnets }: Pick<OverlayNetwork, "subnets">, family: 
 }
 
 /** The source address for `ip link add … type vxlan`. Without it, the kernel chooses. */
-export function tunnelSource(localAddr: string): string {
-  return localAddr === "" ? "" : `local ${localAddr} `;
+export function tunnelSource(localAddr: string | null): string {
+  return localAddr === null ? "" : `local ${localAddr} `;
 }
 
 /** Prefix length of a single address. */

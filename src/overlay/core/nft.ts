@@ -9,13 +9,23 @@ import {
 } from "../../model/text/ip.ts";
 import { hostGateway, hostMac, hostMark, NO_HOST, UPLINK } from "./names.ts";
 
-/** nftables scripts of overlay networks (nft(8)). Each one is a transaction. */
+/**
+ * Builds the nftables scripts of overlay networks (nft(8)). Each script is one transaction.
+ *
+ * A connection is balanced in two steps. The map `svc` leads from a virtual address or published port to
+ * the chain for its number of backends, such as `n3`. That chain picks a random *slot* from 0 to 2, and
+ * the map `be` leads from address and slot to a backend. The other sets and maps are:
+ * - `self`: local addresses, to recognise a task that is balanced to itself.
+ * - `target`: the container's port for each published port.
+ * - `hosts`, `zones`: the mark and the conntrack zone for each host's MAC address.
+ * - `waiting`, `members`: connections that are held back (client-waits.ts).
+ */
 
 /** Table for virtual addresses, in a network's namespace. */
 export const VIP_TABLE = "sw";
 /** Table for published ports, in the ingress namespace. */
 export const INGRESS_TABLE = "swin";
-/** Table of the stand-in, in a network's namespace. */
+/** Table of the stand-in for a stopped daemon (stand-in/stand-in.ts), in a network's namespace. */
 export const RETURN_TABLE = "swback";
 /** Table in the host's own namespace. */
 export const HOST_TABLE = "swarmd";
@@ -46,7 +56,7 @@ export function tableFamily(family: IpFamily): "ip" | "ip6" {
 }
 
 /** Replaces the table, if it exists. */
-export function fresh(family: IpFamily, table: string, body: readonly string[]): string {
+export function replaceTable(family: IpFamily, table: string, body: readonly string[]): string {
   const name = `${WORDS[family].ip} ${table}`;
   const lines = body.map(line => `  ${line}`).join("\n");
   return `table ${name}\ndelete table ${name}\ntable ${name} {\n${lines}\n}\n`;
@@ -110,7 +120,7 @@ const GONE = ["meta l4proto tcp reject with tcp reset", "reject"];
 export function vipTable(gateway: string): string {
   const family = familyOf(gateway);
   const { ip, addr } = WORDS[family];
-  return fresh(family, VIP_TABLE, [
+  return replaceTable(family, VIP_TABLE, [
     `map be { type ${addr} . mark : ${addr}; }`,
     `map svc { type ${addr} : verdict; }`,
     `set self { type ${addr} . ${addr}; }`,
@@ -145,11 +155,11 @@ const MARK_ENTRY = [
   "}",
 ];
 
-/** Marks the connections from these hosts, like the ingress network. */
+/** The stand-in's table. It marks each connection with its host, so that the answers return there. */
 export function returnTable(hosts: readonly number[], family: IpFamily): string {
   const changes = new NftChanges(RETURN_TABLE, family);
   for (const index of hosts) changes.add("hosts", hostElement(index));
-  return fresh(family, RETURN_TABLE, [HOSTS_MAP, ...MARK_ENTRY]) + changes.script();
+  return replaceTable(family, RETURN_TABLE, [HOSTS_MAP, ...MARK_ENTRY]) + changes.script();
 }
 
 /**
@@ -161,7 +171,7 @@ export function returnTable(hosts: readonly number[], family: IpFamily): string 
 export function ingressTable(family: IpFamily): string {
   const { ip, addr, innerAddr } = WORDS[family];
   const { innerDevice } = UPLINK;
-  return fresh(family, INGRESS_TABLE, [
+  return replaceTable(family, INGRESS_TABLE, [
     HOSTS_MAP,
     "map zones { typeof ether saddr : ct zone; }",
     `map be { type inet_proto . inet_service . mark : ${addr}; }`,
@@ -195,7 +205,7 @@ export function ingressTable(family: IpFamily): string {
 }
 
 /** The rule that distributes connections to `count` backends. */
-function shareRule(table: string, family: IpFamily, count: number): string {
+function balanceRule(table: string, family: IpFamily, count: number): string {
   const { ip, protocol } = WORDS[family];
   const slot = `meta mark set numgen random mod ${count}`;
   return table === VIP_TABLE
@@ -223,10 +233,10 @@ export interface HostPort {
 /** The rules in the host's own namespace. */
 export interface HostRules {
   /**
-   * The source address for this host's own clients; empty without an ingress network. It is used only
+   * The source address for this host's own clients; null without an ingress network. It is used only
    * if it is IPv4 and outside `subnets`.
    */
-  readonly addr: string;
+  readonly addr: string | null;
   /**
    * IPv4 subnets of the ingress network. A client with such an address could be mistaken for a
    * task.
@@ -242,11 +252,11 @@ export interface HostRules {
 
 /** Replaces all tables in one transaction, because they are small. */
 export function hostTableScript(rules: HostRules): string {
-  const own = fresh("ipv4", HOST_TABLE, [
+  const own = replaceTable("ipv4", HOST_TABLE, [
     ...publishChains(rules),
     ...guardChains(rules.guardedPort),
   ]);
-  return rules.ipv6 ? own + fresh("ipv6", HOST_TABLE, publishChains6(rules)) : own;
+  return rules.ipv6 ? own + replaceTable("ipv6", HOST_TABLE, publishChains6(rules)) : own;
 }
 
 /** Replaces only the rules that protect encryption. Published ports stay as they are. */
@@ -273,17 +283,17 @@ const OUTDATED_ROUTES = [
 ];
 
 function publishChains({ addr, subnets, ports }: HostRules): readonly string[] {
-  if (addr === "") return [];
+  if (addr === null) return [];
   const { hostDevice, hostAddr, innerAddr, net } = UPLINK;
   const isUsable = familyOf(addr) === "ipv4" && !isIn(subnets, addr);
-  const standIn = isUsable ? addr : hostAddr;
+  const sourceAddr = isUsable ? addr : hostAddr;
   return [
     ...publishedSets("ipv4", ports),
     ...publishHooks(matchesOf("ipv4", ports), innerAddr, NOT_FOR_NEIGHBOURS),
     "chain post {",
     "  type nat hook postrouting priority srcnat - 5;",
-    `  oifname "${hostDevice}" ct mark ${OWN_CONTAINER_MARK} snat to ${standIn}`,
-    `  oifname "${hostDevice}" ip saddr { 127.0.0.0/8, ${net} } snat to ${standIn}`,
+    `  oifname "${hostDevice}" ct mark ${OWN_CONTAINER_MARK} snat to ${sourceAddr}`,
+    `  oifname "${hostDevice}" ip saddr { 127.0.0.0/8, ${net} } snat to ${sourceAddr}`,
     ...subnets.map(subnet => `  oifname "${hostDevice}" ip saddr ${subnet} snat to ${hostAddr}`),
     `  oifname != "${hostDevice}" ip saddr ${innerAddr} masquerade`,
     "}",
@@ -306,7 +316,7 @@ function isIn(subnets: readonly string[], addr: string): boolean {
  * of the host's end of the link, so their answers return through this host too.
  */
 function publishChains6({ addr, ports }: HostRules): readonly string[] {
-  if (addr === "") return [];
+  if (addr === null) return [];
   const { hostDevice, hostAddr6, innerAddr6 } = UPLINK;
   const matches = matchesOf("ipv6", ports).map(match => `ip6 daddr != fe80::/10 ${match}`);
   return [
@@ -338,7 +348,7 @@ function keepoutChain(icmp: "icmp" | "icmpv6"): readonly string[] {
 }
 
 /** Elements of `pub_at`: ports that answer only at some addresses. */
-function placedPorts(family: IpFamily, ports: readonly HostPort[]): readonly string[] {
+function restrictedPorts(family: IpFamily, ports: readonly HostPort[]): readonly string[] {
   return ports.flatMap(({ key, at }) =>
     at.filter(place => familyOf(place) === family).map(place => `${key} . ${place}`),
   );
@@ -346,13 +356,13 @@ function placedPorts(family: IpFamily, ports: readonly HostPort[]): readonly str
 
 function publishedSets(family: IpFamily, ports: readonly HostPort[]): readonly string[] {
   const everywhere = ports.filter(({ at }) => at.length === 0).map(({ key }) => key);
-  const placed = placedPorts(family, ports);
+  const restricted = restrictedPorts(family, ports);
   const elements = (list: readonly string[]): string =>
     list.length === 0 ? "" : ` elements = { ${list.join(", ")} }`;
   const pub = [`set pub { type inet_proto . inet_service;${elements(everywhere)}`, "}"];
-  if (placed.length === 0) return pub;
+  if (restricted.length === 0) return pub;
   const type = `type inet_proto . inet_service . ${WORDS[family].addr}; flags interval;`;
-  return [...pub, `set pub_at { ${type}${elements(placed)}`, "}"];
+  return [...pub, `set pub_at { ${type}${elements(restricted)}`, "}"];
 }
 
 /**
@@ -361,10 +371,10 @@ function publishedSets(family: IpFamily, ports: readonly HostPort[]): readonly s
  */
 function matchesOf(family: IpFamily, ports: readonly HostPort[]): readonly string[] {
   const toPort = "fib daddr type local ct protocol . th dport";
-  const placed = placedPorts(family, ports).length > 0;
+  const restricted = restrictedPorts(family, ports).length > 0;
   const at = `${toPort} . ${WORDS[family].ip} daddr @pub_at`;
   const notForEdge = family === "ipv4" ? `ip daddr != ${EDGE_NETWORK} ` : "";
-  return [`${notForEdge}${toPort} @pub`, ...(placed ? [at] : [])];
+  return [`${notForEdge}${toPort} @pub`, ...(restricted ? [at] : [])];
 }
 
 function publishHooks(
@@ -458,7 +468,7 @@ export class NftChanges {
       lines.push(
         `add chain ${table} n${count}`,
         `flush chain ${table} n${count}`,
-        `add rule ${table} n${count} ${shareRule(this.#table, this.#family, count)}`,
+        `add rule ${table} n${count} ${balanceRule(this.#table, this.#family, count)}`,
       );
     }
     for (const [name, elements] of this.#in) {

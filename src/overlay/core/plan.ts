@@ -14,13 +14,19 @@ import { tunnelPort } from "./names.ts";
 import type { HostRules } from "./nft.ts";
 import type { NetworkTable, OverlayTable } from "./table.ts";
 
+/**
+ * Computes what each network's namespace on this host must contain, from the tables that the leader has
+ * sent (table.ts). program.ts turns a plan into commands. A *backend* is the address of a task that gets
+ * the connections to a service's virtual address (`vip`) or published port.
+ */
+
 /** The VXLAN device of a network on this host. */
 export interface TunnelConfig {
   readonly vni: number;
   /** This host's index, which determines the MAC address. */
   readonly index: number;
-  /** Source address of the tunnel; empty if the kernel chooses. */
-  readonly localAddr: string;
+  /** Source address of the tunnel; null if the kernel chooses. */
+  readonly localAddr: string | null;
   readonly port: number;
   readonly mtu: number;
 }
@@ -69,7 +75,10 @@ export interface PlanFacts {
   readonly ipv6: boolean;
   /** This host can publish ports, so it can have the ingress network. */
   readonly publishes: boolean;
-  /** The device for unencrypted tunnels. */
+  /**
+   * The host's own device, which carries the tunnels. `hasAddr`: it has the advertised address, without
+   * NAT.
+   */
   readonly underlay: { readonly mtu: number; readonly hasAddr: boolean };
   /** Address of each host in the encrypted mesh, by index. Null if this host has no mesh. */
   readonly mesh: MeshFacts | null;
@@ -81,7 +90,10 @@ export interface MeshFacts {
 }
 
 /** An endpoint's address of one family. */
-type Place = Pick<OverlayEndpoint, "nodeId" | "serviceId" | "serving" | "lastResort" | "addr">;
+type EndpointAddress = Pick<
+  OverlayEndpoint,
+  "nodeId" | "serviceId" | "serving" | "lastResort" | "addr"
+>;
 
 const FAMILIES: readonly IpFamily[] = ["ipv4", "ipv6"];
 const NONE: ReadonlySet<string> = new Set();
@@ -108,14 +120,14 @@ export function planNetwork(
   const others = [...table.hosts.values()].filter(host => host.id !== facts.nodeId);
   const usable = others.filter(host => !rows.network.encrypted || host.publicKey !== "");
   const indexes = new Map(usable.map(host => [host.id, host.index]));
-  const has6 = ipv6Problem(rows.network, facts) === "";
+  const has6 = ipv6Problem(rows.network, facts) === null;
   const gateways = rows.network.subnets
     .map(({ gateway }) => gateway)
     .filter(gateway => has6 || familyOf(gateway) === "ipv4");
   const usedFamilies = new Set(gateways.map(familyOf));
   const families = FAMILIES.filter(family => usedFamilies.has(family));
   const ipv4Only = new Set(others.filter(host => host.ipv6 !== true).map(host => host.id));
-  const endpoints = placesOf(rows.endpoints.values(), usedFamilies, ipv4Only);
+  const endpoints = endpointAddresses(rows.endpoints.values(), usedFamilies, ipv4Only);
   const sick = [...table.hosts.values()].filter(host => host.isSick);
   const preferred = withoutSickHosts(endpoints, new Set(sick.map(host => host.id)));
   return {
@@ -125,7 +137,7 @@ export function planNetwork(
     families,
     ingress: rows.network.ingress,
     subnets: rows.network.subnets.map(({ subnet }) => subnet),
-    peers: new Map(usable.map(host => [host.index, vtepOf(rows.network, host, facts)])),
+    peers: new Map(usable.map(host => [host.index, tunnelAddrOf(rows.network, host, facts)])),
     routes: routesOf(endpoints, indexes, locals),
     locals,
     vips: vipsOf(rows, preferred, usedFamilies),
@@ -134,12 +146,12 @@ export function planNetwork(
   };
 }
 
-function placesOf(
+function endpointAddresses(
   endpoints: Iterable<OverlayEndpoint>,
   families: ReadonlySet<IpFamily>,
   ipv4Only: ReadonlySet<string>,
-): readonly Place[] {
-  const places: Place[] = [];
+): readonly EndpointAddress[] {
+  const places: EndpointAddress[] = [];
   for (const endpoint of endpoints) {
     const { nodeId, serviceId, serving, lastResort } = endpoint;
     for (const addr of addressesOf(endpoint)) {
@@ -151,11 +163,14 @@ function placesOf(
   return places;
 }
 
-/** Leaves out the tasks on sick hosts, unless their service has no serving task elsewhere. */
+/**
+ * Leaves out the tasks on hosts that the leader has marked as sick (`OverlayHost.isSick`), unless their
+ * service has no serving task elsewhere.
+ */
 function withoutSickHosts(
-  endpoints: readonly Place[],
+  endpoints: readonly EndpointAddress[],
   sick: ReadonlySet<string>,
-): readonly Place[] {
+): readonly EndpointAddress[] {
   if (sick.size === 0) return endpoints;
   const healthy = endpoints.filter(({ nodeId, serving }) => serving && !sick.has(nodeId));
   const served = new Set(healthy.map(({ serviceId }) => serviceId));
@@ -181,27 +196,27 @@ function tunnelConfig(
     return { ...common, localAddr: mesh.addrOf(self.index), mtu };
   }
   const overhead = self.addr.includes(":") ? VXLAN_OVERHEAD_V6 : VXLAN_OVERHEAD_V4;
-  const localAddr = underlay.hasAddr ? self.addr : "";
+  const localAddr = underlay.hasAddr ? self.addr : null;
   return { ...common, localAddr, mtu: atMost(underlay.mtu - overhead) };
 }
 
 /**
- * Why containers on this host have no IPv6 on the network; empty if they can have it. The kernel
+ * Why containers on this host have no IPv6 on the network; null if they can have it. The kernel
  * turns IPv6 off on devices whose MTU is too small for it.
  */
 export function ipv6Problem(
   { encrypted }: Pick<OverlayNetwork, "encrypted">,
   { ipv6, underlay, mesh }: Pick<PlanFacts, "ipv6" | "underlay" | "mesh">,
-): string {
+): string | null {
   if (!ipv6) return "its kernel or nftables lacks IPv6";
   const outer = encrypted && mesh !== null ? mesh.mtu : underlay.mtu;
   const shortfall = MTU_MIN.ipv6 + VXLAN_OVERHEAD_V4 - outer;
-  if (shortfall <= 0) return "";
+  if (shortfall <= 0) return null;
   const { mtu } = underlay;
   return `IPv6 needs an MTU of ${mtu + shortfall} between the hosts, and this host's is ${mtu}`;
 }
 
-function vtepOf(
+function tunnelAddrOf(
   network: OverlayNetwork,
   host: { readonly index: number; readonly addr: string },
   { mesh }: PlanFacts,
@@ -210,7 +225,7 @@ function vtepOf(
 }
 
 function routesOf(
-  endpoints: readonly Place[],
+  endpoints: readonly EndpointAddress[],
   indexes: ReadonlyMap<string, number>,
   locals: ReadonlySet<string>,
 ): ReadonlyMap<string, number> {
@@ -225,7 +240,7 @@ function routesOf(
 /**
  * Addresses of each service's backends, sorted. A moving container may appear twice for a moment.
  */
-function byService(endpoints: readonly Place[]): ReadonlyMap<string, string[]> {
+function backendsByService(endpoints: readonly EndpointAddress[]): ReadonlyMap<string, string[]> {
   const servers = new Map<string, string[]>();
   for (const [serviceId, own] of groupBy(endpoints, place => place.serviceId)) {
     const addrs = new Set(backendsAmong(own).map(({ addr }) => addr));
@@ -236,10 +251,10 @@ function byService(endpoints: readonly Place[]): ReadonlyMap<string, string[]> {
 
 function vipsOf(
   rows: NetworkTable,
-  endpoints: readonly Place[],
+  endpoints: readonly EndpointAddress[],
   families: ReadonlySet<IpFamily>,
 ): ReadonlyMap<string, readonly string[]> {
-  const servers = byService(endpoints);
+  const servers = backendsByService(endpoints);
   const vips = new Map<string, readonly string[]>();
   if (rows.network.ingress) return vips;
   for (const { vip, vip6 = "", serviceId } of rows.services.values()) {
@@ -257,11 +272,11 @@ function vipsOf(
 
 function portsOf(
   rows: NetworkTable,
-  endpoints: readonly Place[],
+  endpoints: readonly EndpointAddress[],
 ): ReadonlyMap<string, PublishedPort> {
   const ports = new Map<string, PublishedPort>();
   if (!rows.network.ingress) return ports;
-  const servers = byService(endpoints);
+  const servers = backendsByService(endpoints);
   for (const service of sortedById(rows.services.values())) {
     for (const { protocol, published, target, at = [] } of service.ports) {
       const backends = servers.get(service.serviceId) ?? [];
@@ -283,7 +298,7 @@ export function planHostRules(plans: readonly NetworkPlan[], addr: string): Host
     .map(([key, { at }]) => ({ key, at }))
     .sort((a, b) => (a.key < b.key ? -1 : 1));
   return {
-    addr: ingress === undefined ? "" : addr,
+    addr: ingress === undefined ? null : addr,
     subnets: (ingress?.subnets ?? []).filter(subnet => familyOf(subnet) === "ipv4"),
     ipv6: ingress?.families.includes("ipv6") ?? false,
     ports,

@@ -1,10 +1,14 @@
 import type { ProbePlan, ProbeTarget } from "../../model/node/data-path.ts";
 import { hostGateway, hostMac, MESH_PREFIX_BITS, meshAddr, tunnelSource } from "./names.ts";
 
-/** Test packets between hosts. They use a tunnel like that of an overlay network. */
+/**
+ * Test packets between hosts, for `network doctor` and the regular probes of links (reports/prober.ts).
+ * They use a tunnel like that of an overlay network. A *plain* tunnel is unencrypted, and a *sealed* one
+ * runs inside the WireGuard mesh.
+ */
 
 /** The probe's namespace. No network's namespace can have this name. */
-export const PROBE_SPACE = "swdoctor";
+export const DOCTOR_NAMESPACE = "swdoctor";
 /** Near the end of the VXLAN id range. The very last id is used by kernel/host-facts.ts. */
 export const PROBE_VNI = 0xff_fffd;
 export const PROBE_PORT = 4_791;
@@ -19,7 +23,7 @@ const STEPS = 16;
 /** A tunnel device for test packets. */
 export interface ProbeChannel {
   readonly device: string;
-  readonly localAddr: string;
+  readonly localAddr: string | null;
   readonly port: number;
   /** MTU of the device, which is the longest test packet. */
   readonly mtu: number;
@@ -50,7 +54,10 @@ export function channelLines(
   const own = innerAddr(plan.self.index);
   const tunnel = `type vxlan id ${PROBE_VNI} ${tunnelSource(localAddr)}dstport ${port} nolearning df set`;
   return {
-    outside: [`link add ${device} mtu ${mtu} ${tunnel}`, `link set ${device} netns ${PROBE_SPACE}`],
+    outside: [
+      `link add ${device} mtu ${mtu} ${tunnel}`,
+      `link set ${device} netns ${DOCTOR_NAMESPACE}`,
+    ],
     inside: [
       `link set ${device} address ${hostMac(plan.self.index)}`,
       `addr add ${own}/32 dev ${device}`,
@@ -107,7 +114,10 @@ export function decodeProbe(message: Uint8Array): ProbePacket | null {
   return { kind, index: bytes.readUInt16BE(MAGIC.length + 1), size };
 }
 
-/** Finds the largest packet that passes, by trying several sizes in each round. */
+/**
+ * Finds the largest packet that passes. The first round tries the smallest size and `full`. Each later
+ * round tries up to 16 sizes between the largest that passed and the smallest that was lost.
+ */
 export class SizeSearch {
   readonly full: number;
   /** The largest size that passed. */

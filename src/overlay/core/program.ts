@@ -23,6 +23,12 @@ import {
 import type { NetworkPlan, TunnelConfig } from "./plan.ts";
 import { nextSlots } from "./slots.ts";
 
+/**
+ * Computes the `ip`, `bridge` and `nft` commands that turn the present content of a network's namespace
+ * into its plan (plan.ts). To *program* a network is to run them; kernel/network-programs.ts does that.
+ * nft.ts explains slots and the names of the maps.
+ */
+
 /** What this host has programmed in a namespace. */
 export interface Programmed {
   readonly tunnel: TunnelConfig;
@@ -37,7 +43,9 @@ export type RulesByFamily = Readonly<Record<IpFamily, Rules>>;
 
 /** The nftables rules of one family. */
 export interface Rules {
+  /** Indexes of the other hosts; on the ingress network only. */
   readonly hosts: ReadonlySet<number>;
+  /** Addresses of local containers; not on the ingress network. */
   readonly self: ReadonlySet<string>;
   /** The tasks' port of each published port such as "tcp . 8080". */
   readonly targets: ReadonlyMap<string, number>;
@@ -163,7 +171,7 @@ function diffPeers(now: Programmed, plan: NetworkPlan, lines: Lines): void {
       lines.ipAdd.push(`neigh replace ${gateway} lladdr ${mac} dev ${TUNNEL_DEVICE} nud permanent`);
     }
     lines.bridgeAdd.push(`fdb replace ${mac} dev ${TUNNEL_DEVICE} dst ${vtep} self permanent`);
-    if (plan.ingress && known === undefined) wayBack(index, plan.families, lines);
+    if (plan.ingress && known === undefined) addReturnRoute(index, plan.families, lines);
   }
   for (const [index, vtep] of now.peers) {
     if (plan.peers.has(index)) continue;
@@ -172,34 +180,34 @@ function diffPeers(now: Programmed, plan: NetworkPlan, lines: Lines): void {
       lines.ipDelete.push(`neigh del ${hostGateway(index, family)} dev ${TUNNEL_DEVICE}`);
     }
     lines.bridgeDelete.push(`fdb del ${mac} dev ${TUNNEL_DEVICE} dst ${vtep} self`);
-    if (plan.ingress) lines.ipForget.push(...noWayBack(index));
+    if (plan.ingress) lines.ipForget.push(...deleteReturnRoute(index));
   }
 }
 
 /** Adds the rule and routes that send answers back to the host through which a connection entered. */
-function wayBack(index: number, families: readonly IpFamily[], lines: Lines): void {
+function addReturnRoute(index: number, families: readonly IpFamily[], lines: Lines): void {
   const table = hostRoutingTable(index);
   const mark = `0x${hostMark(index).toString(16)}`;
   lines.ipEnsure.push(`rule add pref ${table} fwmark ${mark} lookup ${table}`);
   lines.ipAdd.push(...families.map(family => `${defaultRoute(index, family)} table ${table}`));
 }
 
-function noWayBack(index: number): readonly string[] {
+function deleteReturnRoute(index: number): readonly string[] {
   const table = hostRoutingTable(index);
   return [`rule del pref ${table}`, `route del default table ${table}`];
 }
 
-/** Lets containers answer tasks on these hosts, to which the namespace has no routes. */
+/** The stand-in's routes, by which answers reach tasks on these hosts that the saved tables do not know. */
 export function returnRoutes(
   hosts: readonly number[],
   family: IpFamily,
 ): { readonly add: Batch; readonly remove: Batch } {
   const [lines, families] = [noLines(), [family]];
-  for (const index of hosts) wayBack(index, families, lines);
+  for (const index of hosts) addReturnRoute(index, families, lines);
   const nft = `delete table ${tableFamily(family)} ${RETURN_TABLE}\n`;
   return {
     add: { ...lines, families, nft: returnTable(hosts, family) },
-    remove: { ...noLines(), families, nft, ipForget: hosts.flatMap(noWayBack) },
+    remove: { ...noLines(), families, nft, ipForget: hosts.flatMap(deleteReturnRoute) },
   };
 }
 
@@ -270,8 +278,8 @@ function losesBackends(before: Rules, after: Rules, ingress: boolean): boolean {
   return [...before.slots].some(([key, backends]) => {
     if (ingress && !key.startsWith("udp")) return false;
     const now = after.slots.get(key) ?? [];
-    const isOther = before.targets.get(key) !== after.targets.get(key);
-    return backends.some(backend => isOther || !now.includes(backend));
+    const hasNewTarget = before.targets.get(key) !== after.targets.get(key);
+    return backends.some(backend => hasNewTarget || !now.includes(backend));
   });
 }
 

@@ -1,6 +1,7 @@
 /**
- * Assigns the backends of a virtual address to numbered slots. A connection uses a random slot. If
- * a backend leaves, the last one takes its slot, so that few elements change.
+ * Assigns the backends of a virtual address to numbered slots. A connection uses a random slot. A new
+ * backend, or else the last one, takes the slot of one that leaves, so that few nftables elements change:
+ * without `a`, [a, b, c] becomes [c, b].
  */
 export function nextSlots(
   current: readonly string[],

@@ -1,11 +1,14 @@
 import { canonicalIp, familyOf, type IpFamily } from "../../model/text/ip.ts";
 import { UPLINK } from "./names.ts";
-import { fresh, tableFamily } from "./nft.ts";
+import { replaceTable, tableFamily } from "./nft.ts";
 import type { NetworkPlan } from "./plan.ts";
 import { PROBE_VNI } from "./probe.ts";
 import type { OverlayTable } from "./table.ts";
 
-/** VXLAN has no authentication, so the host accepts swarmd's tunnels only from the cluster's nodes. */
+/**
+ * The *guard* is an nftables table in the host's namespace. VXLAN has no authentication, so the guard
+ * drops packets for swarmd's tunnels unless they come from the cluster's nodes.
+ */
 
 export const GUARD_TABLE = "swarmd_tunnels";
 /** The VXLAN id: 24 bits, after the UDP header and 4 bytes of flags (RFC 7348 section 5). */
@@ -54,7 +57,7 @@ export function guardTableScript(family: IpFamily, rules: GuardRules): string {
   const allowed = ofFamily(rules.allowed).map(
     address => `  ${toPort} ${ip} saddr ${address} accept`,
   );
-  return fresh(family, GUARD_TABLE, [
+  return replaceTable(family, GUARD_TABLE, [
     `set nodes { type ${family}_addr; elements = { ${ofFamily(rules.nodes).join(", ")} }`,
     "}",
     // One rule for each id, because older versions of nftables have no sets of raw payload.

@@ -60,7 +60,7 @@ export class ChangeMonitors {
 
   /** Whether the next audit must read the namespace. Ask once for each audit. */
   async mayHaveChanged(namespace: string): Promise<boolean> {
-    await this.#follow(namespace);
+    await this.#ensureSubscribed(namespace);
     const monitored = this.#monitored.get(namespace);
     if (monitored === undefined || monitored.subscriptions.length === 0) return true;
     for (const { next } of monitored.subscriptions) {
@@ -72,8 +72,8 @@ export class ChangeMonitors {
     return true;
   }
 
-  /** Lets the next audit read everything. */
-  distrust(): void {
+  /** Makes the next audit read everything. */
+  recheckAll(): void {
     this.recheck(this.#monitored.size);
   }
 
@@ -90,8 +90,8 @@ export class ChangeMonitors {
       this.#monitored.set(namespace, monitored);
     }
     for (const [namespace, monitored] of [...this.#monitored]) {
-      const isBlind = monitored.subscriptions.length === 0;
-      if (isBlind || this.#inodeOf(namespace) !== monitored.inode) this.forget(namespace);
+      const hasNoSubscription = monitored.subscriptions.length === 0;
+      if (hasNoSubscription || this.#inodeOf(namespace) !== monitored.inode) this.forget(namespace);
     }
   }
 
@@ -111,7 +111,7 @@ export class ChangeMonitors {
   }
 
   /** Subscribes to a namespace. Compares inodes, because a new namespace may reuse an old name. */
-  async #follow(namespace: string): Promise<void> {
+  async #ensureSubscribed(namespace: string): Promise<void> {
     const inode = this.#inodeOf(namespace);
     if (this.#monitored.get(namespace)?.inode === inode) return;
     this.forget(namespace);

@@ -54,7 +54,7 @@ class PooledProgram {
   /** Number of marks that the program has reported. */
   #marks = 0;
   /** The output between two marks without a failure. */
-  #nothingFailed = "";
+  #successOutput = "";
   #waiting: Deferred<string> | null = null;
   /** Since when the program is idle; null while it works. */
   idleSinceMs: number | null;
@@ -76,7 +76,7 @@ class PooledProgram {
     for (let i = 0; i < OPENING_MARKS; i += 1) this.#program.write(`${markOf(i)}\n`);
   }
 
-  get isWorn(): boolean {
+  get mustRestart(): boolean {
     return this.ended || this.#requests >= MAX_REQUESTS;
   }
 
@@ -105,8 +105,8 @@ class PooledProgram {
       const before = this.#output.slice(0, at);
       this.#output = this.#output.slice(at + mark.length);
       this.#marks += 1;
-      if (this.#marks <= OPENING_MARKS) this.#nothingFailed = before;
-      else this.#answer(errorsIn(before, this.#nothingFailed));
+      if (this.#marks <= OPENING_MARKS) this.#successOutput = before;
+      else this.#answer(errorsIn(before, this.#successOutput));
     }
   }
 
@@ -118,7 +118,7 @@ class PooledProgram {
 
   #onEnded(): void {
     this.ended = true;
-    const errors = errorsIn(this.#output, this.#nothingFailed, { hasEnded: true });
+    const errors = errorsIn(this.#output, this.#successOutput, { hasEnded: true });
     this.#waiting?.reject(new SwarmError("unavailable", errors || "it exited"));
     this.#waiting = null;
   }
@@ -203,7 +203,8 @@ export class NamespaceCommandPool {
     const inode = await (this.#deps.inodeOf ?? inodeOf)(namespace);
     const known = this.#open.get(key);
     // A new namespace may have the same name.
-    if (known !== undefined && (known.isWorn || known.namespace !== inode)) await this.#end(key);
+    if (known !== undefined && (known.mustRestart || known.namespace !== inode))
+      await this.#end(key);
     if (inode === null) return null;
     const same = this.#open.get(key);
     if (same !== undefined) return same;
@@ -254,9 +255,9 @@ function markOf(number: number): string {
  * The output between two marks, or between the last mark and the program's end, without the lines
  * that appear when nothing failed.
  */
-function errorsIn(output: string, nothingFailed: string, { hasEnded = false } = {}): string {
+function errorsIn(output: string, successOutput: string, { hasEnded = false } = {}): string {
   const lines = output.split("\n");
-  const usual = nothingFailed.split("\n");
+  const usual = successOutput.split("\n");
   // `ip` includes the number of the line in its errors.
   const isUsual = (at: number): boolean =>
     lines[at]?.replace(/\d+/g, "") === usual[at]?.replace(/\d+/g, "");

@@ -17,13 +17,19 @@ const DELETE_EACH = "while read -r flows; do conntrack -D $flows >/dev/null 2>&1
 /** Groups that one command deletes, so that it ends within its time limit. */
 const DELETED_AT_ONCE = 200;
 
-/** A search for stranded flows. It replaces a pending one of the same name. */
+/**
+ * A search for *stranded* UDP flows, which still lead to a server that is gone (core/flows.ts). It
+ * replaces a pending search of the same name.
+ */
 export interface FlowSearch {
   readonly name: string;
   /** The network whose namespace is searched; null for the host's own. */
   readonly networkId: string | null;
   readonly families: readonly IpFamily[];
-  /** Called after the flows were read, so that the newest rules count. */
+  /**
+   * Returns the test for stranded flows. It is called after the flows were read, so the newest rules
+   * count.
+   */
   readonly judge: () => IsStranded | Promise<IsStranded>;
 }
 
@@ -35,8 +41,8 @@ export class Flows {
   /** Searches that failed, for `retry`. */
   readonly #failed = new Map<string, FlowSearch>();
   #running: Promise<void> | null = null;
-  /** Error of the last search; empty if it succeeded. */
-  #problem = "";
+  /** Error of the last search; null if it succeeded. */
+  #problem: string | null = null;
 
   constructor(deps: { readonly commands: Commands; readonly logger: Logger }) {
     this.#commands = deps.commands;
@@ -76,7 +82,7 @@ export class Flows {
       this.#failed.delete(name);
       try {
         await this.#release(search);
-        this.#problem = "";
+        this.#problem = null;
       } catch (error) {
         // A namespace that has gone has no flows.
         if (saysAbsent(error)) continue;

@@ -21,18 +21,18 @@ export const NETNS_DIR = "/run/netns";
 
 /** The network features of this host's kernel and programs. */
 export interface HostFacts {
-  /** Why overlay networks are unavailable; empty if available. */
-  readonly problem: string;
+  /** Why overlay networks are unavailable; null if available. */
+  readonly problem: string | null;
   /**
    * Containers can have IPv6 addresses, and published ports answer on the host's IPv6 addresses.
    */
   readonly ipv6: boolean;
-  /** Why published ports cannot answer on this host; empty if they can. */
-  readonly publishing: string;
-  /** Why encryption is unavailable; empty if available. */
-  readonly wireguard: string;
-  /** Why SCTP ports cannot be published; empty if they can. */
-  readonly sctp: string;
+  /** Why published ports cannot answer on this host; null if they can. */
+  readonly publishingProblem: string | null;
+  /** Why encryption is unavailable; null if available. */
+  readonly wireguardProblem: string | null;
+  /** Why SCTP ports cannot be published; null if they can. */
+  readonly sctpProblem: string | null;
   /** Warnings about things that work less well. */
   readonly warnings: readonly string[];
 }
@@ -50,6 +50,7 @@ const NEEDED: readonly (readonly string[])[] = [
   ["nft", "--version"],
   ["nsenter", "--version"],
 ];
+/** Optional programs. `off` says what does not work without each. */
 const WANTED: readonly { readonly command: readonly string[]; readonly off: string }[] = [
   {
     command: ["conntrack", "--version"],
@@ -79,36 +80,45 @@ const SCTP_SOCKETS = "grep -qw ^SCTP /proc/net/protocols || modprobe -n -q sctp"
  * later.
  */
 export async function probeHost(commands: Commands): Promise<HostFacts> {
-  const wanted = Promise.all(
+  const optionalPrograms = Promise.all(
     WANTED.map(async ({ command, off }) =>
-      (await succeeds(commands, command)) ? "" : `no ${command[0]}: ${off}`,
+      (await succeeds(commands, command)) ? null : `no ${command[0]}: ${off}`,
     ),
   );
-  const tunnels = missingWireguard(commands);
-  const problem = (await missingPrograms(commands)) || (await missingFeatures(commands));
-  const publishing = problem === "" ? await missingPublishing(commands) : problem;
-  const without6 = problem === "" ? await missingIpv6(commands, publishing === "") : problem;
-  const warnings = (await wanted).filter(warning => warning !== "");
-  if (publishing !== "" && problem === "") warnings.push(`no published ports: ${publishing}`);
-  if (without6 !== "" && problem === "") {
-    warnings.push(`IPv6 is off in overlay networks on this host: ${without6}`);
+  const wireguard = missingWireguard(commands);
+  const problem = (await missingPrograms(commands)) ?? (await missingFeatures(commands));
+  const publishingProblem = problem ?? (await missingPublishing(commands));
+  const ipv6Problem = problem ?? (await missingIpv6(commands, publishingProblem === null));
+  const warnings = (await optionalPrograms).filter(warning => warning !== null);
+  if (problem === null && publishingProblem !== null) {
+    warnings.push(`no published ports: ${publishingProblem}`);
+  }
+  if (problem === null && ipv6Problem !== null) {
+    warnings.push(`IPv6 is off in overlay networks on this host: ${ipv6Problem}`);
   }
   // Check SCTP last: the probes above have loaded the conntrack module, if there is one.
-  const sctp = await missingSctp(commands);
-  const ipv6 = without6 === "";
-  return { problem, ipv6, publishing, wireguard: await tunnels, sctp, warnings };
+  const sctpProblem = await missingSctp(commands);
+  const ipv6 = ipv6Problem === null;
+  return {
+    problem,
+    ipv6,
+    publishingProblem,
+    wireguardProblem: await wireguard,
+    sctpProblem,
+    warnings,
+  };
 }
 
-async function missingSctp(commands: Commands): Promise<string> {
+async function missingSctp(commands: Commands): Promise<string | null> {
   const [tracked, sockets] = await Promise.all([
     succeeds(commands, ["test", "-e", SCTP_TRACKING]),
     succeeds(commands, ["sh", "-c", SCTP_SOCKETS]),
   ]);
   if (!sockets) return "the kernel has no SCTP support (CONFIG_IP_SCTP), built in or as a module";
-  return tracked ? "" : "the kernel cannot track SCTP connections (CONFIG_NF_CT_PROTO_SCTP)";
+  return tracked ? null : "the kernel cannot track SCTP connections (CONFIG_NF_CT_PROTO_SCTP)";
 }
 
-async function missingWireguard(commands: Commands): Promise<string> {
+async function missingWireguard(commands: Commands): Promise<string | null> {
   if (!(await succeeds(commands, ["wg", "--version"]))) {
     return "missing program: wg (wireguard-tools)";
   }
@@ -116,7 +126,7 @@ async function missingWireguard(commands: Commands): Promise<string> {
   const add = ["ip", "link", "add", PROBE_TUNNEL, "type", "wireguard"];
   const inKernel = await succeeds(commands, add);
   if (inKernel) await succeeds(commands, ["ip", "link", "del", PROBE_TUNNEL]);
-  if (inKernel || (await succeeds(commands, ["wireguard-go", "--version"]))) return "";
+  if (inKernel || (await succeeds(commands, ["wireguard-go", "--version"]))) return null;
   const problem = "the kernel has no WireGuard, and wireguard-go is not installed";
   return `${problem}${await rebootAdvice(commands)}`;
 }
@@ -126,7 +136,7 @@ async function rebootAdvice(commands: Commands): Promise<string> {
   return " (the modules of the running kernel are gone, as after an upgrade: reboot this host)";
 }
 
-async function missingIpv6(commands: Commands, publishes: boolean): Promise<string> {
+async function missingIpv6(commands: Commands, publishes: boolean): Promise<string | null> {
   try {
     await commands.run(["test", "-d", "/proc/sys/net/ipv6"]);
   } catch (error) {
@@ -136,10 +146,10 @@ async function missingIpv6(commands: Commands, publishes: boolean): Promise<stri
   return refusedRules(commands, publishes ? rules + publishingRules("ipv6") : rules);
 }
 
-/** Why ports cannot be published; empty if they can. Old nftables refuses only the ingress rules. */
-async function missingPublishing(commands: Commands): Promise<string> {
+/** Why ports cannot be published; null if they can. Old nftables refuses only the ingress rules. */
+async function missingPublishing(commands: Commands): Promise<string | null> {
   const refused = await refusedRules(commands, publishingRules("ipv4"));
-  if (refused === "") return "";
+  if (refused === null) return null;
   const version = await commands.run(["nft", "--version"]).catch(() => "nftables");
   return (
     `${version.trim()} or the kernel refuses their rules. Install a newer nftables, at least ` +
@@ -164,13 +174,13 @@ function publishingRules(family: IpFamily): string {
   return ingressTable(family) + changes.script() + host;
 }
 
-/** Loads rules in an empty namespace. Returns the error; empty if they are accepted. */
-async function refusedRules(commands: Commands, script: string): Promise<string> {
+/** Loads rules in an empty namespace. Returns the error; null if they are accepted. */
+async function refusedRules(commands: Commands, script: string): Promise<string | null> {
   const ns = PROBE_NAMESPACE;
   try {
     await commands.run(["ip", "netns", "add", ns]);
     await commands.run(inProbe(["nft", "-f", "-"]), script);
-    return "";
+    return null;
   } catch (error) {
     return errorMessage(error);
   } finally {
@@ -178,16 +188,16 @@ async function refusedRules(commands: Commands, script: string): Promise<string>
   }
 }
 
-async function missingPrograms(commands: Commands): Promise<string> {
+async function missingPrograms(commands: Commands): Promise<string | null> {
   if (process.getuid?.() !== 0) return "the daemon does not run as root";
   const works = await Promise.all(NEEDED.map(command => succeeds(commands, command)));
   const missing = NEEDED.filter((_command, at) => works[at] === false).map(([program]) => program);
-  if (missing.length === 0) return "";
+  if (missing.length === 0) return null;
   return `missing programs: ${missing.join(", ")} (packages iproute2, nftables, util-linux)`;
 }
 
 /** Creates a namespace, a tunnel and a table with maps, and removes them. */
-async function missingFeatures(commands: Commands): Promise<string> {
+async function missingFeatures(commands: Commands): Promise<string | null> {
   const ns = PROBE_NAMESPACE;
   const steps: readonly (readonly [string, readonly string[], string])[] = [
     ["network namespaces", ["ip", "netns", "add", ns], ""],
@@ -208,7 +218,7 @@ async function missingFeatures(commands: Commands): Promise<string> {
         return `${problem}${await rebootAdvice(commands)}`;
       }
     }
-    return "";
+    return null;
   } finally {
     await succeeds(commands, ["ip", "netns", "del", ns]);
   }

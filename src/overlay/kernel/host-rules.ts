@@ -22,7 +22,7 @@ import { RetryingWorker, type RetryingWorkerDeps } from "../retrying-worker.ts";
 import { emptyIfAbsent } from "./absent.ts";
 import type { Flows } from "./flows.ts";
 import { localAddresses } from "./host-facts.ts";
-import { inOrder } from "./namespaces.ts";
+import { sortedListing } from "./namespaces.ts";
 
 const NO_ENGINE_RULES =
   "containers on this node may not reach other networks: the Engine's firewall rules were removed " +
@@ -37,14 +37,14 @@ const LIST_ENGINE_TABLE = ["nft", "list", "table", "ip", "docker-bridges"];
 const DELETE_TABLE6 = ["nft", "delete", "table", "ip6", HOST_TABLE];
 
 const NOTHING_PUBLISHED: HostRules = {
-  addr: "",
+  addr: null,
   subnets: [],
   ipv6: true,
   ports: [],
   guardedPort: 0,
 };
 
-export interface HostProgramDeps extends RetryingWorkerDeps {
+export interface HostRulesKeeperDeps extends RetryingWorkerDeps {
   readonly commands: Commands;
   readonly flows: Pick<Flows, "release">;
   /**
@@ -59,11 +59,12 @@ export interface HostProgramDeps extends RetryingWorkerDeps {
 /**
  * Maintains the rules in the host's own namespace: published ports, and protection of encryption.
  */
-export class HostProgram {
-  readonly #deps: HostProgramDeps;
+export class HostRulesKeeper {
+  readonly #deps: HostRulesKeeperDeps;
   readonly #worker: RetryingWorker;
   #plans: readonly NetworkPlan[] = [];
-  #script = "";
+  /** The script that was loaded last. Null if it must be loaded again. */
+  #script: string | null = null;
   /** The rules as nft lists them. Null while they change, or if there are none. */
   #listed: string | null = null;
   #isRemoved = false;
@@ -74,7 +75,7 @@ export class HostProgram {
   /** Whether the loaded rules include IPv6. Null while the rules of an earlier daemon are unknown. */
   #hadIpv6: boolean | null = null;
 
-  constructor(deps: HostProgramDeps) {
+  constructor(deps: HostRulesKeeperDeps) {
     this.#deps = deps;
     this.#worker = new RetryingWorker("host rules", () => this.#sync(), deps);
   }
@@ -85,8 +86,8 @@ export class HostProgram {
     return this.#worker.request();
   }
 
-  /** Why the rules are not as they should be; empty if they are. */
-  get problem(): string {
+  /** Why the rules are not as they should be; null if they are. */
+  get problem(): string | null {
     return this.#worker.problem;
   }
 
@@ -109,10 +110,10 @@ export class HostProgram {
     // This daemon may have changed them meanwhile.
     if (this.#listed !== listed) return false;
     const wrong = text !== listed;
-    this.#deps.audits.looked(HOST_SCOPE, wrong ? "the host's rules" : null);
+    this.#deps.audits.record(HOST_SCOPE, wrong ? "the host's rules" : null);
     if (wrong) {
       this.#deps.logger.warn("the host's rules were changed by another program: repairing them");
-      this.#script = "";
+      this.#script = null;
       this.#listed = null;
       await this.#worker.attempt();
     }
@@ -129,7 +130,7 @@ export class HostProgram {
     const rules = this.#rules();
     const script = rules === null ? guardScript(ENCRYPTED_PORT) : hostTableScript(rules);
     if (script === this.#script) return;
-    this.#script = "";
+    this.#script = null;
     this.#listed = null;
     await this.#deps.commands.run(["nft", "-f", "-"], script);
     if (rules !== null) {
@@ -159,12 +160,12 @@ export class HostProgram {
   async remove(): Promise<void> {
     this.#isRemoved = true;
     await this.#worker.settled();
-    this.#script = "";
+    this.#script = null;
     this.#listed = null;
     await this.#quietly(["nft", "delete", "table", "ip", HOST_TABLE]);
     await this.#quietly(DELETE_TABLE6);
     this.#releaseFlows(NOTHING_PUBLISHED);
-    await this.#passFirewalld(false);
+    await this.#setFirewalld(false);
     await this.#quietly(["ip", "link", "del", UPLINK.hostDevice]);
     // Clean up both families: the ingress network is already gone, so it is unknown whether IPv6 was used.
     for (const program of ["iptables", "ip6tables"]) {
@@ -178,9 +179,9 @@ export class HostProgram {
 
   async #openForwarding(): Promise<void> {
     const rules = this.#rules();
-    if (rules === null || rules.addr === "") return;
+    if (rules === null || rules.addr === null) return;
     this.#isForwardingOpen = true;
-    for (const program of this.#programs()) {
+    for (const program of this.#iptablesPrograms()) {
       const listing = await this.#outputOf([program, "-w", "-S"]);
       if (listing === null) continue;
       if (program === "iptables") {
@@ -192,7 +193,7 @@ export class HostProgram {
         await this.#quietly([program, "-w", ...change]);
       }
     }
-    await this.#passFirewalld(true);
+    await this.#setFirewalld(true);
   }
 
   /** Warns if two audits in a row miss the Engine's rules. A restarting Engine has none for a moment. */
@@ -209,14 +210,14 @@ export class HostProgram {
    * Opens or closes firewalld for the uplink. It rejects packets between zones, whatever other tables
    * accept.
    */
-  async #passFirewalld(isOpen: boolean): Promise<void> {
+  async #setFirewalld(isOpen: boolean): Promise<void> {
     const table = (await this.#outputOf(FIREWALLD_TABLE)) ?? "";
     for (const change of firewalldChanges(table, [UPLINK.hostDevice], isOpen)) {
       await this.#quietly(change);
     }
   }
 
-  #programs(): readonly string[] {
+  #iptablesPrograms(): readonly string[] {
     return this.#hadIpv6 === true ? ["iptables", "ip6tables"] : ["iptables"];
   }
 
@@ -226,7 +227,7 @@ export class HostProgram {
       const list = ["nft", "-s", "list", "table", family, HOST_TABLE];
       text += await this.#deps.commands.run(list).catch(emptyIfAbsent);
     }
-    return inOrder(text);
+    return sortedListing(text);
   }
 
   async #quietly(command: readonly string[]): Promise<boolean> {

@@ -5,7 +5,7 @@ import { familyOf } from "../../model/text/ip.ts";
 import { NAMESPACE_PREFIX, namespaceOf } from "../core/names.ts";
 import type { NetworkPlan } from "../core/plan.ts";
 import type { OverlayTable } from "../core/table.ts";
-import { ingressWayOf } from "../ingress-way.ts";
+import { ingressReplyRouteOf } from "../ingress-way.ts";
 import type { LocalState } from "../local-state.ts";
 import { listNamespaces } from "./host-facts.ts";
 import type { Namespaces } from "./namespaces.ts";
@@ -43,7 +43,7 @@ export class NamespaceRepairs {
    * Reconnects running containers that have lost their devices. Returns false if any still lacks its
    * device. The next audit tries again, so a failure does not hold up other containers or the network.
    */
-  async plugAgain(plan: NetworkPlan): Promise<boolean> {
+  async reconnectContainers(plan: NetworkPlan): Promise<boolean> {
     const { networkId } = plan;
     const { endpoints } = this.#deps.state;
     const all = [...endpoints.values()].filter(endpoint => endpoint.networkId === networkId);
@@ -59,13 +59,13 @@ export class NamespaceRepairs {
     for (const endpoint of joined) {
       const { device, sandbox, addr } = endpoint;
       const isKnown = endpoints.get(endpoint.id) === endpoint;
-      if (devices.has(device) || !isKnown || !(await isThere(sandbox))) continue;
+      if (devices.has(device) || !isKnown || !(await sandboxExists(sandbox))) continue;
       this.#deps.logger.warn("a container had lost its network", { network: networkId, addr });
-      const ingress = ingressWayOf(endpoint, this.#deps);
+      const ingress = ingressReplyRouteOf(endpoint, this.#deps);
       const isDefault = plan.ingress && ingress === null;
-      const gateway = isDefault ? (subnet?.gateway ?? "") : "";
-      const way6 = has6 ? { ...subnet6, isDefault } : null;
-      const into = { sandbox, prefixBits, gateway, way6, ingress };
+      const gateway = isDefault ? subnet?.gateway || null : null;
+      const ipv6Route = has6 ? { ...subnet6, isDefault } : null;
+      const into = { sandbox, prefixBits, gateway, ipv6Route, ingress };
       try {
         await this.#deps.sandboxes.plugInto(plan, endpoint, into);
       } catch (error) {
@@ -79,7 +79,7 @@ export class NamespaceRepairs {
 }
 
 /** Whether the container's namespace exists. */
-export async function isThere(path: string): Promise<boolean> {
+export async function sandboxExists(path: string): Promise<boolean> {
   return stat(path).then(
     () => true,
     () => false,

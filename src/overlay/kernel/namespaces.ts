@@ -126,7 +126,7 @@ export interface LocalEnd {
 /** The options of `ip` that select a family, for commands that contain no address. */
 export const OF_FAMILY: Readonly<Record<IpFamily, readonly string[]>> = { ipv4: [], ipv6: ["-6"] };
 
-type ReadOf = Pick<NetworkPlan, "networkId" | "families" | "ingress">;
+type NetworkIdentity = Pick<NetworkPlan, "networkId" | "families" | "ingress">;
 
 /** The addresses whose families the network has on this host. */
 function usable({ families }: NetworkPlan, end: LocalEnd): readonly string[] {
@@ -153,7 +153,11 @@ export interface NamespacesDeps {
   readonly logger: Logger;
 }
 
-/** Creates and changes the network namespaces of overlay networks, with the host's programs. */
+/**
+ * Creates and changes the network namespaces of overlay networks, with `ip`, `bridge` and `nft`. Each
+ * namespace routes between a VXLAN device (the *tunnel*) and one veth pair for each local container. The
+ * ingress namespace also has a veth pair to the host (the *uplink*), for published ports.
+ */
 export class Namespaces {
   readonly #commands: Commands;
   readonly #commandPool: NamespaceCommandPool | null;
@@ -214,12 +218,12 @@ export class Namespaces {
     await this.#batch("ip", null, [
       `link add ${outside} mtu ${mtu} type ${kind}`,
       `link set ${outside} netns ${ns}`,
-    ]).catch((error: unknown) => this.#explain(error, tunnel));
+    ]).catch((error: unknown) => this.#explainConflict(error, tunnel));
     await this.#batch("ip", networkId, [
       `link set ${outside} name ${TUNNEL_DEVICE}`,
       `link set ${TUNNEL_DEVICE} address ${hostMac(tunnel.index)}`,
       `link set ${TUNNEL_DEVICE} up`,
-    ]).catch((error: unknown) => this.#explain(error, tunnel));
+    ]).catch((error: unknown) => this.#explainConflict(error, tunnel));
     await this.#inside(networkId, ["sh", "-e", "-c", TUNNEL_SYSCTLS]);
   }
 
@@ -227,20 +231,20 @@ export class Namespaces {
    * Rethrows a conflict with the name of the device that uses the VXLAN id or port, so the user can fix
    * it.
    */
-  async #explain(error: unknown, { vni, port }: TunnelConfig): Promise<never> {
+  async #explainConflict(error: unknown, { vni, port }: TunnelConfig): Promise<never> {
     const message = errorMessage(error);
     const isPort = message.includes("Address already in use");
     if (!isPort && !message.includes("already exists")) throw error;
     const links = await this.#commands.run(["ip", "-j", "-d", "link", "show", "type", "vxlan"]);
     if (isPort) {
       const device = vxlanWith(links, "port", port);
-      const user = device === "" ? "another program or tunnel" : `the device ${device}`;
+      const user = device === null ? "another program or tunnel" : `the device ${device}`;
       const text =
         `UDP port ${port} is in use on this host by ${user}: stop it, or give the cluster another ` +
         "port (init --data-path-port)";
       throw new SwarmError("failed_precondition", text, {}, error);
     }
-    const holder = vxlanWith(links, "id", vni) || "in another network namespace";
+    const holder = vxlanWith(links, "id", vni) ?? "in another network namespace";
     throw new SwarmError(
       "failed_precondition",
       `VXLAN id ${vni} is in use on this host by the device ${holder}: delete that device, or ` +
@@ -304,7 +308,7 @@ export class Namespaces {
   }
 
   /** Whether both ends are up and have their addresses, and the host forwards packets. */
-  async hasUplink({ networkId, families }: ReadOf): Promise<boolean> {
+  async hasUplink({ networkId, families }: NetworkIdentity): Promise<boolean> {
     const { hostDevice, innerDevice, hostAddr, innerAddr, hostAddr6, innerAddr6 } = UPLINK;
     const show = (device: string): readonly string[] => ["-j", "addr", "show", "dev", device];
     const has6 = families.includes("ipv6");
@@ -328,16 +332,16 @@ export class Namespaces {
     await this.#change(networkId, batch.ipAdd);
     await this.#batch("bridge", networkId, batch.bridgeAdd);
     if (batch.nft !== "") await this.#changeRules(networkId, batch.nft);
-    await this.#forced("ip", networkId, batch.ipForget, batch.families);
+    await this.#deleteBatch("ip", networkId, batch.ipForget, batch.families);
     await this.#changeQuietly(networkId, batch.ipDelete);
-    await this.#forced("bridge", networkId, batch.bridgeDelete);
+    await this.#deleteBatch("bridge", networkId, batch.bridgeDelete);
   }
 
   /**
    * Reads the namespace, without its rules. Null if the tunnel or the link to the host is missing
    * or down.
    */
-  async read(plan: ReadOf): Promise<Programmed | null> {
+  async read(plan: NetworkIdentity): Promise<Programmed | null> {
     const { networkId, families } = plan;
     const all = ["ip", "-n", namespaceOf(networkId), "-j", "-d", "-batch", "-"];
     const text = await this.#commands
@@ -433,7 +437,7 @@ export class Namespaces {
       this.#logger.debug("command failed", { error: errorMessage(error) });
       return;
     }
-    await this.#forced("ip", networkId, lines);
+    await this.#deleteBatch("ip", networkId, lines);
   }
 
   /** Runs one nft transaction. The pooled `nft` needs it on one line, so whole tables use a new process. */
@@ -479,7 +483,7 @@ export class Namespaces {
   }
 
   /** Runs a batch of deletions with `-force`, so that it continues if an object is already gone. */
-  async #forced(
+  async #deleteBatch(
     program: "ip" | "bridge",
     networkId: string,
     lines: readonly string[],
@@ -503,7 +507,7 @@ export class Namespaces {
 }
 
 /** Sorts the listing, because a hashed set may be listed in another order each time. */
-export function inOrder(listing: string): string {
+export function sortedListing(listing: string): string {
   const parts = listing.split(/[,\n{}]/).map(part => part.replace("elements =", "").trim());
   return parts
     .filter(part => part !== "")

@@ -4,7 +4,7 @@ import { familyOf } from "../../model/text/ip.ts";
 import type { AuditFindings } from "../audit-findings.ts";
 import { NO_WAITS, waitScript } from "../core/client-waits.ts";
 import { type IsStranded, strandedIn } from "../core/flows.ts";
-import { judgeRules, type RuleBase } from "../core/listing.ts";
+import { compareRules, type RuleBase } from "../core/listing.ts";
 import { namespaceOf } from "../core/names.ts";
 import { type NetworkPlan, type PlanFacts, planNetwork, type TunnelConfig } from "../core/plan.ts";
 import { diffNetwork, isEmpty, nothingYet, type Programmed } from "../core/program.ts";
@@ -16,7 +16,7 @@ import { emptyIfAbsent } from "./absent.ts";
 import type { ConnectionResets } from "./connection-resets.ts";
 import type { Flows } from "./flows.ts";
 import { inodeOf } from "./host-facts.ts";
-import type { HostProgram } from "./host-rules.ts";
+import type { HostRulesKeeper } from "./host-rules.ts";
 import type { NamespaceRepairs } from "./namespace-repairs.ts";
 import type { Namespaces } from "./namespaces.ts";
 import type { TunnelGuard } from "./tunnel-guard.ts";
@@ -36,15 +36,16 @@ export interface NetworkProgramsDeps extends RetryingWorkerDeps {
   /** Whether a container of this node uses the network. */
   readonly inUse: (networkId: string) => boolean;
   readonly openDns: (networkId: string, gateway: string) => Promise<DnsServer>;
-  readonly repairs: Pick<NamespaceRepairs, "removeNamespaces" | "plugAgain">;
+  readonly repairs: Pick<NamespaceRepairs, "removeNamespaces" | "reconnectContainers">;
   /** The host's rules depend on the programmed plans. */
-  readonly host: Pick<HostProgram, "sync">;
+  readonly host: Pick<HostRulesKeeper, "sync">;
   readonly guard: Pick<TunnelGuard, "update">;
   readonly audits: AuditFindings;
   readonly counters: OverlayCounters;
   readonly logger: Logger;
 }
 
+/** What this host has put into the kernel for one network. */
 interface Program {
   readonly plan: NetworkPlan;
   readonly programmed: Programmed;
@@ -52,13 +53,17 @@ interface Program {
   readonly base: RuleBase;
 }
 
-/** Keeps the namespace of each network as planned. */
+/**
+ * Keeps the namespace of each network as planned. Here, to *program* a network means to put its tunnel,
+ * routes and rules into the kernel. Each network has a `RetryingWorker` that computes its plan
+ * (core/plan.ts), compares it with what is programmed (core/program.ts), and runs the resulting commands.
+ */
 export class NetworkPrograms {
   readonly #deps: NetworkProgramsDeps;
   readonly #workers = new Map<string, RetryingWorker>();
   readonly #programs = new Map<string, Program>();
   /** Networks whose content is unknown, because a change is running or has failed. */
-  readonly #unsure = new Set<string>();
+  readonly #contentUnknown = new Set<string>();
   readonly #dns = new Map<string, DnsServer>();
 
   constructor(deps: NetworkProgramsDeps) {
@@ -86,7 +91,7 @@ export class NetworkPrograms {
   programmedOf(
     networkId: string,
   ): { readonly plan: NetworkPlan; readonly programmed: Programmed } | null {
-    return this.#unsure.has(networkId) ? null : (this.#programs.get(networkId) ?? null);
+    return this.#contentUnknown.has(networkId) ? null : (this.#programs.get(networkId) ?? null);
   }
 
   /** Resolves when the namespace matches the tables at the time of the call. */
@@ -103,7 +108,11 @@ export class NetworkPrograms {
     let worker = this.#workers.get(networkId);
     if (worker === undefined) {
       this.#forgetRemoved();
-      worker = new RetryingWorker(networkId, () => this.#counted(networkId), this.#deps);
+      worker = new RetryingWorker(
+        networkId,
+        () => this.#syncAndCountFailures(networkId),
+        this.#deps,
+      );
       this.#workers.set(networkId, worker);
     }
     return worker;
@@ -147,8 +156,9 @@ export class NetworkPrograms {
 
   /** Present faults by network. */
   problems(): ReadonlyMap<string, string> {
-    const bad = [...this.#workers].filter(([, worker]) => worker.problem !== "");
-    return new Map(bad.map(([id, worker]) => [id, worker.problem]));
+    const problems = new Map<string, string>();
+    for (const [id, { problem }] of this.#workers) if (problem !== null) problems.set(id, problem);
+    return problems;
   }
 
   async close(): Promise<void> {
@@ -163,23 +173,24 @@ export class NetworkPrograms {
    */
   async audit(networkId: string): Promise<boolean> {
     const program = this.#programs.get(networkId);
-    if (program === undefined || this.#unsure.has(networkId)) return false;
-    const wrong = await this.#differs(networkId, program);
+    if (program === undefined || this.#contentUnknown.has(networkId)) return false;
+    const wrong = await this.#findDifference(networkId, program);
     // If the network was changed meanwhile, the comparison means nothing.
-    const untouched = this.#programs.get(networkId) === program && !this.#unsure.has(networkId);
+    const untouched =
+      this.#programs.get(networkId) === program && !this.#contentUnknown.has(networkId);
     if (!untouched) return false;
-    this.#deps.audits.looked(networkId, wrong);
+    this.#deps.audits.record(networkId, wrong);
     if (wrong === null) return false;
     this.#deps.logger.warn("the data path was changed by another program: repairing it", {
       network: networkId,
       what: wrong,
     });
-    this.#unsure.add(networkId);
+    this.#contentUnknown.add(networkId);
     await this.#workerOf(networkId).attempt();
     return true;
   }
 
-  async #differs(networkId: string, program: Program): Promise<string | null> {
+  async #findDifference(networkId: string, program: Program): Promise<string | null> {
     const { namespaces } = this.#deps;
     const found = await namespaces.read(program.plan);
     if (found === null) {
@@ -198,10 +209,10 @@ export class NetworkPrograms {
     const text = await namespaces.rules(program.plan).catch(emptyIfAbsent);
     if (text === "") return "its rules are gone";
     const { plan, programmed, base } = program;
-    return judgeRules(text, programmed.rules, plan.families, base).wrong;
+    return compareRules(text, programmed.rules, plan.families, base).wrong;
   }
 
-  async #counted(networkId: string): Promise<void> {
+  async #syncAndCountFailures(networkId: string): Promise<void> {
     try {
       await this.#sync(networkId);
     } catch (error) {
@@ -214,19 +225,24 @@ export class NetworkPrograms {
     const { table, facts, clock } = this.#deps;
     const plan = planNetwork(table, networkId, facts());
     if (plan === null) return this.#remove(networkId);
-    let known = this.#unsure.has(networkId) ? undefined : this.#programs.get(networkId);
+    let known = this.#contentUnknown.has(networkId) ? undefined : this.#programs.get(networkId);
     // If the IP families have changed, the namespace must be set up again.
     if (known?.plan.families.length !== plan.families.length) known = undefined;
-    const adopted = known === undefined;
-    let programmed = known?.programmed ?? (await this.#adopt(plan));
-    this.#unsure.add(networkId);
+    const isFromScratch = known === undefined;
+    let programmed = known?.programmed ?? (await this.#readOrCreate(plan));
+    this.#contentUnknown.add(networkId);
     if (!sameTunnel(programmed.tunnel, plan.tunnel)) {
       await this.#makeTunnel(plan);
       programmed = { ...nothingYet(plan.tunnel), vips: programmed.vips, rules: programmed.rules };
     }
     // The containers of a namespace that was found or created may have lost their devices.
-    if (adopted) await this.#deps.repairs.plugAgain(plan);
-    const { batch: routing, next, strandsFlows, gone } = diffNetwork(programmed, plan, adopted);
+    if (isFromScratch) await this.#deps.repairs.reconnectContainers(plan);
+    const {
+      batch: routing,
+      next,
+      strandsFlows,
+      gone,
+    } = diffNetwork(programmed, plan, isFromScratch);
     // In one transaction with the backends, so that no connection is refused in between.
     const waits = waitScript(known?.plan.waits ?? NO_WAITS, plan, clock.nowMs());
     const batch = { ...routing, nft: routing.nft + waits };
@@ -236,11 +252,11 @@ export class NetworkPrograms {
     }
     const base = known?.base ?? (await this.#baseOf(plan, next));
     this.#programs.set(networkId, { plan, programmed: next, base });
-    this.#unsure.delete(networkId);
+    this.#contentUnknown.delete(networkId);
     if (strandsFlows) this.#releaseFlows(plan);
     if (gone.length > 0) this.#deps.resets.request(networkId, gone);
     // Update the guard before any container can join the new tunnel.
-    if (adopted) await this.#deps.guard.update();
+    if (isFromScratch) await this.#deps.guard.update();
     await this.#serveNames(plan);
     this.#syncHost();
   }
@@ -258,11 +274,11 @@ export class NetworkPrograms {
   /** Lists freshly loaded tables, as the reference for later audits. */
   async #baseOf(plan: NetworkPlan, { rules }: Programmed): Promise<RuleBase> {
     const text = await this.#deps.namespaces.rules(plan);
-    return judgeRules(text, rules, plan.families, null).base;
+    return compareRules(text, rules, plan.families, null).base;
   }
 
   /** Reads the namespace, or creates it. */
-  async #adopt(plan: NetworkPlan): Promise<Programmed> {
+  async #readOrCreate(plan: NetworkPlan): Promise<Programmed> {
     const { namespaces } = this.#deps;
     const { networkId } = plan;
     if (!(await namespaces.exists(networkId))) {
@@ -302,7 +318,8 @@ export class NetworkPrograms {
     this.#closeDns(networkId);
     const wasHere = this.#programs.delete(networkId);
     this.#deps.audits.forget(networkId);
-    // Run no program needlessly: while no port is published, each change of hosts gets here for ingress.
+    // Skip the commands if there is no namespace. While no port is published, the ingress network has no
+    // plan, so each change of hosts ends up here.
     if (wasHere || inodeOf(namespaceOf(networkId)) !== null) {
       await this.#deps.namespaces.remove(networkId);
       await this.#deps.guard.update();

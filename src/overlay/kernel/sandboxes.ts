@@ -11,23 +11,23 @@ export interface RunningContainer {
   /** Path of its network namespace. */
   readonly sandbox: string;
   readonly prefixBits: number;
-  /** Its default route; empty if it has another one. */
-  readonly gateway: string;
+  /** Its default route; null if it has another one. */
+  readonly gateway: string | null;
   /** Null without IPv6. */
-  readonly way6: Way6 | null;
+  readonly ipv6Route: Ipv6Route | null;
   /** Null if answers to requests from the ingress network use the default route. */
-  readonly ingress: IngressWay | null;
+  readonly ingress: IngressReplyRoute | null;
 }
 
 /** How a container reaches its network by IPv6. */
-export interface Way6 {
+export interface Ipv6Route {
   readonly subnet: string;
   readonly gateway: string;
   readonly isDefault: boolean;
 }
 
 /** How a container answers requests from the ingress network. */
-export interface IngressWay {
+export interface IngressReplyRoute {
   readonly addr: string;
   readonly gateway: string;
   /** Both or none. */
@@ -36,9 +36,13 @@ export interface IngressWay {
   readonly udpPorts: readonly number[];
 }
 
-function lines6({ addr6 }: LocalEnd, way6: Way6 | null, device: string): readonly string[] {
-  if (addr6 === undefined || way6 === null) return [];
-  const { subnet, gateway, isDefault } = way6;
+function lines6(
+  { addr6 }: LocalEnd,
+  ipv6Route: Ipv6Route | null,
+  device: string,
+): readonly string[] {
+  if (addr6 === undefined || ipv6Route === null) return [];
+  const { subnet, gateway, isDefault } = ipv6Route;
   return [
     `addr add ${addr6}/${subnet.split("/")[1]} dev ${device} nodad`,
     `route replace ${hostPrefix(gateway)} dev ${device}`,
@@ -89,7 +93,10 @@ function freeDevice(taken: ReadonlySet<string>): string {
   return `eth${number}`;
 }
 
-/** Changes in containers' own network namespaces that the Engine does not make. */
+/**
+ * Makes the changes in a container's own network namespace (its *sandbox*, in the Engine's terms) that the
+ * Engine does not make.
+ */
 export class Sandboxes {
   readonly #commands: Commands;
   readonly #namespaces: Namespaces;
@@ -118,7 +125,7 @@ export class Sandboxes {
     await this.#commands.run(["ip", "link", "set", outside, "netns", into.sandbox]);
     const links = await this.#commands.run([...enter, "ip", "-j", "link", "show"]);
     const device = freeDevice(namesOf(links));
-    if (into.way6 !== null) {
+    if (into.ipv6Route !== null) {
       const key = `/proc/sys/net/ipv6/conf/${outside}/disable_ipv6`;
       await this.#commands.run([...enter, "sh", "-c", `echo 0 >${key}`]);
     }
@@ -127,11 +134,11 @@ export class Sandboxes {
       `link set ${device} address ${end.mac}`,
       `addr add ${end.addr}/${into.prefixBits} dev ${device}`,
       `link set ${device} up`,
-      ...(into.gateway === "" ? [] : [`route replace default via ${into.gateway} dev ${device}`]),
-      ...lines6(end, into.way6, device),
+      ...(into.gateway === null ? [] : [`route replace default via ${into.gateway} dev ${device}`]),
+      ...lines6(end, into.ipv6Route, device),
     ];
     await this.#commands.run([...enter, "ip", "-batch", "-"], `${lines.join("\n")}\n`);
-    if (into.ingress !== null) await this.answerBy(into.sandbox, into.ingress);
+    if (into.ingress !== null) await this.routeIngressReplies(into.sandbox, into.ingress);
   }
 
   /**
@@ -139,7 +146,7 @@ export class Sandboxes {
    * ingress network return through it. Without this, a UDP server without a fixed address would
    * answer from the bridge's address.
    */
-  async answerBy(sandbox: string, way: IngressWay): Promise<void> {
+  async routeIngressReplies(sandbox: string, way: IngressReplyRoute): Promise<void> {
     const enter = ["nsenter", `--net=${sandbox}`];
     const device = (await this.#addresses(sandbox)).find(({ addr }) => addr === way.addr)?.device;
     if (device === undefined) throw new SwarmError("unavailable", `no device has ${way.addr} yet`);

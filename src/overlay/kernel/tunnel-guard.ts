@@ -12,7 +12,7 @@ import {
 } from "../core/tunnel-guard.ts";
 import { RetryingWorker, type RetryingWorkerDeps } from "../retrying-worker.ts";
 import { emptyIfAbsent } from "./absent.ts";
-import { inOrder } from "./namespaces.ts";
+import { sortedListing } from "./namespaces.ts";
 
 export interface TunnelGuardDeps extends RetryingWorkerDeps {
   readonly commands: Commands;
@@ -44,8 +44,8 @@ export class TunnelGuard {
     return this.#worker.attempt();
   }
 
-  /** Why the table is not as it should be; empty if it is. */
-  get problem(): string {
+  /** Why the table is not as it should be; null if it is. */
+  get problem(): string | null {
     return this.#worker.problem;
   }
 
@@ -55,7 +55,7 @@ export class TunnelGuard {
     if (loaded === null) return;
     const listed = await this.#list();
     if (this.#loaded !== loaded || listed === loaded.listed) return;
-    this.#deps.audits.looked(HOST_SCOPE, "the rules that protect the tunnels");
+    this.#deps.audits.record(HOST_SCOPE, "the rules that protect the tunnels");
     this.#deps.logger.warn("the rules that protect the tunnels were changed: repairing them");
     this.#loaded = null;
     await this.update();
@@ -77,6 +77,6 @@ export class TunnelGuard {
 
   async #list(): Promise<string> {
     const list = ["nft", "-s", "list", "table", tableFamily(this.#family), GUARD_TABLE];
-    return inOrder(await this.#deps.commands.run(list).catch(emptyIfAbsent));
+    return sortedListing(await this.#deps.commands.run(list).catch(emptyIfAbsent));
   }
 }

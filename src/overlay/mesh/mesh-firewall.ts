@@ -14,7 +14,7 @@ import { meshDevice } from "../core/names.ts";
  * Lets the tunnels inside the encrypted mesh pass the host's firewall, or undoes that. A packet passes
  * only if every table accepts it, so a table of swarmd's own cannot do this.
  */
-export async function passFirewall(
+export async function setMeshFirewall(
   { commands, logger }: { readonly commands: Commands; readonly logger: Logger },
   isOpen: boolean,
 ): Promise<void> {

@@ -27,8 +27,8 @@ export class MeshKeeper {
     this.#worker = new RetryingWorker("encrypted mesh", () => this.#sync(), deps);
   }
 
-  /** Why the mesh is not as it should be; empty if it is. */
-  get problem(): string {
+  /** Why the mesh is not as it should be; null if it is. */
+  get problem(): string | null {
     return this.#worker.problem;
   }
 
@@ -45,16 +45,19 @@ export class MeshKeeper {
 
   /** Facts for users of the mesh; null if there is none. */
   async facts(): Promise<MeshFacts | null> {
-    if (this.#deps.mesh.problem !== "") return null;
+    if (this.#deps.mesh.problem !== null) return null;
     await this.request();
     return this.#deps.mesh.facts;
   }
 
-  /** `mayDiffer`: the host's devices or routes may have changed. */
+  /**
+   * Repairs the mesh, and continues a change of keys. Devices and routes are read only if they
+   * `mayDiffer`.
+   */
   async audit(mayDiffer: boolean): Promise<void> {
     const { mesh, audits } = this.#deps;
     const wrong = mayDiffer ? await mesh.audit() : null;
-    if (wrong !== null) audits.looked(HOST_SCOPE, wrong);
+    if (wrong !== null) audits.record(HOST_SCOPE, wrong);
     if (wrong !== null || mesh.isMoving) await this.#worker.attempt();
   }
 

@@ -46,8 +46,9 @@ interface DeviceState {
 }
 
 /**
- * The WireGuard tunnels between the hosts, for encrypted networks. While keys change, this host has
- * two devices, and reaches each host through one of them.
+ * The WireGuard tunnels between the hosts, for encrypted networks. Keys are replaced in *generations*
+ * (core/mesh.ts). Meanwhile this host has a device for the old and for the new generation, and reaches
+ * each host through one of them.
  */
 export class Mesh {
   readonly #options: MeshOptions;
@@ -58,9 +59,9 @@ export class Mesh {
   #routes: MeshRoutes = new Map();
   /** `sync` is running. */
   #isChanging = false;
-  #problem = "";
+  #problem: string | null = null;
   #facts: MeshFacts | null = null;
-  /** The only active key generation. */
+  /** The generation whose predecessor's device was deleted last, so that this is done only once. */
   #onlyGeneration = 0;
   /** What managers know, as JSON. */
   #reported = "";
@@ -71,14 +72,14 @@ export class Mesh {
     this.#keys = new MeshKeys(options);
   }
 
-  /** Why encryption is unavailable; empty if available. */
-  get problem(): string {
+  /** Why encryption is unavailable; null if available. */
+  get problem(): string | null {
     return this.#problem;
   }
 
   /** Empty without a mesh. */
   get publicKey(): string {
-    return this.#problem === "" ? (this.#keys.newest?.publicKey ?? "") : "";
+    return this.#problem === null ? (this.#keys.newest?.publicKey ?? "") : "";
   }
 
   /** Null until a device is up. */
@@ -93,7 +94,7 @@ export class Mesh {
     });
   }
 
-  /** Ids of hosts that are reached with an older generation. The list is limited. */
+  /** Ids of hosts that are not reached with the newest generation of keys yet; `MESH_LAGGING_MAX` at most. */
   get lagging(): readonly string[] {
     const generation = this.#wanted()?.generation;
     if (generation === undefined || this.#devices.size === 0) return [];
@@ -107,16 +108,16 @@ export class Mesh {
   }
 
   /** Reads or creates the keys, unless `problem` makes a mesh impossible. */
-  async open(problem: string): Promise<void> {
+  async open(problem: string | null): Promise<void> {
     this.#problem = problem;
-    if (this.#problem !== "") return;
+    if (this.#problem !== null) return;
     await this.#keys.load();
     if (this.#keys.newest === null) await this.#keys.keep([1]);
   }
 
   /** Updates devices, peers and routes. Throws on failure. */
   async sync(): Promise<void> {
-    if (this.#problem !== "") throw new SwarmError("failed_precondition", this.#problem);
+    if (this.#problem !== null) throw new SwarmError("failed_precondition", this.#problem);
     this.#isChanging = true;
     try {
       await this.#sync();
@@ -158,7 +159,7 @@ export class Mesh {
     if (this.#onlyGeneration === generation) return;
     for (const other of [...this.#devices.keys()])
       if (other !== generation) this.#devices.delete(other);
-    await this.#works(["ip", "link", "del", meshDevice(generation - 1)]);
+    await this.#succeeds(["ip", "link", "del", meshDevice(generation - 1)]);
     this.#onlyGeneration = generation;
   }
 
@@ -187,9 +188,9 @@ export class Mesh {
     const text = await this.#deps.commands.run(show);
     // If the routes were changed meanwhile, the comparison means nothing.
     if (this.#isChanging || routes !== this.#routes) return true;
-    const there = new Set(text.split("\n").map(line => line.split(" ")[0]));
+    const present = new Set(text.split("\n").map(line => line.split(" ")[0]));
     const wanted = [...routes].filter(([, chosen]) => chosen === generation);
-    return wanted.every(([index]) => there.has(meshAddr(index)));
+    return wanted.every(([index]) => present.has(meshAddr(index)));
   }
 
   async remove(): Promise<void> {
@@ -197,7 +198,7 @@ export class Mesh {
     this.#devices.clear();
     this.#routes = new Map();
     for (const generation of [1, 2]) {
-      await this.#works(["ip", "link", "del", meshDevice(generation)]);
+      await this.#succeeds(["ip", "link", "del", meshDevice(generation)]);
     }
   }
 
@@ -215,7 +216,7 @@ export class Mesh {
     if (state === "gone") await this.#makeDevice(generation);
     // A device that was down has lost its routes, so it is set up like a new one.
     const known = state === "up" ? this.#devices.get(generation) : undefined;
-    if (known?.addr !== addr || known.mtu !== mtu) await this.#address(generation, addr, mtu);
+    if (known?.addr !== addr || known.mtu !== mtu) await this.#setAddress(generation, addr, mtu);
     if (known?.config !== config) await this.#configure(generation, config);
     this.#devices.set(generation, { config, addr, mtu });
   }
@@ -250,15 +251,15 @@ export class Mesh {
 
   async #makeDevice(generation: number): Promise<void> {
     const device = meshDevice(generation);
-    if (await this.#works(["ip", "link", "add", device, "type", "wireguard"])) return;
+    if (await this.#succeeds(["ip", "link", "add", device, "type", "wireguard"])) return;
     // wireguard-go daemonizes, and keeps running after swarmd ends.
     await this.#deps.commands.run(["wireguard-go", device]);
     // Wait until it answers: it sets the default MTU before that, which would overwrite swarmd's.
-    await this.#works(["wg", "show", device, "listen-port"]);
+    await this.#succeeds(["wg", "show", device, "listen-port"]);
     this.#deps.logger.info("encrypted networks use wireguard-go: the kernel has no WireGuard");
   }
 
-  async #address(generation: number, addr: string, mtu: number): Promise<void> {
+  async #setAddress(generation: number, addr: string, mtu: number): Promise<void> {
     const device = meshDevice(generation);
     const before = this.#devices.get(generation)?.addr ?? addr;
     const lines = [
@@ -280,12 +281,18 @@ export class Mesh {
       handshakes.set(generation, parseHandshakes(await this.#deps.commands.run(show)));
     }
     const nowMs = this.#deps.clock.nowMs();
-    const hasMet = (generation: number, publicKey: string): boolean => {
+    const hasHandshake = (generation: number, publicKey: string): boolean => {
       const atMs = (handshakes.get(generation)?.get(publicKey) ?? 0) * MS_PER_S;
       return nowMs - atMs < SESSION_MS;
     };
     const { nodeId } = this.#options;
-    const routes = chooseRoutes(this.#routes, generations, nodeId, this.#deps.hosts(), hasMet);
+    const routes = chooseRoutes(
+      this.#routes,
+      generations,
+      nodeId,
+      this.#deps.hosts(),
+      hasHandshake,
+    );
     const lines = routeLines(this.#routes, routes, own);
     if (lines.length > 0) {
       await this.#deps.commands.run(["ip", "-batch", "-"], `${lines.join("\n")}\n`);
@@ -302,11 +309,11 @@ export class Mesh {
 
   async #stateOf(generation: number): Promise<"up" | "down" | "gone"> {
     const show = ["ip", "-o", "link", "show", "dev", meshDevice(generation)];
-    if (!(await this.#works(show))) return "gone";
+    if (!(await this.#succeeds(show))) return "gone";
     return (await this.#deps.commands.run([...show, "up"])) === "" ? "down" : "up";
   }
 
-  async #works(command: readonly string[]): Promise<boolean> {
+  async #succeeds(command: readonly string[]): Promise<boolean> {
     try {
       await this.#deps.commands.run(command);
       return true;

@@ -37,10 +37,10 @@ export interface Asker {
   /** The answer from its networks; null if the name does not belong to the cluster. */
   answer(query: Query): Answer | null;
   /**
-   * The network namespace of a task, whose programs query swarmd first. Empty for a standalone
+   * The network namespace of a task, whose programs query swarmd first. Null for a standalone
    * container, whose queries have already passed the Engine.
    */
-  readonly sandbox: string;
+  readonly sandbox: string | null;
   /** DNS servers for other names; empty if the container has internal networks only. */
   readonly nameservers: readonly string[];
 }
@@ -53,7 +53,11 @@ export interface DnsServerDeps {
   readonly askerOf: (addr: string) => Asker;
 }
 
-/** The DNS server of one network. Each container gets answers for all its networks. */
+/**
+ * The DNS server of one network. It answers the cluster's names itself, for all networks of the container.
+ * For other names it asks the Engine (engine-names.ts), and then the DNS servers outside
+ * (dns-upstream.ts).
+ */
 export class DnsServer {
   readonly #sockets: DnsSockets;
   readonly #deps: DnsServerDeps;
@@ -118,7 +122,7 @@ export class DnsServer {
     if (isLocalReverse(query)) return encodeFailure(query, RCODE.nxDomain);
     const { engine, upstream, logger } = this.#deps;
     if (engine.isReturned(query)) return encodeFailure(query, RCODE.refused);
-    if (asker.sandbox !== "") {
+    if (asker.sandbox !== null) {
       try {
         const known = await engine.ask(query, message, asker.sandbox);
         if (known !== null) return known;

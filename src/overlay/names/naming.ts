@@ -23,7 +23,10 @@ export interface NamingDeps {
   readonly logger: Logger;
 }
 
-/** Decides which names a container can resolve: those of all its networks. */
+/**
+ * Opens the DNS server of each network, and tells it which names a container can resolve: those of all its
+ * networks.
+ */
 export class Naming {
   readonly #deps: NamingDeps;
   readonly #upstream: Upstream;
@@ -73,15 +76,15 @@ export class Naming {
     const ids = [networkId, ...others.map(endpoint => endpoint.networkId)];
     const networks = ids.flatMap(id => this.#namesOf(id) ?? []);
     const places = [{ networkId, addr }, ...others];
-    const stacks = places.map(place => this.#namesOf(place.networkId)?.stackAt(place.addr) ?? "");
-    const stack = stacks.find(other => other !== "");
-    const outside = ids.some(id => table.network(id)?.network.internal === false);
-    const key = placeKey(networkId, addr);
+    const stacks = places.map(place => this.#namesOf(place.networkId)?.stackAt(place.addr) ?? null);
+    const stack = stacks.find(other => other !== null);
+    const hasExternalNetwork = ids.some(id => table.network(id)?.network.internal === false);
+    const key = addressKey(networkId, addr);
     const servers = state.nameservers.get(key) ?? [HOST_SERVERS];
     return {
       answer: query => resolve(networks, query, stack),
-      sandbox: state.leases.has(key) ? "" : (own?.sandbox ?? ""),
-      nameservers: outside ? servers : [],
+      sandbox: state.leases.has(key) ? null : own?.sandbox || null,
+      nameservers: hasExternalNetwork ? servers : [],
     };
   }
 
@@ -113,6 +116,6 @@ async function openDnsSockets(namespace: string, host: string): Promise<DnsSocke
 }
 
 /** Identifies a container by its network and its address there. */
-export function placeKey(networkId: string, addr: string): string {
+export function addressKey(networkId: string, addr: string): string {
   return `${networkId}/${addr}`;
 }

@@ -4,8 +4,14 @@ import type { AskedAddress } from "../../model/state/rows.ts";
 import { familyOf, type IpFamily } from "../../model/text/ip.ts";
 import { containerMac, endpointDevice, halvesOf, hostPrefix } from "../core/names.ts";
 import type { LocalEndpoint, LocalState } from "../local-state.ts";
-import { placeKey } from "../names/naming.ts";
+import { addressKey } from "../names/naming.ts";
 import type { PluginMethod } from "./plugin-server.ts";
+
+/**
+ * The handlers of swarmd's network and IPAM plugin. The Engine calls them through plugin-server.ts. To
+ * start a container, it calls RequestAddress, CreateEndpoint and Join, and later Leave, DeleteEndpoint and
+ * ReleaseAddress.
+ */
 
 const GENERIC_OPTIONS = "com.docker.network.generic";
 const GATEWAY_REQUEST = "com.docker.network.gateway";
@@ -34,9 +40,9 @@ export interface DriverPorts {
   /** The same, but resolves when it has succeeded. Throws the reason if that takes too long. */
   readonly programmed: (networkId: string) => Promise<void>;
   /** Whether managers gave the address to a task of this node. */
-  readonly isTasks: (networkId: string, addr: string) => boolean;
-  /** The MAC address that managers gave to the task; empty for none. */
-  readonly macOf: (networkId: string, addr: string) => string;
+  readonly belongsToTask: (networkId: string, addr: string) => boolean;
+  /** The MAC address that managers gave to the task; null for none. */
+  readonly macOf: (networkId: string, addr: string) => string | null;
   /** Leases an address (CIDR) for a container that has none. */
   readonly lease: (networkId: string, asked: AskedAddress) => Promise<string>;
   readonly release: (networkId: string, addr: string) => Promise<void>;
@@ -131,7 +137,7 @@ async function join(ports: DriverPorts, request: Request): Promise<object> {
   if (known === undefined || engine === undefined) throw unknownNetwork(request);
   const network = ports.network(known.networkId);
   const endpoint = { ...known, sandbox: text(request, "SandboxKey") };
-  const bridged = state.bridged.has(placeKey(known.networkId, known.addr));
+  const bridged = state.bridged.has(addressKey(known.networkId, known.addr));
   await ports.plug(endpoint);
   state.endpoints.set(endpoint.id, endpoint);
   try {
@@ -243,7 +249,7 @@ async function requestAddress(ports: DriverPorts, request: Request): Promise<obj
       throw new SwarmError("not_found", `network ${networkId} has no gateway`);
     return { Address: `${known}/${prefix}`, Data: {} };
   }
-  if (asked !== "" && ports.isTasks(networkId, asked)) {
+  if (asked !== "" && ports.belongsToTask(networkId, asked)) {
     return { Address: `${asked}/${prefix}`, Data: {} };
   }
   const wish = { family, ...(asked !== "" && { address: asked }) };

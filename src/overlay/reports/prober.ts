@@ -21,13 +21,13 @@ import { bindUdp } from "../../system/sockets/network-namespace.ts";
 import { type MeshFacts, VXLAN_OVERHEAD_V4, VXLAN_OVERHEAD_V6 } from "../core/plan.ts";
 import {
   channelLines,
+  DOCTOR_NAMESPACE,
   decodeProbe,
   encodeProbe,
   forwardingLines,
   INNER_HEADERS,
   largestPacket,
   PROBE_PORT,
-  PROBE_SPACE,
   type ProbeChannel,
   plainInnerAddr,
   SizeSearch,
@@ -51,11 +51,12 @@ export interface ProberDeps {
   readonly logger: Logger;
   /** Starts the encrypted mesh. Null if it is unavailable; `meshProblem` has the reason. */
   readonly mesh: () => Promise<MeshFacts | null>;
-  readonly meshProblem: () => string;
+  readonly meshProblem: () => string | null;
   /** Faults of this node's networks. */
   readonly troubles: () => readonly string[];
 }
 
+/** The probe's tunnels: `plain` is unencrypted, and `sealed` runs inside the WireGuard mesh. */
 interface Channels {
   readonly plain: ProbeChannel;
   readonly sealed: ProbeChannel | null;
@@ -63,23 +64,28 @@ interface Channels {
   readonly underlay: Underlay;
 }
 
-interface Open {
+interface OpenProbe {
   readonly plan: ProbePlan;
   readonly channels: Channels;
   readonly socket: Socket;
   timer: Timer;
   /** For regular probes, the settings of their tunnels as JSON. Null for a probe of `network doctor`. */
-  readonly standing: string | null;
+  readonly regularKey: string | null;
   /** Inner addresses of the hosts from which packets arrived. */
   readonly heard: Set<string>;
   /** Searches by the inner address of the target. */
   readonly searches: Map<string, SizeSearch>;
 }
 
-/** This host's part in the probes between all hosts. There is one probe at a time. */
+/**
+ * This host's part in the probes that test the links between all hosts (core/probe.ts). It builds tunnels
+ * in a namespace of its own, answers test packets, and finds the largest packet that reaches each host.
+ * `network doctor` uses `open`, `run` and `close`; the regular probes use `probeLinks`. There is one probe
+ * at a time.
+ */
 export class Prober {
   readonly #deps: ProberDeps;
-  #open: Open | null = null;
+  #open: OpenProbe | null = null;
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(deps: ProberDeps) {
@@ -92,21 +98,21 @@ export class Prober {
       throw new SwarmError("invalid_argument", `at most ${MAX_PROBE_HOSTS} hosts are probed`);
     }
     const channels = await this.#channels(plan);
-    return this.#inTurn(() => this.#begin(plan, channels, null)).then(() => ({}));
+    return this.#enqueue(() => this.#begin(plan, channels, null)).then(() => ({}));
   }
 
   /** Runs a round of the regular probes. It reuses the tunnels, so it usually starts no program. */
   async probeLinks(plan: ProbePlan, round: LinkProbe, signal: AbortSignal): Promise<LinkReport> {
     const channels = await this.#channels(plan);
-    const standing = JSON.stringify([plan, channels]);
-    const open = await this.#inTurn(async () => {
-      if (this.#open?.standing === null)
+    const regularKey = JSON.stringify([plan, channels]);
+    const open = await this.#enqueue(async () => {
+      if (this.#open?.regularKey === null)
         throw new SwarmError("unavailable", "the doctor is probing");
       // Somebody may have removed the namespace, which the socket would keep alive.
-      const isThere = existsSync(`${NETNS_DIR}/${PROBE_SPACE}`);
-      return this.#open?.standing === standing && isThere
+      const isThere = existsSync(`${NETNS_DIR}/${DOCTOR_NAMESPACE}`);
+      return this.#open?.regularKey === regularKey && isThere
         ? this.#open
-        : this.#begin(plan, channels, standing);
+        : this.#begin(plan, channels, regularKey);
     });
     open.timer.cancel();
     open.timer = this.#closeLater();
@@ -124,33 +130,40 @@ export class Prober {
 
   /** Removes the tunnels, if there are any. */
   async stop(): Promise<void> {
-    await this.#inTurn(async () => this.#open && this.#end());
+    await this.#enqueue(async () => this.#open && this.#end());
   }
 
   /** Serializes steps: a manager that has timed out may request the next step while the last still runs. */
-  #inTurn<T>(step: () => Promise<T>): Promise<T> {
+  #enqueue<T>(step: () => Promise<T>): Promise<T> {
     const result = this.#last.then(step, step);
     this.#last = result;
     return result;
   }
 
-  async #begin(plan: ProbePlan, channels: Channels, standing: Open["standing"]): Promise<Open> {
+  async #begin(
+    plan: ProbePlan,
+    channels: Channels,
+    regularKey: OpenProbe["regularKey"],
+  ): Promise<OpenProbe> {
     await this.#end();
     let socket: Socket;
     try {
       await this.#make(plan, channels);
-      socket = await bindUdp(`${NETNS_DIR}/${PROBE_SPACE}`, { host: "0.0.0.0", port: PROBE_PORT });
+      socket = await bindUdp(`${NETNS_DIR}/${DOCTOR_NAMESPACE}`, {
+        host: "0.0.0.0",
+        port: PROBE_PORT,
+      });
     } catch (error) {
       await this.#remove();
       throw error;
     }
     const timer = this.#closeLater();
-    const open: Open = {
+    const open: OpenProbe = {
       plan,
       channels,
       socket,
       timer,
-      standing,
+      regularKey,
       heard: new Set(),
       searches: new Map(),
     };
@@ -173,7 +186,7 @@ export class Prober {
   }
 
   async #probe(
-    open: Open,
+    open: OpenProbe,
     round: Pick<LinkProbe, "targets" | "managers" | "plain" | "mtus">,
     signal: AbortSignal,
   ): Promise<ProbeReport> {
@@ -190,7 +203,7 @@ export class Prober {
       Promise.all(
         managers.map(async ({ nodeId, addr }) => ({
           nodeId,
-          problem: await this.#connects(addr),
+          problem: await this.#connectProblem(addr),
         })),
       ),
     ]);
@@ -209,7 +222,7 @@ export class Prober {
 
   /** Ends the probe and returns the hosts from which packets arrived. */
   close(): Promise<HeardReport> {
-    return this.#inTurn(() => this.#end());
+    return this.#enqueue(() => this.#end());
   }
 
   async #end(): Promise<HeardReport> {
@@ -227,7 +240,7 @@ export class Prober {
     const overhead = plan.self.addr.includes(":") ? VXLAN_OVERHEAD_V6 : VXLAN_OVERHEAD_V4;
     const plain: ProbeChannel = {
       device: "vxdoctor",
-      localAddr: hasAddr ? plan.self.addr : "",
+      localAddr: hasAddr ? plan.self.addr : null,
       port: plan.dataPathPort,
       mtu: mtu - overhead,
       overhead,
@@ -235,7 +248,7 @@ export class Prober {
       outerAddr: ({ addr }) => addr,
     };
     const facts = plan.encrypted ? await this.#deps.mesh() : null;
-    const sealedProblem = plan.encrypted && facts === null ? this.#deps.meshProblem() : "";
+    const sealedProblem = plan.encrypted && facts === null ? (this.#deps.meshProblem() ?? "") : "";
     if (facts === null) return { plain, sealed: null, sealedProblem, underlay };
     const sealed: ProbeChannel = {
       device: "vxdoctors",
@@ -251,18 +264,18 @@ export class Prober {
 
   async #make(plan: ProbePlan, { plain, sealed }: Channels): Promise<void> {
     const { commands } = this.#deps;
-    await commands.run(["ip", "netns", "add", PROBE_SPACE]);
+    await commands.run(["ip", "netns", "add", DOCTOR_NAMESPACE]);
     // Never split packets, and ignore reported MTUs (ip-sysctl).
     const key = "/proc/sys/net/ipv4/ip_no_pmtu_disc";
-    const enter = ["nsenter", `--net=${NETNS_DIR}/${PROBE_SPACE}`];
+    const enter = ["nsenter", `--net=${NETNS_DIR}/${DOCTOR_NAMESPACE}`];
     await commands.run([...enter, "sh", "-e", "-c", `echo 2 >${key}`]);
     for (const channel of sealed === null ? [plain] : [plain, sealed]) {
       const { outside, inside } = channelLines(channel, plan);
       await commands.run(["ip", "-batch", "-"], text(outside));
-      await commands.run(["ip", "-n", PROBE_SPACE, "-batch", "-"], text(inside));
+      await commands.run(["ip", "-n", DOCTOR_NAMESPACE, "-batch", "-"], text(inside));
       const lines = forwardingLines(channel, plan);
       if (lines.length > 0) {
-        await commands.run(["bridge", "-n", PROBE_SPACE, "-batch", "-"], text(lines));
+        await commands.run(["bridge", "-n", DOCTOR_NAMESPACE, "-batch", "-"], text(lines));
       }
     }
   }
@@ -277,12 +290,12 @@ export class Prober {
     const devices = ["vxdoctor", "vxdoctors"].map(device => `link del ${device}`);
     // Delete the devices first: the kernel removes the namespace late, and their VXLAN ids would stay
     // in use.
-    await quietly(["-n", PROBE_SPACE], devices);
+    await quietly(["-n", DOCTOR_NAMESPACE], devices);
     // An interrupted probe may not have moved its device there.
-    await quietly([], [...devices, `netns del ${PROBE_SPACE}`]);
+    await quietly([], [...devices, `netns del ${DOCTOR_NAMESPACE}`]);
   }
 
-  #onMessage(open: Open, message: Uint8Array, from: RemoteInfo): void {
+  #onMessage(open: OpenProbe, message: Uint8Array, from: RemoteInfo): void {
     const packet = decodeProbe(message);
     if (packet === null) return;
     if (packet.kind === "ack") {
@@ -298,7 +311,7 @@ export class Prober {
   }
 
   async #search(
-    open: Open,
+    open: OpenProbe,
     channel: ProbeChannel,
     { targets, triedBytes }: Pick<LinkProbe, "targets"> & Pick<ProbeReport, "triedBytes">,
     signal: AbortSignal,
@@ -329,7 +342,7 @@ export class Prober {
     }));
   }
 
-  #send(open: Open, addr: string, sizes: readonly number[]): void {
+  #send(open: OpenProbe, addr: string, sizes: readonly number[]): void {
     const { index } = open.plan.self;
     for (const size of sizes) {
       const probe = encodeProbe({ kind: "probe", index, size });
@@ -341,7 +354,7 @@ export class Prober {
   }
 
   /** Returns why the connection failed; empty if it succeeded. */
-  #connects(addr: string): Promise<string> {
+  #connectProblem(addr: string): Promise<string> {
     const at = addr.lastIndexOf(":");
     const host = addr.slice(0, at).replace(/^\[|\]$/g, "");
     return new Promise(resolve => {
@@ -364,7 +377,7 @@ export class Prober {
   }
 }
 
-function heardIn({ plan, channels, heard }: Open): HeardReport {
+function heardIn({ plan, channels, heard }: OpenProbe): HeardReport {
   const by = (channel: ProbeChannel | null): number[] =>
     plan.others
       .map(({ index }) => index)

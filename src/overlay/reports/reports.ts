@@ -12,7 +12,7 @@ import type { Programmed } from "../core/program.ts";
 import type { OverlayTable } from "../core/table.ts";
 import type { DataPathAnswers } from "../data-path.ts";
 import type { LocalHost } from "../kernel/host-facts.ts";
-import type { HostProgram } from "../kernel/host-rules.ts";
+import type { HostRulesKeeper } from "../kernel/host-rules.ts";
 import type { NetworkPrograms } from "../kernel/network-programs.ts";
 import type { Mesh } from "../mesh/mesh.ts";
 import type { Prober } from "./prober.ts";
@@ -25,7 +25,7 @@ export interface ReportsDeps {
   readonly audits: AuditFindings;
   readonly facts: () => PlanFacts;
   readonly local: Readonly<LocalHost>;
-  readonly host: Pick<HostProgram, "problem">;
+  readonly host: Pick<HostRulesKeeper, "problem">;
 }
 
 /** Answers managers' questions about this node's networks. */
@@ -67,7 +67,7 @@ export class Reports {
   /** Throws failed_precondition if the node has no overlay networks. */
   async #withNetworks<T>(answer: () => Promise<T>): Promise<T> {
     const { problem } = this.#deps.local.facts;
-    if (problem !== "") throw new SwarmError("failed_precondition", problem);
+    if (problem !== null) throw new SwarmError("failed_precondition", problem);
     return answer();
   }
 
@@ -81,7 +81,7 @@ export class Reports {
     const own = audits.of(networkId);
     const host = wanted?.ingress === true ? audits.of(HOST_SCOPE) : { repairs: 0, findings: [] };
     return {
-      problem: this.#problemOf(networkId),
+      problem: this.#problemOf(networkId) ?? "",
       told: rows === undefined ? null : summarize(rows.services.values(), rows.endpoints.values()),
       wanted: wanted === null ? null : ofPlan(wanted),
       programmed: now === null ? null : ofProgrammed(now.plan, now.programmed),
@@ -91,14 +91,14 @@ export class Reports {
     };
   }
 
-  #problemOf(networkId: string): string {
+  #problemOf(networkId: string): string | null {
     const { table, programs, mesh, host } = this.#deps;
     const network = table.network(networkId)?.network;
-    if (network?.encrypted === true && mesh.problem !== "") {
+    if (network?.encrypted === true && mesh.problem !== null) {
       return `this node cannot encrypt: ${mesh.problem}`;
     }
-    const own = programs.problems().get(networkId) ?? "";
-    return own === "" && network?.ingress === true ? host.problem : own;
+    const own = programs.problems().get(networkId) ?? null;
+    return own === null && network?.ingress === true ? host.problem : own;
   }
 }
 

@@ -31,12 +31,16 @@ export function connectIfServed(path: string): Promise<Socket | null> {
   });
 }
 
-/** The daemon's side of the stand-in (docs/design/overlay.md). */
+/**
+ * The daemon's side of the *stand-in*, a small process that answers the DNS queries of containers while
+ * the daemon is stopped (stand-in.ts). At its start, the daemon takes over from the running stand-in, and
+ * leaves a shell waiting that starts the next one when the daemon ends.
+ */
 export class StandInLink {
   readonly #options: StandInLinkOptions;
   readonly #deps: StandInLinkDeps;
   /** The stand-in of the last daemon stays while this connection is open. */
-  #held: Socket | null = null;
+  #connection: Socket | null = null;
   #isReleased = false;
   #startNext: (() => Promise<unknown>) | null = null;
   #connected: Promise<void> | null = null;
@@ -49,21 +53,22 @@ export class StandInLink {
   /** Opens a name server beside that of a running stand-in, and prepares the next stand-in. */
   async takeOver<T>(open: () => Promise<T>): Promise<T> {
     this.#startNext ??= this.#prepareNext();
-    this.#connected ??= this.#hold().catch(this.#warn);
+    this.#connected ??= this.#connect().catch(this.#warn);
     await this.#connected;
     try {
       return await open();
     } catch (error) {
       // COMPAT(0.6): its stand-in shares no port, and closes its name servers on this request. The caller
       // tries again.
-      if (error instanceof Error && errnoOf(error.cause) === "EADDRINUSE") this.#held?.write("\n");
+      if (error instanceof Error && errnoOf(error.cause) === "EADDRINUSE")
+        this.#connection?.write("\n");
       throw error;
     }
   }
 
-  async #hold(): Promise<void> {
-    this.#held = await connectIfServed(this.#options.socketPath);
-    if (this.#isReleased) this.#held?.destroy();
+  async #connect(): Promise<void> {
+    this.#connection = await connectIfServed(this.#options.socketPath);
+    if (this.#isReleased) this.#connection?.destroy();
   }
 
   /**
@@ -74,13 +79,13 @@ export class StandInLink {
     if (this.#isReleased) return;
     void this.#isInTime(programmed).then(() => {
       this.#isReleased = true;
-      this.#held?.destroy();
+      this.#connection?.destroy();
     });
   }
 
   /** Resolves when a stand-in answers names, or has found that none is needed. */
   async handOver(): Promise<void> {
-    this.#held?.destroy();
+    this.#connection?.destroy();
     if (this.#startNext === null || (await this.#isInTime(this.#startNext()))) return;
     this.#warn(new Error(`it has not started within ${HANDOVER_LIMIT_MS} ms`));
   }

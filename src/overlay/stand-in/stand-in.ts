@@ -33,7 +33,11 @@ export interface StandInDeps extends Pick<NamingDeps, "clock" | "rng" | "logger"
   readonly onReady: () => void;
 }
 
-/** Keeps the overlay networks of a host usable while its daemon is away (docs/design/overlay.md). */
+/**
+ * The *stand-in*: a separate process that keeps a host's overlay networks usable while its daemon is
+ * stopped (docs/design/overlay.md). It answers DNS queries from the last saved tables, and routes answers
+ * back to tasks that have started on other hosts since. It ends when a new daemon has taken over.
+ */
 export class StandIn {
   readonly #options: StandInOptions;
   readonly #deps: StandInDeps;

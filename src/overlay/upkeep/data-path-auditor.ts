@@ -7,18 +7,18 @@ import type { OverlayTable } from "../core/table.ts";
 import { type ChangeMonitors, HOST_NAMESPACE } from "../kernel/change-monitors.ts";
 import type { Flows } from "../kernel/flows.ts";
 import { hasOldIptables } from "../kernel/host-facts.ts";
-import type { HostProgram } from "../kernel/host-rules.ts";
-import { isThere, type NamespaceRepairs } from "../kernel/namespace-repairs.ts";
+import type { HostRulesKeeper } from "../kernel/host-rules.ts";
+import { type NamespaceRepairs, sandboxExists } from "../kernel/namespace-repairs.ts";
 import type { Namespaces } from "../kernel/namespaces.ts";
 import type { NetworkPrograms } from "../kernel/network-programs.ts";
 import type { TunnelGuard } from "../kernel/tunnel-guard.ts";
 import type { LocalLeases } from "../leases.ts";
 import type { LocalEndpoint, LocalState } from "../local-state.ts";
-import { passFirewall } from "../mesh/mesh-firewall.ts";
+import { setMeshFirewall } from "../mesh/mesh-firewall.ts";
 import type { MeshKeeper } from "../mesh/mesh-keeper.ts";
 import type { EngineSide } from "../plugin/engine-side.ts";
 import type { PluginServer } from "../plugin/plugin-server.ts";
-import { Lasting } from "./lasting.ts";
+import { PersistenceTracker } from "./lasting.ts";
 
 /** Time between two audits, which compare the kernel with the plan. */
 export const AUDIT_INTERVAL_MS = 3_000;
@@ -34,7 +34,7 @@ export interface DataPathAuditorDeps {
   readonly namespaces: Namespaces;
   readonly repairs: NamespaceRepairs;
   readonly programs: NetworkPrograms;
-  readonly host: HostProgram;
+  readonly host: HostRulesKeeper;
   readonly guard: TunnelGuard;
   readonly monitors: ChangeMonitors;
   readonly flows: Pick<Flows, "retry">;
@@ -51,10 +51,14 @@ export interface DataPathAuditorDeps {
   readonly logger: Logger;
 }
 
-/** Repairs what somebody else changed or removed, and deletes what is no longer needed. */
+/**
+ * Every few seconds, compares the kernel and the Engine with what this node's overlay networks need. It
+ * repairs what somebody else has changed or removed, and deletes what is no longer needed. A namespace is
+ * read only if it was *touched*, that is, if the kernel has reported a change in it.
+ */
 export class DataPathAuditor {
   readonly #deps: DataPathAuditorDeps;
-  readonly #unconnected = new Lasting({ leastMs: CONNECT_LIMIT_MS });
+  readonly #unconnected = new PersistenceTracker({ leastMs: CONNECT_LIMIT_MS });
   #hasStartedStranded = false;
 
   constructor(deps: DataPathAuditorDeps) {
@@ -84,7 +88,7 @@ export class DataPathAuditor {
     if (isHostTouched || hasOldIptables()) {
       await this.#check(signal, () => host.audit());
       if (this.#deps.table.hasEncrypted)
-        await this.#check(signal, () => passFirewall(this.#deps, true));
+        await this.#check(signal, () => setMeshFirewall(this.#deps, true));
     }
     if (isHostTouched) await this.#check(signal, () => this.#deps.guard.audit());
     await this.#check(signal, () => meshKeeper.audit(isHostTouched));
@@ -145,7 +149,7 @@ export class DataPathAuditor {
     } catch (error) {
       signal.throwIfAborted();
       this.#deps.logger.info("cannot check the data path", { error: errorMessage(error) });
-      this.#deps.monitors.distrust();
+      this.#deps.monitors.recheckAll();
     }
   }
 
@@ -161,20 +165,20 @@ export class DataPathAuditor {
     );
     const others = new Set(all.filter(({ sandbox }) => sandbox === "").map(({ id }) => id));
     const unconnected = this.#unconnected.of(others, this.#deps.clock.monoMs());
-    const dead: LocalEndpoint[] = [];
+    const withoutDevice: LocalEndpoint[] = [];
     for (const networkId of new Set(joined.map(endpoint => endpoint.networkId))) {
       const devices = await this.#deps.namespaces.devices(networkId).catch(() => null);
       // The namespace is missing. The audit creates it again.
       if (devices === null) continue;
-      dead.push(
+      withoutDevice.push(
         ...joined.filter(
           endpoint => endpoint.networkId === networkId && !devices.has(endpoint.device),
         ),
       );
     }
     // Ignore endpoints that changed while the devices were listed.
-    const known = dead.filter(endpoint => this.#isKnown(endpoint));
-    const hasSandbox = await Promise.all(known.map(({ sandbox }) => isThere(sandbox)));
+    const known = withoutDevice.filter(endpoint => this.#isKnown(endpoint));
+    const hasSandbox = await Promise.all(known.map(({ sandbox }) => sandboxExists(sandbox)));
     const gone = [
       ...known.filter((_, i) => hasSandbox[i] === false),
       ...all.filter(endpoint => unconnected.has(endpoint.id) && this.#isKnown(endpoint)),
@@ -187,8 +191,9 @@ export class DataPathAuditor {
     const alive = known.filter((_, i) => hasSandbox[i] === true);
     for (const networkId of new Set(alive.map(endpoint => endpoint.networkId))) {
       const program = this.#deps.programs.programmedOf(networkId);
-      const isDone = program === null || (await this.#deps.repairs.plugAgain(program.plan));
-      if (!isDone) this.#deps.monitors.distrust();
+      const isDone =
+        program === null || (await this.#deps.repairs.reconnectContainers(program.plan));
+      if (!isDone) this.#deps.monitors.recheckAll();
     }
   }
 

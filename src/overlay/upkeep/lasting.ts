@@ -1,5 +1,5 @@
 /** Tracks which differences have persisted for a minimum time. Newer ones may be work in progress. */
-export class Lasting {
+export class PersistenceTracker {
   readonly #leastMs: number;
   readonly #sinceMs = new Map<string, number>();
 

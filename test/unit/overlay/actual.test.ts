@@ -41,7 +41,7 @@ t.test("the output of ip and bridge is understood", async t => {
     "addresses of an interface that is down are ignored",
   );
   t.equal(vxlanWith(JSON.stringify(link), "id", 4_097), "vx0");
-  t.equal(vxlanWith(JSON.stringify(link), "port", 5_000), "");
+  t.equal(vxlanWith(JSON.stringify(link), "port", 5_000), null);
   const routes = [
     { dst: "10.0.1.5", gateway: hostGateway(2), dev: "vx0", flags: ["onlink"] },
     { dst: "10.0.1.3", dev: "vabc", scope: "link" },

@@ -60,7 +60,7 @@ t.test("without a subscription, a namespace is always read", async t => {
   for (const name of ["gone", "a"]) t.same(await ask(name, 6), all(6, true));
   t.equal(open.size, 0);
   refused.clear();
-  monitors.distrust();
+  monitors.recheckAll();
   t.same(await ask("a", 3), [true, true, false]);
   monitors.close();
   t.equal(open.size, 0);
@@ -86,7 +86,7 @@ t.test("monitors of a removed network end although no audit asks for it again", 
   await ask("a", 1);
   await ask(HOST_NAMESPACE, 1);
   inodes.delete("a");
-  monitors.distrust();
+  monitors.recheckAll();
   t.equal(open.size, 2, "those of the host stay");
 });
 
@@ -94,6 +94,6 @@ t.test("an audit can read everything", async t => {
   const { monitors, ask } = world();
   await ask("a", READS_AFTER_CHANGE);
   t.same(await ask("a", 1), [false]);
-  monitors.distrust();
+  monitors.recheckAll();
   t.same(await ask("a", 2), [true, false]);
 });

@@ -423,7 +423,7 @@ t.test("UDP flows are searched after a change that takes a backend from them", a
 
 t.test("the host's rules", async t => {
   const off = hostTableScript({
-    addr: "",
+    addr: null,
     subnets: [],
     ipv6: false,
     ports: [],
@@ -554,7 +554,7 @@ t.test("names of a network", async t => {
   t.equal(ask("elsewhere"), null);
   table.apply([service("net", "s1", "")], false);
   t.same(
-    new NetworkNames(rows).lookUp("web", "")?.addrs,
+    new NetworkNames(rows).lookUp("web", null)?.addrs,
     ["10.0.1.5"],
     "a service without a virtual address leads to its tasks",
   );
@@ -577,7 +577,7 @@ t.test("standalone containers of other hosts have names, below all others", asyn
   table.apply([network("net"), service("net", "s1", "10.0.1.2"), ...items], true);
   const rows = table.network("net");
   const ask = (name: string, from: string) =>
-    rows && new NetworkNames(rows, from).lookUp(name, "")?.addrs;
+    rows && new NetworkNames(rows, from).lookUp(name, null)?.addrs;
   t.same(ask("tool", "n1"), ["10.0.1.5"]);
   t.same(ask("web", "n1"), ["10.0.1.2"]);
   t.equal(ask("cache", "n1"), undefined, "the host's own Engine answers");
@@ -638,7 +638,7 @@ t.test("a task that is not healthy is found only while no other one is", async t
   const first = endpoint("net", "t1", { addr: "10.0.1.5", serving: false, lastResort: true });
   const ask = (): readonly string[] | undefined => {
     const rows = table.network("net");
-    return rows && new NetworkNames(rows).lookUp("tasks.web", "")?.addrs;
+    return rows && new NetworkNames(rows).lookUp("tasks.web", null)?.addrs;
   };
   table.apply([network("net"), service("net", "s1", "10.0.1.2"), first], true);
   t.same(ask(), ["10.0.1.5"]);
@@ -662,7 +662,7 @@ t.test("names of tasks that shut down", async t => {
   );
   const ask = (name: string): readonly string[] | undefined => {
     const rows = table.network("net");
-    return rows === undefined ? undefined : new NetworkNames(rows).lookUp(name, "")?.addrs;
+    return rows === undefined ? undefined : new NetworkNames(rows).lookUp(name, null)?.addrs;
   };
   t.same(ask("tasks.web"), ["10.0.1.5"], "`tasks.` lists only tasks that take connections");
   t.same(ask("web-2"), ["10.0.1.7"], "the host name leads to the newest task of the slot");
@@ -719,8 +719,8 @@ t.test("names follow each change as if all of them were made anew", async t => {
         const made = new NetworkNames(rows);
         for (const asked of [...names, "web.net", "elsewhere"]) {
           t.same(
-            kept.lookUp(asked, "")?.addrs?.toSorted(),
-            made.lookUp(asked, "")?.addrs?.toSorted(),
+            kept.lookUp(asked, null)?.addrs?.toSorted(),
+            made.lookUp(asked, null)?.addrs?.toSorted(),
             asked,
           );
         }
@@ -808,7 +808,7 @@ t.test("both families are planned, or IPv4 alone on hosts without IPv6", async t
   t.match(ipv6Problem({ encrypted: false }, small), /needs an MTU of 1330 .* host's is 1329/);
   const mesh = { mtu: 1_320, addrOf: () => "" };
   const link = { ...FACTS, underlay: { mtu: 1_400, hasAddr: true }, mesh };
-  t.equal(ipv6Problem({ encrypted: false }, link), "");
+  t.equal(ipv6Problem({ encrypted: false }, link), null);
   t.match(ipv6Problem({ encrypted: true }, link), /needs an MTU of 1410 .* host's is 1400/);
 });
 

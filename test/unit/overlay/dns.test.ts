@@ -122,7 +122,7 @@ t.test("a network's name server", async t => {
       logger: silentLogger,
       askerOf: addr => ({
         answer: asked => (asked.name === "web" && addr === HOME ? address("10.0.1.9") : null),
-        sandbox: "",
+        sandbox: null,
         nameservers: internal ? [] : [HOME],
       }),
     },

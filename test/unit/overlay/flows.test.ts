@@ -20,7 +20,7 @@ import { exactly } from "../../support/exactly.ts";
 
 const PLAN: NetworkPlan = {
   networkId: "net",
-  tunnel: { vni: 1, index: 1, localAddr: "", port: 4_789, mtu: 1_450 },
+  tunnel: { vni: 1, index: 1, localAddr: null, port: 4_789, mtu: 1_450 },
   gateways: ["10.0.1.1", "fd00:1::1"],
   families: ["ipv4", "ipv6"],
   ingress: false,

@@ -18,11 +18,11 @@ class Host implements Commands {
 }
 
 const FINE = {
-  problem: "",
+  problem: null,
   ipv6: true,
-  publishing: "",
-  wireguard: "",
-  sctp: "",
+  publishingProblem: null,
+  wireguardProblem: null,
+  sctpProblem: null,
   warnings: [],
 };
 
@@ -43,8 +43,8 @@ t.test("a suitable host is examined once", { skip }, async t => {
 t.test("an unsuitable host is examined again", { skip }, async t => {
   for (const [program, expected] of [
     ["nft", { problem: /missing programs: nft/ }],
-    ["wg", { problem: "", wireguard: /missing program: wg/ }],
-    ["conntrack", { problem: "", wireguard: "", warnings: [/no conntrack: /] }],
+    ["wg", { problem: null, wireguardProblem: /missing program: wg/ }],
+    ["conntrack", { problem: null, wireguardProblem: null, warnings: [/no conntrack: /] }],
   ] as const) {
     const host = new Host();
     host.missing.add(program);
@@ -65,9 +65,9 @@ t.test("an nft that cannot publish ports is named, and networks go on", { skip }
       }
     }
     const facts = await new HostProbe({ commands: new Old() }).facts();
-    t.equal(facts.problem, "");
+    t.equal(facts.problem, null);
     t.match(
-      facts.publishing,
+      facts.publishingProblem,
       /^nftables v0\.9\.3 .* Install a newer nftables, at least 0\.9\.8, .*syntax/,
     );
     t.match(facts.warnings, exactly([/^no published ports: nftables v0\.9\.3/]));
@@ -90,9 +90,11 @@ t.test("missing support for SCTP is named", { skip }, async t => {
   const host = new Host();
   host.missing.add("test");
   const probe = new HostProbe({ commands: host });
-  t.match(await probe.facts(), { sctp: /cannot track SCTP connections/ });
+  t.match(await probe.facts(), { sctpProblem: /cannot track SCTP connections/ });
   host.missing.add("sh");
-  t.match(await new HostProbe({ commands: host }).facts(), { sctp: /the kernel has no SCTP/ });
+  t.match(await new HostProbe({ commands: host }).facts(), {
+    sctpProblem: /the kernel has no SCTP/,
+  });
 });
 
 t.test("a host whose kernel was upgraded is to be rebooted", { skip }, async t => {
@@ -108,5 +110,5 @@ t.test("a host whose kernel was upgraded is to be rebooted", { skip }, async t =
   host.missing.add("wireguard-go");
   const facts = await new HostProbe({ commands: host }).facts();
   t.match(facts.problem, /lack VXLAN: .*Unknown device type\. \(the modules .* reboot this host\)/);
-  t.match(facts.wireguard, /reboot this host/);
+  t.match(facts.wireguardProblem, /reboot this host/);
 });

@@ -6,7 +6,7 @@ import { SeededRng } from "../../../src/base/rng.ts";
 import { AuditFindings } from "../../../src/overlay/audit-findings.ts";
 import type { HostRules } from "../../../src/overlay/core/nft.ts";
 import { OverlayCounters } from "../../../src/overlay/counters.ts";
-import { HostProgram } from "../../../src/overlay/kernel/host-rules.ts";
+import { HostRulesKeeper } from "../../../src/overlay/kernel/host-rules.ts";
 import { exactly } from "../../support/exactly.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
@@ -74,7 +74,7 @@ function changed(rules: string[], [verb = "", chain = "", ...rest]: readonly str
 
 async function programmed(test: Test): Promise<{
   readonly nft: Nft;
-  readonly program: HostProgram;
+  readonly program: HostRulesKeeper;
   readonly counters: OverlayCounters;
   readonly publish: (port: number, families?: { readonly ipv6: boolean }) => void;
 }> {
@@ -82,9 +82,9 @@ async function programmed(test: Test): Promise<{
   const counters = new OverlayCounters();
   const stop = new AbortController();
   test.teardown(() => stop.abort());
-  let rules: HostRules = { addr: "", subnets: [], ipv6: false, ports: [], guardedPort: 4_790 };
+  let rules: HostRules = { addr: null, subnets: [], ipv6: false, ports: [], guardedPort: 4_790 };
   const deps = { clock: new VirtualClock(), rng: new SeededRng(1), logger: silentLogger };
-  const program = new HostProgram({
+  const program = new HostRulesKeeper({
     ...deps,
     signal: stop.signal,
     commands: nft,

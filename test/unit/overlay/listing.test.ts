@@ -1,5 +1,5 @@
 import t from "tap";
-import { judgeRules } from "../../../src/overlay/core/listing.ts";
+import { compareRules } from "../../../src/overlay/core/listing.ts";
 import { NO_RULES, type Rules, type RulesByFamily } from "../../../src/overlay/core/program.ts";
 
 /** The listing of nft is compared with the loaded rules, not with an earlier listing. */
@@ -84,8 +84,8 @@ function vipRules(fields: Partial<Rules> = {}): RulesByFamily {
 
 const text = VIPS.replace("0x0000000a", "0x00000001");
 const judge = (listing: string, rules = vipRules()): string | null => {
-  const { base } = judgeRules(text, vipRules(), ["ipv4"], null);
-  return judgeRules(listing, rules, ["ipv4"], base).wrong;
+  const { base } = compareRules(text, vipRules(), ["ipv4"], null);
+  return compareRules(listing, rules, ["ipv4"], base).wrong;
 };
 
 t.test("unchanged rules have no findings", async t => {
@@ -121,25 +121,25 @@ t.test("numbers and addresses may have other formats", async t => {
       chains: new Set([1]),
     },
   };
-  t.equal(judgeRules(INGRESS, rules, ["ipv6"], null).wrong, null);
+  t.equal(compareRules(INGRESS, rules, ["ipv6"], null).wrong, null);
   const numbers = INGRESS.replaceAll("tcp . 8080", "6 . 8080");
   t.equal(
-    judgeRules(numbers, rules, ["ipv6"], null).wrong,
+    compareRules(numbers, rules, ["ipv6"], null).wrong,
     null,
     "rules with numbers instead of protocol names are equal",
   );
   t.match(
-    judgeRules(INGRESS.replace(": 80 }", ": 81 }"), rules, ["ipv6"], null).wrong,
+    compareRules(INGRESS.replace(": 80 }", ": 81 }"), rules, ["ipv6"], null).wrong,
     /target lacks tcp \. 8080 : 80/,
   );
   const swapped = INGRESS.replace("02:53:00:00:00:02 : 2 ", "02:53:00:00:00:02 : 512 ");
   t.equal(
-    judgeRules(swapped, rules, ["ipv6"], null).wrong,
+    compareRules(swapped, rules, ["ipv6"], null).wrong,
     null,
     "the byte order of nftables 0.9 is understood",
   );
   const zone = INGRESS.replace("02:53:00:00:00:02 : 2 ", "02:53:00:00:00:02 : 3 ");
-  t.match(judgeRules(zone, rules, ["ipv6"], null).wrong, /zones lacks/);
+  t.match(compareRules(zone, rules, ["ipv6"], null).wrong, /zones lacks/);
   const other = INGRESS.replace("0x00010002", "0x00010003");
-  t.match(judgeRules(other, rules, ["ipv6"], null).wrong, /hosts lacks/);
+  t.match(compareRules(other, rules, ["ipv6"], null).wrong, /hosts lacks/);
 });

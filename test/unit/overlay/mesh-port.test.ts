@@ -26,7 +26,7 @@ class WithTunnel extends HostTables {
 }
 
 t.test("a tunnel of the host on the port of encrypted networks is named", async t => {
-  const { overlay, clock } = await overlayNode(t, { commands: new WithTunnel(), wireguard: "" });
+  const { overlay, clock } = await overlayNode(t, { commands: new WithTunnel(), wireguard: null });
   const flags = { internal: false, attachable: false, ingress: false, encrypted: true };
   const subnets = [{ subnet: "10.0.1.0/24", gateway: "10.0.1.1" }];
   const network = { id: "net", name: "db", vni: 4_097, subnets, ...flags, dataPathPort: 4_789 };
@@ -79,7 +79,7 @@ class WithMesh extends HostTables {
 
 t.test("addresses and routes of the mesh come back after somebody deleted them", async t => {
   const commands = new WithMesh();
-  const { overlay, clock } = await overlayNode(t, { commands, wireguard: "" });
+  const { overlay, clock } = await overlayNode(t, { commands, wireguard: null });
   const publicKey = Buffer.alloc(32, 1).toString("base64");
   const other = { id: "n2", addr: "192.0.2.2", index: 2, publicKey };
   const flags = { internal: false, attachable: false, ingress: true, encrypted: true };

@@ -83,8 +83,8 @@ t.test("an Engine that lost its data has each network once", async t => {
     sync: () => undefined,
     tried: unused,
     programmed: unused,
-    isTasks: () => false,
-    macOf: () => "",
+    belongsToTask: () => false,
+    macOf: () => null,
   });
   const create = async (id: string, network: string): Promise<void> => {
     const Options = { "com.docker.network.generic": { [NETWORK_OPTION]: network } };

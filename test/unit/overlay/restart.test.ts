@@ -52,7 +52,7 @@ t.test("published ports stay open while the daemon starts", async t => {
   table.apply([SELF_ROW, ...ingress("in", 4_096)], true);
   const saved = table.snapshot();
   const { overlay } = await overlayNode(t, { commands, wireguard: "none", saved });
-  t.equal(overlay.problem, "");
+  t.equal(overlay.problem, null);
   const [guards = "", ...others] = commands.loaded;
   t.match(guards, /chain guard_out \{/, "the guard rules are loaded first");
   t.notMatch(guards, /delete table/, "the guard rules remove no table");

@@ -55,7 +55,7 @@ function planOf(networkId: string): NetworkPlan {
   };
 }
 
-const into = { sandbox: "/run/ns", prefixBits: 24, gateway: "", way6: null, ingress: null };
+const into = { sandbox: "/run/ns", prefixBits: 24, gateway: null, ipv6Route: null, ingress: null };
 const end = (device: string): { device: string; addr: string; mac: string } => ({
   device,
   addr: "10.0.1.2",
@@ -122,9 +122,9 @@ t.test("a container that cannot be connected again does not keep others from it"
   const deps = { table: new OverlayTable(), state, namespaces, sandboxes, logger: silentLogger };
   const repairs = new NamespaceRepairs(deps);
   commands.broken = `${dir}/broken`;
-  t.equal(await repairs.plugAgain(planOf("a")), false, "the next audit must try again");
+  t.equal(await repairs.reconnectContainers(planOf("a")), false, "the next audit must try again");
   t.same([...commands.devices], ["lo", "eth0"]);
   t.match(commands.unplugged, exactly([/link del vbroken$/]));
   commands.broken = "";
-  t.equal(await repairs.plugAgain(planOf("a")), true);
+  t.equal(await repairs.reconnectContainers(planOf("a")), true);
 });

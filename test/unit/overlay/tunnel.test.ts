@@ -80,7 +80,7 @@ t.test("a removed network's device does not keep its VXLAN id from the next netw
     openDns: async () => server as DnsServer,
     repairs: {
       removeNamespaces: () => namespaces.remove("old"),
-      plugAgain: async () => true,
+      reconnectContainers: async () => true,
     },
     host: { sync: async () => undefined },
     audits: new AuditFindings(deps),
