@@ -7,7 +7,7 @@ import { canonicalIp, familyOf } from "../model/text/ip.ts";
 import type { OverlayTable } from "./core/table.ts";
 import type { LocalState } from "./local-state.ts";
 import { addressKey } from "./names/naming.ts";
-import { PersistenceTracker } from "./upkeep/lasting.ts";
+import { PersistenceTracker } from "./upkeep/persistence-tracker.ts";
 
 /** Leaked address reservations are released after this time. */
 export const IDLE_LEASE_MS = 60_000;

@@ -28,7 +28,7 @@ import { strandedBefore } from "./core/flows.ts";
 import { gatewayOf } from "./core/names.ts";
 import { ipv6Problem } from "./core/plan.ts";
 import type { OverlayTable } from "./core/table.ts";
-import { ingressReplyRouteOf } from "./ingress-way.ts";
+import { ingressReplyRouteOf } from "./ingress-reply-route.ts";
 import type { Flows } from "./kernel/flows.ts";
 import { type LocalHost, localAddresses } from "./kernel/host-facts.ts";
 import type { NetworkPrograms } from "./kernel/network-programs.ts";

@@ -5,7 +5,7 @@ import { familyOf } from "../../model/text/ip.ts";
 import { NAMESPACE_PREFIX, namespaceOf } from "../core/names.ts";
 import type { NetworkPlan } from "../core/plan.ts";
 import type { OverlayTable } from "../core/table.ts";
-import { ingressReplyRouteOf } from "../ingress-way.ts";
+import { ingressReplyRouteOf } from "../ingress-reply-route.ts";
 import type { LocalState } from "../local-state.ts";
 import { listNamespaces } from "./host-facts.ts";
 import type { Namespaces } from "./namespaces.ts";

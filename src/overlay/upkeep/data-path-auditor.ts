@@ -18,7 +18,7 @@ import { setMeshFirewall } from "../mesh/mesh-firewall.ts";
 import type { MeshKeeper } from "../mesh/mesh-keeper.ts";
 import type { EngineSide } from "../plugin/engine-side.ts";
 import type { PluginServer } from "../plugin/plugin-server.ts";
-import { PersistenceTracker } from "./lasting.ts";
+import { PersistenceTracker } from "./persistence-tracker.ts";
 
 /** Time between two audits, which compare the kernel with the plan. */
 export const AUDIT_INTERVAL_MS = 3_000;
