@@ -127,7 +127,7 @@ export class BoundedQueue<T> implements AsyncIterable<T> {
 }
 
 export interface GroupOptions<T> {
-  /** How long a group waits for its next item, for example one turn of the event loop. */
+  /** Resolves when a group must stop waiting for more items, for example after one turn of the event loop. */
   readonly turn: () => Promise<unknown>;
   /** A group ends when its items together have this size. */
   readonly maxSize: number;

@@ -35,6 +35,7 @@ export function firstOf<const T extends readonly Promise<unknown>[]>(
   });
 }
 
+/** The races in which the promise takes part. The first call adds the one reaction that settles them all. */
 function racesOf(promise: Promise<unknown>): Set<Race> {
   return remembered(RACES, promise, () => {
     const races = new Set<Race>();

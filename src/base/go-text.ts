@@ -12,7 +12,7 @@ const ESCAPES: ReadonlyMap<string, string> = new Map([
   ["\v", "\\v"],
 ]);
 
-/** Quotes a text like Go's %q. */
+/** Quotes a string like Go's %q. */
 export function goQuote(text: string): string {
   const quoted = text.replace(/["\\]|[\p{C}\u2028\u2029]/gu, char => {
     const code = char.codePointAt(0) ?? 0;

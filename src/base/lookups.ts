@@ -13,10 +13,13 @@ export function remembered<K, V>(
   return made;
 }
 
-/** Look-ups in lists whose keys never change. The first look-up indexes a list, so later ones are fast. */
+/** The set of each list that `isIn` has seen. */
 
 const sets = new WeakMap<readonly unknown[], ReadonlySet<unknown>>();
 
+/**
+ * Like `list.includes`, but the first call builds a set, so later ones are fast. The list must not change.
+ */
 export function isIn<T>(list: readonly T[], item: T): boolean {
   const set = remembered(sets, list, () => new Set(list));
   return set.has(item);

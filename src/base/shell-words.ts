@@ -12,15 +12,15 @@ export interface ShellRules {
  * Throws invalid_argument if a quote is not closed or the text ends with a backslash.
  */
 export function splitShell(text: string, rules: ShellRules = {}): string[] {
-  const isPlain = rules.onlyQuotes === true;
+  const onlyQuotes = rules.onlyQuotes === true;
   const words: string[] = [];
   let at = 0;
   while (at < text.length) {
     const char = text[at] ?? "";
     if (isSpace(char)) at += 1;
-    else if (char === "#" && !isPlain) at = endOfLine(text, at);
+    else if (char === "#" && !onlyQuotes) at = endOfLine(text, at);
     else {
-      const [word, next] = wordAt(text, at, isPlain);
+      const [word, next] = wordAt(text, at, onlyQuotes);
       words.push(word);
       at = next;
     }
@@ -37,7 +37,8 @@ function endOfLine(text: string, at: number): number {
   return end < 0 ? text.length : end + 1;
 }
 
-function wordAt(text: string, start: number, isPlain: boolean): [string, number] {
+/** Reads the word that begins at `start`. Returns it, and the position after it. */
+function wordAt(text: string, start: number, onlyQuotes: boolean): [string, number] {
   let word = "";
   let at = start;
   while (at < text.length && !isSpace(text[at] ?? "")) {
@@ -52,7 +53,7 @@ function wordAt(text: string, start: number, isPlain: boolean): [string, number]
       word += inner;
       at = next;
     } else {
-      const escaped = char === "\\" && !isPlain;
+      const escaped = char === "\\" && !onlyQuotes;
       word += escaped ? escapedAt(text, at + 1) : char;
       at += escaped ? 2 : 1;
     }

@@ -33,7 +33,7 @@ export class SortedSet<T> {
       this.#blocks.push([item]);
       return;
     }
-    const place = this.#placeIn(block, item);
+    const place = this.#indexIn(block, item);
     // Sorted input, such as a snapshot, fills one block after another.
     if (block.length >= BLOCK_MAX && place === block.length) {
       this.#blocks.splice(at + 1, 0, [item]);
@@ -47,7 +47,7 @@ export class SortedSet<T> {
   remove(item: T): void {
     const at = this.#blockOf(item);
     const block = this.#blocks[at] ?? [];
-    const place = this.#placeIn(block, item);
+    const place = this.#indexIn(block, item);
     assert(this.#isAt(block, place, item), "what is removed from a sorted set is in it");
     this.#size -= 1;
     this.#changes += 1;
@@ -75,6 +75,9 @@ export class SortedSet<T> {
     return this.#from({ item });
   }
 
+  /**
+   * Iterates after `start`. If the set changes meanwhile, it searches the position of the last item again.
+   */
   *#from(start: { readonly item: T } | null): Generator<T> {
     let last = start;
     let changes = this.#changes - 1;
@@ -84,7 +87,7 @@ export class SortedSet<T> {
       if (changes !== this.#changes) {
         changes = this.#changes;
         at = last === null ? 0 : this.#blockOf(last.item);
-        place = last === null ? 0 : this.#placeBehind(this.#blocks[at] ?? [], last.item);
+        place = last === null ? 0 : this.#indexAfter(this.#blocks[at] ?? [], last.item);
       }
       const block = this.#blocks[at];
       if (block === undefined) return;
@@ -114,7 +117,7 @@ export class SortedSet<T> {
   }
 
   /** The position of the first item in the block that is not before `item`. */
-  #placeIn(block: readonly T[], item: T): number {
+  #indexIn(block: readonly T[], item: T): number {
     let low = 0;
     let high = block.length;
     while (low < high) {
@@ -126,8 +129,8 @@ export class SortedSet<T> {
     return low;
   }
 
-  #placeBehind(block: readonly T[], item: T): number {
-    const place = this.#placeIn(block, item);
+  #indexAfter(block: readonly T[], item: T): number {
+    const place = this.#indexIn(block, item);
     return this.#isAt(block, place, item) ? place + 1 : place;
   }
 

@@ -35,6 +35,7 @@ export function shortened(text: string, max: number): string {
   return text.length <= max ? text : `${text.slice(0, max)}…`;
 }
 
+/** The UTF-16 encoding that the byte order mark names. Null if the bytes do not begin with one. */
 export function utf16Of([first, second]: Uint8Array): "utf-16le" | "utf-16be" | null {
   if (first === 0xff && second === 0xfe) return "utf-16le";
   return first === 0xfe && second === 0xff ? "utf-16be" : null;
@@ -66,5 +67,6 @@ export function listed(items: readonly string[]): string {
 
 /** The order of Go's sort.Strings: by code unit, independent of the language. */
 export function compareText(a = "", b = ""): number {
-  return a < b ? -1 : a > b ? 1 : 0;
+  if (a === b) return 0;
+  return a < b ? -1 : 1;
 }

@@ -74,7 +74,7 @@ export class DockerEngine {
   docker(signal: AbortSignal, limitMs = CALL_TIMEOUT_MS): Docker {
     return clientOf(request =>
       withDeadline(this.#clock, nameOf(request), limitMs, signal, inner =>
-        this.#attempt(inner, ({ prefix }) => this.#read(prefix, request, inner)),
+        this.#withVersion(inner, ({ prefix }) => this.#read(prefix, request, inner)),
       ),
     );
   }
@@ -95,7 +95,7 @@ export class DockerEngine {
     // The stream listens to this signal for as long as it is open.
     const either = new LinkedController(signal, deadline.signal);
     try {
-      const stream = await this.#attempt(either.signal, ({ prefix }) =>
+      const stream = await this.#withVersion(either.signal, ({ prefix }) =>
         this.#request(prefix, call, either.signal),
       );
       return stream.once("close", () => either.unlink());
@@ -136,19 +136,22 @@ export class DockerEngine {
 
   /** The processor architecture for which the Engine pulls images. */
   async architecture(signal: AbortSignal): Promise<string | undefined> {
-    return (await this.#attempt(signal, async version => version)).architecture;
+    return (await this.#withVersion(signal, async version => version)).architecture;
   }
 
   /** The Engine's own version. */
   async release(signal: AbortSignal): Promise<string> {
-    return (await this.#attempt(signal, async version => version)).release;
+    return (await this.#withVersion(signal, async version => version)).release;
   }
 
   /**
    * Runs a call with the negotiated version and converts its errors. Rejects as soon as the signal
    * aborts.
    */
-  async #attempt<T>(signal: AbortSignal, use: (version: EngineVersion) => Promise<T>): Promise<T> {
+  async #withVersion<T>(
+    signal: AbortSignal,
+    use: (version: EngineVersion) => Promise<T>,
+  ): Promise<T> {
     this.#version ??= this.#negotiate();
     try {
       return await withSignal(this.#version.then(use), signal);
@@ -162,8 +165,8 @@ export class DockerEngine {
   }
 
   /**
-   * The newest version that both support. For an Engine that supports none of swarmd's versions,
-   * its oldest one.
+   * Chooses the newest API version that both the Engine and swarmd support. If the Engine is too new for
+   * all of swarmd's versions, it chooses the Engine's oldest one.
    */
   async #negotiate(): Promise<EngineVersion> {
     // All callers share the request, so no caller may abort it.
@@ -185,8 +188,8 @@ export class DockerEngine {
         throw new SwarmError("failed_precondition", text);
       }
       const oldest = parseApiVersion(answer.MinAPIVersion ?? "") ?? NO_API;
-      const both = isOlder(newest, NEWEST_API) ? newest : NEWEST_API;
-      const chosen = isOlder(both, oldest) ? oldest : both;
+      const common = isOlder(newest, NEWEST_API) ? newest : NEWEST_API;
+      const chosen = isOlder(common, oldest) ? oldest : common;
       const { Version: release = "", Arch: architecture } = answer;
       return { prefix: `/v${formatApiVersion(chosen)}`, release, architecture };
     } catch (error) {

@@ -2,7 +2,7 @@ import { errnoOf, errorMessage, SwarmError } from "../base/errors.ts";
 import { fieldsOf, jsonOf } from "../model/api/untrusted.ts";
 
 /** Errors that mean "not now": the Engine is busy with the container, or shutting down. */
-const LATER = [
+const TEMPORARY = [
   /is already in progress/,
   /is marked for removal/,
   /is being removed/,
@@ -34,22 +34,23 @@ export function engineError(error: unknown, socketPath: string): SwarmError {
   if (error instanceof SwarmError) return error;
   if (!(error instanceof Error)) return new SwarmError("internal", String(error));
   const text = `the Docker Engine does not answer at ${socketPath}: ${errorMessage(error)}`;
-  const known = SOCKET_ERRORS.has(errnoOf(error)) || /socket hang up|aborted/.test(error.message);
-  return new SwarmError(known ? "unavailable" : "internal", text, {}, error);
+  const isUnreachable =
+    SOCKET_ERRORS.has(errnoOf(error)) || /socket hang up|aborted/.test(error.message);
+  return new SwarmError(isUnreachable ? "unavailable" : "internal", text, {}, error);
 }
 
 /** Converts an answer of the Engine that reports a failure into an error that Executor documents. */
 export function refusalError(status: number, body: string): SwarmError {
-  const words = withoutArguments(messageOf(body).trim());
+  const message = withoutArguments(messageOf(body).trim());
   const details = { status };
-  if (status === 503 || LATER.some(pattern => pattern.test(words))) {
-    return new SwarmError("unavailable", words, details);
+  if (status === 503 || TEMPORARY.some(pattern => pattern.test(message))) {
+    return new SwarmError("unavailable", message, details);
   }
   if (status === 404) {
-    return new SwarmError("not_found", words, { ...details, missing: missingThing(words) });
+    return new SwarmError("not_found", message, { ...details, missing: missingThing(message) });
   }
-  if (status === 409) return new SwarmError("already_exists", words, details);
-  return new SwarmError(status >= 500 ? "internal" : "invalid_argument", words, details);
+  if (status === 409) return new SwarmError("already_exists", message, details);
+  return new SwarmError(status >= 500 ? "internal" : "invalid_argument", message, details);
 }
 
 function messageOf(body: string): string {
@@ -62,13 +63,13 @@ function messageOf(body: string): string {
  * Removes a command's arguments from an error. If a user gives a whole command as the program's name,
  * the Engine repeats it, and the error would show any password in it to more users.
  */
-function withoutArguments(words: string): string {
-  const [, program = ""] = PROGRAM.exec(words) ?? [];
+function withoutArguments(message: string): string {
+  const [, program = ""] = PROGRAM.exec(message) ?? [];
   const [name = ""] = program.split(/\s/, 1);
-  return name === program ? words : words.replaceAll(program, `${name} …`);
+  return name === program ? message : message.replaceAll(program, `${name} …`);
 }
 
-function missingThing(words: string): string {
-  if (/no such image/i.test(words)) return "image";
-  return /no such container/i.test(words) ? "container" : "other";
+function missingThing(message: string): string {
+  if (/no such image/i.test(message)) return "image";
+  return /no such container/i.test(message) ? "container" : "other";
 }

@@ -24,7 +24,10 @@ interface DockerModem {
   dial(request: object, callback: (error: unknown, answer: unknown) => void): void;
 }
 
-/** Sends dockerode's requests with its docker-modem, and leaves their answers to the caller. */
+/**
+ * Sends dockerode's requests with docker-modem, its HTTP layer, and returns each response unread.
+ * `DockerEngine` then applies its own time-outs and errors.
+ */
 export class Modem {
   readonly #modem: DockerModem;
 

@@ -5,13 +5,16 @@ import { removeTree } from "../system/files/remove-tree.ts";
 import type { EngineVolume } from "./volumes.ts";
 
 /**
- * The folder `_data` of a volume with a standby is a link into the node's pool. Without the pool, the
- * Engine refuses its containers instead of starting them empty (docs/design/pool.md).
+ * The *pool* is a node's btrfs file system for volumes that have a standby (docs/design/pool.md). The
+ * folder `_data` of such a volume is a symbolic link into the pool. If the pool is not mounted, the link
+ * is broken, and the Engine refuses to start the volume's containers instead of starting them without
+ * data.
  */
 
 /** The pool is mounted beside the Engine's root, because the Engine may mount over that or unmount it. */
 const MOUNT_SUFFIX = "-pool";
 
+/** The image file that holds the pool, and its mount point. */
 export interface PoolPaths {
   readonly file: string;
   readonly mount: string;

@@ -4,8 +4,8 @@ import { TLSSocket } from "node:tls";
 import type { OnRead } from "../base/on-read.ts";
 
 /**
- * Pipes two connections into each other through a few reused buffers. With a new buffer for each read,
- * the garbage collector would scan the daemon's whole heap for every 64 MB of data.
+ * Pipes a client of the API and the Engine into each other, for bulk data, through a few reused buffers.
+ * With a new buffer for each read, the garbage collector would scan the daemon's whole heap for every 64 MB.
  */
 
 const CHUNK_BYTES = 64 * 1024;
@@ -16,7 +16,7 @@ const CHUNKS = 16;
 const MAX_IN_FLIGHT_BYTES = CHUNKS * CHUNK_BYTES;
 
 /** The buffers of one direction. A buffer that is being written is never read into. */
-class Chunks {
+class BufferPool {
   readonly #free: Buffer[] = [];
   #made = 0;
 
@@ -37,12 +37,12 @@ class Chunks {
   }
 }
 
-/** Returns false if nobody gets the bytes. Calls `done` when they are no longer needed. */
+/** Writes to the other side, and calls `done` when the buffer is free again. False if that side is closed. */
 type Write = (bytes: Buffer, done: () => void) => boolean;
 
 /** Writes a source's chunks to the other side, and pauses and resumes the source. */
 export class Sink {
-  readonly #chunks = new Chunks();
+  readonly #chunks = new BufferPool();
   readonly #to: Write;
   readonly #resume: () => void;
 
@@ -66,7 +66,7 @@ export class Sink {
   }
 }
 
-function into(side: () => Duplex | null): Write {
+function writerTo(side: () => Duplex | null): Write {
   return (bytes, done) => {
     const to = side();
     if (to === null || to.destroyed || to.writableEnded) return false;
@@ -96,7 +96,7 @@ function takeHandle(socket: net.Socket): object | null {
  * @param client - returns null while there is no client. Nothing is read then.
  */
 export function connectInto(path: string, client: () => Duplex | null): net.Socket {
-  const sink = new Sink(into(client), () => upstream.resume());
+  const sink = new Sink(writerTo(client), () => upstream.resume());
   const upstream = net.connect({ path, allowHalfOpen: true, onread: sink.onread });
   upstream.on("end", () => client()?.end());
   return upstream;
@@ -108,8 +108,8 @@ export function connectInto(path: string, client: () => Duplex | null): net.Sock
  */
 export function acceptInto(accepted: net.Socket, upstream: () => Duplex | null): net.Socket {
   const handle = takeHandle(accepted);
-  if (handle === null) return pumped(accepted, upstream);
-  const sink = new Sink(into(upstream), () => client.resume());
+  if (handle === null) return pipeWithBackpressure(accepted, upstream);
+  const sink = new Sink(writerTo(upstream), () => client.resume());
   const options = { handle, allowHalfOpen: true, onread: sink.onread };
   const client = new net.Socket(options);
   client.on("end", () => upstream()?.end());
@@ -117,7 +117,7 @@ export function acceptInto(accepted: net.Socket, upstream: () => Duplex | null):
 }
 
 /** Pipes a stream with ordinary backpressure. The fallback for a stream whose handle cannot be taken. */
-function pumped<T extends Duplex>(from: T, to: () => Duplex | null): T {
+function pipeWithBackpressure<T extends Duplex>(from: T, to: () => Duplex | null): T {
   let inFlightBytes = 0;
   from.on("data", (chunk: Buffer) => {
     inFlightBytes += chunk.length;

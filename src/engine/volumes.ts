@@ -20,8 +20,8 @@ export function inspectVolume(
   return orNull(engine.docker(signal).getVolume(encodeURIComponent(name)).inspect());
 }
 
-/** Why the volume's data is not a plain local folder; empty if it is. Reading a remote volume may hang. */
-export function whyNotPlainFolder({ Driver, Options }: EngineVolume): string {
+/** Why the volume's data is not a plain local folder; null if it is. Reading a remote volume may hang. */
+export function whyNotPlainFolder({ Driver, Options }: EngineVolume): string | null {
   if (Driver !== "local") return `it has the driver ${Driver}`;
-  return Object.keys(Options ?? {}).length > 0 ? "it has options of its driver" : "";
+  return Object.keys(Options ?? {}).length > 0 ? "it has options of its driver" : null;
 }

@@ -22,6 +22,7 @@ import { leafExtensions, nameNode, rootExtensions } from "./x509-parts.ts";
 const X509_V3 = 2;
 const SERIAL_WORDS = 4;
 
+/** A root certificate and its private key. The key is empty if only an external CA has it. */
 export interface RootCa {
   readonly certPem: string;
   readonly keyPem: string;
@@ -32,6 +33,7 @@ export interface SigningRoot extends RootCa {
   readonly crossSignedPem?: string;
 }
 
+/** The fields of a certificate that its issuer signs (TBSCertificate, RFC 5280 4.1). */
 interface Tbs {
   readonly issuer: Asn1;
   readonly subject: Asn1;
@@ -212,6 +214,7 @@ export function signLeaf(
   return issue(tbs, loadCaKey(root.keyPem, "the root key"), rng);
 }
 
+/** Builds a certificate with a random serial number, signs it, and returns it in PEM. */
 function issue(parts: Tbs, signer: KeyObject, rng: Rng): string {
   const tbs = der.sequence(
     der.explicit(0, der.smallInteger(X509_V3)),

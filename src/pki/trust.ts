@@ -35,10 +35,10 @@ function copiesOf(root: X509Certificate): readonly string[] {
   const spki = spkiDer(root.publicKey);
   return [keyId(spki), commonKeyId(spki)]
     .filter(id => !id.equals(own))
-    .map(id => renamed(root, id));
+    .map(id => copyWithKeyId(root, id));
 }
 
-function renamed(root: X509Certificate, id: Uint8Array): string {
+function copyWithKeyId(root: X509Certificate, id: Uint8Array): string {
   const [tbs, ...signature] = sequenceItems(decodeDer(root.raw, "the root certificate"));
   const fields = sequenceItems(tbs).map(field =>
     isContext(field, TBS_EXTENSIONS) ? withKeyId(field, id) : field,

@@ -7,13 +7,13 @@ const CHARS = 16;
  * versions of Docker Engine.
  */
 export function fingerprint(value: unknown): string {
-  return createHash("sha256").update(essence(value)).digest("hex").slice(0, CHARS);
+  return createHash("sha256").update(canonicalText(value)).digest("hex").slice(0, CHARS);
 }
 
-function essence(value: unknown): string {
+function canonicalText(value: unknown): string {
   if (typeof value !== "object" || value === null) return value ? JSON.stringify(value) : "";
   const fields = Object.entries(value).flatMap(([key, field]) => {
-    const text = essence(field);
+    const text = canonicalText(field);
     return text === "" ? [] : `${JSON.stringify(key)}:${text}`;
   });
   return fields.length === 0 ? "" : `{${fields.sort().join()}}`;

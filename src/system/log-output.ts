@@ -5,6 +5,7 @@ import { errnoOf } from "../base/errors.ts";
 import { MIB } from "../base/units.ts";
 
 const WAITING_CHARS_MAX = MIB;
+/** Delay before a write to a full pipe is repeated. */
 const FULL_PIPE_MS = 50;
 
 /**

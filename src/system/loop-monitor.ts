@@ -50,7 +50,7 @@ export class LoopMonitor {
   readonly #deps: LoopMonitorDeps;
   /** In microseconds. */
   #delays: RecordableHistogram = newHistogram();
-  #before: RecordableHistogram | null = null;
+  #previousDelays: RecordableHistogram | null = null;
   #sampledAtMs = 0;
   #busyAtMs = 0;
   readonly #gc: PerformanceObserver;
@@ -78,7 +78,7 @@ export class LoopMonitor {
     this.#busyAtMs = this.#windowAtMs;
     this.#sampledAtMs = this.#windowAtMs;
     this.#counters = this.#deps.counters();
-    this.#arm();
+    this.#scheduleSample();
   }
 
   stop(): void {
@@ -87,7 +87,8 @@ export class LoopMonitor {
   }
 
   health(): LoopHealth {
-    const windows = this.#before === null ? [this.#delays] : [this.#delays, this.#before];
+    const windows =
+      this.#previousDelays === null ? [this.#delays] : [this.#delays, this.#previousDelays];
     const most = (pick: (window: RecordableHistogram) => number): number =>
       round(Math.max(0, ...windows.filter(window => window.count > 0).map(pick)) / US_PER_MS);
     return {
@@ -99,7 +100,7 @@ export class LoopMonitor {
     };
   }
 
-  #arm(): void {
+  #scheduleSample(): void {
     const nowMs = this.#deps.clock.monoMs();
     const isQuiet = nowMs - this.#busyAtMs >= QUIET_AFTER_MS;
     const waitMs = isQuiet
@@ -120,16 +121,19 @@ export class LoopMonitor {
     if (cpuMs >= BUSY_SHARE * (nowMs - this.#sampledAtMs)) this.#busyAtMs = nowMs;
     if (heldMs >= STALL_WARNING_MS) {
       this.#busyAtMs = nowMs;
-      this.#note({ heldMs, fields: { cpuMs: round(cpuMs), ...grown(this.#counters, counters) } });
+      this.#recordStall({
+        heldMs,
+        fields: { cpuMs: round(cpuMs), ...counterChanges(this.#counters, counters) },
+      });
     } else this.#logWorst(nowMs);
     this.#sampledAtMs = nowMs;
     this.#cpu = cpu;
     this.#counters = counters;
     if (nowMs - this.#windowAtMs >= WINDOW_MS) this.#nextWindow(nowMs);
-    this.#arm();
+    this.#scheduleSample();
   }
 
-  #note(stall: Stall): void {
+  #recordStall(stall: Stall): void {
     this.#stalls += 1;
     this.#unlogged += 1;
     this.#longestMs = Math.max(this.#longestMs, stall.heldMs);
@@ -159,7 +163,7 @@ export class LoopMonitor {
   }
 
   #nextWindow(nowMs: number): void {
-    this.#before = this.#delays;
+    this.#previousDelays = this.#delays;
     this.#delays = newHistogram();
     this.#windowAtMs = nowMs;
   }
@@ -176,7 +180,7 @@ function reasonOf({ heldMs, fields }: Stall, gcMs: number): string {
   return gcMs > heldMs / 2 ? "garbage collection" : "work of this process";
 }
 
-function grown(
+function counterChanges(
   before: Readonly<Record<string, number>>,
   after: Readonly<Record<string, number>>,
 ): Record<string, number> {

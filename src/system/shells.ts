@@ -62,14 +62,17 @@ interface Job {
   readonly timer: Timer;
 }
 
-/** A shell that runs one program at a time. */
+/**
+ * A shell that runs one program at a time. After each program, it prints a line with a unique *end mark*
+ * on stdout and stderr, which shows where the output ends. On stdout, the exit code follows the mark.
+ */
 class Shell {
   readonly #child: ChildProcessByStdio<Writable, Readable, Readable>;
   readonly #options: ShellsOptions;
   readonly #clock: Clock;
   #job: Job | null = null;
   #jobs = 0;
-  #why = "its shell exited";
+  #endReason = "its shell exited";
   #isKilled = false;
   ended = false;
 
@@ -85,7 +88,7 @@ class Shell {
     // The end of the shell is reported separately.
     this.#child.stdin.on("error", () => undefined);
     this.#child.once("error", error => this.#onEnded(error.message));
-    this.#child.once("close", () => this.#onEnded(this.#why));
+    this.#child.once("close", () => this.#onEnded(this.#endReason));
   }
 
   get isFree(): boolean {
@@ -99,7 +102,7 @@ class Shell {
     const { timeoutMs } = this.#options;
     const timer = this.#clock.setTimer("command", timeoutMs, () => this.#kill("it took too long"));
     this.#job = { mark, stdout: new Output(), stderr: new Output(), outcome, timer };
-    this.#hold(true);
+    this.#keepAlive(true);
     this.#child.stdin.write(scriptOf(command, input, mark));
     return outcome.promise;
   }
@@ -113,7 +116,7 @@ class Shell {
     if (code === null || job.stderr.endOf(job.mark) === null) return;
     this.#job = null;
     job.timer.cancel();
-    this.#hold(false);
+    this.#keepAlive(false);
     const [stdout, stderr] = [job.stdout, job.stderr].map(output => output.textBefore(job.mark));
     job.outcome.resolve({ code: Number(code), stdout: stdout ?? "", stderr: stderr ?? "" });
   }
@@ -129,7 +132,7 @@ class Shell {
   #kill(why: string): void {
     const { pid } = this.#child;
     if (pid === undefined || this.ended || this.#isKilled) return;
-    this.#why = why;
+    this.#endReason = why;
     this.#isKilled = true;
     process.kill(-pid, "SIGKILL");
   }
@@ -138,7 +141,7 @@ class Shell {
    * Lets the shell keep this process alive only while it is busy. An idle shell exits when its input
    * closes.
    */
-  #hold(isBusy: boolean): void {
+  #keepAlive(isBusy: boolean): void {
     const { stdin, stdout, stderr } = this.#child;
     for (const handle of [this.#child, ...[stdin, stdout, stderr].map(pipe => pipe as Socket)]) {
       if (isBusy) handle.ref();
@@ -185,8 +188,8 @@ export class Shells {
 function scriptOf(command: readonly string[], input: string, mark: string): string {
   const words = command.map(shellWord).join(" ");
   const ended = input === "" || input.endsWith("\n") ? input : `${input}\n`;
-  const fed = input === "" ? `${words} </dev/null` : `${words} <<'${mark}'\n${ended}${mark}`;
-  return `${fed}\nprintf '\\n%s %s\\n' ${mark} $?; printf '\\n%s %s\\n' ${mark} >&2\n`;
+  const withInput = input === "" ? `${words} </dev/null` : `${words} <<'${mark}'\n${ended}${mark}`;
+  return `${withInput}\nprintf '\\n%s %s\\n' ${mark} $?; printf '\\n%s %s\\n' ${mark} >&2\n`;
 }
 
 export function shellWord(word: string): string {

@@ -4,8 +4,8 @@ import type { Logger } from "../base/logger.ts";
 import { US_PER_MS, US_PER_S } from "../base/units.ts";
 
 /** The default watchdog time-out. While the event loop hangs, containers get no DNS answers. */
-const PATIENCE_US = 20 * US_PER_S;
-const SIGNS_PER_PATIENCE = 4;
+const DEFAULT_TIMEOUT_US = 20 * US_PER_S;
+const NOTIFICATIONS_PER_TIMEOUT = 4;
 
 /** Constants of Linux. */
 const AF_UNIX = 1;
@@ -23,7 +23,7 @@ export interface WatchdogDeps {
 /**
  * Makes systemd restart the daemon if its event loop hangs (sd_notify(3)). The daemon enables the
  * watchdog itself, because with `WatchdogSec` in the unit, systemd would keep killing an earlier
- * release.
+ * release, which sends no notifications, after a downgrade.
  *
  * systemd cannot tell a hanging daemon from a paused machine, and a pause can have any length. So the
  * watchdog is off while a restart would lock the daemon, unless the user has set `WatchdogSec`.
@@ -41,15 +41,19 @@ export class Watchdog {
     // A daemon that `swarmd init` has started may inherit the variables of another unit.
     if (NOTIFY_SOCKET === undefined || SYSTEMD_EXEC_PID !== String(pid)) return;
     const { clock, logger, locksAtRestart } = this.#deps;
-    const askedUs = Number(WATCHDOG_USEC) || 0;
-    const patienceUs = askedUs || PATIENCE_US;
+    const configuredUs = Number(WATCHDOG_USEC) || 0;
+    const timeoutUs = configuredUs || DEFAULT_TIMEOUT_US;
     try {
       const notify = await notifier(NOTIFY_SOCKET);
       const beat = (): void => {
-        const limitUs = locksAtRestart() ? askedUs : patienceUs;
+        const limitUs = locksAtRestart() ? configuredUs : timeoutUs;
         const errno = notify(`WATCHDOG_USEC=${limitUs}\nWATCHDOG=1`);
         if (errno !== 0) logger.warn("cannot notify systemd's watchdog", { errno });
-        this.#timer = clock.setTimer("watchdog", patienceUs / US_PER_MS / SIGNS_PER_PATIENCE, beat);
+        this.#timer = clock.setTimer(
+          "watchdog",
+          timeoutUs / US_PER_MS / NOTIFICATIONS_PER_TIMEOUT,
+          beat,
+        );
       };
       beat();
     } catch (error) {

@@ -55,6 +55,7 @@ export interface ExternalCaDeps {
   readonly logger: Logger;
 }
 
+/** The client of the cluster's external CAs, which have the root's key if the cluster does not. */
 export class ExternalCa implements ExternalSigner {
   readonly #deps: ExternalCaDeps;
 
@@ -105,7 +106,7 @@ export class ExternalCa implements ExternalSigner {
   async reaches(urls: readonly string[], rootPem: string, signal: AbortSignal): Promise<boolean> {
     const tries = urls.slice(0, MAX_URLS).map(async url => {
       try {
-        await this.#inTime(signal, inner => this.#handshake(new URL(url), rootPem, inner));
+        await this.#withTimeout(signal, inner => this.#handshake(new URL(url), rootPem, inner));
         return true;
       } catch (error) {
         const why = { url, error: errorMessage(error) };
@@ -142,21 +143,24 @@ export class ExternalCa implements ExternalSigner {
   async #post(url: string, body: string, caPem: string, signal: AbortSignal): Promise<string> {
     const target = new URL(url);
     const tls = this.#tls(target, caPem);
-    const { status, text } = await this.#inTime(signal, inner =>
+    const { status, text } = await this.#withTimeout(signal, inner =>
       post(target, body, { ...tls, signal: inner }),
     );
     return certificateOfAnswer(status, text);
   }
 
-  async #inTime<T>(signal: AbortSignal, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    const late = startDeadline(this.#deps.clock, "external CA", REQUEST_TIMEOUT_MS, signal);
+  async #withTimeout<T>(
+    signal: AbortSignal,
+    work: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    const deadline = startDeadline(this.#deps.clock, "external CA", REQUEST_TIMEOUT_MS, signal);
     try {
-      return await work(late.signal);
+      return await work(deadline.signal);
     } catch (error) {
-      if (!late.expired || signal.aborted) throw error;
+      if (!deadline.expired || signal.aborted) throw error;
       throw new SwarmError("unavailable", `no answer within ${REQUEST_TIMEOUT_MS / MS_PER_S} s`);
     } finally {
-      late.done();
+      deadline.done();
     }
   }
 

@@ -21,7 +21,7 @@ const RETRY = { baseMs: 5_000, maxMs: 60_000 };
  */
 const SLEEP: BackoffOptions = { baseMs: 60_000, maxMs: 3_600_000 };
 /** Delay after a renewal whose certificate is due at once, because this clock and the leader's differ. */
-const USELESS_AGAIN_MS = 600_000;
+const STILL_DUE_DELAY_MS = 600_000;
 
 export interface RenewedCertificate {
   readonly certPem: string;
@@ -57,18 +57,18 @@ export class Renewer {
   readonly #deps: RenewerDeps;
   #wake = newDeferred<void>();
   #wantedRole: NodeRole | null = null;
-  #asked = false;
-  #problem = "";
-  #last: Promise<void> = Promise.resolve();
+  #isRequested = false;
+  #problem: string | null = null;
+  #lastRenewal: Promise<void> = Promise.resolve();
   /** Before this monotonic time, the dates of the certificate are not a reason to renew it. */
-  #againMs = Number.NEGATIVE_INFINITY;
+  #notBeforeMonoMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: RenewerDeps) {
     this.#deps = deps;
   }
 
-  /** Why the last renewal failed; empty if no renewal is outstanding. */
-  get problem(): string {
+  /** Why the last renewal failed; null if no renewal is outstanding. */
+  get problem(): string | null {
     return this.#problem;
   }
 
@@ -83,7 +83,7 @@ export class Renewer {
 
   /** Called when a manager wants this node to renew, for example after a change of the root. */
   renewSoon(): void {
-    this.#asked = true;
+    this.#isRequested = true;
     this.#wake.resolve();
   }
 
@@ -95,14 +95,15 @@ export class Renewer {
     while (!signal.aborted) {
       try {
         await this.#untilDue(renewAtMs, signal);
-        const asked = this.#asked;
-        this.#asked = false;
+        const wasRequested = this.#isRequested;
+        this.#isRequested = false;
         await this.renewNow(signal).catch((error: unknown) => {
-          this.#asked ||= asked;
+          this.#isRequested ||= wasRequested;
           throw error;
         });
         renewAtMs = planRenewal(store.validity(), rng);
-        if (this.#isDue(renewAtMs)) this.#againMs = this.#deps.clock.monoMs() + USELESS_AGAIN_MS;
+        if (this.#isDue(renewAtMs))
+          this.#notBeforeMonoMs = this.#deps.clock.monoMs() + STILL_DUE_DELAY_MS;
         this.#checkRole();
         backoff.reset();
       } catch (error) {
@@ -117,8 +118,8 @@ export class Renewer {
    * renewals run one after another, so that the latest role wins.
    */
   renewNow(signal: AbortSignal, through?: readonly string[]): Promise<void> {
-    const renewed = this.#last.then(() => this.#renew(signal, through));
-    this.#last = renewed.catch(() => undefined);
+    const renewed = this.#lastRenewal.then(() => this.#renew(signal, through));
+    this.#lastRenewal = renewed.catch(() => undefined);
     return renewed;
   }
 
@@ -161,13 +162,13 @@ export class Renewer {
     const { store, clock } = this.#deps;
     for (let sleeps = 0; ; sleeps += 1) {
       signal.throwIfAborted();
-      if (this.#asked) return;
+      if (this.#isRequested) return;
       if (this.#wantedRole !== null && this.#wantedRole !== store.current().role) return;
       const isDue = this.#isDue(renewAtMs);
-      const waitMs = isDue ? this.#againMs - clock.monoMs() : renewAtMs - clock.nowMs();
+      const waitMs = isDue ? this.#notBeforeMonoMs - clock.monoMs() : renewAtMs - clock.nowMs();
       if (waitMs <= 0) return;
       // No renewal is needed, so clear any old failure: the change of role may have been undone.
-      this.#problem = "";
+      this.#problem = null;
       await this.#sleepOrWake(Math.min(waitMs, backoffMs(SLEEP, sleeps)), signal);
     }
   }

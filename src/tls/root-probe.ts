@@ -12,6 +12,12 @@ import { unusable } from "../pki/root-check.ts";
 import type { Credentials } from "../rpc/ports.ts";
 import { shakeHands } from "./handshake.ts";
 
+/**
+ * Tests a root certificate that a user has supplied, before the cluster switches to it. It issues
+ * certificates for made-up nodes and lets them shake hands, because a root that TLS refuses would
+ * disconnect all nodes.
+ */
+
 /** The node for which a CA must sign a certificate. */
 export interface SignableNode {
   readonly csrPem: string;
@@ -52,7 +58,7 @@ export async function tryChange(
   next: RootCa & { readonly crossSignedPem: string },
   deps: RootProbeDeps,
 ): Promise<void> {
-  const waiting = await newNode(present, deps);
+  const notRenewed = await newNode(present, deps);
   const { certPem, keyPem } = await newNode(next, deps);
   const renewed = {
     certPem: `${certPem.trim()}\n${next.crossSignedPem}`,
@@ -60,8 +66,8 @@ export async function tryChange(
     caPem: `${present.certPem.trim()}\n${next.certPem}`,
   };
   try {
-    await shakeHands(renewed, waiting);
-    await shakeHands(waiting, renewed);
+    await shakeHands(renewed, notRenewed);
+    await shakeHands(notRenewed, renewed);
   } catch (error) {
     throw new SwarmError(
       "invalid_argument",

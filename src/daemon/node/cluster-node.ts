@@ -149,7 +149,7 @@ export class ClusterNode {
   /** What is wrong with the node now; null if nothing is. */
   get problem(): string | null {
     if (this.#removed) return REMOVED;
-    return this.#managerSide.problem ?? (this.#renewer.problem || null);
+    return this.#managerSide.problem ?? this.#renewer.problem;
   }
 
   get nodeId(): string {

@@ -8,7 +8,7 @@ export const CERT_BACKDATE_MS = MS_PER_HOUR;
 /** If a clock is further behind, backdating grows by up to a day to cover it, with this margin. */
 const CLOCK_MARGIN_MS = 5 * 60_000;
 /** The extra backdating is at most this share of the lifetime, because it also brings the renewal forward. */
-const MAX_EARLIER_PART = 0.05;
+const MAX_EXTRA_BACKDATE_SHARE = 0.05;
 /** Docker's lower bound of `--cert-expiry`. */
 export const MIN_CERT_EXPIRY_MS = MS_PER_HOUR;
 export const ROOT_CA_LIFE_MS = 20 * 365 * MS_PER_DAY;
@@ -61,7 +61,7 @@ export function planNodeCertificate(input: {
 
 /** How far to backdate a certificate if the slowest clock is `behindMs` behind the issuer's. */
 function backdateMs(behindMs: number, expiryMs: number): number {
-  const earlierMs = Math.min(MS_PER_DAY, expiryMs * MAX_EARLIER_PART);
+  const maxExtraMs = Math.min(MS_PER_DAY, expiryMs * MAX_EXTRA_BACKDATE_SHARE);
   const wantedMs = behindMs + CLOCK_MARGIN_MS;
-  return Math.max(CERT_BACKDATE_MS, Math.min(wantedMs, CERT_BACKDATE_MS + earlierMs));
+  return Math.max(CERT_BACKDATE_MS, Math.min(wantedMs, CERT_BACKDATE_MS + maxExtraMs));
 }

@@ -17,12 +17,13 @@ export function roleOfUnit(unit: string): NodeRole | null {
   return unit === WORKER_UNIT ? "worker" : null;
 }
 
+/** A node's identity, as the subject of its certificate holds it. */
 export interface NodeName {
-  /** CN. */
+  /** The common name (CN). */
   readonly nodeId: string;
-  /** OU. */
+  /** The organizational unit (OU). */
   readonly role: NodeRole;
-  /** O. */
+  /** The organization (O). */
   readonly clusterId: string;
 }
 

@@ -114,7 +114,7 @@ export class LineFiles {
   }
 
   async #fileFor(bytes: number, atMs: number): Promise<OpenFile> {
-    if (this.#file === null || this.#isOver(this.#file, bytes, atMs)) {
+    if (this.#file === null || this.#needsNewFile(this.#file, bytes, atMs)) {
       await mkdir(this.#options.dir, { recursive: true, mode: 0o700 });
       await this.#prune(atMs);
       const path = join(this.#options.dir, `${nameOf(new Date(atMs).toISOString())}${ENDING}`);
@@ -125,10 +125,10 @@ export class LineFiles {
     return this.#file;
   }
 
-  #isOver(file: OpenFile, bytes: number, atMs: number): boolean {
+  #needsNewFile(file: OpenFile, bytes: number, atMs: number): boolean {
     const isFull = file.bytes > 0 && file.bytes + bytes > this.#options.maxFileBytes;
-    const isSetBack = atMs < file.lastMs;
-    return isFull || isSetBack || atMs - file.sinceMs >= MS_PER_DAY;
+    const isClockSetBack = atMs < file.lastMs;
+    return isFull || isClockSetBack || atMs - file.sinceMs >= MS_PER_DAY;
   }
 
   /** All files, oldest first. */

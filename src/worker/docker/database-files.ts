@@ -18,7 +18,7 @@ export async function hasDatabase(
   const volume = await inspectVolume(engine, name, signal);
   if (volume === null) return false;
   const blocker = whyNotPlainFolder(volume);
-  if (blocker !== "") throw new Error(`cannot read volume ${name}: ${blocker}`);
+  if (blocker !== null) throw new Error(`cannot read volume ${name}: ${blocker}`);
   return hasEntry(join(await dataFolderOf(volume), path), marker, DEPTH_MAX);
 }
 

@@ -392,9 +392,9 @@ t.test("the certificate follows soon after a long outage of the managers", async
   await pass(clock, outageMs, () => false);
   t.match(renewer.problem, /no manager answers/);
   renewer.roleIs("worker");
-  await pass(clock, 60_000, () => renewer.problem === "");
-  t.equal(renewer.problem, "", "the renewal succeeds when the node is to be a worker");
-  await pass(clock, 90 * DAY_MS, () => renewer.problem !== "");
+  await pass(clock, 60_000, () => renewer.problem === null);
+  t.equal(renewer.problem, null, "the renewal succeeds when the node is to be a worker");
+  await pass(clock, 90 * DAY_MS, () => renewer.problem !== null);
   await pass(clock, outageMs, () => false);
   manager.down = false;
   const before = store.current().certPem;

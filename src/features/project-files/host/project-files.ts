@@ -238,7 +238,7 @@ export class ProjectFiles implements TaskProjectFiles {
     signal: AbortSignal,
   ): Promise<void> {
     const volume = await inspectVolume(this.#deps.engine, mount.Source ?? "", signal);
-    if (volume === null || whyNotPlainFolder(volume) !== "") return;
+    if (volume === null || whyNotPlainFolder(volume) !== null) return;
     const [dir, path] = [await dataFolderOf(volume), subpathOf(mount)];
     const labels = mount.VolumeOptions?.Labels ?? {};
     const access = accessOf(traitsOf(labels, 1)[0]?.access);
@@ -328,7 +328,7 @@ export class ProjectFiles implements TaskProjectFiles {
   async #directoryOf(name: string, signal: AbortSignal): Promise<string> {
     const volume = await inspectVolume(this.#deps.engine, name, signal);
     const blocker = volume === null ? "it was removed" : whyNotPlainFolder(volume);
-    if (volume !== null && blocker === "") return dataFolderOf(volume);
+    if (volume !== null && blocker === null) return dataFolderOf(volume);
     const text = `volume ${name} cannot get the project's files: ${blocker}`;
     throw new SwarmError("failed_precondition", text);
   }
@@ -354,7 +354,7 @@ export class ProjectFiles implements TaskProjectFiles {
     for (const name of new Set(names.filter(candidate => PATH_VOLUME.test(candidate)))) {
       try {
         const volume = await inspectVolume(engine, name, signal);
-        if (volume === null || whyNotPlainFolder(volume) !== "") continue;
+        if (volume === null || whyNotPlainFolder(volume) !== null) continue;
         const dir = await dataFolderOf(volume);
         await this.#volumes.take(dir, () => Directory.use(dir, hideManifest));
       } catch (error) {

@@ -51,7 +51,7 @@ export class VolumeReports {
       data: [],
       knowsCode: true,
     };
-    if (whyNotPlainFolder(volume) !== "") return { ...none, facts: data };
+    if (whyNotPlainFolder(volume) !== null) return { ...none, facts: data };
     const read = async (root: Directory): Promise<PathVolumeAnswer> => {
       const manifest = await storedManifest(root);
       // List a volume that was filled only once, too. If no container has written to it, the path may
@@ -86,7 +86,7 @@ export class VolumeReports {
   ): Promise<AnswerTo<"recent-writes">> {
     const sinceMs = this.#clock.nowMs() - withinMs;
     const volume = await inspectVolume(this.#engine, name, signal);
-    if (volume === null || whyNotPlainFolder(volume) !== "") return { paths: [] };
+    if (volume === null || whyNotPlainFolder(volume) !== null) return { paths: [] };
     const dir = await dataFolderOf(volume);
     const isFile = (await orMissing(lstat(mountedFileOf(dir)))) !== null;
     const path = await Directory.use(dir, root =>

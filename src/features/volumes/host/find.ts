@@ -35,7 +35,7 @@ export async function findVolumes(
 async function changedAt(volume: EngineVolume): Promise<number> {
   const { Mountpoint, CreatedAt } = volume;
   try {
-    if (whyNotPlainFolder(volume) === "") return await newestChange(Mountpoint);
+    if (whyNotPlainFolder(volume) === null) return await newestChange(Mountpoint);
   } catch {
     // The folder is not readable here, for example because swarmd runs in a container.
   }

@@ -37,7 +37,7 @@ export async function plainVolume(
   const volume = await inspectVolume(engine, name, signal);
   if (volume === null) throw new SwarmError("not_found", `volume ${name} does not exist`);
   const blocker = whyNotPlainFolder(volume);
-  if (blocker === "") return volume;
+  if (blocker === null) return volume;
   throw new SwarmError("failed_precondition", `swarmd cannot copy volume ${name}: ${blocker}`);
 }
 

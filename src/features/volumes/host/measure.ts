@@ -131,7 +131,7 @@ export class VolumeMeter {
 async function contentOf(
   volume: EngineVolume,
 ): Promise<Pick<MeasuredVolume, "obstacle" | "isEmpty">> {
-  const obstacle = whyNotPlainFolder(volume);
+  const obstacle = whyNotPlainFolder(volume) ?? "";
   try {
     return {
       obstacle,
