@@ -76,7 +76,7 @@ export class TaskHooks {
     assigned: AssignedTask,
     signal: AbortSignal,
   ): Promise<void> {
-    if (!this.#isPreStopDue || assigned.task.isGraceOver) return;
+    if (!this.#isPreStopDue || assigned.isReplaced || assigned.task.isGraceOver) return;
     this.#isPreStopDue = false;
     const limitMs = Math.max(PRE_STOP_LIMIT_MS, stopGraceMs(assigned));
     const failure = await withDeadline(

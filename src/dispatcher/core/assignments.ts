@@ -7,10 +7,11 @@ import type {
 } from "../../model/node/assignment.ts";
 import { containerNameOf } from "../../model/service/container-names.ts";
 import { withHostname, withLogDriver } from "../../model/service/edit-spec.ts";
+import { keepsContainers, sameContainers } from "../../model/service/kept-containers.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Release } from "../../model/state/release-rows.ts";
 import type { Config, Secret, Task } from "../../model/state/rows.ts";
-import { compareTaskStates, isTerminal } from "../../model/state/task-state.ts";
+import { compareTaskStates, isTerminal, isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 
 /** A node's assignments are the tasks that it must run, and their dependencies: secrets and configs. */
@@ -74,6 +75,13 @@ function withTaskDefaults(view: StateView, task: Task, spec: ServiceSpec): Assig
     spec: LogDriver?.Name ? withLogDriver(spec, LogDriver) : spec,
     ...(cluster?.logLimitBytes !== undefined && { logLimitBytes: cluster.logLimitBytes }),
   };
+}
+
+/** Whether the task of a compose service must end, and the service now needs another container. */
+function isReplaced(view: StateView, task: Task, spec: ServiceSpec): boolean {
+  if (isWanted(task.desiredState) || !keepsContainers(spec)) return false;
+  const service = view.table("services").get(task.serviceId);
+  return service !== undefined && !service.pendingDelete && !sameContainers(spec, service.spec);
 }
 
 interface SentTask {
@@ -183,9 +191,12 @@ export class NodeAssignments {
       const fingerprint = taskFingerprint(task) + (containerName ?? "");
       this.#tasks.set(taskId, { fingerprint, dependencies });
       if (sent?.fingerprint !== fingerprint) {
-        const item = withTaskDefaults(view, task, withHostname(spec.spec));
-        const named = containerName === undefined ? item : { ...item, containerName };
-        taskChanges.push({ action: "update", kind: "task", item: named });
+        const item: AssignedTask = {
+          ...withTaskDefaults(view, task, withHostname(spec.spec)),
+          ...(containerName !== undefined && { containerName }),
+          ...(isReplaced(view, task, spec.spec) && { isReplaced: true }),
+        };
+        taskChanges.push({ action: "update", kind: "task", item });
       }
     }
     return [...dependencyUpdates, ...taskChanges, ...removals(released)];

@@ -16,6 +16,8 @@ export interface AssignedTask {
   readonly logLimitBytes?: number;
   /** The `container_name` of its service, unless another project has it. */
   readonly containerName?: string;
+  /** The task stops because its service has changed. As in docker compose, `pre_stop` does not run then. */
+  readonly isReplaced?: true;
 }
 
 export type DependencyKind = "secret" | "config";

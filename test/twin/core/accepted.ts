@@ -426,16 +426,6 @@ const COMMANDS: readonly Accepted[] = [
       e.step.swarmd["command exit code"] === "0" &&
       (e.kind === "exit" || (e.name === "containers" && Number(e.swarmd) > Number(e.compose ?? 0))),
   },
-  {
-    difference:
-      "`pre_stop` also runs when `up` replaces a container, so a slow or failing [hook](../deploy/compose-files.md#hooks) delays `up` or makes it exit with 1.",
-    reason: "The hook is meant to run before every stop. `docker compose` skips it in this case.",
-    covers: ({ name, compose = "", swarmd = "", steps }) =>
-      name === "/m/data/hooks" &&
-      steps.some(({ command }) => command.startsWith("VERSION=")) &&
-      swarmd.split(" ").length === compose.split(" ").length + 1 &&
-      swarmd.replaceAll(" stopped", "") === compose.replaceAll(" stopped", ""),
-  },
 ];
 
 export const ACCEPTED_BY_TOPIC = {

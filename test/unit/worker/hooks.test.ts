@@ -1,6 +1,7 @@
 import t from "tap";
 import { HOOKS_LABEL } from "../../../src/model/service/options/hooks.ts";
 import { startedNode } from "../../support/sim-node.ts";
+import { assign, aTask } from "../../support/tasks.ts";
 import { elapse } from "../../support/virtual-run.ts";
 
 /** In the simulated Engine, a command is its exit code and its duration. */
@@ -71,3 +72,14 @@ for (const [command, failure] of [
     else t.match(said, failure);
   });
 }
+
+t.test("a container that a release replaces stops without pre_stop", async t => {
+  const node = await startedNode();
+  const task = withHooks({ pre_stop: ["0"] });
+  await node.want(task);
+  await node.reaches("a", "running");
+  const ending = aTask({ ...task, task: { desiredState: "shutdown" } });
+  await node.apply([assign({ ...ending, isReplaced: true })]);
+  await node.reaches("a", "shutdown");
+  t.strictSame(node.executor.hooks, []);
+});
