@@ -27,6 +27,8 @@ export interface DeployedMount {
   /** Null for data. */
   readonly image: string | null;
   readonly labels: Readonly<Record<string, string>>;
+  /** Whether the Engine fills the volume from the service's image while it is empty. */
+  readonly copiesImage: boolean;
 }
 
 export interface KnownVolume {
@@ -70,7 +72,7 @@ export function pathMemory(
   for (const { name: service, container, mounts, isGlobal } of services) {
     for (const mount of mounts) {
       const { Type, Source: name = "", Target: target = "", VolumeOptions } = mount;
-      const { Subpath: subpath = "", Labels } = VolumeOptions ?? {};
+      const { Subpath: subpath = "", Labels, NoCopy } = VolumeOptions ?? {};
       const { labels, outranks } = splitRank(Labels);
       const writer = mount.ReadOnly ? null : { service, user: container.User ?? "", outranks };
       const image = filesOf(mount);
@@ -81,7 +83,7 @@ export function pathMemory(
       const known = volumes.get(name) ?? { mounts: [], ...(unknown && { view: unknown }) };
       volumes.set(name, {
         ...known,
-        mounts: [...known.mounts, { target, subpath, image, labels, writer }],
+        mounts: [...known.mounts, { target, subpath, image, labels, writer, copiesImage: !NoCopy }],
       });
     }
   }

@@ -211,8 +211,7 @@ function dataLines({ notes, localData }: Translation, outcome: DeployOutcome): r
       (path !== undefined && path.is !== "filled" && host !== "");
     const files =
       path !== undefined && path.is !== "kept" && !isUnsent ? ", with the project's files" : "";
-    const first = path?.is === "kept" && !isUnsent ? ", and filled once from the image" : "";
-    const place = host === "" ? `new${first}` : `on ${host}`;
+    const place = host === "" ? "new" : `on ${host}`;
     const text = `${named}${files}: ${place}${isUnsent ? ", nothing is sent" : ""}`;
     // A volume that is new for the second time has lost its data.
     return { text, topic: named, isUrgent: host === "" };

@@ -52,9 +52,12 @@ function pathMount(path: ProjectPath, mount: ServiceVolume, deps: StorageDeps): 
       target,
       read_only: true,
     };
+  // COMPAT(0.7): it let the image fill a path with data. Changing such a mount would restart its service.
+  const copiesImage =
+    is === "kept" && subpath === "" && path.deployed.some(deployed => deployed.copiesImage);
   const volume = {
     labels: pathLabels(path, source && deps.filesOf(source.name)),
-    ...((is !== "kept" || subpath !== "") && { nocopy: true }),
+    ...(!copiesImage && { nocopy: true }),
     ...(subpath !== "" && { subpath }),
   };
   return { type: "volume", source: GENERATED + path.volume, target, read_only, volume };

@@ -317,20 +317,6 @@ const DATA: readonly Accepted[] = [
   },
   {
     difference:
-      "A mounted directory that is missing or empty starts with what the image has at that place. Later images do not change these files, and the plan says so.",
-    reason: "It becomes a volume, and Docker fills new volumes in this way.",
-    covers: ({ kind, source, compose, steps }) =>
-      kind === "file" &&
-      compose === undefined &&
-      /^\..*\/initial$/.test(source) &&
-      steps.some(({ output }) =>
-        [...output.matchAll(/(\S+) is volume .*filled once from the image/g)].some(([, path]) =>
-          source.startsWith(`${path}/`),
-        ),
-      ),
-  },
-  {
-    difference:
       "A replica keeps its anonymous volumes after `down`, a scale-down or a prune of its container, and `run` shares those of the first replica. So files that an earlier image has put there, such as `node_modules`, stay too. `run` says so, and `up` does when the image changes. `down` prints the command that removes them.",
     reason: "A database without a named volume would otherwise start empty.",
     covers: ({ kind, source, compose, swarmd, name, service, steps }) => {

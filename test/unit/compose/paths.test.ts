@@ -23,8 +23,10 @@ import { inspectPath } from "../../../cli/compose/path-content.ts";
 import { archiveOfFile } from "../../../cli/volume/file-archive.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import type { FileEntry } from "../../../src/model/node/file-entry.ts";
+import { withMounts } from "../../../src/model/service/edit-spec.ts";
 import { asOneOff } from "../../../src/model/service/one-off.ts";
 import { FILES_MAX_BYTES } from "../../../src/model/service/options/project-files.ts";
+import { readService } from "../../../src/model/service/read-service.ts";
 import { writeEarlierProject } from "../../support/earlier-project.ts";
 import { type Files, writeProject } from "../../support/project-files.ts";
 import { filesIn, ProjectHost } from "../../support/project-host.ts";
@@ -69,6 +71,20 @@ t.test("a project that 0.3.0 has deployed has no changes", async t => {
   for (const spec of specs) await host.startTask(spec);
   t.same(await host.specsOf(directory), specs, "also with the answers of its volumes");
 });
+
+t.test(
+  "a missing directory hides the files of the image, unless it is deployed otherwise",
+  async t => {
+    const { host, checkout } = await aHost(t);
+    const directory = checkout(["./uploads:/srv"]);
+    const [spec = {}] = await host.specsOf(directory);
+    const [mount] = readService(spec).mounts;
+    const { NoCopy, ...earlier } = mount?.VolumeOptions ?? {};
+    t.equal(NoCopy, true);
+    host.deployed = [withMounts(spec, [{ ...mount, VolumeOptions: earlier }])];
+    t.strictSame(await host.specsOf(directory), host.deployed);
+  },
+);
 
 t.test("a volume loses only tracked files, and gets no database", async t => {
   const { checkout, up } = await aHost(t);
