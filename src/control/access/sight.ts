@@ -2,7 +2,6 @@ import { hideServices, isAtLeast, roleInCluster, roleOn } from "../../model/acce
 import type { EndpointStatus, NetworkStatus } from "../../model/answers/data-path-status.ts";
 import type { ServicePlan } from "../../model/answers/service-plan.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
-import type { ClusterUsage } from "../../model/node/usage.ts";
 import { withoutValues } from "../../model/service/hidden-values.ts";
 import { readService } from "../../model/service/read-service.ts";
 import {
@@ -146,13 +145,4 @@ export function shownManagers(
   managers: readonly ManagerInfo[],
 ): readonly ManagerInfo[] {
   return seesCluster(asked) ? managers : [];
-}
-
-export function shownUsage(asked: Asked, { nodes }: ClusterUsage): ClusterUsage {
-  const isOwn = ({ taskId }: { readonly taskId: string }): boolean =>
-    sees(asked, asked.view.table("tasks").get(taskId)?.serviceName ?? "");
-  const shown = Object.entries(nodes).map(
-    ([id, usage]) => [id, { ...usage, tasks: usage.tasks.filter(isOwn) }] as const,
-  );
-  return { nodes: Object.fromEntries(shown) };
 }

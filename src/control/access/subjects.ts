@@ -69,11 +69,6 @@ export const ofContainer = (asked: Asked, { ref }: Ref): Subjects => {
   return [{ noun: "container", ref, name: found.serviceName, powers: powersOfTask(view, found) }];
 };
 
-/** The service of a replica that is given as `SERVICE.SLOT`. */
-export const ofReplica = (asked: Asked, { ref }: Ref): Subjects => {
-  return ofService(asked, { ref: ref.replace(/\.\d+$/, "") });
-};
-
 export const ofSecret = ({ view }: Asked, { ref }: Ref): Subjects => [
   { noun: "secret", ref, name: findSecret(view, ref).spec.Name },
 ];

@@ -1,4 +1,5 @@
-import { shownUsage } from "../../../control/access/sight.ts";
+import type { Asked } from "../../../control/access/powers.ts";
+import { sees } from "../../../control/access/sight.ts";
 import { ofAnyProject } from "../../../control/access/subjects.ts";
 import { askNodes, type OperationContext } from "../../../control/context.ts";
 import { operation } from "../../../control/operation.ts";
@@ -17,3 +18,12 @@ export const USAGE_OPERATIONS = {
     run: readUsage,
   }),
 };
+
+function shownUsage(asked: Asked, { nodes }: ClusterUsage): ClusterUsage {
+  const isOwn = ({ taskId }: { readonly taskId: string }): boolean =>
+    sees(asked, asked.view.table("tasks").get(taskId)?.serviceName ?? "");
+  const shown = Object.entries(nodes).map(
+    ([id, usage]) => [id, { ...usage, tasks: usage.tasks.filter(isOwn) }] as const,
+  );
+  return { nodes: Object.fromEntries(shown) };
+}

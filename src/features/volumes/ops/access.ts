@@ -1,6 +1,8 @@
 import { type Asked, powersIn } from "../../../control/access/powers.ts";
 import { sees, shownText } from "../../../control/access/sight.ts";
 import type { Subject } from "../../../control/access/subjects.ts";
+import { ofService } from "../../../control/access/subjects.ts";
+import type { Ref } from "../../../control/views.ts";
 import type { MoveOffer, VolumeDetails } from "../../../model/answers/slot-views.ts";
 import { groupOf, usersOf } from "../../../model/volumes/users.ts";
 
@@ -45,3 +47,8 @@ export function shownMoves<Move extends MoveOffer & { readonly message: string }
     .filter(({ volumes }) => volumes.every(isSeen))
     .map(move => ({ ...move, message: shownText(asked, move.message) }));
 }
+
+/** The service of a replica that is given as `SERVICE.SLOT`. */
+export const ofReplica = (asked: Asked, { ref }: Ref): readonly Subject[] => {
+  return ofService(asked, { ref: ref.replace(/\.\d+$/, "") });
+};

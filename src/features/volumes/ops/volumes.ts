@@ -1,4 +1,4 @@
-import { ofAnyProject, ofReplica, only } from "../../../control/access/subjects.ts";
+import { ofAnyProject, only } from "../../../control/access/subjects.ts";
 import {
   againIfStale,
   askerOf,
@@ -38,7 +38,7 @@ import { supersede } from "../../../model/volumes/superseded.ts";
 import { isKept, keepsData, mountedNames } from "../../../model/volumes/users.ts";
 import { pinOf, releaseChanges } from "../../../orchestrator/core/slot-release.ts";
 import { fenced } from "../core/guard.ts";
-import { ofVolume, shownVolumes } from "./access.ts";
+import { ofReplica, ofVolume, shownVolumes } from "./access.ts";
 import { permitOf } from "./permits.ts";
 import { answered, readyNodes, reportsOf } from "./volume-reports.ts";
 
