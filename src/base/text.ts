@@ -67,6 +67,6 @@ export function listed(items: readonly string[]): string {
 
 /** The order of Go's sort.Strings: by code unit, independent of the language. */
 export function compareText(a = "", b = ""): number {
-  if (a === b) return 0;
-  return a < b ? -1 : 1;
+  if (a < b) return -1;
+  return a > b ? 1 : 0;
 }
