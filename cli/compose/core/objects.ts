@@ -205,9 +205,18 @@ export function objectSpecs(
     const content = contentOf(object, project, read);
     if (content.length === 0)
       differ(`${kind} ${object.name}: it cannot be empty, so it is one empty line`);
-    if (object.content.is !== "file")
-      differ(`${kind} ${object.name}: it is read-only, unlike with docker compose`);
     const data = content.length === 0 ? Buffer.from("\n") : content;
     return { ...object.spec, Data: data.toString("base64") };
   });
+}
+
+/** The full names of the objects that come from `content` or a variable. */
+export function inlineObjects(
+  project: string,
+  file: ComposeFile,
+  section: Section,
+): readonly string[] {
+  return planObjects(project, KINDS[section].kind, usedObjects(file, section))
+    .filter(({ content }) => content.is !== "file")
+    .map(({ name }) => name);
 }

@@ -25,7 +25,13 @@ import { withLifecycles } from "./lifecycle.ts";
 import { innerName } from "./names.ts";
 import { withNetworks } from "./networks.ts";
 import type { Differ, Notes, ServiceNote } from "./notes.ts";
-import { type ContentReader, objectSpecs, secretsOnDisk, withProgramModes } from "./objects.ts";
+import {
+  type ContentReader,
+  inlineObjects,
+  objectSpecs,
+  secretsOnDisk,
+  withProgramModes,
+} from "./objects.ts";
 import { dataVolumeAt, filesName, NO_MEMORY, type PathMemory } from "./path-memory.ts";
 import { withOwners } from "./path-owners.ts";
 import type { Project } from "./project.ts";
@@ -288,6 +294,10 @@ export function translate(
     Networks: [...networks.own.values()],
     Secrets: objectSpecs(file, "secrets", { project, read, differ }),
     Configs: objectSpecs(file, "configs", { project, read, differ }),
+    ...omitEmpty({
+      InlineSecrets: inlineObjects(stack, file, "secrets"),
+      InlineConfigs: inlineObjects(stack, file, "configs"),
+    }),
     Services: planServices(stack, named)
       .map(({ placeholderSpec }) => withImage(placeholderSpec, readyOf))
       .filter(spec => deployed.has(String(spec["Name"]))),

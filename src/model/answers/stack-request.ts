@@ -14,6 +14,9 @@ export const STACK_REQUEST_SHAPE = struct("stack", {
   /** Secrets and configs include their content. If that has changed, they get a new version. */
   Secrets: list(SECRET_SPEC_SHAPE),
   Configs: list(CONFIG_SPEC_SHAPE),
+  /** The names of those whose content does not come from a file. COMPAT(0.7): ignored. */
+  InlineSecrets: STRINGS,
+  InlineConfigs: STRINGS,
   /**
    * Companions come after their main service. Secrets and configs are named, and the cluster adds their
    * ids.

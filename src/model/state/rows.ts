@@ -621,12 +621,15 @@ export interface Secret extends RowMeta {
   readonly spec: Named<TypeOf<typeof SECRET_SPEC_SHAPE>>;
   /** The secret's former name, which a newer version has taken. Services still refer to it by that name. */
   readonly versionOf?: string;
+  /** A compose file gives the content by `content` or a variable. Containers may change their copies. */
+  readonly isInline?: true;
 }
 
 export interface Config extends RowMeta {
   readonly spec: Named<TypeOf<typeof CONFIG_SPEC_SHAPE>>;
   /** As in `Secret`. */
   readonly versionOf?: string;
+  readonly isInline?: true;
 }
 
 export interface Network extends RowMeta {

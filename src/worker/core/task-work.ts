@@ -2,7 +2,7 @@ import { SwarmError } from "../../base/errors.ts";
 import type { FileTarget } from "../../model/api/service-spec.ts";
 import type { AssignedTask } from "../../model/node/assignment.ts";
 import { type PayloadFile, Payloads } from "../../model/node/payload.ts";
-import { readService } from "../../model/service/read-service.ts";
+import { readService, type ServiceSettings } from "../../model/service/read-service.ts";
 import { type NodeFacts, templateContext } from "../../model/service/task-context.ts";
 import type { Config, Secret } from "../../model/state/rows.ts";
 
@@ -18,6 +18,8 @@ export interface TaskFile {
   readonly data: Uint8Array;
   /** The container may change it. */
   readonly isWritable?: boolean;
+  /** A new container gets a copy in its own file system instead of a mount. */
+  readonly isCopied?: boolean;
 }
 
 /** Everything that is needed to create the container of a task. */
@@ -38,6 +40,8 @@ export interface TaskWork {
 const DEFAULT_MODE = 0o444;
 const SECRET_DIR = "/run/secrets/";
 const MODE_BITS = 0o7777;
+/** What the Engine mounts in every container. */
+const ENGINE_MOUNTS = ["/dev", "/etc/hostname", "/etc/hosts", "/etc/resolv.conf"];
 
 /** Secrets and configs on this node, by id. */
 export interface Dependencies {
@@ -60,20 +64,44 @@ export function taskFiles(
     env: readService(work.assigned.spec).env,
     decode,
   });
-  return found.map(file => taskFile(file.kind, file.id, file.file, payloads.dataOf(file)));
+  return found.map(referenced => {
+    const file = taskFile(
+      referenced.kind,
+      referenced.id,
+      referenced.file,
+      payloads.dataOf(referenced),
+    );
+    return referenced.isInline ? asInline(file, readService(work.assigned.spec)) : file;
+  });
+}
+
+/**
+ * docker compose copies inline content into the container. Here a secret stays a mount, because it must
+ * not reach a disk. So does a config inside another mount, where a copy could overwrite data.
+ */
+function asInline(file: TaskFile, { isCompose, container, mounts }: ServiceSettings): TaskFile {
+  if (!isCompose || container.ReadOnly) return file;
+  const others = [...ENGINE_MOUNTS, ...mounts.map(({ Target = "" }) => Target)];
+  const isInMount = others.some(target =>
+    `${file.target}/`.startsWith(target.replace(/\/?$/, "/")),
+  );
+  return { ...file, isWritable: true, isCopied: file.kind === "config" && !isInMount };
 }
 
 interface ReferencedFile extends PayloadFile {
   readonly id: string;
   readonly file: FileTarget;
+  readonly isInline: boolean;
 }
 
 function referencedFile(
   kind: PayloadFile["kind"],
   file: FileTarget,
-  { id, spec }: Secret | Config,
+  { id, spec, isInline }: Secret | Config,
 ): ReferencedFile {
-  return { kind, id, file, name: file.Name ?? "", spec };
+  const name = file.Name ?? "";
+  // The result of a template may include a secret.
+  return { kind, id, file, name, spec, isInline: isInline === true && !spec.Templating };
 }
 
 function referencedFiles(

@@ -80,6 +80,7 @@ import {
   withFirstNetworkByName,
 } from "./container-networks.ts";
 import { checkContainer } from "./container-question.ts";
+import { copyConfigs } from "./copied-configs.ts";
 import { hasDatabase } from "./database-files.ts";
 import { EngineInfo } from "./engine-info.ts";
 import { passesHealthCheck } from "./health-check.ts";
@@ -404,7 +405,11 @@ export class DockerExecutor implements Executor {
     signal: AbortSignal,
   ): Promise<ContainerWithFiles> {
     const { task, logLimitBytes = DEFAULT_LOG_LIMIT_BYTES } = work.assigned;
-    const mounts = await this.#writeFiles(work, prepared, containerId, signal);
+    const written = await this.#writeFiles(work, prepared, containerId, signal);
+    const isCopied = ({ target }: FileMount): boolean =>
+      work.files.some(file => file.isCopied && file.target === target);
+    // COMPAT(0.7): its containers mount all configs, and must still pass the check for adoption.
+    const mounts = containerId === null ? written.filter(mount => !isCopied(mount)) : written;
     const networks = keepsContainers(work.assigned.spec)
       ? await withFirstNetworkByName(this.#engine.docker(signal), prepared)
       : prepared;
@@ -530,6 +535,8 @@ export class DockerExecutor implements Executor {
       await this.#copyToVolumes(work.assigned.task, signal);
     }
     await this.#projectFiles?.fill(await this.#withImageCopy(work, signal), signal);
+    if (readService(work.assigned.spec).isCompose)
+      await copyConfigs(this.#container(containerId, signal, START_TIMEOUT_MS), work.files);
     try {
       await this.#container(containerId, signal, START_TIMEOUT_MS).start();
     } catch (error) {

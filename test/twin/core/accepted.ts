@@ -265,18 +265,6 @@ const FILES: readonly Accepted[] = [
   },
   {
     difference:
-      "Secrets and configs are read-only, also if they come from a variable or from `content`. The plan says so.",
-    reason:
-      "Those from files are read-only with `docker compose` too, and it discards changes of the others with the container.",
-    covers: e =>
-      e.kind === "writable" &&
-      e.source === "" &&
-      e.swarmd === undefined &&
-      /it is read-only, unlike/.test(e.step.output) &&
-      isSecretOrConfig(e),
-  },
-  {
-    difference:
       "A secret or config from a file belongs to root, and all users in the container can read it, unless you set `uid`, `gid` or `mode`. Set them for a program that insists on a private key file, such as ssh or PostgreSQL.",
     reason: "That is the default of swarm mode, and the file's owner does not exist on the hosts.",
     covers: e =>

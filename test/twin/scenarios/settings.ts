@@ -109,6 +109,9 @@ export const SETTINGS = [
     ),
     { a: "1", ".env": "B=2" },
     UP,
+    "compose exec -T web sed -i s/with/edited/ /m/c",
+    "compose restart",
+    `B=3 ${UP}`,
   ),
   history(
     "secret-from-variable",

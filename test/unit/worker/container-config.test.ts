@@ -459,3 +459,30 @@ t.test("a volume with other options is reported", async t => {
     /keeps them \(driver local\): /,
   );
 });
+
+t.test(
+  "inline objects of a compose service are writable, and only configs leave the memory",
+  async t => {
+    const row = { version: 1, createdAtMs: 0, updatedAtMs: 0, spec: { Name: "x", Data: "" } };
+    const inline = { ...row, id: "inline", isInline: true as const };
+    const all = new Map([inline, { ...row, id: "file" }].map(object => [object.id, object]));
+    const container = {
+      Mounts: [{ Type: "volume" as const, Source: "data", Target: "/data" }],
+      Secrets: [{ SecretID: "inline", File: { Name: "key" } }],
+      Configs: [
+        { ConfigID: "inline", File: { Name: "/database.conf" } },
+        { ConfigID: "inline", File: { Name: "/data/app.conf" } },
+        { ConfigID: "file", File: { Name: "/other.conf" } },
+      ],
+    };
+    const formsOf = (parts: TaskParts) =>
+      taskFiles(aWork(parts), { secrets: all, configs: all }, () => new Uint8Array()).map(file => {
+        if (file.isCopied) return "copy";
+        return file.isWritable ? "writable" : "read-only";
+      });
+    const spec = { Labels: { "swarmd.compose": "true" } };
+    t.strictSame(formsOf({ spec, container }), ["writable", "copy", "writable", "read-only"]);
+    for (const parts of [{ container }, { spec, container: { ...container, ReadOnly: true } }])
+      t.strictSame(new Set(formsOf(parts)), new Set(["read-only"]));
+  },
+);

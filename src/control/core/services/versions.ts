@@ -2,6 +2,7 @@ import { deepEqual } from "../../../base/deep-equal.ts";
 import type { ServiceSpec } from "../../../model/api/service-spec.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import type { Change } from "../../../model/state/change.ts";
+import { patchOf } from "../../../model/state/change.ts";
 import type { Secret } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 
@@ -72,9 +73,10 @@ export interface Revision {
 export function revise(
   view: StateView,
   table: ObjectTable,
-  spec: Secret["spec"],
+  wanted: Pick<Secret, "spec" | "isInline">,
   newId: string,
 ): Revision {
+  const { spec } = wanted;
   const { Name: name } = spec;
   const put = (old: Secret | undefined, row: Omit<Secret, keyof RowTimes>): Change =>
     old === undefined
@@ -82,8 +84,10 @@ export function revise(
       : { op: "update", table, row, ifVersion: old.version };
   const present = objectNamed(view, table, name);
   if (present !== undefined && hasContent(present, spec)) {
-    const isSame = deepEqual(present.spec.Labels ?? {}, spec.Labels ?? {});
-    return { id: present.id, changes: isSame ? [] : [put(present, { id: present.id, spec })] };
+    const isSame =
+      deepEqual(present.spec.Labels ?? {}, spec.Labels ?? {}) &&
+      present.isInline === wanted.isInline;
+    return { id: present.id, changes: isSame ? [] : [put(present, { ...wanted, id: present.id })] };
   }
   const earlier = view
     .table(table)
@@ -92,12 +96,12 @@ export function revise(
   const id = earlier?.id ?? newId;
   const retired = (old: Secret): Change => {
     const Name = `${name.slice(0, NAME_CHARS)}_${old.id.slice(0, ID_CHARS)}`;
-    return put(old, { id: old.id, spec: { ...old.spec, Name }, versionOf: name });
+    return patchOf(table, old, { spec: { ...old.spec, Name }, versionOf: name });
   };
   const changes = [
     ...pruneVersions(view, table, name, id),
     ...(present === undefined ? [] : [retired(present)]),
-    put(earlier, { id, spec }),
+    put(earlier, { ...wanted, id }),
   ];
   return { id, changes };
 }

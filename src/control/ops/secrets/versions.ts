@@ -24,6 +24,8 @@ interface ReviseArgs extends Create {
   readonly table: ObjectTable;
   /** Whether the services with an earlier version get the new one. */
   readonly rolls: boolean;
+  /** As in `Secret`. */
+  readonly isInline?: boolean;
 }
 
 export interface Revised {
@@ -36,7 +38,7 @@ export interface Revised {
 
 async function reviseObject(ctx: OperationContext, args: ReviseArgs): Promise<Revised> {
   const { view } = ctx;
-  const { table, rolls } = args;
+  const { table, rolls, isInline } = args;
   const spec = readObject(args.table, args.spec);
   const versions = (): readonly string[] =>
     view
@@ -45,7 +47,7 @@ async function reviseObject(ctx: OperationContext, args: ReviseArgs): Promise<Re
       .flatMap(row => ((row.versionOf ?? row.spec.Name) === spec.Name ? row.id : []));
   const { noun } = OBJECT_KINDS[table];
   const attempt = async (): Promise<Revised> => {
-    const { id, changes } = revise(view, table, spec, args.id);
+    const { id, changes } = revise(view, table, { spec, ...(isInline && { isInline }) }, args.id);
     const isNew = objectNamed(view, table, spec.Name)?.id !== id;
     const earlier = new Set(versions().filter(other => other !== id));
     const users = rolls
@@ -94,7 +96,7 @@ export const VERSION_OPERATIONS = {
             : configs.some(ref => ref.ConfigName === spec.Name);
         });
         const isNew =
-          revise(view, args.table, spec, args.id).id !==
+          revise(view, args.table, { spec }, args.id).id !==
           objectNamed(view, args.table, spec.Name)?.id;
         const powers = isNew ? users.flatMap(user => powersIn(view, user.spec)) : [];
         return created(noun, spec).map(subject => ({ ...subject, powers }));

@@ -29,7 +29,13 @@ export interface PutObjects {
 /** Creates the networks that are missing, and gives secrets and configs their content. */
 export async function putObjects(
   ctx: OperationContext,
-  { Networks = [], Secrets = [], Configs = [] }: StackRequest,
+  {
+    Networks = [],
+    Secrets = [],
+    Configs = [],
+    InlineSecrets = [],
+    InlineConfigs = [],
+  }: StackRequest,
   ids: IdSource,
 ): Promise<PutObjects> {
   const objects: string[] = [];
@@ -53,13 +59,14 @@ export async function putObjects(
     if (!isSame)
       warnings.push(`${what} exists with other settings, and keeps them until it is removed`);
   }
-  for (const [kind, specs] of [
-    ["secret", Secrets],
-    ["config", Configs],
+  for (const [kind, specs, inline] of [
+    ["secret", Secrets, new Set(InlineSecrets)],
+    ["config", Configs, new Set(InlineConfigs)],
   ] as const) {
     for (const spec of specs) {
       const what = `${kind} ${spec.Name}`;
-      const args = { id: ids.newId(), table: `${kind}s`, spec, rolls: false } as const;
+      const isInline = inline.has(spec.Name ?? "");
+      const args = { id: ids.newId(), table: `${kind}s`, spec, rolls: false, isInline } as const;
       const { isNew } = await concerning(what, () =>
         run(ctx, VERSION_OPERATIONS["object.revise"], args),
       );
