@@ -17,12 +17,15 @@ import { refuseCompanions, stopServices, untilStopped, withoutCompanions } from 
 import type { ProjectFlags } from "./open.ts";
 import { type Deployed, openIfDeployed, shortNames, withOrphans } from "./selection.ts";
 import { refuseUnkeptVolumes } from "./unkept-volumes.ts";
+import { unsentEdits } from "./unsent-files.ts";
 
 const KILL = /^(?:(?:SIG)?KILL|9)$/i;
 /** These ask a program to exit, which may take its grace period. */
 const ENDING = /^(?:(?:SIG)?(?:INT|QUIT|TERM)|2|3|15)$/i;
 /** Another signal ends only a program that does not expect it, and does so at once. */
 const SURPRISE_MS = MS_PER_S;
+/** By custom, this signal makes a server read its configuration again. */
+const RELOAD = /^(?:(?:SIG)?HUP|1)$/i;
 const NOT_RUNNING = 409;
 
 export interface KillFlags extends JobWaitFlags {
@@ -60,6 +63,10 @@ export async function kill(
   else await stopEnded(context, { ...deployed, chosen: servers }, tasks, flags);
   const lost = downLines(stack, all);
   if (lost.length > 0) throw new CliError(`${lost.join("\n")}\nThese have not got the signal`);
+  const stale = RELOAD.test(signal)
+    ? await unsentEdits(context, project, deployed, "A signal")
+    : null;
+  if (stale !== null) throw new CliError(stale);
 }
 
 function containerPath({ Status }: PlacedTask, action: string): string {

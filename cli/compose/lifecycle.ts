@@ -28,7 +28,6 @@ import { type ProjectFlags, statusOf } from "./open.ts";
 import { settleRestore } from "./restore.ts";
 import {
   type Deployed,
-  likelyProject,
   openDeployed,
   openIfDeployed,
   select,
@@ -36,7 +35,7 @@ import {
   tellLeftOut,
 } from "./selection.ts";
 import { refuseUnkeptVolumes } from "./unkept-volumes.ts";
-import { findUnsentFiles, unsentText, warnOfUnsentFiles } from "./unsent-files.ts";
+import { unsentEdits, warnOfUnsentFiles } from "./unsent-files.ts";
 
 /** The commands that stop and start the services of a project. None of them makes a release. */
 
@@ -280,24 +279,14 @@ export async function restart(
   await giveGrace(context, stack, namesOf(specs), flags);
   await changeInOrder(context, stack, specs, { verb: "Restarting", edit }, deployed.all);
   tellLeftOut(context, deployed, "restart");
-  const local = await likelyProject(context, project, deployed);
-  const unsent = await findUnsentFiles(context, project, {
-    ...deployed,
-    project: local,
-    chosen: specs,
-  });
-  const up = composeCommand(stack, ["up", ...unsent.map(({ service }) => service)].join(" "));
-  const stale = [
-    ...unsent.map(unsentText),
-    `A restart does not send your edits. To send them: ${up}`,
-  ];
+  const stale = await unsentEdits(context, project, { ...deployed, chosen: specs }, "A restart");
   const afterwards =
     "The services are restarted, with the same code and data. " +
     `For earlier versions: ${composeCommand(stack, "history")}`;
-  const wayOn = unsent.length === 0 ? afterwards : [afterwards, ...stale].join("\n");
+  const wayOn = stale === null ? afterwards : `${afterwards}\n${stale}`;
   await awaitStart(context, { stack, specs, before }, { ...flags, afterwards: wayOn });
   // With docker compose, a restart is the way to apply an edited file.
-  if (unsent.length > 0) throw new CliError(stale.join("\n"));
+  if (stale !== null) throw new CliError(stale);
 }
 
 /**

@@ -4,6 +4,7 @@ import type { Mount, NamedSpec, ServiceSpec } from "../../src/model/api/service-
 import { filesOf } from "../../src/model/service/options/project-files.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
+import { composeCommand } from "../../src/model/text/compose-commands.ts";
 import { ApiError } from "../client.ts";
 import { readBytes } from "../compose-file/read-bytes.ts";
 import type { CliContext } from "../context.ts";
@@ -15,7 +16,7 @@ import { openOutline, openProject, type ProjectFlags } from "./open.ts";
 import { cachedInspector } from "./path-content.ts";
 import { type PreparedProject, prepare } from "./prepare.ts";
 import { prepareSources } from "./prepare-sources.ts";
-import { type Deployed, servicesInFile } from "./selection.ts";
+import { type Deployed, likelyProject, servicesInFile } from "./selection.ts";
 
 /** With docker compose, containers see an edited file. Here only `up` sends it, so other commands say so. */
 
@@ -66,18 +67,41 @@ export async function warnOfUnsentFiles(
     context.warn([...unsent.map(files => `warning: ${unsentText(files)}`), REMEDY].join("\n"));
 }
 
+/**
+ * The error of a command that applies edited files with docker compose, but not here. Null if there are
+ * no such edits. `action` begins a sentence, such as "A restart".
+ */
+export async function unsentEdits(
+  context: CliContext,
+  flags: ProjectFlags,
+  deployed: Deployed,
+  action: string,
+): Promise<string | null> {
+  const project = await likelyProject(context, flags, deployed);
+  const unsent = await findUnsentFiles(context, flags, { ...deployed, project });
+  if (unsent.length === 0) return null;
+  const up = composeCommand(
+    deployed.stack,
+    ["up", ...unsent.map(({ service }) => service)].join(" "),
+  );
+  return [
+    ...unsent.map(unsentText),
+    `${action} does not send your edits. To send them: ${up}`,
+  ].join("\n");
+}
+
 /** What a service has in another version than the project. */
-export interface UnsentFiles {
+interface UnsentFiles {
   readonly service: string;
   readonly parts: readonly string[];
 }
 
-export function unsentText({ service, parts }: UnsentFiles): string {
+function unsentText({ service, parts }: UnsentFiles): string {
   return `${service} differs from your project in ${parts.join(", ")}`;
 }
 
 /** A comparison that fails is only a warning, because the command does not depend on it. */
-export async function findUnsentFiles(
+async function findUnsentFiles(
   context: CliContext,
   flags: ProjectFlags,
   { project, all, chosen }: Pick<Deployed, "project" | "all" | "chosen">,

@@ -148,11 +148,15 @@ const RELEASES: readonly Accepted[] = [
 const FILES: readonly Accepted[] = [
   {
     difference:
-      "An edit of a mounted file or secret reaches a service with its next `up`. Until then, `restart` exits with 1 after its work. `start` and `exec` warn that the files differ, and so does `run` for the writable mounts of its dependencies.",
+      "An edit of a mounted file or secret reaches a service with its next `up`. Until then, `restart` and `kill -s HUP` exit with 1 after their work. `start` and `exec` warn that the files differ, and so does `run` for the writable mounts of its dependencies.",
     reason: "The hosts do not have your directory.",
     covers: e => {
       if (e.kind === "exit")
-        return /\brestart\b/.test(e.step.command) && e.swarmd === "1" && withholdsEdit(e.step);
+        return (
+          /\brestart\b|kill -s HUP/.test(e.step.command) &&
+          e.swarmd === "1" &&
+          withholdsEdit(e.step)
+        );
       const since = stepsSinceEdit(e.steps, e.source);
       const uses = since.filter(one => addresses(one, ["restart", "start", "exec"], e.service));
       return (

@@ -372,6 +372,12 @@ secrets: { key: { file: key } }`,
   t.match(await restart({}, { [DEPLOY]: { objects: ["secret shop_key"] } }), inSecret);
   t.match(await restart({}, { "GET /secrets/shop_key": { ID: "newer" } }), inSecret);
   t.match(await restart({}, { [DEPLOY]: undefined }), { error: null, err: /cannot tell/ });
+  const answers = { "GET /secrets/shop_key": { ID }, "GET /tasks": [] };
+  const signal = (name: string, users: string) =>
+    compose(t, `kill -s ${name} web`, { specs, answers, files: { ...files, users } });
+  t.match(await signal("HUP", "bob"), failure(/in \/users\nA signal does not send your edits/));
+  t.equal((await signal("HUP", "ann")).error, null);
+  t.equal((await signal("USR1", "bob")).error, null);
   for (const line of ["start", "scale web=2", "exec -T web true"]) {
     const answers = { "GET /secrets/shop_key": { ID } };
     t.equal((await compose(t, line, { specs, answers, files })).err, "", line);
