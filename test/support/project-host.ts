@@ -113,7 +113,7 @@ export class ProjectHost {
     this.#createdAtMs.set(name, Math.floor(statSync(this.directoryOf(name)).mtimeMs));
   }
 
-  async #memory(withContent: readonly string[]): Promise<PathMemory> {
+  async memory(withContent: readonly string[]): Promise<PathMemory> {
     const views: PathVolumeView[] = [];
     const mounts = this.deployed.flatMap(spec => readService(spec).mounts);
     const pathOf = (name: string) => String(fieldsOf(this.volumes.get(name))[PATH_LABEL] ?? "");
@@ -147,9 +147,9 @@ export class ProjectHost {
   /** The specs that a checkout gives. Their files are on the host afterwards. */
   async specsOf(directory: string, reading: Reading = {}): Promise<readonly ServiceSpec[]> {
     const project = await readIn(directory, reading);
-    const known = await this.#memory([]);
+    const known = await this.memory([]);
     const needed = volumesToRead(project, known);
-    const memory = needed.length === 0 ? known : await this.#memory(needed);
+    const memory = needed.length === 0 ? known : await this.memory(needed);
     const inspect = cachedInspector(directory);
     const ready = new Map<string, ReadyImage>();
     for (const source of sourcesOf(project, inspect, undefined, memory).files) {
@@ -160,7 +160,7 @@ export class ProjectHost {
     }
     const { request, paths } = translate(project, inspect, ready, FROM_DISK, memory);
     const more = volumesToCompare(paths);
-    const compared = more.length === 0 ? memory : await this.#memory([...needed, ...more]);
+    const compared = more.length === 0 ? memory : await this.memory([...needed, ...more]);
     ({ warnings: this.warnings, withheld: this.withheld } = checkUnsent(paths, compared, ready));
     return request.Services ?? [];
   }

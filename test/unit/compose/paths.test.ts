@@ -1,4 +1,5 @@
 import { execFileSync } from "node:child_process";
+import { createHash } from "node:crypto";
 import {
   appendFileSync,
   chmodSync,
@@ -314,6 +315,22 @@ t.test("a full disk is named, and leaves the volume whole and no copy of it", as
   t.same(web.seen(), { "/site/index": "released" });
   t.same(readdirSync(join(web.at("/site"), "../swarmd-runs")), []);
   t.same((await up(edited)).seen(), { "/site/index": "edited" });
+});
+
+t.test("a conflict ends when both versions are equal, whatever their length", async t => {
+  const { host, checkout, up } = await aHost(t);
+  const web = await up(checkout(["./conf:/conf"], { "conf/users": "ann" }));
+  const volume = readService(host.deployed[0]).mounts[0]?.Source ?? "";
+  const conflictsWith = async (text: string) => {
+    const content = (await host.memory([volume])).volumes.get(volume)?.view?.content ?? [];
+    const hash = createHash("sha256").update(text).digest("hex");
+    const entry: FileEntry = { kind: "file", hash, bytes: text.length, mode: 0o644 };
+    const tree = new Map([["users", entry]]);
+    return fillChanges(content, { image: "i", tree, data: [] }, volume).conflicts;
+  };
+  writeFileSync(web.at("/conf/users"), "ann, bob");
+  t.strictSame(await conflictsWith("ann, eve"), ["users"]);
+  t.strictSame(await conflictsWith("ann, bob"), []);
 });
 
 t.test("the plan names what happens in a volume", async t => {

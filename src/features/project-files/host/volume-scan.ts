@@ -27,6 +27,7 @@ export interface VolumeScan {
 export interface ScanShortcuts {
   /** The entry to assume for a regular file whose content does not matter. */
   assume?(path: string): FileEntry | undefined;
+  /** The cache for reports, which have the hashes of all known files. */
   readonly hashes?: KnownHashes;
 }
 
@@ -80,7 +81,10 @@ async function entryOf(
   if (found.isSymbolicLink())
     return { ...entry, kind: "link", hash: hashOf(await readlink(dir.at(name))) };
   if (!found.isFile()) return { ...entry, kind: "other" };
-  if (!versions.some(({ bytes }) => bytes === entry.bytes)) return { ...entry, kind: "file" };
+  // A fill knows all versions, so another size proves a difference. The client compares a report with a
+  // version that the node has not seen yet.
+  const hasKnownSize = versions.some(({ bytes }) => bytes === entry.bytes);
+  if (!hasKnownSize && hashes === undefined) return { ...entry, kind: "file" };
   const read = (): Promise<string | null> =>
     dir.read(name, FILES_MAX_BYTES, async content => {
       const sum = createHash("sha256");
