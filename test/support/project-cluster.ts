@@ -93,6 +93,8 @@ export class ProjectCluster extends SimCluster {
   person: Person | null = null;
   /** False for a test that runs the leader's own duty. */
   preparesRollbacks = true;
+  /** Whether the planners run between the writes of an operation, as they may on a real leader. */
+  plansAfterEachWrite = false;
   /** The images of the tasks that have started, in order. */
   readonly started: string[] = [];
   /** By node id: the paths with data. */
@@ -150,7 +152,10 @@ export class ProjectCluster extends SimCluster {
       serviceChecks: SERVICE_CHECKS,
       warn: text => void this.warnings.push(text),
       pause: async () => undefined,
-      submit: async changes => void (await this.store.submit(changes, never)),
+      submit: async changes => {
+        await this.store.submit(changes, never);
+        if (this.plansAfterEachWrite) this.settle();
+      },
       exclusive: (_locks, work) => work(),
     } as Partial<OperationContext> as OperationContext;
     const { access, run } = OPERATIONS[op];

@@ -181,8 +181,10 @@ export async function rollBackStack(
   await restoreNetworks(planCtx, target, ids);
   const plan = await planRollback(planCtx, target, ids);
   if (isPlan) return { release: 0, returnsTo, changes: changeLines(stack, plan.steps), ...warned };
+  // The leader writes the ids of recreated networks into the releases, so `target` gets outdated.
+  const presentTarget = (): Release => targetOf(ctx, { ...args, to: returnsTo });
   const attempt = async (): Promise<RollbackOutcome> => {
-    const { steps, writes } = await planRollback(ctx, target, ids);
+    const { steps, writes } = await planRollback(ctx, presentTarget(), ids);
     const changes = changeLines(stack, steps);
     if (steps.length === 0) return { release: 0, returnsTo, changes, ...warned };
     const changed = steps.flatMap(({ after }) => after ?? []);
@@ -205,5 +207,5 @@ export async function rollBackStack(
   };
   await requireImages(ctx, needsOfRollback(view, returning, ctx.nowMs), "continue");
   await restoreNetworks(ctx, target, ids);
-  return withLocks(ctx, stack, specsToRestore(view, target), () => againIfStale(attempt));
+  return withLocks(ctx, stack, specsToRestore(view, presentTarget()), () => againIfStale(attempt));
 }

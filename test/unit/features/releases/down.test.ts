@@ -102,6 +102,14 @@ t.test("a rollback undoes the down, also much later, and runs no job", async t =
   t.equal(cluster.started.filter(image => image === "migrate:1").length, 1);
 });
 
+t.test("a rollback finds the new network after the leader has rewritten the releases", async t => {
+  const cluster = await deployed();
+  await cluster.down();
+  cluster.plansAfterEachWrite = true;
+  t.match(await cluster.rollBack(), { release: 3, returnsTo: 1 });
+  t.strictSame(cluster.pass().runs(), FIRST);
+});
+
 for (const network of ["shop_default", "shop_other"])
   t.test(`a failed release on ${network} returns past the down`, async t => {
     const cluster = await deployed();
