@@ -4,6 +4,7 @@ import { readService } from "../../../model/service/read-service.ts";
 import { hostnameOf, type Node } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { waitReason } from "../../../model/state/wait-reasons.ts";
+import { isReplacedName } from "../replaced-name.ts";
 import { type Copy, type Findings, foundOn, isReleased } from "./search-answers.ts";
 
 /** The messages of the volume search (search.ts): why a task waits, and where it may have other data. */
@@ -74,7 +75,7 @@ function copyText(findings: Findings, node: Node, copies: readonly Copy[]): stri
 function unmountedVolumeTexts({ view, task, service, namesOn }: Findings): readonly string[] {
   return view.volumesOfSlot(service.spec.Name, task.slot).flatMap(({ nodeId, name }) => {
     const node = view.table("nodes").get(nodeId);
-    if (node === undefined || namesOn(node).has(name)) return [];
+    if (node === undefined || namesOn(node).has(name) || isReplacedName(name)) return [];
     return `node ${nameOf(node)} has ${name}, which the service no longer mounts`;
   });
 }

@@ -5,6 +5,7 @@ import {
   volumeQuestions,
 } from "../../../../src/features/volumes/core/search.ts";
 import type { VolumeAnswer } from "../../../../src/features/volumes/core/search-answers.ts";
+import { replacedName } from "../../../../src/features/volumes/replaced-name.ts";
 import type { Mount, NamedSpec } from "../../../../src/model/api/service-spec.ts";
 import { releaseChanges } from "../../../../src/orchestrator/core/slot-release.ts";
 import { SimCluster } from "../../../support/sim-cluster.ts";
@@ -165,6 +166,19 @@ t.test("a replica leaves a drained node whose volume and containers somebody rem
     outcome(sim),
     /^n[13]: starts with a new, empty volume: its old volume data-1 was not found$/,
   );
+  t.end();
+});
+
+t.test("the note about a new volume leaves out data that a restore has set aside", t => {
+  const sim = aCluster();
+  sim.addService("s1", db({ on: "n2" }));
+  outcome(sim);
+  for (const row of sim.store.view.table("volumes").unordered()) {
+    const replaced = { ...row, id: "replaced", name: replacedName(row.name, 0) };
+    sim.store.put({ op: "create", table: "volumes", row: replaced });
+  }
+  sim.updateService("s1", db({ on: "n2", volume: "pg" }));
+  t.match(outcome(sim), /volume: node n2 has data-1, which the service no longer mounts$/);
   t.end();
 });
 
