@@ -12,7 +12,7 @@ import { CliError } from "../errors.ts";
 import type { DockerEngine, LocalDocker, LocalImage } from "../local-docker.ts";
 import { architectureOf } from "./core/architectures.ts";
 import { type BaseImage, baseImageOf, pinnedBaseIn } from "./core/base-image.ts";
-import { dockerfileFlag, mayNeed } from "./core/build-order.ts";
+import { dockerfileFlag, mayNeed, mayShareStages } from "./core/build-order.ts";
 import type { Build } from "./core/sources.ts";
 
 const BUILDS_AT_ONCE = 2;
@@ -84,7 +84,10 @@ export class Builds {
       mayNeed(order.build, dockerfile, other.build),
     );
     for (const [{ name }, base] of needed) this.#bases.set(name, base);
-    const built = Promise.all(needed.map(([, base]) => base)).then(() =>
+    const siblings = [...this.#ordered].filter(([other]) =>
+      mayShareStages(order.build, other.build),
+    );
+    const built = Promise.all([...needed, ...siblings].map(([, earlier]) => earlier)).then(() =>
       this.#build(order, dockerfile),
     );
     this.#ordered.set(order, built);

@@ -19,3 +19,16 @@ export function dockerfileFlag({ flags }: Build): string | null {
   }
   return null;
 }
+
+/**
+ * Whether two builds, such as two targets, have the same Dockerfile and context. If they ran at once, the
+ * classic builder would make each shared stage twice, and the next build of either could get the other's
+ * copy from the cache. That gives a new image without any change.
+ */
+export function mayShareStages(a: Build, b: Build): boolean {
+  return (
+    a.context === b.context &&
+    a.dockerfile === b.dockerfile &&
+    dockerfileFlag(a) === dockerfileFlag(b)
+  );
+}

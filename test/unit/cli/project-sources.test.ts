@@ -426,6 +426,18 @@ t.test("the image of another command with the same name is not deployed", async 
   t.match((await up({ images: [WEB] })).error?.message, replaced);
 });
 
+t.test("two targets of a Dockerfile are built one after the other", async t => {
+  const { up } = await aLaptop(t);
+  const target = (name: string) => ({
+    ...WEB,
+    name: `shop_${name}:swarmd-build`,
+    build: { ...BUILD, dockerfile: "FROM alpine", flags: ["--target", name], tags: [name] },
+  });
+  const { calls } = await up({ images: [target("web"), target("worker")] });
+  const second = calls.findIndex(call => call.includes("--target worker"));
+  t.match(calls.slice(0, second).join("\n"), /image inspect .*shop_web:/);
+});
+
 t.test("a failed build shows its output, and no build starts from it", async t => {
   const { loaded, up } = await aLaptop(t);
   const next = {
