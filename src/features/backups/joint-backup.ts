@@ -28,6 +28,7 @@ class Barrier {
   readonly #opened = newDeferred<void>();
   #missing: number;
   #untilMs: number | null = null;
+  /** Null while the barrier is closed. */
   #haveAllArrived: boolean | null = null;
 
   constructor(parts: number, timeoutMs: number, clock: Clock) {
@@ -82,6 +83,7 @@ export class JointBackup {
     this.work = work;
     this.#ready = new Barrier(work.parts.length, READY_MS, clock);
     this.#paused = new Barrier(work.parts.length, HOLD_MS, clock);
+    // No number of arrivals opens this barrier: only `claim` or the timeout does.
     this.#claimed = new Barrier(Number.POSITIVE_INFINITY, CLAIM_MS, clock);
     if (!work.needsClaim) this.claim();
   }

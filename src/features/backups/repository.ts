@@ -13,6 +13,7 @@ export interface Contents {
   readonly all: readonly Tagged[];
   /** The newest first. */
   readonly complete: readonly (Tagged & Snapshot)[];
+  /** The backups that do not count as complete. */
   readonly unconfirmed: readonly (Tagged & Snapshot)[];
   readonly receipts: readonly Receipt[];
 }
@@ -22,7 +23,7 @@ const KEYS_DIR = "keys";
 /** Without a file in one of these, a repository has nothing that could be restored. */
 const CONTENT_DIRS = ["snapshots", "index", RECEIPTS_DIR];
 
-/** One repository of restic, with the receipts of its complete backups. */
+/** One repository of restic, with its *receipts*: files that mark snapshots as complete backups. */
 export class BackupRepository {
   readonly restic: Restic;
   readonly #path: string;

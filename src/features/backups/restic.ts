@@ -146,6 +146,7 @@ export class Restic {
     const flags = [
       ...((await this.keepsHoles()) ? ["--sparse"] : []),
       ...(isVerified ? ["--verify"] : []),
+      // The empty path includes the whole directory. Wildcards in names are escaped.
       ...(paths.length === 0 ? [""] : paths).map(path => {
         return `--include=${join("/", basename(dir), path).replace(/[\\*?[]/g, "\\$&")}`;
       }),
@@ -233,6 +234,7 @@ export class Restic {
   /** Throws unless the bucket's directory is mounted. Otherwise restic would write to the host's own disk. */
   #checkMounted(isNew: boolean): void {
     const { bucket, path } = this.#repository;
+    // The cluster's repository is created first. From then on, its config proves the mount.
     const isFirst = isNew && path === CLUSTER_PATH;
     if (existsSync(isFirst ? bucket : join(bucket, CLUSTER_PATH, "config"))) return;
     const problem = isFirst ? "does not exist" : "does not have the bucket";

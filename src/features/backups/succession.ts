@@ -41,19 +41,23 @@ export async function watchSuccession(deps: SuccessionDeps, signal: AbortSignal)
   }
 }
 
+/** Records that this cluster was replaced, if the newest cluster in the bucket began during the outage. */
 async function compare(
   { store, catalog, logger }: SuccessionDeps,
   outage: Outage | null,
   signal: AbortSignal,
 ): Promise<void> {
   const bucket = bucketOf(store.view);
-  if (bucket === undefined || bucket.isPaused || !(outage || bucket.recoveredAtMs)) return;
+  if (bucket === undefined || bucket.isPaused) return;
+  // A recovered cluster goes on even without an outage, to leave a marker for the one that it replaced.
+  if (outage === null && !bucket.recoveredAtMs) return;
   const record = (fields: Pick<Bucket, "openOutage" | "replacedAtMs">): Promise<unknown> =>
     store.submit([{ op: "patch", table: "bucket", id: bucket.id, fields }], signal);
   // Record the outage first, because the term may end before the bucket answers.
   if (outage && outage.toMs !== bucket.openOutage?.toMs) await record({ openOutage: outage });
   const atMs = await catalog.compareFoundings(bucket, signal);
   if (outage === null) return;
+  // A cluster that began by this time is this one, or is older than the outage.
   const knownMs = Math.max(outage.fromMs, writerOf(bucket), bucket.recoveredAtMs ?? 0);
   if (atMs > knownMs && atMs <= outage.toMs) {
     logger.error("another cluster has replaced this one: services with kept volumes stop");

@@ -71,8 +71,10 @@ export class Comparisons {
       await Promise.all([row.homeId, nodeId].map(id => this.#ask(id, round, signal)));
       return row;
     }, signal);
+    // The result counts for a *chain*: a series of rounds, each sent as the changes since the one before.
     if (copy?.chain === undefined) return;
     const { id: chainId } = copy.chain;
+    // Poll until both digests are done. Each request waits on its node for a moment.
     for (;;) {
       const [original, copied] = await Promise.all([
         this.#ask(homeId, copy.round, signal),

@@ -185,6 +185,7 @@ export class Standbys {
       const tookMs = clock.monoMs() - startMs;
       // Retry soon after a failure, before the lease runs out.
       const waitMs = error === null ? intervalAfter(tookMs) - tookMs : everyMs / 4;
+      // Only the regular wait of a frequent check may be inexact.
       const timing = error === null && everyMs < ROUND_MS ? "routine" : "exact";
       const wait = wake
         ? waitAtMost(clock, Math.max(0, waitMs), wake(), signal)
@@ -194,6 +195,7 @@ export class Standbys {
     }
   }
 
+  /** Samples whether the standby is unarmed although it should be armed, and records a lasting lapse. */
   async #sample(id: string, lapses: Lapses, signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#deps;
     const row = standbyRow(this.#deps, id);

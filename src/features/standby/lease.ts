@@ -130,7 +130,7 @@ export class Lease {
         [patchOf("standbys", row, { names, copy, isArmed, reason, ...sent })],
         signal,
       );
-      this.#msSinceRound();
+      this.#msSinceRound(); // Notes when the new record was first seen.
       if (isArmed || ticket.isLast) await this.#ask(next, { action: "renew", ticket }, signal);
       else if (gate.isLimited)
         await this.#ask(next, { action: "open", ticket: gate.ticket }, signal);
@@ -171,6 +171,7 @@ export class Lease {
       // send them "not armed" and never learn of the commit. If it is the home itself, its gate would
       // then close, and no failover would follow.
       const reason = row.isArmed ? this.#whyNotArmed(row, () => true) : null;
+      // A limited gate needs a row that is armed and may stay so. An open gate needs an unarmed row.
       const isConsistent = gate.isLimited
         ? row.isArmed && !gate.mustOpen && reason === null
         : !row.isArmed;
@@ -239,6 +240,7 @@ export class Lease {
     if (refusal !== "") throw new SwarmError("unavailable", refusal);
   }
 
+  /** Starts the failover. It waits longer while the host is on, because its daemon may come back. */
   async #promote(row: Standby, signal: AbortSignal): Promise<void> {
     const { store, clock, ids, logger } = this.#deps;
     if (
@@ -278,6 +280,7 @@ export class Lease {
     order: GateOrder | undefined,
     signal: AbortSignal,
   ): Promise<GateReport> {
+    // Ask for a last round at a shutdown only if the home has its data, and the standby's node is up.
     const wantsLast = !isHomeEmpty && !isGone(nodeOf(this.#deps.store.view, copy?.nodeId ?? ""));
     const question = { kind: "gate", names, wantsLast, ...(order && { order }) } as const;
     return askNode(this.#deps.carrier, homeId, question, signal);

@@ -31,6 +31,7 @@ export async function haveOthersDisarmed({
   nodeId,
   sayStopping,
 }: ManagerStopDeps): Promise<void> {
+  // The standbys whose homes are other running hosts, and so depend on a leader for their gates.
   const others = (): readonly Standby[] =>
     currentStandbys(store.view).filter(
       row => row.homeId !== nodeId && !hasAllWrites(row) && !isGone(nodeOf(store.view, row.homeId)),

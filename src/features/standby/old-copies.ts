@@ -50,9 +50,11 @@ export class OldCopies {
         !tasksMounting(view, nodeId, names).some(occupiesNode);
       if (lost === undefined || !isFree) continue;
       const permit = mayDestroy(view, { action: "replace", nodeId, name, force: true });
+      // A string is the reason for a refusal.
       if (typeof permit === "string") continue;
       const volume = { name: permit.name, keptAs: replacedName(name, lost.atMs) };
       await store.submit(fenced([permit], [recordReplaced(view, nodeId, volume)]), signal);
+      // Rename the volume, and then delete the record of its old name.
       await this.#jobs.run(nodeId, { action: "set-aside", ...volume }, signal);
       const left = recordOn(view, nodeId, name);
       if (left === undefined || isHome(left)) continue;
@@ -107,7 +109,7 @@ export class OldCopies {
       waitMs: 0,
     } as const;
     const { volumes: made } = await this.#jobs.ask(nodeId, question, signal);
-    const asked = volumes.flatMap(({ name, as }) => {
+    const toCreate = volumes.flatMap(({ name, as }) => {
       const found = made.find(volume => volume.name === as);
       // Skip a volume that an earlier attempt has created: users may have changed it since.
       if (found?.isEmpty === false) return [];
@@ -121,15 +123,11 @@ export class OldCopies {
       if (typeof permit === "string") throw new SwarmError("failed_precondition", permit);
       return { name, permit };
     });
-    if (asked.length === 0) return;
-    await store.submit(
-      fenced(
-        asked.map(({ permit }) => permit),
-        [],
-      ),
-      signal,
-    );
-    const missing = asked.map(({ name, permit }) => ({ name, as: permit.name }));
+    if (toCreate.length === 0) return;
+    // This commit changes nothing, but fails if the rows on which the permits rest have changed.
+    const permits = toCreate.map(({ permit }) => permit);
+    await store.submit(fenced(permits, []), signal);
+    const missing = toCreate.map(({ name, permit }) => ({ name, as: permit.name }));
     const job = { stageId: ids.newId(), standbyId: row.id, round, volumes: missing };
     await this.#jobs.run(nodeId, { action: "promote", ...job }, signal);
     await this.#jobs.run(nodeId, { action: "discard", stageId: job.stageId }, signal);
@@ -147,6 +145,7 @@ export class OldCopies {
     const { rounds } = await this.#jobs.ask(nodeId, question, signal);
     const row = this.#row;
     const isInUse = nodeId === row.homeId || nodeId === row.copy?.nodeId;
+    // First judge by the cluster's state alone, and only then ask for the home's rounds.
     if (isInUse || mayDropRounds(store.view, row, { nodeId, rounds }, [])) return rounds;
     const home = isGone(nodeOf(store.view, row.homeId))
       ? null
@@ -177,6 +176,7 @@ export class OldCopies {
   async removeAll(signal: AbortSignal): Promise<void> {
     const { store } = this.#deps;
     const before = this.#row;
+    // If the home lacks the data, save the copy as volumes first, or wait until its node is ready.
     const standbyNode = nodeOf(store.view, before.copy?.nodeId ?? "");
     if (
       before.copy !== null &&
@@ -206,8 +206,10 @@ export class OldCopies {
         away.push(nodeId);
         continue;
       }
+      // Undefined if the node was removed: then only its id is taken off the row.
       const rounds = state && (await this.rescueRounds(nodeId, signal));
       const { copy, homeId } = this.#row;
+      // The present copy and its home keep their rounds.
       if (copy !== null && (copy.nodeId === nodeId || homeId === nodeId)) continue;
       // The commit proves that no later leader has recorded one of the listed rounds.
       await store.submit([patchOf("standbys", this.#row, {})], signal);

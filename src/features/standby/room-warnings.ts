@@ -19,9 +19,12 @@ export async function roomWarnings(
 ): Promise<readonly string[]> {
   const groups = standbyGroups(planned);
   const mounted = services.flatMap(service => [...mountedNames(service).keys()]);
-  const entering = [...new Set(mounted.flatMap(name => [groups.get(name) ?? []]))].filter(
+  const wanted = new Set(mounted.map(name => groups.get(name) ?? []));
+  // The groups of volumes that should have a standby, and have no copy yet.
+  const entering = [...wanted].filter(
     names => names.length > 0 && !standbysOf(planned, names)[0]?.copy,
   );
+  // The standbys that no service asks for any more.
   const leaving = standbysOf(planned, mounted).filter(
     row => !row.names.some(name => groups.has(name)),
   );

@@ -50,6 +50,7 @@ const ROUNDS_AFTER_CHANGE = 2;
 interface Round {
   readonly toId: string;
   readonly names: readonly string[];
+  /** Whether this is the final round of a move, for which the containers have stopped. */
   readonly isLast: boolean;
 }
 
@@ -207,14 +208,17 @@ export class Rounds {
   async #repeat(toId: string, names: readonly string[], signal: AbortSignal): Promise<boolean> {
     const { clock, lease } = this.#deps;
     const { homeId, copy, names: recorded } = this.#row;
+    // Only a reliable copy of the same volumes on the same node can be recorded again.
     if (copy?.nodeId !== toId || !deepEqual(names, recorded) || whyUnreliable(copy) !== null)
       return false;
+    // This leader must have sent it, and not have repeated it too often.
     if (copy.round !== this.#sent.round || this.#sent.repeats >= UNCHANGED_ROUNDS_MAX) return false;
     if (this.#busyRounds > 0) {
       this.#busyRounds -= 1;
       return false;
     }
-    const [ticket, atMs] = [await lease.ticket(signal), clock.nowMs()];
+    const ticket = await lease.ticket(signal);
+    const atMs = clock.nowMs();
     // The lease tells the records of one snapshot apart by their times.
     if (atMs <= copy.atMs) return false;
     const question = { kind: "pool", standbyId: this.#id, names: [] } as const;
@@ -232,6 +236,7 @@ export class Rounds {
     return true;
   }
 
+  /** Checks that the round overwrites no newer data, transfers and records it, and drops the older rounds. */
   async #send(
     { toId, names, isLast }: Round,
     onProgress: () => void,
@@ -250,6 +255,7 @@ export class Rounds {
     const standbyPool = await this.#jobs.ask(toId, question, signal);
     await this.#checkHome(before, homePool.rounds, signal);
     const round = roundId(store.view.index, ids.newId());
+    // A new node may have rounds from earlier, which this round would replace.
     if (toId !== before.copy?.nodeId) {
       const candidate = { nodeId: toId, rounds: standbyPool.rounds };
       if (!mayDropRounds(store.view, before, candidate, homePool.rounds))
@@ -265,7 +271,8 @@ export class Rounds {
     const parent = isRepair || best === this.#badParent ? null : best;
     const recorded = before.copy?.round ?? "";
     const bytes = parent === null ? await this.#bytesOf(homeId, names, signal) : 0;
-    const [ticket, atMs] = [await lease.ticket(signal), clock.nowMs()];
+    const ticket = await lease.ticket(signal);
+    const atMs = clock.nowMs();
     const job = { id: ids.newId(), standbyId, round };
     const from = {
       nodeId: homeId,
@@ -312,6 +319,7 @@ export class Rounds {
     ofHome: readonly string[],
     signal: AbortSignal,
   ): Promise<void> {
+    // A *detached* copy is one whose round the home lacks for a known reason.
     if (copy === null || copy.isDetached || ofHome.includes(copy.round)) return;
     if (nodeOf(this.#deps.store.view, copy.nodeId) === undefined) return;
     const question = { kind: "pool", standbyId: this.#id, names: [] } as const;
@@ -347,9 +355,8 @@ export class Rounds {
     const endOn = await this.#jobs.connect(ends, watch, signal);
     // Wait for both ends: a failure at one breaks the other too, and either may report the cause.
     const results = await Promise.allSettled(nodeIds.map(endOn));
-    const errors = results.flatMap(end =>
-      end.status === "rejected" ? errorMessage(end.reason) : [],
-    );
+    const failed = results.filter(end => end.status === "rejected");
+    const errors = failed.map(({ reason }) => errorMessage(reason));
     if (parent !== null && errors.some(text => REFUSED.test(text))) this.#badParent = parent;
     if (errors.length > 0)
       throw new SwarmError("failed_precondition", listed([...new Set(errors)]));

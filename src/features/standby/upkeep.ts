@@ -70,7 +70,7 @@ export class Upkeep {
     await this.#followRejoin(signal);
     const row = this.#row;
     const { state, names } = this.#purpose();
-    // Wait one step, because a stack is redeployed service by service, so the label can be missing briefly.
+    // Wait one step, because a stack is redeployed service by service, and may ask for it again soon.
     const mayBeBrief = state === "unwanted" && !this.#wasUnwanted;
     this.#wasUnwanted = state === "unwanted";
     if (mayBeBrief) return;
@@ -79,6 +79,7 @@ export class Upkeep {
     if (hasAllWrites(row)) return;
     const home = nodeOf(store.view, row.homeId);
     const moves = names.flatMap(name => moveOf(store.view, name) ?? []);
+    // Wait while the home is away, or a restore, failover or move may give the volumes another one.
     if (home?.status.state !== "ready" || isInQuestion(store.view, row) || moves.some(stopsTasks))
       return;
     const question = { kind: "pool", standbyId: this.#id, names } as const;
@@ -165,6 +166,7 @@ export class Upkeep {
     for (const node of store.view.nodesByHostname(copy.hostname)) {
       const { id, status } = node;
       if (
+        // Skip nodes that cannot hold a copy now, or that the row already knows.
         status.state !== "ready" ||
         whyNoStandbySupport(node) ||
         [homeId, ...nodeIds].includes(id)
@@ -197,6 +199,7 @@ export class Upkeep {
       // With a single manager, require the standby's answer: the row may be as old as the home's disk.
       if (silent.size > 0 && store.view.table("members").size < 2)
         refuse(`node ${copy.hostname}: ${silent.get(standbyNode.id)}`);
+      // Without the standby's answer, judge by the row alone.
       if (standbyPool === undefined) return isHomeEmpty || !homePool.rounds.includes(copy.round);
       this.#isConfirmed = homeHasCopy(copy, homePool.rounds, standbyPool.rounds);
       return !this.#isConfirmed;
@@ -217,6 +220,7 @@ export class Upkeep {
     const whyNoData = isOlder
       ? `its disk has gone back in time (to continue with that older data: ${keep})`
       : missing;
+    // The home has data again. In the row, `isHomeEmpty` stands for both missing and older data.
     if (isHomeEmpty && whyNoData === null && copy !== null) {
       if (nodeOf(this.#deps.store.view, copy.nodeId))
         await this.#old.keepAsVolumes(this.#row, copy, signal);
@@ -296,6 +300,7 @@ export class Upkeep {
     const toId = this.#row.homeId;
     if (this.#moves.isBusy(toId, names)) return;
     const services = names.flatMap(name => usersOf(view, name)).map(({ service }) => service);
+    // Identifies the attempt. The sum changes with each update of one of the services.
     const triedFor = `${kind} ${services.reduce((sum, { specVersion }) => sum + specVersion, 0)}`;
     // Each attempt may restart the services, so it is repeated only after a user has updated one of them.
     if (this.#row.triedFor === triedFor) {

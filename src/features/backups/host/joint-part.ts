@@ -29,9 +29,11 @@ export class JointPart {
   #report: JointReport = { stage: "preparing", atMs: 0, isTogether: false };
   #changed = newDeferred<void>();
   #askedAtMs: number;
+  /** The cue to pause. Null until it arrives. */
   #cue: PauseCue | null = null;
   /** Whether all parts were paused at once. Null until the cue to resume. */
   #isTogether: boolean | null = null;
+  /** How often the containers were paused. More than once if the copy had to be retried. */
   #pauses = 0;
 
   constructor(clock: Clock) {
@@ -62,6 +64,7 @@ export class JointPart {
       await this.#until(() => this.#cue !== null, leftMs(), signal);
     if (this.#cue?.isDropped)
       throw new SwarmError("failed_precondition", "no release has claimed the backup");
+    // With the other ways, this part is the only one, or another part is missing.
     return this.#cue?.way === "hold";
   }
 

@@ -67,6 +67,7 @@ export function whilePaused(
   const { clock } = deps;
   const copy = async ({ users, check }: UserWatch): Promise<number> => {
     const running = users.filter(({ isPaused }) => !isPaused);
+    // When the work ended, and its error, which is thrown only after the check below.
     const end = { atMs: 0, errors: [] as unknown[] };
     const attempt = async (inner: AbortSignal): Promise<void> => {
       await work(inner).catch((error: unknown) => {
@@ -125,8 +126,10 @@ async function pause(
     failure = error;
   }
   limit.done();
+  // The line makes the guard kill frozen execs, which would block the unpause.
   guard.stdin?.write("\n");
   const notResumed = await applyToAll("unpause");
+  // After a failed unpause, closing its stdin makes the guard try again.
   if (notResumed === undefined) guard.kill("SIGKILL");
   else guard.stdin?.end();
   const pauseMs = Math.ceil(clock.monoMs() - startMs);

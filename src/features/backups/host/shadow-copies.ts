@@ -155,14 +155,18 @@ export class ShadowCopies {
       await outputOf(["find", to, "-mindepth", "1", "-delete"], signal);
     } else await checkRoom(name, from, to, signal);
     // Files that were being written during the last copy may have changed since without a new mtime.
-    const [before, beforeMs] = note.split(" ");
-    await prepareNextRound(to, (before === origin && Number(beforeMs)) || 0, signal);
+    // They are compared again. The time 0 does that for all files, if the last copy had another source.
+    const [lastOrigin, lastFlushMs] = note.split(" ");
+    const unsureSinceMs = lastOrigin === origin ? Number(lastFlushMs) || 0 : 0;
+    await prepareNextRound(to, unsureSinceMs, signal);
     const flushedAtMs = clock.nowMs();
     await writeFile(notePath, `${origin} ${flushedAtMs}`);
     await flush(from, signal);
     const shadowCopy = { from, to, origin, isClone, flushedAtMs };
     if (isClone) return shadowCopy;
-    await copyFolder({ from, to, runDir: this.#runDir }, willPause ? "any" : "vanished", signal);
+    // The copy during the pause makes up for errors. Without a pause, only vanished files are tolerated.
+    const tolerance = willPause ? "any" : "vanished";
+    await copyFolder({ from, to, runDir: this.#runDir }, tolerance, signal);
     if (willPause) await prepareNextRound(to, flushedAtMs, signal);
     return shadowCopy;
   }

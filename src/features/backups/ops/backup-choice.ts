@@ -89,6 +89,7 @@ function whyNoBackup({ view, person, nowMs }: OperationContext, { name, all }: H
 
 /** COMPAT(0.3): a backup without a receipt counts unless it provably lacks files. */
 export async function isWhole(ctx: OperationContext, backup: Chosen): Promise<boolean> {
+  // A backup with a writer has a receipt, which proves that it is complete.
   if (backup.writer !== undefined) return true;
   const what = `backup ${backup.id.slice(0, 8)} of ${backup.name}`;
   try {
@@ -155,7 +156,9 @@ export async function chooseBackups(
     // After the loss of a host, the user wants the data that it had, so ignore earlier projects.
     const isLost = homes.length > 0 && homes.every(home => isGone(nodeOf(ctx.view, home.nodeId)));
     const compared = isLost ? ofLastProject(history.all) : history.all;
-    for (const { text, rival } of backup && atMs === null ? warningsAbout(backup, compared) : []) {
+    // A user who has named a time needs no hint at other backups.
+    if (backup === undefined || atMs !== null) continue;
+    for (const { text, rival } of warningsAbout(backup, compared)) {
       ctx.warn(`${text}: see swarmd volume backup --list ${history.name}`);
       if (rival !== undefined) rivals.add(rival.atMs);
     }

@@ -85,11 +85,13 @@ async function setBucket(
   const { nodeId } = ctx.status();
   const isSame = (known: Bucket | undefined): boolean =>
     known?.address === access.address && known.password === access.password;
+  // Whether the state records a backup in this very bucket.
   const isRecorded = isSame(bucketOf(view)) && Boolean(backupOf(view, CLUSTER_BACKUP)?.last);
   const last = await ctx.catalog.open(access, isRecorded, signal).catch((error: unknown) => {
     signal.throwIfAborted();
     const text = `node ${nodeHostname(view, nodeId)} cannot open the bucket: ${errorMessage(error)}`;
-    if (bucketOf(view)?.address !== access.address || isSame(bucketOf(view))) return refuse(text);
+    const hasOtherPassword = bucketOf(view)?.address === access.address && !isSame(bucketOf(view));
+    if (!hasOtherPassword) return refuse(text);
     return refuse(
       `${text}. The cluster uses it with another recovery file. If that is lost, write it again: ` +
         "swarmd bucket recovery-file FILE",
@@ -107,11 +109,15 @@ async function setBucket(
       return ctx.submit([{ op: "patch", table: "bucket", id: BUCKET_ID, fields: { credentials } }]);
     }
     const writer = ownWriter(view);
+    // A paused cluster writes nothing to the bucket until a user resumes it.
     const isPaused = last.writer !== undefined && last.writer !== writer;
     const row = { id: BUCKET_ID, address, credentials, password, isPaused, writer };
-    if (isPaused)
+    if (isPaused) {
       ctx.warn("the last backup in this bucket is from a drill, or from this cluster's original");
-    else await ctx.catalog.takeOver({ ...row, createdAtMs: ctx.nowMs }, true, signal);
+    } else {
+      const force = true; // The last writer was checked above.
+      await ctx.catalog.takeOver({ ...row, createdAtMs: ctx.nowMs }, force, signal);
+    }
     await removeBucket(ctx);
     await ctx.submit([{ op: "create", table: "bucket", row }]);
   });
@@ -150,6 +156,7 @@ async function resume(
   const bucket = theBucket(view);
   const { replacedAtMs } = bucket;
   if (replacedAtMs && !force) refuse("another cluster has replaced this one: see swarmd status");
+  // The sequence number of the last receipt (the file that marks a backup as complete).
   const order = await ctx.catalog.takeOver(bucket, force, signal).catch((error: unknown) => {
     signal.throwIfAborted();
     return refuse(`backups are not resumed: ${errorMessage(error)}`);
@@ -208,7 +215,7 @@ async function requestBackup(
 }
 
 async function requestCheck(ctx: OperationContext): Promise<readonly string[]> {
-  theBucket(ctx.view);
+  theBucket(ctx.view); // Throws if no bucket is set.
   const isScheduled = ({ schedule }: BackupView): boolean => schedule !== OFF;
   const names = status(ctx)
     .backups.filter(isScheduled)

@@ -40,7 +40,10 @@ import { markUndone, unseenJobs, unseenText } from "../core/undone-jobs.ts";
 import { type BackupChoice, chooseBackups, listBackups, withoutRecord } from "./backup-choice.ts";
 import { patchBackups, theBucket } from "./bucket.ts";
 
-/** Brings volumes back from the bucket. A restore is a move whose source is a snapshot. */
+/**
+ * Brings volumes back from the bucket. A restore is a move whose source is a snapshot. A *kept* volume
+ * ties its services to the node that has its data, its *home*.
+ */
 
 const TIMEOUT_MS = 120_000;
 /** How long `recover` waits for the first node to connect. */
@@ -66,7 +69,7 @@ interface RestoreArgs {
 /** The nodes that are up, and are homes of the volumes. */
 function liveHomes(view: StateView, names: readonly string[]): readonly Node[] {
   const nodes = names.flatMap(name => homesOf(view, name)).map(home => nodeOf(view, home.nodeId));
-  return [...new Set(nodes)].flatMap(node => (node === undefined || isGone(node) ? [] : node));
+  return [...new Set(nodes)].filter(node => node !== undefined).filter(node => !isGone(node));
 }
 
 /** Chooses backups of the named volumes, and of the lost volumes that their services need too. */
@@ -136,6 +139,7 @@ export function checkTarget(
   if (shortage !== null) refuse(shortage);
 }
 
+/** Chooses the backups and the node, checks that the restore is safe, and starts it unless it is a plan. */
 async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<RestoreView> {
   const { view, nowMs } = ctx;
   const { chosen, rivals } = await chooseAll(ctx, args);
@@ -152,6 +156,7 @@ async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<
     const request = { action: "replace", force: true, nodeId: node.id } as const;
     const checkPermits = (): readonly Permit[] =>
       names.map(name => permitOf(view, { ...request, name, found: foundOf(name) }));
+    // Refuse early, and for a plan too. `startSwitch` gets the permits anew.
     checkPermits();
     const silentHosts = silentTasks(view, names, node).map(({ nodeId }) =>
       nodeHostname(view, nodeId),
@@ -175,20 +180,15 @@ async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<
       message: "",
     };
     const volumes = chosen.map(backup => {
-      return {
-        ...withoutRecord(backup),
-        keptAs: foundOf(backup.name)?.isEmpty === false ? replacedNameOf(backup.name) : "",
-      };
+      // `keptAs` is the new name of the present data, and empty if the node has none.
+      const hasData = foundOf(backup.name)?.isEmpty === false;
+      return { ...withoutRecord(backup), keptAs: hasData ? replacedNameOf(backup.name) : "" };
     });
     const stack = projectOf(view, args.name);
+    // The project's jobs, such as migrations, whose effects the restored data lacks.
     const unseen = stack === null ? [] : unseenJobs(ctx, stack, recordOf(chosen)?.history);
-    if (stack !== null && unseen.length > 0)
-      ctx.warn(
-        unseenText(
-          stack,
-          unseen.map(({ spec }) => spec.Name),
-        ),
-      );
+    const jobNames = unseen.map(({ spec }) => spec.Name);
+    if (stack !== null && unseen.length > 0) ctx.warn(unseenText(stack, jobNames));
     // Mark the jobs first. If the restore then fails, they merely run once more than necessary.
     if (!args.isPlan) await submitInParts(ctx, unseen.map(markUndone));
     if (!args.isPlan) await startSwitch(ctx, node, row, checkPermits);
@@ -262,10 +262,10 @@ async function recover(
   }
   const ready = readyNodes(ctx);
   const copies = [...answered(await reportsOf(ctx, ready, missing, 0))].flatMap(([id, report]) => {
-    return report.volumes.flatMap(({ name, isEmpty }) =>
-      isEmpty ? [] : { name, host: nodeHostname(view, id) },
-    );
+    const withData = report.volumes.filter(({ isEmpty }) => !isEmpty);
+    return withData.map(({ name }) => ({ name, host: nodeHostname(view, id) }));
   });
+  // The services whose constraints no ready node meets.
   const unmet = [...view.table("services").all()].flatMap(({ spec, pendingDelete }) => {
     const { name: service, placement } = readService(spec);
     if (pendingDelete || ready.some(placement.meets)) return [];
@@ -274,7 +274,7 @@ async function recover(
   const lost = missing.map(name => ({
     name,
     isBackedUp: isBackedUp(view, name),
-    foundOn: copies.flatMap(copy => (copy.name === name ? copy.host : [])),
+    foundOn: copies.filter(copy => copy.name === name).map(({ host }) => host),
   }));
   return { removed, lost, unmet };
 }

@@ -7,7 +7,8 @@ import { endOf, openTunnel, sendArchive } from "../../volumes/routes/archive-str
 import type { BackupOperations } from "../operations.ts";
 
 async function exportBackup(exchange: Exchange): Promise<void> {
-  const [name, id] = [exchange.param("name"), exchange.deps.ids.newId()];
+  const name = exchange.param("name");
+  const id = exchange.deps.ids.newId();
   const atMs = countParam(0)(exchange.query, "at") || null;
   const paths = exchange.query.getAll("path");
   const backup = await exchange
@@ -30,6 +31,7 @@ async function exportBackup(exchange: Exchange): Promise<void> {
   });
   if (hasData) return sendArchive(exchange, job, stream);
   stream.destroy();
+  // This throws the job's own error, if it has one.
   await endOf(exchange, job);
   throw new SwarmError("failed_precondition", "the connection to the node was lost");
 }

@@ -40,10 +40,12 @@ export async function createSubpath(
   fileOwner: FileOwner | null,
 ): Promise<void> {
   const [name = "", ...rest] = posix.normalize(subpath).split("/").filter(Boolean);
+  // Stop at the end of the path, and never leave the volume.
   if (/^\.{0,2}$/.test(name)) return;
   const { uid, gid, mode } = await root.handle.stat();
   try {
     if (rest.length === 0 && fileOwner !== null) {
+      // A file gets the owner of its directory, unless that is root.
       const owner = uid === 0 ? fileOwner : { uid, gid };
       await createFile(root.at(name), [], { ...owner, mode: FILE_MODE });
       return;

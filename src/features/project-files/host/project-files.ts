@@ -119,6 +119,7 @@ export class ProjectFiles implements TaskProjectFiles {
     return this.#prepare(work, body, signal).catch(explainFullDisk);
   }
 
+  /** Replaces each mount of a project's path with mounts that show its files, and creates their volumes. */
   async #prepare(
     work: TaskWork,
     body: ContainerCreateBody,
@@ -126,6 +127,7 @@ export class ProjectFiles implements TaskProjectFiles {
   ): Promise<ContainerWithFiles> {
     if (!hasPaths(work)) return { body, notes: [] };
     const mounts: Mount[] = [];
+    // By data directory: the extra mounts below `VOLUMES_PATH`.
     const hidden = new Map<string, Mount>();
     const notes = new Set<string>();
     for (const mount of body.HostConfig.Mounts ?? []) {
@@ -134,6 +136,7 @@ export class ProjectFiles implements TaskProjectFiles {
         mounts.push(isPathVolume(mount) ? withoutFileLabels(mount) : mount);
         continue;
       }
+      // A mount of the type `image` needs no volume: it shows the unpacked files, read-only.
       if (mount.Type === "image") {
         mounts.push(bind(files.path, { ...mount, ReadOnly: true }));
         continue;
@@ -157,6 +160,7 @@ export class ProjectFiles implements TaskProjectFiles {
         return [bind(mountedFileOf(dir), mount)];
       });
       mounts.push(...parts);
+      // With only bind mounts, the Engine would consider the volume unused.
       if (parts.some(({ Type }) => Type === "volume")) continue;
       const Target = `${VOLUMES_PATH}/${mount.Source}`;
       hidden.set(dir, { ...volume, VolumeOptions: { NoCopy: true }, Target, ReadOnly: true });
@@ -205,6 +209,7 @@ export class ProjectFiles implements TaskProjectFiles {
       const dir = await this.#directoryOf(mount.Source ?? "", signal);
       await this.#volumes.take(dir, async () => {
         const hasCopy = isOneOff(work) && (await this.#copies.has(work.assigned.task.id, dir));
+        // A one-off task never changes the project's files in the volume. With a copy, it needs no more.
         if (!isOneOff(work)) await fillVolume(dir, files, this.#keeper(mount, signal));
         if (hasCopy) return;
         if (files.isFile) await linkMountedFile(dir);
@@ -239,7 +244,8 @@ export class ProjectFiles implements TaskProjectFiles {
   ): Promise<void> {
     const volume = await inspectVolume(this.#deps.engine, mount.Source ?? "", signal);
     if (volume === null || whyNotPlainFolder(volume) !== null) return;
-    const [dir, path] = [await dataFolderOf(volume), subpathOf(mount)];
+    const dir = await dataFolderOf(volume);
+    const path = subpathOf(mount);
     const labels = mount.VolumeOptions?.Labels ?? {};
     const access = accessOf(traitsOf(labels, 1)[0]?.access);
     const prepare = async (root: Directory): Promise<void> => {
@@ -297,6 +303,7 @@ export class ProjectFiles implements TaskProjectFiles {
     if (ReadOnly) return null;
     const owner = await this.#reader.ownerOf(Image, User, signal);
     const { name, container } = readService(work.assigned.spec);
+    // Root can write to others' files, unless the capability DAC_OVERRIDE is dropped.
     const namesOverride = (capabilities: readonly string[] = []): boolean =>
       capabilities.some(capability => /^(ALL|(CAP_)?DAC_OVERRIDE)$/i.test(capability));
     const isPrivileged =

@@ -7,6 +7,7 @@ import { OWN_PREFIX } from "./volume-manifest.ts";
 
 /** A user waits for the answer, so the search of a large volume is cut short. */
 const SEARCH_MS = 20;
+/** The search ends after the maximum, or after the minimum once `SEARCH_MS` have passed. */
 const ENTRIES_MIN = 200;
 const ENTRIES_MAX = 2_000;
 
@@ -44,7 +45,9 @@ export async function writtenSince(
       // would not do, because each new hard link changes it.
       const isNew = isRecent(found.mtimeMs) || isRecent(found.birthtimeMs);
       hasChanged ||= isNew;
-      if (found.isDirectory()) queue.splice(isNew ? 0 : queue.length, 0, path);
+      // Search changed directories first, because the search may be cut short.
+      if (found.isDirectory() && isNew) queue.unshift(path);
+      else if (found.isDirectory()) queue.push(path);
       else if (isNew) written.push(path);
     }
   };

@@ -20,7 +20,8 @@ export async function copyFiles(
   signal: AbortSignal,
 ): Promise<void> {
   for (const path of paths) {
-    const [name, parent] = [posix.basename(path), parentOf(`${folder}/${path}`)];
+    const name = posix.basename(path);
+    const parent = parentOf(`${folder}/${path}`);
     await createSubpath(to, parent, null);
     const done = await to.below(parent, async target => {
       await from.below(parentOf(path), source =>

@@ -72,7 +72,8 @@ export class RunCopies {
     volume: string,
     fill: (copy: string) => Promise<void>,
   ): Promise<RunCopy> {
-    const [copy, record] = [copyOf(volume, taskId), this.#recordOf(taskId, volume)];
+    const copy = copyOf(volume, taskId);
+    const record = this.#recordOf(taskId, volume);
     if (await this.has(taskId, volume))
       return { copy: await realpath(copy), databases: (await readRecord(record)).databases };
     try {
@@ -89,7 +90,8 @@ export class RunCopies {
     volume: string,
     fill: (copy: string) => Promise<void>,
   ): Promise<RunCopy> {
-    const [copy, record] = [copyOf(volume, taskId), this.#recordOf(taskId, volume)];
+    const copy = copyOf(volume, taskId);
+    const record = this.#recordOf(taskId, volume);
     await removeTree(copy);
     await mkdir(dirname(copy), { recursive: true, mode: PRIVATE_DIRECTORY });
     const [inodes, databases] = await Directory.use(volume, root => linkAll(root, copy));
@@ -181,12 +183,12 @@ async function walk(
   }
 }
 
+/** All entries by path, except swarmd's own files. */
 async function listAll(root: Directory): Promise<Listing> {
   const listing = new Map<string, BigIntStats>();
-  await walk(
-    root,
-    async (_, path, found) => path.startsWith(OWN_PREFIX) || listing.set(path, found),
-  );
+  await walk(root, async (_, path, found) => {
+    if (!path.startsWith(OWN_PREFIX)) listing.set(path, found);
+  });
   return listing;
 }
 
@@ -202,7 +204,8 @@ async function linkAll(
   const databases: string[] = [];
   await createDirectory(copy, ownershipOf(await root.handle.stat({ bigint: true })));
   await walk(root, async (dir, path, found) => {
-    const [name, place] = [posix.basename(path), join(copy, path)];
+    const name = posix.basename(path);
+    const place = join(copy, path);
     inodes.set(path, String(found.ino));
     if (found.isDirectory()) return createDirectory(place, ownershipOf(found));
     if (await isSqlite(dir, name, found)) databases.push(path);
@@ -232,9 +235,13 @@ async function writeBack(
   const before = new Map(entries.map(([path, stamp, inode]) => [path, { stamp, inode }]));
   const onlyInVolume = new Map(removed);
   const now = await listAll(from);
+  // The volume's directories that must be synced at the end.
   const changed = new Set<string>();
+  // First remove what the command has deleted or given another kind. Content goes before its directory.
   for (const [path, stamp, inode] of entries.toReversed()) {
-    if (now.get(path)?.isDirectory() === (stamp === "directory")) continue;
+    const wasDirectory = stamp === "directory";
+    const hasSameKind = now.get(path)?.isDirectory() === wasDirectory;
+    if (hasSameKind) continue;
     await to.below(parentOf(path), dir => removeIfSame(dir, posix.basename(path), inode));
     changed.add(parentOf(path));
   }
@@ -244,7 +251,8 @@ async function writeBack(
   const inVolume = async (path: string, work: (dir: Directory) => Promise<void>): Promise<void> => {
     changed.add(path);
     if ((await to.below(path, work)) !== null) return;
-    const [found, name] = [now.get(path), posix.basename(path)];
+    const found = now.get(path);
+    const name = posix.basename(path);
     await inVolume(parentOf(path), async dir => {
       const isFree = (await dir.stat(name))?.isDirectory() ?? true;
       const free = isFree ? name : fallbackName(name);
@@ -258,6 +266,7 @@ async function writeBack(
       throw new SwarmError("failed_precondition", `the volume's ${path} is not a directory`);
     });
   };
+  // Then move what the command has created or replaced into the volume.
   for (const [path, found] of now) {
     const { stamp, inode = onlyInVolume.get(path) ?? "" } = before.get(path) ?? {};
     if (fingerprintOf(found, inode) === stamp) continue;
@@ -276,6 +285,7 @@ async function writeBack(
   for (const path of changed) await to.below(path, dir => dir.handle.sync());
 }
 
+/** Removes an entry, unless a service has replaced it, or it is a directory that still has content. */
 async function removeIfSame(dir: Directory, name: string, inode: string): Promise<void> {
   const existing = await dir.stat(name);
   if (existing === null || String(existing.ino) !== inode) return;

@@ -29,18 +29,22 @@ export async function runMounts(
   facts: RunFacts,
   { volume, copy, targets }: RunPlaces,
 ): Promise<readonly Mount[]> {
+  // `top` and each *target* are paths in the container. Each `path` is relative to the volume.
   const { Target: top = "" } = mount;
   const targetOf = (path: string): string => posix.join(top, path.slice(facts.subpath.length));
   const inner = targets.filter(target => target !== top && isAtOrBelow(top, target));
+  // A path is seen if it is in the mounted part of the volume, and no other mount covers it.
   const isSeen = (path: string): boolean =>
     isAtOrBelow(facts.subpath, path) && !inner.some(target => isAtOrBelow(target, targetOf(path)));
-  const [changes, databases] = [facts.changes.filter(isSeen), facts.databases.filter(isSeen)];
+  const changes = facts.changes.filter(isSeen);
+  const databases = facts.databases.filter(isSeen);
   const mounts: Mount[] = [];
   for (const { path, isCopy } of runLayers({ ...facts, changes, databases })) {
     const isTop = path === facts.subpath;
     const part = isTop ? mount : { ...mount, Target: targetOf(path) };
     const source = join(copy, path);
     const found = isCopy ? await orMissing(lstat(source)) : null;
+    // The layer belongs to the volume, or the copy lacks its path.
     if (found === null) {
       const VolumeOptions = { ...mount.VolumeOptions, ...(path && { Subpath: path }) };
       // A file that was removed from the project stays visible, because a mount cannot hide a file.

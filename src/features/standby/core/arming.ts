@@ -86,6 +86,7 @@ export function whyNotIntended(
   if (hasFewManagers(view)) return FEW_MANAGERS;
   if (row && promoteAfterMs(view, row) === Number.POSITIVE_INFINITY)
     return `${FAILOVER_LABEL} is never`;
+  // A failover after a clean shutdown has lost nothing, and needs no rest.
   const isResting =
     row?.failover &&
     !row.failover.isLossless &&
@@ -157,6 +158,7 @@ export function promotion(
   { moveId, nowMs }: { readonly moveId: string; readonly nowMs: number },
 ): readonly Change[] {
   const { id, names, homeId, copy, isArmed } = row;
+  // No failover without an armed copy that matches its services, is not moving, and could run them.
   if (!isArmed || copy === null) return [];
   if (mismatchOf(view, row) !== null || names.some(name => moveOf(view, name))) return [];
   if (new Places(view, names).objection(copy.nodeId) !== null) return [];
@@ -176,5 +178,6 @@ export function promotion(
     .filter(occupiesNode)
     .map(task => givenUp(task, "its volume failed over while this node did not answer", nowMs));
   // The row stays armed until the move is done, so that a failed move is retried.
+  // The empty patch makes the transaction fail if the row has changed meanwhile.
   return [patchOf("standbys", row, {}), ...ends, { op: "create", table: "moves", row: move }];
 }

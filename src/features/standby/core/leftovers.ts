@@ -18,9 +18,11 @@ export function leftoversOf(view: StateView): readonly Leftover[] {
   const rows = view.table("standbys").unordered();
   const needed = new Set([
     ...standbyGroups(view).keys(),
-    ...rows.flatMap(({ names, failover }) =>
-      failover === undefined || failover.keptAs ? names : [...names, ...failover.names],
-    ),
+    ...rows.flatMap(({ names, failover }) => {
+      // `keptAs` is set once the old home has renamed its volumes. Until then, their names are needed.
+      const awaitsRenaming = failover !== undefined && !failover.keptAs;
+      return awaitsRenaming ? [...names, ...failover.names] : names;
+    }),
   ]);
   return [...view.table("nodes").all()].flatMap(({ id, status, description }) =>
     (status.state === "ready" ? (description?.pool?.volumes ?? []) : [])

@@ -32,6 +32,7 @@ export class Places {
 
   constructor(view: StateView, names: readonly string[]) {
     this.#view = view;
+    // Only the users of these volumes count, and not the users of their other volumes.
     const group = groupOf(view, names, () => false);
     this.#demand = demandOfUsers(group);
     this.#spread = group.users.flatMap(({ service }) =>
@@ -69,14 +70,14 @@ export class Places {
     copy,
     failover,
   }: Pick<Standby, "homeId" | "copy" | "failover">): readonly Node[] {
+    // The old home of a failover comes first, and then the node with the present copy.
     const rankOf = ({ id }: Node): number =>
       2 * Number(id === failover?.fromId) + Number(id === copy?.nodeId);
     const freeOf = ({ description }: Node): number => description?.disk?.freeBytes ?? 0;
     const others = [...this.#view.table("nodes").all()].filter(({ id }) => id !== homeId);
-    const [home, readers] = [
-      nodeOf(this.#view, homeId),
-      this.#spread.flatMap(key => labelReader(key) ?? []),
-    ];
+    const home = nodeOf(this.#view, homeId);
+    const readers = this.#spread.flatMap(key => labelReader(key) ?? []);
+    // The number of spread labels in which the node differs from the home.
     const distanceOf = (node: Node): number =>
       readers.filter(read => home && read(node) !== read(home)).length;
     return others.sort(

@@ -19,17 +19,20 @@ export function standbyNotes(view: StateView, service: Service, nowMs: number): 
     const bypass = whyGateBypassed(service);
     const isUsedByService = (group: readonly string[]): boolean =>
       groupOf(view, group, () => false).users.some(user => user.service.id === service.id);
-    // A service without the label may still mount a volume of another service's standby.
+    // A service that asks for no standby may still mount a volume of another service's standby.
     const shared = bypass && [...standbyGroups(view).values()].find(isUsedByService);
     if (shared)
       return [
         `${name}: while it runs, ${listed(shared)} cannot fail over by itself, because ${bypass}`,
       ];
-    if (row === undefined || row.names.some(volume => standbyGroups(view).has(volume))) return [];
+    if (row === undefined) return [];
+    const isWantedByOthers = row.names.some(volume => standbyGroups(view).has(volume));
+    if (isWantedByOthers) return [];
     return [`${name}: its standby is removed, for which it restarts once`];
   }
   if (names.length === 0) return [`${name}: it has no named volume, so it gets no standby`];
   const [home] = names.flatMap(volume => homesOf(view, volume));
+  // Volumes that exist already must be copied into their node's pool, which needs a restart.
   const restart = row === undefined && home !== undefined ? ". It restarts once for that" : "";
   const group = standbyGroups(view).get(names[0] ?? "") ?? names;
   const places = new Places(view, group);
@@ -54,7 +57,7 @@ export function standbyNotes(view: StateView, service: Service, nowMs: number): 
   return [`${name}: standby on ${where}; ${outlook}${restart}`];
 }
 
-/** Why a gate cannot block the traffic of the service's tasks. Null if it can. */
+/** Why a gate (the firewall that makes a failover safe) cannot block the service's tasks. Null if it can. */
 function whyGateBypassed({ spec }: Service): string | null {
   const { name, networks, container, hostOptions } = readService(spec);
   const why = gateEscape({

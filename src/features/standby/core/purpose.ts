@@ -15,7 +15,7 @@ import { usersOf } from "../../../model/volumes/users.ts";
 /**
  * - `wanted`: services ask for it.
  * - `unused`: its services were removed, and may return. The copy stays up to date.
- * - `unwanted`: its services no longer have the label. The volumes leave the pool.
+ * - `unwanted`: its services no longer ask for a standby. The volumes leave the pool.
  * - `merged`: its volumes now belong to another standby.
  * - `stale`: the volumes were removed, or have another home.
  */

@@ -24,6 +24,7 @@ export function standbySpaceShortage(
   const shortages = places
     .ranked({ homeId: home?.nodeId ?? "", copy: row?.copy ?? null })
     .filter(({ id }) => places.objection(id) === null)
+    // A copy grows freely only while it leaves twice the *floor*, the room reserved for live volumes.
     .map(node => shortageOn(view, node, diskTotal => bytes + 2 * floorOf(diskTotal)));
   const short = shortages.filter(text => text !== null);
   // Without a home, two nodes need room, because one will become the home.
@@ -38,6 +39,7 @@ export function exitSpaceShortage(view: StateView, homeId: string, bytes: number
   return shortage ? `the data cannot be copied out of the pool: ${shortage}` : null;
 }
 
+/** Why the node's pool, or a new one, cannot take `need` bytes. Null if it can, or its disk is unknown. */
 function shortageOn(
   view: StateView,
   { id, description }: Node,

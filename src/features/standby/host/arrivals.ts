@@ -74,8 +74,10 @@ export class Arrivals {
     await this.#reviewShare(arrival, signal);
     const last = this.#stopped.get(standbyId);
     const isResting = last !== undefined && this.#deps.clock.monoMs() < last.untilMs;
-    // `bytesOnShare` counts the bytes that have arrived since the standby got a share.
-    let [arrived, admitted, bytesOnShare] = [0, 0, 0];
+    let arrived = 0;
+    let admitted = 0;
+    // The bytes that have arrived since the standby got a share.
+    let bytesOnShare = 0;
     await apply(async input => {
       for await (const chunk of chunksOf(stream)) {
         if (arrived >= admitted) {
@@ -102,12 +104,14 @@ export class Arrivals {
     const { sizer, clock } = this.#deps;
     const coming = Math.max(0, announced - arrived);
     const space = await sizer.measure();
-    const [room, floor] = [roomOf(space), floorOf(space.diskTotal)];
+    const room = roomOf(space);
+    const floor = floorOf(space.diskTotal);
     if (room - coming < 2 * floor && !this.#shares.has(standbyId)) {
       const bytes = SHARE * Math.max(0, Math.min(room, 2 * floor) - floor);
       this.#shares.set(standbyId, { bytes, grown: 0, base: null });
     }
     const { bytes = 0, grown = 0 } = this.#shares.get(standbyId) ?? {};
+    // The copy may take the room above twice the floor, or what is left of its share.
     const allowed = Math.max(room - 2 * floor, bytes - grown - bytesOnShare);
     if (coming < Math.min(allowed, room - floor)) return sizer.reserve(PORTION_BYTES, signal);
     const need = coming > 0 ? `${formatBytes(coming)} needed, ` : "";
@@ -127,7 +131,8 @@ export class Arrivals {
    */
   async #reviewShare({ standbyId, dir }: Arrival, signal: AbortSignal): Promise<void> {
     const space = await this.#deps.sizer.measure();
-    const [room, floor] = [roomOf(space), floorOf(space.diskTotal)];
+    const room = roomOf(space);
+    const floor = floorOf(space.diskTotal);
     if (room > 2 * floor) this.#shares.clear();
     const share = this.#shares.get(standbyId);
     if (share === undefined) return;

@@ -207,7 +207,10 @@ export class Gates {
   async #seal(names: readonly string[], signal: AbortSignal): Promise<void> {
     const { rules, clock } = this.#deps;
     const gates = this.#gatesOf(names);
-    if (gates.length === names.length && gates.every(({ hasAllWriters }) => hasAllWriters))
+    const areAllGated =
+      gates.length === names.length && gates.every(({ hasAllWriters }) => hasAllWriters);
+    // Block all writers now. If they are not all known, seal only volumes that nothing uses.
+    if (areAllGated)
       await rules.set(
         [...new Set(gates.flatMap(({ writers }) => writers ?? []))],
         clock.monoMs(),
@@ -277,6 +280,7 @@ export class Gates {
 
   /** Why the volumes must not be armed now. Null if they may. */
   #objection(names: readonly string[]): string | null {
+    // After the last round, the copy has all writes, so even a stopping daemon may stay armed.
     if (names.every(name => this.#saved.has(name))) return null;
     if (this.#isStopping) return "the daemon of its node is stopping";
     if (this.#isSealed(names)) return null;
@@ -304,12 +308,14 @@ export class Gates {
         this.#notifyWaiters();
       }
       const untilMs = ticket.atMs + LEASE_MS;
+      // Nothing is renewed if the writers are unknown since a restart, or the lease would not get longer.
       if (!isKnown || gates.some(gate => gate.untilMs >= untilMs)) return null;
       await rules.set(known, untilMs, signal);
       for (const gate of gates) gate.untilMs = untilMs;
       return null;
     }
-    // Refuse a stale `open`: the commit behind it may be older than a commit that has armed the standby.
+    // The order is `open`. Refuse a stale one: the commit behind it may be older than a commit that has
+    // armed the standby.
     if (gates.some(({ limits }) => limits > ticket.limits)) return "the gate was limited meanwhile";
     await rules.set(isKnown ? known : await this.#writersOf(names, signal), null, signal);
     await rules.save(names, false);
@@ -338,6 +344,7 @@ export class Gates {
     if (objection !== null) return objection;
     // From here on no container starts, so the list of writers will be complete.
     this.#limits += 1;
+    // Limiting never extends a lease: only a recorded round does.
     const untilMs = Math.min(
       ticket.atMs + LEASE_MS,
       ...this.#gatesOf(names).map(present => present.untilMs),

@@ -159,6 +159,7 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
   ): Promise<CreatedContainer> {
     return this.#creations.take(names[0] ?? "", async () => {
       await this.#pool.findIfUsed(signal);
+      // `dataFolderOf` throws if a volume's data is missing from the pool.
       for (const { volume } of await placesOf(this.#deps, names, signal))
         await dataFolderOf(volume);
       const created = await create();
@@ -184,9 +185,11 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
   ): Promise<VolumeSnapshot | null> {
     const volumes = await placesOf(this.#deps, names, signal);
     const source = subvolumeOf(volumes);
+    // All volumes must exist, and be in the same subvolume of the pool.
     if (source === undefined || volumes.length < names.length || straysOf(volumes).length > 0)
       return null;
     await this.#pool.find(signal);
+    // `dataFolderOf` throws if a volume's data is missing from the pool.
     for (const { volume } of volumes) await dataFolderOf(volume);
     if ((await omittedFrom(volumes, signal)) !== null) return null;
     const subvolume = await this.#pool.snapshotForBackup(source, signal, around);
@@ -209,6 +212,7 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
     return mount === null ? [] : backupSnapshotsIn(mount);
   }
 
+  /** Tells the leader the standby's rounds and the state of its volumes. Empty texts mean no problem. */
   async #report(
     { standbyId, names, isSource, since }: Question<"pool">,
     signal: AbortSignal,
@@ -221,7 +225,8 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
       () => (missing ? `volume ${missing} is missing` : ""),
       errorMessage,
     );
-    const omitted = (isSource && whyNoData === "" && (await omittedFrom(volumes, signal))) || "";
+    const canSend = isSource && whyNoData === "";
+    const omitted = canSend ? ((await omittedFrom(volumes, signal)) ?? "") : "";
     const pooled = pooledPart(volumes);
     const subvolume = whyNoData === "" && pooled === "all" ? subvolumeOf(volumes) : undefined;
     const isUnchanged =

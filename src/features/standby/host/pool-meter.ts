@@ -102,10 +102,15 @@ export class PoolMeter {
     const isShort =
       this.#shortageOf(pool, await pool.sizer.measure()) !== undefined ||
       pool.arrivals.stopped().length > 0;
+    // Measuring is costly, and the sizes are shown only while room is short.
+    if (!isShort) {
+      this.#largest = [];
+      return;
+    }
     const items: PoolItem[] = [];
-    for (const { name, place } of isShort ? volumes : [])
+    for (const { name, place } of volumes)
       items.push({ name, isCopy: false, bytes: await bytesOf(dataPathOf(place), signal) });
-    for (const dir of isShort ? await readdir(pool.mount) : []) {
+    for (const dir of await readdir(pool.mount)) {
       if (!dir.startsWith(ROUNDS_PREFIX)) continue;
       const bytes = await sizeOfCopy(join(pool.mount, dir), signal);
       items.push({ name: dir.slice(ROUNDS_PREFIX.length), isCopy: true, bytes });

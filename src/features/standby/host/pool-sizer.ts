@@ -189,6 +189,7 @@ export class PoolSizer {
     return { isLive: this.isLive, incoming, burst, reserveMax };
   }
 
+  /** Grows the pool if necessary, and stops a shrink that is in the way. Returns the space before that. */
   async #grow(incoming: number, signal: AbortSignal): Promise<PoolSpace> {
     const { file, clock } = this.#deps;
     if (this.#shrinking !== null) {
@@ -261,6 +262,7 @@ export class PoolSizer {
     await this.#shrinking?.ended;
   }
 
+  /** Cuts off the surplus, and compacts ever fuller chunks while gaps remain or btrfs refuses the cut. */
   async #shrink(signal: AbortSignal): Promise<void> {
     const { file, clock } = this.#deps;
     await file.commit(signal);

@@ -97,6 +97,7 @@ export class Pool {
   #paths: PoolPaths | undefined;
   #open: MountedPool | null = null;
   #opened = newDeferred<void>();
+  /** The running calls of `use`. The pool and its empty subvolumes stay while there are any. */
   #users = 0;
 
   constructor(deps: PoolDeps) {
@@ -254,7 +255,9 @@ export class Pool {
     if (paths === null) return null;
     const { mount } = paths;
     for (const { folders, remove } of await backupSnapshotsIn(mount)) {
-      if (!(await Promise.all(folders.map(readCopyNote))).some(Boolean)) await remove();
+      // Remove what an earlier daemon has left, unless a note says that it waits for its upload.
+      const isHeld = (await Promise.all(folders.map(readCopyNote))).some(Boolean);
+      if (!isHeld) await remove();
     }
     // An interrupted balance prevents every resize. The command fails if there is none, which is ignored.
     await runProgram(["btrfs", "balance", "cancel", mount], { signal });

@@ -29,6 +29,7 @@ export interface PoolingDeps extends PoolDeps {
 
 export interface PlacedVolume {
   readonly volume: EngineVolume;
+  /** Null if the volume is not in the pool. */
   readonly place: PoolPlace | null;
 }
 
@@ -75,12 +76,13 @@ export class Pooling {
     this.#stages = new Stages(deps.engine);
   }
 
+  /** Makes one pass of the copy: into the pool if `job.isPooled`, and otherwise out of it. */
   async work(job: PoolJob, signal: AbortSignal): Promise<void> {
     const { pool, ids } = this.#deps;
     await pool.find(signal);
     const volumes = await placesOf(this.#deps, job.names, signal);
     if (!job.isPooled) {
-      const pooled = volumes.flatMap(({ volume, place }) => (place === null ? [] : volume.Name));
+      const pooled = volumes.filter(({ place }) => place !== null).map(({ volume }) => volume.Name);
       return this.#takeOut(job, pooled, signal);
     }
     const strays = straysOf(volumes);
@@ -142,6 +144,7 @@ export class Pooling {
     await (pool.mounted?.sizer.leaving(bytes, copy, signal) ?? copy());
   }
 
+  /** Copies the volumes into their stages. The last pass also installs them, unless a container has run. */
   async #copy(job: PoolJob, names: readonly string[], signal: AbortSignal): Promise<void> {
     const { stageId, flushedAtMs, isLast } = job;
     const copyAll = async (): Promise<void> => {

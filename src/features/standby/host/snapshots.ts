@@ -151,6 +151,7 @@ export class Snapshots {
     const subvolume = subvolumeOf(volumes);
     if (subvolume === undefined || volumes.length < names.length || straysOf(volumes).length > 0)
       throw new SwarmError("failed_precondition", "not all volumes are in the pool");
+    // `dataFolderOf` throws if a volume's data is missing from the pool.
     for (const { volume } of volumes) await dataFolderOf(volume);
     if (isLast) {
       await checkUnused(this.#deps.engine, names, signal);
@@ -159,6 +160,7 @@ export class Snapshots {
     }
     await writeManifest(manifestIn(subvolume, standbyId), volumes);
     await btrfs(["subvolume", "snapshot", "-r", subvolume, join(dir, round)], signal);
+    // Without a parent, the whole snapshot is sent.
     const base = parent === "" ? [] : ["-p", join(dir, parent)];
     return ["sh", "-c", 'exec btrfs send "$@" >&3', "sh", ...base, join(dir, round)];
   }
@@ -253,8 +255,8 @@ async function isReadOnly(path: string): Promise<boolean> {
     await access(path, constants.W_OK);
     return false;
   } catch (error) {
-    if (errnoOf(error) === "EROFS" || errnoOf(error) === "ENOENT")
-      return errnoOf(error) === "EROFS";
+    if (errnoOf(error) === "EROFS") return true;
+    if (errnoOf(error) === "ENOENT") return false;
     throw error;
   }
 }

@@ -23,6 +23,7 @@ export function failoverProblems(view: StateView, nowMs: number): readonly Probl
     const { record, lost } = first;
     const from = hostOfVolume(view, record);
     const refs = volumes.map(volume => `${from}/${volume.record.name}`);
+    // The old home renames its volumes when it returns. `lost.name` is the original name.
     const isSetAside = volumes.every(volume => volume.record.name !== volume.lost.name);
     const isRecent =
       elapsedMs(nowMs, lost.atMs) < REST_AFTER_FAILOVER_MS &&
@@ -46,7 +47,7 @@ export function failoverProblems(view: StateView, nowMs: number): readonly Probl
     const kept = isSetAside
       ? `${data} is kept in ${refs.join(", ")}${advice}. It stays until you remove it`
       : `${data} stays on node ${from}`;
-    const remains =
+    const ifDamaged =
       `${from} had lost the data before. If anything was left or written there since, ` +
       `it stays in ${refs.join(", ")} until you remove it`;
     return {
@@ -54,7 +55,7 @@ export function failoverProblems(view: StateView, nowMs: number): readonly Probl
       kind: "standby",
       level: isRecent || lost.cause === "older disk" ? "warning" : "note",
       text: texts[lost.cause ?? "failure"],
-      detail: lost.wasDamaged ? remains : kept,
+      detail: lost.wasDamaged ? ifDamaged : kept,
       command: isSetAside && !lost.wasDamaged ? next : "swarmd volume ls --all",
       link: "#/storage",
       owner: lost.name,

@@ -30,7 +30,8 @@ export function poolProblems(view: StateView): readonly Problem[] {
   );
   const short = [...view.table("nodes").all()].flatMap(node => {
     const pool = node.description?.pool;
-    return (pool && node.status.state === "ready" && poolProblem(view, node, pool)) || [];
+    if (!pool || node.status.state !== "ready") return [];
+    return poolProblem(view, node, pool) ?? [];
   });
   return [...short, ...stuck];
 }
@@ -38,7 +39,7 @@ export function poolProblems(view: StateView): readonly Problem[] {
 /** Reports a pool that is short of room, with the largest things in it. */
 function poolProblem(view: StateView, { id }: Node, pool: PoolUse): Problem | null {
   const host = nodeHostname(view, id);
-  // Skip copies that have gone to another node since.
+  // The volumes whose copies found no room here. Skip copies that have gone to another node since.
   const stopped = pool.stopped.flatMap(standbyId => {
     const row = view.table("standbys").get(standbyId);
     return row?.nodeIds.includes(id) ? row.names.slice(0, 1) : [];
@@ -78,6 +79,7 @@ function poolProblem(view: StateView, { id }: Node, pool: PoolUse): Problem | nu
   };
 }
 
+/** An item is a volume, or the snapshots of a standby. In that case, `name` is the standby's id. */
 function titleOf(view: StateView, { name, isCopy }: PoolItem): string {
   if (!isCopy) return name;
   const [volume] = view.table("standbys").get(name)?.names ?? [];

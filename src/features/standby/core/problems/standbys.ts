@@ -68,7 +68,9 @@ function copyFinding(view: StateView, row: Standby, nowMs: number): Finding | nu
   const age = formatDuration(Math.round(ageMs / MS_PER_S) * NS_PER_S);
   const where = `its standby on ${copy.hostname} is ${age} behind`;
   const home = nodeOf(view, row.homeId);
-  if (home !== undefined && hasConditionWith(home, "skip") && ageMs > BEHIND_MS) {
+  // `skip` is the effect of conditions such as a hanging Engine, or a disk that takes no writes.
+  const isHomeSick = home !== undefined && hasConditionWith(home, "skip");
+  if (isHomeSick && ageMs > BEHIND_MS) {
     return {
       level: "urgent",
       text: `${name} does not fail over by itself, although its host is sick: ${conditionLabels(home)}`,
@@ -106,6 +108,7 @@ function comparisonFinding(row: Standby, nowMs: number): Finding | null {
   if (failedComparison === undefined) return null;
   const { atMs, failure, chainId } = failedComparison;
   const { verifiedAtMs = 0, id, differs } = copy?.chain ?? {};
+  // Either the same chain of rounds has passed a later comparison, or a new chain has passed one.
   const isRepaired = id === chainId ? verifiedAtMs > atMs : verifiedAtMs > 0;
   if (isRepaired && elapsedMs(nowMs, atMs) >= RETRY_AFTER_MS) return null;
   const next = differs || id !== chainId ? "A new full copy replaces it" : "The copy is kept";
@@ -134,7 +137,9 @@ function closingGateFinding(view: StateView, row: Standby): Finding {
 function lostHomeFinding(view: StateView, row: Standby): Finding | null {
   const { copy, names, isArmed } = row;
   if (copy === null || nodeOf(view, copy.nodeId) === undefined) return null;
-  const [name, host, home] = [titleOf(row), hostOf(view, copy.nodeId), hostOf(view, row.homeId)];
+  const name = titleOf(row);
+  const host = hostOf(view, copy.nodeId);
+  const home = hostOf(view, row.homeId);
   const objection = new Places(view, names).objection(copy.nodeId);
   const caveat = whyUnreliable(copy);
   const content = hasAllWrites(row) ? "all writes" : `the data of ${timeOfDay(copy.atMs)}`;
