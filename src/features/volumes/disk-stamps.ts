@@ -73,6 +73,7 @@ export function watchDisks(deps: VolumeFinderDeps, signal: AbortSignal): Promise
       ({ id, status, diskStampMs }) =>
         status.state === "ready" && (ids.has(id) || (diskStampMs ?? 0) > 0),
     );
+    // Forget the checks that are due again, and those of nodes that were away since.
     checked = new Map(
       [...checked].filter(
         ([id, { status, dueMs }]) =>

@@ -153,6 +153,7 @@ export class VolumeFinder {
       const late = [...questions].filter(([id]) => !answers.has(id));
       await this.#settle(ids, answers, signal);
       if (late.length === 0) return;
+      // Go on as if the late nodes had failed to answer, but only for the tasks without kept volumes.
       const silent = late.map(([id, asked]) => [id, { asked, found: null }] as const);
       const impatient = this.#seeking(ids).filter(task => !awaitsAllAnswers(store.view, task));
       await this.#settle(
@@ -161,6 +162,7 @@ export class VolumeFinder {
         signal,
       );
       if (!this.#seeking(ids).some(task => awaitsAllAnswers(store.view, task))) return;
+      // The other tasks wait until every node has answered or timed out.
       const lateIds = late.map(([id]) => id);
       await this.#explain(ids, searchDelay(store.view, lateIds), signal);
       await withSignal(all.promise, signal);

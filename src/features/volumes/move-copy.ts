@@ -40,6 +40,7 @@ export async function download({ id, row, jobs, deps, signal }: OpenMove): Promi
 export async function flushSource(move: OpenMove): Promise<void> {
   const { fromId, toId, names, flushedAtMs } = move.row;
   if (flushedAtMs !== undefined) return;
+  // A move without a `fromId` copies within its target node.
   const flush = await move.jobs.run(fromId || toId, { action: "flush", names }, move.signal);
   await move.patch({ flushedAtMs: flush.startedAtMs });
 }
@@ -56,6 +57,7 @@ export function inRounds(copy: Copy): Step {
   };
 }
 
+/** One round to another node. If the target has the volumes' standby, a round of the standby does it. */
 export async function copyToTarget(move: OpenMove, isLast: boolean): Promise<void> {
   const { standbyId, toId, names } = move.row;
   if (standbyId !== undefined)
@@ -65,6 +67,7 @@ export async function copyToTarget(move: OpenMove, isLast: boolean): Promise<voi
     await withRetries(move, () => copyVolumes(move, part, isLast));
 }
 
+/** Copies the volumes in turn. In the last round, no container may use any of them from the first copy on. */
 async function copyVolumes(
   move: OpenMove,
   names: readonly string[],

@@ -15,7 +15,10 @@ import { freeReplacedName } from "./replaced-name.ts";
  * The steps of a move that *install* the new data: the target swaps each stage, the temporary volume with
  * the copy, with the real volume. The target's old data is either overwritten or set aside under another
  * name. Both need a permit of the guard (core/guard.ts). The move's `asideNames` is set just before the
- * first order, so it also shows that an order may have been sent.
+ * first order, so it also shows that an order may have been sent. It has the name under which each volume's
+ * old data is set aside, or an empty string if none is.
+ *
+ * A permit's *fences* make the transaction fail if the records that the guard has read have changed.
  */
 
 type Orders = readonly PermittedInstallation[];
@@ -52,7 +55,7 @@ export async function overwritingOlderState(move: OpenMove): Promise<Orders> {
   const { view } = move.deps.store;
   const { fromId, toId, names, asideNames } = move.row;
   // Never copy after an order to install: the stages are complete, or already hold the old data.
-  if (asideNames === undefined) await copyToTarget(move, true);
+  if (asideNames === undefined) await copyToTarget(move, /* isLast */ true);
   const [source, target] = await Promise.all([measure(move, fromId), measure(move, toId)]);
   let permits: readonly Permit[] = [];
   await move.write(() => {
@@ -78,17 +81,20 @@ export async function replacingPresentData(move: OpenMove): Promise<Orders> {
   const present = await measure(move, toId);
   let orders: Orders = [];
   await move.write(() => {
+    // Set if an earlier attempt may have sent its order. The data on the target may then be the new data.
     const earlier = move.row.asideNames;
+    // Set only in a failover: the node whose data the standby has copied.
     const fromId = view.table("standbys").get(standbyId)?.homeId;
     const plans = names.map((name, i) => {
       const copy = { nodeId: toId, name, found: present.get(name), moveId: move.id };
       const hasData = copy.found?.isEmpty === false;
       if (hasData && needsEmpty && !earlier) refuse(`volume ${name} is not empty any more`);
       // A copy that an earlier move left here is an older state of the standby's data, so overwrite it.
-      const overwrite =
-        hasData && fromId && mayDestroy(view, { ...copy, action: "overwrite", fromId });
-      if (typeof overwrite === "object")
-        return { permit: overwrite, keptAs: "", isRecorded: false };
+      if (hasData && fromId) {
+        const answer = mayDestroy(view, { ...copy, action: "overwrite", fromId });
+        const isRefused = typeof answer === "string";
+        if (!isRefused) return { permit: answer, keptAs: "", isRecorded: false };
+      }
       // Whoever has started the move has decided to replace the data.
       const permit = permitFor(move, { ...copy, action: "replace", force: true });
       const keptAs =

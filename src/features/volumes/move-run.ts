@@ -35,6 +35,13 @@ interface Steps {
   readonly stopped: readonly Step[];
 }
 
+const copyIntoPool = copyInPlace(true);
+const copyOutOfPool = copyInPlace(false);
+
+function lastRound(copy: (move: OpenMove, isLast: boolean) => Promise<void>): Step {
+  return move => copy(move, true);
+}
+
 const STEPS: Readonly<Record<VolumeMove["kind"], Steps>> = {
   move: {
     copying: [flushSource, inRounds(copyToTarget)],
@@ -45,12 +52,12 @@ const STEPS: Readonly<Record<VolumeMove["kind"], Steps>> = {
   restore: { copying: [download], stopped: [install(replacingPresentData)] },
   failover: { copying: [], stopped: [install(replacingPresentData)] },
   pool: {
-    copying: [flushSource, inRounds(copyInPlace(true))],
-    stopped: [move => copyInPlace(true)(move, true)],
+    copying: [flushSource, inRounds(copyIntoPool)],
+    stopped: [lastRound(copyIntoPool)],
   },
   unpool: {
-    copying: [flushSource, inRounds(copyInPlace(false))],
-    stopped: [move => copyInPlace(false)(move, true)],
+    copying: [flushSource, inRounds(copyOutOfPool)],
+    stopped: [lastRound(copyOutOfPool)],
   },
 };
 
@@ -109,6 +116,7 @@ async function finishWork(move: OpenMove): Promise<void> {
  */
 function runningJob(view: StateView, move: VolumeMove): string | undefined {
   const tasks = interruptedTasks(view, move);
+  // First look for a running job that depends on an interrupted service, then for an interrupted job.
   const [step] = tasks
     .filter(task => isServing(view, task))
     .flatMap(({ serviceId }) => view.table("services").get(serviceId) ?? [])
@@ -130,6 +138,7 @@ async function stopWorkers(move: OpenMove): Promise<void> {
   const isSlow = (task: Task): boolean => isSlowWorker(view, task);
   const tasks = interruptedTasks(view, move.row);
   const worker = tasks.find(isSlow)?.serviceName;
+  // If only slow workers are interrupted, there is no other service to keep running meanwhile.
   if (worker === undefined || tasks.every(isSlow)) return;
   await move.patch({ waitsFor: "workers", message: `lets ${worker} finish its work first` });
   await move.until(
@@ -151,9 +160,10 @@ function awaitStop(move: OpenMove): Promise<void> {
 
 async function commit(move: OpenMove): Promise<void> {
   const { view } = move.deps.store;
-  const runs = (): readonly Change[] =>
+  // First forget that tasks ran on the abandoned copies, which may take several transactions.
+  const nextBatch = (): readonly Change[] =>
     forgetChanges(view, move.row).slice(0, MAX_CHANGES_PER_TRANSACTION);
-  while (runs().length > 0) await move.write(runs);
+  while (nextBatch().length > 0) await move.write(nextBatch);
   await move.write(() => commitChanges(view, move.row));
 }
 

@@ -10,7 +10,7 @@ import { discardStage, sweepStages } from "./stage-removal.ts";
 
 /**
  * How many moves may run at once, because a single move can saturate the disks or the network. Routine
- * moves (`isRoutine`) and other moves each have this limit.
+ * moves, which keep the data as it is, and other moves, such as restores, each have this limit.
  */
 const AT_ONCE = 2;
 const QUEUED = { waitsFor: "turn", message: "waits for other moves" } as const;
@@ -31,9 +31,14 @@ export async function runMoves(deps: MoverDeps, signal: AbortSignal): Promise<vo
       await discardStage(move, deps, leading);
     });
   };
+  // A part of a project's restore has a `step` once its download is done.
+  const hasDownloaded = (move: VolumeMove): boolean => move.step !== undefined;
   // A move does not count against the limit while it waits for tasks, or for the rest of its project.
-  const isAtWork = ({ id, step, waitsFor }: VolumeMove): boolean =>
-    runs.has(id) && step === undefined && waitsFor !== "job" && waitsFor !== "workers";
+  const isAtWork = (move: VolumeMove): boolean =>
+    runs.has(move.id) &&
+    !hasDownloaded(move) &&
+    move.waitsFor !== "job" &&
+    move.waitsFor !== "workers";
   const step = async (inner: AbortSignal): Promise<null> => {
     const moves = store.view.table("moves").unordered().filter(isUnderWay);
     for (const [id, ended] of runs) {
@@ -46,7 +51,7 @@ export async function runMoves(deps: MoverDeps, signal: AbortSignal): Promise<vo
       const rivals = moves.filter(other => isAtWork(other) && isRoutine(other) === isRoutine(move));
       // Tasks that have stopped must not wait for other moves.
       const hasStopped = stopsTasks(move) || stopsWorkers(move);
-      if (rivals.length < AT_ONCE || hasStopped || move.step !== undefined) start(move);
+      if (rivals.length < AT_ONCE || hasStopped || hasDownloaded(move)) start(move);
     }
     const queued = moves.filter(({ id, waitsFor }) => !runs.has(id) && waitsFor !== "turn");
     for (const part of inParts(queued.map(move => patchMove(move, QUEUED))))

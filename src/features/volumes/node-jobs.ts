@@ -101,7 +101,8 @@ export class NodeJobs {
     prepare: () => Promise<LocalJob>,
     signal: AbortSignal,
   ): Promise<void> {
-    for (let order = {}; ; ) {
+    let order: { readonly start?: LocalJob } = {};
+    for (;;) {
       const { state, error } = await this.ask(nodeId, { kind: "volume-job", id, ...order }, signal);
       if (state === "done") return;
       if (state === "failed") throw this.#failure(nodeId, error);
@@ -116,10 +117,11 @@ export class NodeJobs {
   ): Promise<{ readonly bytes: number; readonly sinceMs: number | undefined }> {
     const { ids, view } = this.#deps;
     const id = ids.newId();
-    const lists = (nodeId: string): boolean =>
+    const listsFiles = (nodeId: string): boolean =>
       view.table("nodes").get(nodeId)?.description?.listsFiles === true;
-    const hasList = lists(move.fromId) && lists(move.toId);
+    const hasList = listsFiles(move.fromId) && listsFiles(move.toId);
     const isLast = flushedAtMs === null;
+    // In the last round, the source proves that no container has used any of these volumes since `sinceMs`.
     const unused = { names: move.names, ...(sinceMs !== undefined && { sinceMs }) };
     const from = {
       nodeId: move.fromId,
@@ -134,7 +136,7 @@ export class NodeJobs {
     const { bytes } = await endOn(move.toId);
     // Only the source knows whether a container has run meanwhile. COMPAT(0.3): its nodes do not watch
     // for that.
-    if (!isLast || !lists(move.fromId)) return { bytes, sinceMs };
+    if (!isLast || !listsFiles(move.fromId)) return { bytes, sinceMs };
     const { startedAtMs } = await endOn(move.fromId);
     return { bytes, sinceMs: sinceMs ?? startedAtMs };
   }

@@ -20,6 +20,7 @@ export function allPartsOf({ deps, row }: OpenMove): readonly VolumeMove[] {
 }
 
 async function fill(move: OpenMove): Promise<void> {
+  // The download is done, for example under an earlier leader.
   if (move.row.step !== undefined) return;
   await endWait(move);
   await download(move);

@@ -37,6 +37,7 @@ async function findSuperseded(
 ): Promise<void> {
   const { view } = store;
   for (const id of asked) if (view.table("nodes").get(id) === undefined) asked.delete(id);
+  // The records of outdated copies on removed nodes.
   const dormant = view
     .table("volumes")
     .unordered()

@@ -53,11 +53,11 @@ export async function sweepStages(deps: MoverDeps, signal: AbortSignal): Promise
     await sleep(clock, SWEEP_MS, signal);
     const moves = store.view.table("moves").unordered().filter(isUnderWay);
     const nodes = store.view.table("nodes").unordered();
-    const ready = nodes.flatMap(({ id, status }) => (status.state === "ready" ? id : []));
+    const ready = nodes.filter(({ status }) => status.state === "ready").map(({ id }) => id);
     const question = (nodeId: string) =>
       ({
         kind: "keep-stages",
-        ids: moves.flatMap(({ id, toId }) => (toId === nodeId ? id : [])),
+        ids: moves.filter(({ toId }) => toId === nodeId).map(({ id }) => id),
       }) as const;
     await askAll(carrier, ready, question, signal);
   }

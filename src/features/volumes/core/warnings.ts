@@ -20,7 +20,10 @@ import {
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { volumesText } from "../../../scheduler/core/home-wait.ts";
 
-/** What the user must know about the volumes of a service that was just written. */
+/**
+ * Warnings about where the data of volumes is. A volume is *kept* if one of its services keeps its data, as
+ * with the label `swarmd.data=keep`. Its tasks then run only on its *home*, the node that has the data.
+ */
 
 /** The warnings about the volumes of a service that was just created or updated. */
 export function volumeWarnings(
@@ -30,21 +33,25 @@ export function volumeWarnings(
 ): readonly string[] {
   const { name, data, isGlobal, placement } = readService(service.spec);
   if (isGlobal) return [];
+  const isExcluded = ({ nodeId }: { readonly nodeId: string }): boolean => {
+    const node = view.table("nodes").get(nodeId);
+    return node !== undefined && !placement.meets(node);
+  };
   const excluded = [...mountedNames(service).keys()].flatMap(volume => {
     const homes = isKept(view, volume) ? homesOf(view, volume) : [];
-    return homes.flatMap(home => {
-      const node = view.table("nodes").get(home.nodeId);
-      if (node === undefined || placement.meets(node)) return [];
-      return (
-        `${name} will wait: volume ${volume} is on node ${hostOfVolume(view, home)}, which does not ` +
-        `meet its constraints. Move it: swarmd volume move ${volume}`
+    return homes
+      .filter(isExcluded)
+      .map(
+        home =>
+          `${name} will wait: volume ${volume} is on node ${hostOfVolume(view, home)}, which does not ` +
+          `meet its constraints. Move it: swarmd volume move ${volume}`,
       );
-    });
   });
   const hasChoice = view.table("nodes").unordered().filter(placement.meets).length > 1;
   return [
     ...excluded.slice(0, 1),
     ...droppedLabel(view, service, before),
+    // `prefer` is the mode of a service without the label `swarmd.data`.
     ...(data === "prefer" && hasChoice ? unlabeledWarnings(view, service) : []),
   ];
 }
@@ -97,7 +104,8 @@ function unlabeledWarnings(view: StateView, service: Service): readonly string[]
   const all = volumesOfSlot(service.spec, 1, service.id).filter(name => !isRemote(view, name));
   // A kept volume ties the tasks to their node, and so their other volumes too.
   if (all.length === 0 || all.some(name => isKept(view, name))) return [];
-  const isSplit = isSpread(service) && all.some(name => mountedNames(service).get(name) === null);
+  const isMountedByAllSlots = (name: string): boolean => mountedNames(service).get(name) === null;
+  const isSplit = isSpread(service) && all.some(isMountedByAllSlots);
   const risk = isSplit
     ? `replicas of ${service.spec.Name} on different nodes each get their own ${volumesText(all)}`
     : `${service.spec.Name} starts without the data of ${volumesText(all)} if its node is drained, ` +
@@ -117,6 +125,7 @@ export function copiesWarning(
   volumes: readonly VolumeDetails[],
   nowMs: number,
 ): string | null {
+  // An empty volume counts as one file, its own directory. A lineage shows that a move made or left a copy.
   const isRival = ({ nodeId, size }: VolumeDetails): boolean =>
     size?.files !== 1 && lineageOn(view, nodeId, name) === null;
   const copies = volumes.filter(

@@ -44,6 +44,10 @@ export class ComposeMounts {
     );
   }
 
+  /**
+   * Lists the writable mounts of the containers that belong to `project` or mount one of `paths`, and the
+   * anonymous volumes of `tasks`. Mounts without data are left out, except for those of tasks.
+   */
   async answer(
     { project, paths, tasks = [] }: Question<"compose-mounts">,
     signal: AbortSignal,
@@ -54,11 +58,12 @@ export class ComposeMounts {
       const { Labels, Mounts } = container;
       if (tasks.includes(Labels[TASK_LABEL] ?? ""))
         ofTasks.push(...(await this.#anonymousOf(container, project, signal)));
+      // Skip the containers of swarmd.
       if (CLUSTER_LABEL in Labels) continue;
       // Check `oneoff` too: an image built by docker compose passes the project label to every container.
       const isOwn = Labels[`${LABEL}.project`] === project && Labels[`${LABEL}.oneoff`] === "False";
       if (isOwn || Mounts.some(({ Source }) => paths.includes(Source)))
-        present.push(...(await this.#mountsOf(container, isOwn, signal)));
+        present.push(...(await this.#mountsOf(container, { isOwn }, signal)));
     }
     present.push(...ofTasks);
     const own = present.filter(mount => mount.project === project);
@@ -94,21 +99,22 @@ export class ComposeMounts {
     signal: AbortSignal,
   ): Promise<readonly ComposeMount[]> {
     const [service = "", number = ""] = (container.Labels[TASK_NAME_LABEL] ?? "").split(".");
-    return (await this.#mountsOf(container, false, signal))
+    return (await this.#mountsOf(container, { isOwn: false }, signal))
       .filter(({ volume }) => isEngineVolumeName(volume))
       .map(mount => ({ ...mount, project, service: unscoped(project, service), number }));
   }
 
+  /** The writable mounts. The fields from compose labels stay empty unless the project owns the container. */
   async #mountsOf(
     { Id, Labels }: ContainerInfo,
-    isOwn: boolean,
+    { isOwn }: { readonly isOwn: boolean },
     signal: AbortSignal,
   ): Promise<readonly ComposeMount[]> {
     const { engine, clock } = this.#deps;
     const found = await orNull(engine.docker(signal).getContainer(Id).inspect());
     if (found === null) return [];
     const { Running: isRunning, FinishedAt } = found.State;
-    const label = (key: string): string => (isOwn && Labels[`${LABEL}.${key}`]) || "";
+    const label = (key: string): string => (isOwn ? (Labels[`${LABEL}.${key}`] ?? "") : "");
     return found.Mounts.filter(({ RW, Source }) => RW && Source !== "").map(
       ({ Source, Name = "", Destination }) => ({
         container: found.Name.slice(1),

@@ -45,6 +45,7 @@ export function draftStageIdOf({ name, path }: DirectoryCopy): string {
   return `draft${hashOf(`${name} ${path}`).slice(0, HASH_CHARS)}`;
 }
 
+/** Runs one round. All rounds copy into a draft stage. The last one moves the data to stage `job.id`. */
 export async function copyDirectory(
   job: DirectoryCopy,
   { engine, clock, runDir }: CopyDeps,
@@ -53,6 +54,7 @@ export async function copyDirectory(
   const { id, name, path, isLast, follows } = job;
   const from = await realpath(path);
   const isFile = (await stat(from)).isFile();
+  // A single file is copied only in the last round.
   if (isFile && !isLast) return;
   if (isLast) await checkNoWriter(engine, path, signal);
   const stages = new Stages(engine);
@@ -60,15 +62,19 @@ export async function copyDirectory(
   await checkRoom(from, to, signal);
   const startedAtMs = clock.nowMs();
   await flush(isFile ? dirname(from) : from, signal);
+  const toleratedErrors = isLast ? "none" : "any";
   if (isFile) await outputOf(["cp", "--archive", "--", from, join(to, SINGLE_FILE)], signal);
-  else await copyFolder({ from, to, runDir }, isLast ? "none" : "any", signal);
+  else await copyFolder({ from, to, runDir }, toleratedErrors, signal);
   const changed = isLast ? await changedSince(from, startedAtMs, signal) : null;
-  if (!isLast || changed !== null) await prepareNextRound(to, startedAtMs, signal);
+  const needsAnotherRound = !isLast || changed !== null;
+  if (needsAnotherRound) await prepareNextRound(to, startedAtMs, signal);
   if (changed !== null)
     throw new SwarmError(
       "failed_precondition",
       `${join(path, `.${changed}`)} changed during the copy: stop what writes to it`,
     );
+  // The manifest records which files a volume has got from its project. Drop one that came with the source.
+  // Write a new one if deployments will update the files (`follows`), or to mark a single file as data.
   await rm(join(to, MANIFEST), { force: true });
   if (isLast && (follows || isFile)) {
     const manifest = {

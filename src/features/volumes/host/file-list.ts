@@ -119,7 +119,9 @@ export class FileLists {
 
   /** Visits the files that are new, or were changed in any way. */
   async visitChanges(visit: (file: ChangedFile) => Promise<void> | void): Promise<Holes> {
-    const [before, now] = [new Map<string, number>(), new Map<string, number>()];
+    // By path: the bytes in holes, at the last copy and now.
+    const before = new Map<string, number>();
+    const now = new Map<string, number>();
     await this.#compare("-3", async output => {
       for await (const record of recordsOf(output)) {
         const [, isPresent, time, size, blocks, path] = RECORD.exec(record) ?? [];
@@ -130,7 +132,8 @@ export class FileLists {
           await visit({ path, size: Number(size), modifiedAtMs: Number(time) * MS_PER_S });
       }
     });
-    let [all, added] = [0, 0];
+    let all = 0;
+    let added = 0;
     for (const [path, holes] of now) {
       all += holes;
       added += Math.max(0, holes - (before.get(path) ?? 0));
@@ -171,6 +174,7 @@ export class FileLists {
     const file = Buffer.concat([Buffer.from(`${this.#copy}/`), Buffer.from(path, "latin1")]);
     try {
       const found = await lstat(file);
+      // rsync notices another type or size by itself.
       if (!found.isFile() || found.size !== size) return;
       // The copy may still have a link where the source has a directory, and that may lead anywhere.
       if (file.equals(await realpath(file, "buffer"))) await utimes(file, found.atime, LOST_TIME_S);

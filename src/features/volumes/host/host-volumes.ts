@@ -139,7 +139,8 @@ export class HostVolumes {
   /** Works until the signal aborts. First removes the scratch stages that the previous process left. */
   async run(signal: AbortSignal): Promise<void> {
     try {
-      for (let isSwept = false; ; ) {
+      let isSwept = false;
+      for (;;) {
         if (!isSwept) isSwept = await this.#sweep((_, isScratch) => isScratch, signal);
         await sleep(this.#deps.clock, TIDY_MS, signal);
         this.#jobs.forgetOld();
@@ -185,6 +186,7 @@ export class HostVolumes {
    * end, whose `join` starts it. Rejects with an error for the user.
    */
   async reach(job: StreamJob, signal: AbortSignal): Promise<TunnelEnd> {
+    // Only the jobs that send or receive a standby's data have a `round`.
     if (!("round" in job)) return this.#reachCopy(job, signal);
     const isSource = job.action === "send-round";
     const join = (stream: Duplex): void =>
@@ -243,12 +245,14 @@ export class HostVolumes {
     const send = (): Promise<void> =>
       sendFolder(transfer, { isLive: !isLast, hasList }, this.#options.runDir);
     if (!isLast) return send();
+    // The last round counts only if no container uses the volumes, from its start to its end.
     const sendAlone = async ({ users: [user], check }: UserWatch): Promise<void> => {
       if (user !== undefined)
         throw new SwarmError(
           "failed_precondition",
           `container ${user.name} was started: stop it first`,
         );
+      // Put the manifest, the record of the project's files, into the data, so that it moves along.
       await packManifest(transfer.dir).catch((error: unknown) => {
         // Continue without the manifest: it must be possible to move data off a failed, read-only disk.
         if (errnoOf(error) !== "EROFS") throw error;
@@ -277,6 +281,7 @@ export class HostVolumes {
     }
   }
 
+  /** Fills a stage from the stream: with a round of rsync (`receive`), or with a tar archive (`import`). */
   async #fill(
     job: Extract<StreamJob, { action: "receive" | "import" }>,
     stream: Duplex,
@@ -291,6 +296,7 @@ export class HostVolumes {
           .catch((error: unknown) => this.#warnOfPool(error, signal));
       const dir = await this.#stages.open(stageId, name, signal);
       await receiveFolder({ dir, stream, signal }, { flushedAtMs, hasList });
+      // Only the last round, which has no `flushedAtMs`, completes the stage.
       if (flushedAtMs !== null) return;
     } else {
       const dir = await this.#stages.openScratch(stageId, name, signal);
@@ -336,10 +342,10 @@ export class HostVolumes {
       await removeVolume(job, this.#deps, signal);
     } else if (job.action === "pool" || "standbyId" in job) {
       await this.#deps.pool.work(job, signal);
-    } else if (job.action !== "discard") {
-      await this.#deps.bucket.maintain(job, signal);
-    } else {
+    } else if (job.action === "discard") {
       await this.#stages.discard(id => id === job.stageId, signal);
+    } else {
+      await this.#deps.bucket.maintain(job, signal);
     }
   }
 
@@ -382,6 +388,7 @@ export class HostVolumes {
 
   /** Connects the jobs of two nodes. This runs on a manager, because workers accept no connections. */
   async #relay({ from, to }: Question<"relay-volume">, signal: AbortSignal): Promise<object> {
+    // If this node is one of the two ends, it is `near`, and needs no tunnel.
     const [near, far] = from.nodeId === this.#options.nodeId ? [from, to] : [to, from];
     const stream = await this.#open(far, signal);
     try {

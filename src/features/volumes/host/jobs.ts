@@ -38,6 +38,7 @@ interface Job {
   readonly startedAtMs: number;
   readonly controller: AbortController;
   readonly ended: Promise<void>;
+  /** Null while the job waits or runs. `failure` is null if it has succeeded. */
   end: { readonly failure: Failure | null; readonly atMs: number } | null;
 }
 
@@ -49,7 +50,8 @@ const BUSY = new SwarmError("failed_precondition", "a backup is running");
 
 function finished(order: Job["order"]): Job["order"] {
   const { id, stageId, isInterruptible } = order;
-  const [bytes, result] = [order.bytes?.() ?? 0, order.result?.()];
+  const bytes = order.bytes?.() ?? 0;
+  const result = order.result?.();
   return { id, stageId, isInterruptible, bytes: () => bytes, result: () => result };
 }
 
@@ -66,6 +68,7 @@ export class Jobs {
   start(order: JobOrder): void {
     if (this.#jobs.has(order.id)) return;
     const { stageId, names } = order;
+    // A job without `names` conflicts with every job of its stage.
     const conflicts = ({ order: other }: Job): boolean =>
       names === undefined || (other.names?.some(name => names.includes(name)) ?? true);
     const earlier = stageId === null ? [] : this.#ofStage(stageId).filter(conflicts);

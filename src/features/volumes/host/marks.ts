@@ -8,11 +8,6 @@ import { replaceFile } from "../../../system/files/durable.ts";
 import { type Engine, listVolumes } from "./folders.ts";
 
 /**
- * The mark of a volume is a file beside the folder with its data. So containers and copies do not see
- * it, and the Engine removes it with the volume.
- */
-
-/**
  * A volume's *mark* says whether this copy is the home or was left, and since which index of the state,
  * for example `home 1234`. The file is next to the directory with the data. So containers and copies do
  * not see it, and the Engine removes it with the volume.
@@ -49,7 +44,8 @@ export async function writeMarks(
 ): Promise<object> {
   const byName = new Map(marks.map(({ name, mark }) => [name, mark]));
   for (const volume of await listVolumes(engine, [...byName.keys()], signal)) {
-    const [path, mark] = [pathOf(volume), byName.get(volume.Name)];
+    const path = pathOf(volume);
+    const mark = byName.get(volume.Name);
     if (path === null || mark === undefined) continue;
     signal.throwIfAborted();
     const text = `${mark.isLeft ? "left" : "home"} ${mark.index}\n`;

@@ -65,6 +65,7 @@ export class VolumeMeter {
         this.#room(signal),
         hasRsync(signal),
       ]);
+      // Report only the containers that are not tasks of swarmd.
       const others = running.filter(({ labels }) => labels[CLUSTER_LABEL] === undefined);
       const volumes = found.map(async (volume): Promise<MeasuredVolume> => {
         const { Name: name, Labels } = volume;
@@ -128,6 +129,7 @@ export class VolumeMeter {
   }
 }
 
+/** `obstacle` says why swarmd cannot read or copy the volume, and is empty if it can. */
 async function contentOf(
   volume: EngineVolume,
 ): Promise<Pick<MeasuredVolume, "obstacle" | "isEmpty">> {

@@ -26,6 +26,7 @@ export async function removeVolume(
       return {};
     } catch (error) {
       if (isSwarmError(error, "not_found")) return {};
+      // The Engine reports a volume in use as a conflict, which arrives here as `already_exists`.
       const isInUse = isSwarmError(error, "already_exists");
       if (!isInUse || clock.monoMs() > untilMs) throw error;
       await removeEnded(engine, name, signal);

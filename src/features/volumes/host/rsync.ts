@@ -127,7 +127,8 @@ export async function copyFolder(
   tolerance: Tolerance,
   signal: AbortSignal,
 ): Promise<void> {
-  const lists = await FileLists.of(copy.to, listOfFolder(copy.from, true, signal), signal);
+  const isLive = true;
+  const lists = await FileLists.of(copy.to, listOfFolder(copy.from, isLive, signal), signal);
   await update(copy.to, lists, tolerance, { signal, env: await localSender(copy) });
   await lists.accept();
 }
@@ -155,13 +156,15 @@ export async function finishCopy(
   });
   let lists: FileLists;
   try {
-    lists = await FileLists.of(to, listOfFolder(from, false, signal), signal);
+    const isLive = false;
+    lists = await FileLists.of(to, listOfFolder(from, isLive, signal), signal);
     let hasOldTime = false;
     const holes = await lists.visitChanges(({ modifiedAtMs }) => {
       // rsync could miss only files with an old mtime: `prepareNextRound` has marked the newer ones.
       hasOldTime ||= modifiedAtMs <= flushedAtMs - COARSE_TIME_MS;
     });
-    if (!hasOldTime && holes.added < HOLE_BYTES_MIN) return await early.then(() => lists.accept());
+    const isEarlyRunEnough = !hasOldTime && holes.added < HOLE_BYTES_MIN;
+    if (isEarlyRunEnough) return await early.then(() => lists.accept());
   } finally {
     kill();
     await ended;
@@ -178,6 +181,7 @@ async function localSender({ from, runDir }: LocalCopy): Promise<Record<string, 
   };
 }
 
+/** Runs rsync so that it compares every file that the lists show as changed, with `--sparse` if that pays. */
 async function update(
   dir: string,
   lists: FileLists,

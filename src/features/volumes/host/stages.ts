@@ -52,9 +52,11 @@ export class Stages {
    */
   async open(stageId: string, name: string, signal: AbortSignal): Promise<string> {
     const stage = await this.#create(stageName(stageId, name), { [STAGE_LABEL]: stageId }, signal);
-    const [dir, note] = [await dataFolderOf(stage), await readNote(stage)];
+    const dir = await dataFolderOf(stage);
+    const note = await readNote(stage);
     const filling = `filling ${await readFile("/proc/sys/kernel/random/boot_id", "utf8")}`;
     if (note === filling) return dir;
+    // Incomplete data from before this boot may have been damaged by a power cut, so start again.
     const isSound = note === (await completeNote(stage)) || (await isEmptyFolder(dir));
     if (!isSound) await outputOf(["find", dir, "-mindepth", "1", "-delete"], signal);
     await replaceFile(notePath(stage), filling);
@@ -110,7 +112,7 @@ export class Stages {
 
   /**
    * Swaps each stage's data into its volume, or finishes an interrupted swap. Afterwards the stages
-   * hold the old data, unless that is set aside, and must be discarded.
+   * hold the old data, and must be discarded. With `keptAs`, the old data goes to a volume of that name.
    */
   async installComplete(
     stageId: string,
@@ -118,7 +120,9 @@ export class Stages {
     signal: AbortSignal,
   ): Promise<void> {
     const swaps: (readonly [string, string])[] = [];
-    const [names, changed]: [string[], string[]] = [[], []];
+    const names: string[] = [];
+    // Where the new data is now. Synced even without a swap: an interrupted attempt may not have done so.
+    const changed: string[] = [];
     for (const volume of volumes) {
       const { name, labels, needsEmpty, keptAs } = volume;
       const holder = await this.#holderOf(stageId, volume, signal);
@@ -126,6 +130,7 @@ export class Stages {
       // Links into the pool are exchanged like folders.
       const fresh = holder.Mountpoint;
       changed.push(fresh);
+      // An earlier attempt has installed this volume.
       if (holder.Name === name) continue;
       const place = await poolPlaceOf(holder);
       // Remove the copy's file lists, which would otherwise end up in every snapshot.
@@ -208,7 +213,9 @@ export class Stages {
       const { Name, Labels } = volume;
       const id = Labels?.[STAGE_LABEL] ?? "";
       // Check the name too, because users can put any label on their own volumes.
-      if (!Name.startsWith(prefixOf(id)) || !isOver(id, (await readNote(volume)) === "")) continue;
+      if (!Name.startsWith(prefixOf(id))) continue;
+      const isScratch = (await readNote(volume)) === "";
+      if (!isOver(id, isScratch)) continue;
       const place = await poolPlaceOf(volume);
       if (place !== null) await removePooledData(place);
       await orNull(docker.getVolume(Name).remove());
@@ -229,6 +236,7 @@ function notePath({ Mountpoint }: EngineVolume): string {
   return join(dirname(Mountpoint), NOTE_FILE);
 }
 
+/** The content of `NOTE_FILE`. Empty for a scratch stage, which has none. */
 async function readNote(stage: EngineVolume): Promise<string> {
   return (await orMissing(readFile(notePath(stage), "utf8"))) ?? "";
 }

@@ -28,6 +28,7 @@ export class DiskStamp {
     this.#deps = deps;
   }
 
+  /** Renews the stamp to `nextMs` if possible. Returns the stamp that is then on the disk, or 0 for none. */
   async answer(
     { expectedMs, nextMs }: Question<"stamp-disk">,
     signal: AbortSignal,
@@ -39,8 +40,9 @@ export class DiskStamp {
     const path = join(local.Mountpoint, "../..", STAMP_FILE);
     return this.#alone.use(signal, async () => {
       const stampMs = Number(await orMissing(readFile(path, "utf8"), ["ENOENT", "EACCES"])) || 0;
+      if (stampMs >= nextMs) return { stampMs };
       // Keep a stamp that is older than expected: it is evidence until the leader has recorded it.
-      if (stampMs >= nextMs || (stampMs > 0 && stampMs < expectedMs)) return { stampMs };
+      if (stampMs > 0 && stampMs < expectedMs) return { stampMs };
       try {
         await replaceFile(path, `${nextMs}\n`);
         return { stampMs: nextMs };

@@ -47,6 +47,7 @@ export async function exportFolder(
 ): Promise<void> {
   await flush(dir, signal);
   const command = ["tar", ...CREATE, ...ATTRIBUTES, "--file=-", "--directory", dir, "."];
+  // The manifest, the record of a project's files, may lie next to the directory. Put it into the archive.
   if (await hasHiddenManifest(dir)) {
     const name = basename(manifestPathOf(dir));
     command.push(`--transform=s/^${name}$/.\\/${MANIFEST}/S`, "--directory", dirname(dir), name);

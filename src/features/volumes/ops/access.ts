@@ -6,13 +6,18 @@ import type { Ref } from "../../../control/views.ts";
 import type { MoveOffer, VolumeDetails } from "../../../model/answers/slot-views.ts";
 import { groupOf, usersOf } from "../../../model/volumes/users.ts";
 
+/** Who may see and change volumes. A *subject* is a name that a user's access key must cover. */
+
 /** The subjects of a volume: the services that mount it or last did so, or else the volume's own name. */
 export function ofVolume({ view }: Asked, { name }: { readonly name: string }): readonly Subject[] {
   const users = usersOf(view, name).map(({ service: { spec } }) => {
     return { noun: "volume", ref: name, name: spec.Name, powers: powersIn(view, spec) };
   });
   if (users.length > 0) return users;
-  const owners = view.volumesNamed(name).flatMap(({ serviceName }) => serviceName || []);
+  const owners = view
+    .volumesNamed(name)
+    .map(({ serviceName }) => serviceName)
+    .filter(Boolean);
   return (owners.length > 0 ? owners : [name]).map(owner => ({
     noun: "volume",
     ref: name,

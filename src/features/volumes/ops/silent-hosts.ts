@@ -21,9 +21,11 @@ export async function checkHostsAreOff(
   const ready = readyNodes(ctx);
   const witnesses = ready.slice(0, ASKED_MAX).map(({ id }) => id);
   for (const node of view.table("nodes").unordered()) {
-    const [host, { addr }] = [hostnameOf(node), node.status];
+    const host = hostnameOf(node);
+    const { addr } = node.status;
+    if (!hostnames.includes(host)) continue;
     // Skip an address that a ready node has: a new server may have taken it over from the lost host.
-    if (!hostnames.includes(host) || ready.some(({ status }) => status.addr === addr)) continue;
+    if (ready.some(({ status }) => status.addr === addr)) continue;
     const { answers } = await askAll(
       asker,
       witnesses,

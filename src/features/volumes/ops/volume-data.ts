@@ -146,7 +146,7 @@ export async function startSwitch(
   return { ...offerOf(view, row), id: row.id };
 }
 
-function existing(
+function requireVolume(
   view: StateView,
   node: Node,
   name: string,
@@ -166,13 +166,15 @@ function promote(
 ): Promise<MoveOffer & { readonly id: string }> {
   const { view } = ctx;
   const { id: standbyId, names, homeId, copy, isHomeEmpty } = standby;
-  const [host, home] = [nodeHostname(view, node.id), nodeHostname(view, homeId)];
+  const host = nodeHostname(view, node.id);
+  const home = nodeHostname(view, homeId);
   const isLost = isGone(nodeOf(view, homeId));
   // Ignore the hold of a lost home, which is never verified. Newer data on the standby's node is kept.
   const isUnverified = homesOf(view, name).some(row => readVolume(row).trust === "unverified");
   const held = !isLost && isUnverified ? whyHeld(view, [name], "move") : null;
   if (held !== null) refuse(held);
-  if (!force && !isHomeEmpty && !isLost) {
+  const homeStillHasData = !isHomeEmpty && !isLost;
+  if (homeStillHasData && !force) {
     refuse(
       `node ${host} has the standby of volume ${name}, which lacks the last writes on node ${home}: ` +
         `run swarmd volume move ${name} ${host}, or add --force to continue without them`,
@@ -198,6 +200,7 @@ async function useVolume(
   checkManagers(view);
   const node = findNode(view, args.node);
   const record = recordOn(view, node.id, args.name);
+  // Writes that a failover has left behind may be set aside under another name, which no service mounts.
   const original = lostWritesOf(record)?.name ?? args.name;
   if (record && original !== args.name && usersOf(view, args.name).length === 0) {
     refuse(
@@ -210,6 +213,7 @@ async function useVolume(
   const needs = needsOfMove(view, { kind: "use", names: group, fromId: "", toId: node.id });
   if (!isGone(node)) await requireImages(ctx, needs, "refuse");
   let { force } = args;
+  // `ifOff` forces the switch, but only if no other node can reach the silent hosts.
   if (args.ifOff) {
     const silent = silentTasks(view, [args.name], node).map(({ nodeId }) =>
       nodeHostname(view, nodeId),
@@ -227,7 +231,7 @@ async function useVolume(
   // The node is asked under the lock, so that its copy is not removed after its answer.
   return withVolumesLocked(ctx, group, async () => {
     const { volumes } = await reportOf(ctx, node, group);
-    existing(view, node, args.name, volumes);
+    requireVolume(view, node, args.name, volumes);
     const hasDataOnNode = (name: string): boolean =>
       volumes.some(volume => volume.name === name && !volume.isEmpty);
     const { names } = groupOf(view, [args.name], hasDataOnNode);
@@ -246,7 +250,7 @@ async function prepareExport(
 ): Promise<{ readonly nodeId: string }> {
   const node = findNode(ctx.view, args.node);
   const { volumes } = await reportOf(ctx, node, [args.name]);
-  checkCopyable(existing(ctx.view, node, args.name, volumes));
+  checkCopyable(requireVolume(ctx.view, node, args.name, volumes));
   return { nodeId: node.id };
 }
 
@@ -262,6 +266,7 @@ async function checkImport(
   const report = await reportOf(ctx, node, [name]);
   const copy = { nodeId: node.id, name, found: report.volumes[0] };
   const askGuard = (): readonly Permit[] => [permitOf(view, { ...copy, action: "replace", force })];
+  // Throws if the guard (core/guard.ts) protects the present data. It is asked again when the move starts.
   askGuard();
   report.volumes.forEach(checkCopyable);
   checkSwitch(view, node, [name], force);
@@ -269,6 +274,7 @@ async function checkImport(
     task => isWanted(task.desiredState) && !isSilent(view, task),
   );
   const isEmpty = report.volumes.every(volume => volume.isEmpty);
+  // A running task is in the way, unless it runs on this node and the volume there is still empty.
   const user = running.find(({ nodeId }) => !isEmpty || nodeId !== node.id)?.serviceName;
   if (user === undefined) return { needsEmpty: running.length > 0, askGuard };
   return refuse(

@@ -114,6 +114,7 @@ async function startMoves(ctx: OperationContext, moving: Moving): Promise<readon
     const moves = groups.flatMap((group, i) => {
       const cannot = `volume ${group.names[0]} cannot leave node ${host}`;
       const blocker = blockerAtSource(view, group, source);
+      // A *hold* is a doubt about which copy has the right data.
       // A hold still refuses the drain: the user can end it, and draining would stop the services.
       if (blocker !== null && drains && whyHeld(view, group.names, "move") === null) {
         ctx.warn(`${cannot}: ${blocker}`);
@@ -123,6 +124,7 @@ async function startMoves(ctx: OperationContext, moving: Moving): Promise<readon
       if (reason !== null) return refuse(`${cannot}: ${reason}`);
       const size = sizeOf(group, source);
       const to = targets.take(group, size, candidates);
+      // Instead of a node, `take` may return why none fits.
       if (typeof to === "string") return refuse(`${cannot}: ${to}`);
       const standbyId = standbyOn(view, to.id, group.names)?.id;
       const row: MoveFields = {
@@ -228,6 +230,7 @@ function listMoves({ view }: OperationContext): readonly MoveView[] {
   return moves.map(move => {
     const { id, phase, copiedBytes, message, asideNames } = move;
     const listed = { ...offerOf(view, move), id, phase, copiedBytes, message };
+    // Say more only if the node was ordered to install other data, and to set the present data aside.
     if (asideNames === undefined || isRoutine(move)) return listed;
     // The node may have carried out the order, and failed before it could say so.
     const open = phase === "failed" ? `; node ${listed.to} may have the new data already` : "";
@@ -243,6 +246,7 @@ function cancellation(
   { view, by }: OperationContext,
   parts: readonly VolumeMove[],
 ): readonly Change[] {
+  // A part that has its data but has not installed it is stuck if it reports a message or has lost its node.
   const isStuck = parts.some(
     move => move.step === "filled" && (move.message !== "" || lossOf(view, move) !== null),
   );

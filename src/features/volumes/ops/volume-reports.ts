@@ -27,9 +27,9 @@ async function askForReport(
     const question = { kind: "measure-volumes", names: part, waitMs } as const;
     return askNode(askerOf(ctx), nodeId, question, ctx.signal, waitMs + ANSWER_MS);
   };
-  const further = Array.from({ length: Math.ceil(names.length / MEASURED_AT_ONCE) - 1 }, (_, i) => {
-    return (i + 1) * MEASURED_AT_ONCE;
-  });
+  // Always send the first request, because even without names it reports the node's free space.
+  const further: number[] = [];
+  for (let at = MEASURED_AT_ONCE; at < names.length; at += MEASURED_AT_ONCE) further.push(at);
   const [first, ...others] = await Promise.all([ask(0), ...further.map(ask)]);
   return { ...first, volumes: [first, ...others].flatMap(({ volumes }) => volumes) };
 }
@@ -70,6 +70,7 @@ export function readyNodes({ view }: OperationContext): readonly Node[] {
   return [...view.table("nodes").all()].filter(({ status }) => status.state === "ready");
 }
 
+/** The reports without the errors of the nodes that did not answer. */
 export function answered(
   reports: ReadonlyMap<string, VolumeReport | string>,
 ): ReadonlyMap<string, VolumeReport> {

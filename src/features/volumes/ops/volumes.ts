@@ -65,12 +65,9 @@ async function surveyVolumes(
     names,
     SIZE_WAIT_MS,
   );
-  warnOfSilence(
-    ctx,
-    new Map(
-      [...reports].flatMap(([id, report]) => (typeof report === "string" ? [[id, report]] : [])),
-    ),
-  );
+  const errors = new Map<string, string>();
+  for (const [id, report] of reports) if (typeof report === "string") errors.set(id, report);
+  warnOfSilence(ctx, errors);
   return allVolumes(ctx.view, answered(reports)).filter(volume => isListed(volume.name));
 }
 
@@ -101,6 +98,7 @@ function findReplica(view: StateView, ref: string): Replica {
 /** What ties the replica to its node. Throws failed_precondition if nothing does, or if the replica runs. */
 function tieOfReplica(view: StateView, ref: string): SlotTie {
   const { service, slot } = findReplica(view, ref);
+  // `awaited`: volumes that only the bucket has. `silent`: tasks that may still run on a node that is down.
   const { nodeId, volumes, awaited, silent, running } = pinOf(view, service, slot);
   const replica = replicaName(service.spec.Name, slot);
   const hostname =
@@ -197,6 +195,7 @@ function withoutRecord(
   if (volume === undefined) return [];
   const isGivenUp = isHome(volume) && moveOf(view, name) === undefined;
   return [
+    // The copy on a removed node still exists, so keep a record that recognizes it if the host returns.
     view.table("nodes").get(nodeId) === undefined
       ? supersede(view, volume)
       : { op: "delete", table: "volumes", id: volume.id, ifVersion: volume.version },
