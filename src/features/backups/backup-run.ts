@@ -141,6 +141,7 @@ export class BackupRun {
     }));
     this.#joint?.leave();
     signal.throwIfAborted();
+    // Only a failure has a message.
     if ("message" in result) {
       if (this.#isOutdated(run.id) || this.#hasYieldedToRestore)
         return this.#write(() => START_AGAIN, signal);
@@ -188,9 +189,10 @@ export class BackupRun {
     const [first] = this.#rows;
     if (bucket.isPaused) throw failure("backups are paused");
     if (blocker !== null) throw failure(blocker);
+    // Throws while it is in doubt whether this node has the right data.
     const checkNotBlocked = (): void => {
-      const held = whyHeld(store.view, names, "backup");
-      if (held !== null) throw failure(held);
+      const reason = whyHeld(store.view, names, "backup");
+      if (reason !== null) throw failure(reason);
     };
     await this.#checkDisk(signal);
     checkNotBlocked();
@@ -275,6 +277,7 @@ export class BackupRun {
       store: { view },
       logger,
     } = this.#deps;
+    // Whether the node holds a copy (`unsent`) other than the one that this run has made (`copy`).
     const isEarlier = ({ unsent, copy }: Backup): boolean =>
       Boolean(unsent) && unsent?.atMs !== copy?.atMs;
     const rows = this.#rows.flatMap(row => backupOf(view, row.id) ?? []).filter(isEarlier);
@@ -319,7 +322,8 @@ export class BackupRun {
    */
   async #runJob(job: BackupJob, id: string, signal: AbortSignal): Promise<JobReport> {
     const { store, logger } = this.#deps;
-    const [joint, { nodeId }] = [this.#joint, this.#item];
+    const joint = this.#joint;
+    const { nodeId } = this.#item;
     if (joint === undefined || !store.view.table("nodes").get(nodeId)?.description?.joinsBackups) {
       // COMPAT(0.4): nodes of that release take no cues, and copy on their own.
       joint?.leave();
@@ -398,6 +402,7 @@ export class BackupRun {
     }));
     const stack = projectOf(store.view, this.#item.names[0] ?? "");
     const all = stack === null ? [] : volumesOfProject(store.view, stack);
+    // A larger project is not backed up as a whole, so its volumes expire separately.
     const project = all.length <= PROJECT_VOLUMES_MAX ? all : [];
     const isUnfinished = this.#rows.some(({ cleanUp }) => cleanUp.problem !== "");
     const options = { project, mayBeFull, isUnfinished };

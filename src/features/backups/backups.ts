@@ -71,6 +71,7 @@ export class Backups {
       await store.submit(changes.slice(0, MAX_CHANGES_PER_TRANSACTION), group.signal);
       return 0;
     }
+    // Let a prepared backup go on to pause its containers once a release has claimed it.
     for (const [{ names }, joint] of this.#running) {
       const rows = names.flatMap(name => backupOf(view, name) ?? []);
       if (rows.some(({ run, isUnclaimed }) => run && !isUnclaimed)) joint?.claim();
@@ -88,9 +89,7 @@ export class Backups {
       if (!isOfProject && !this.#conflictsWithRunning(item)) this.#start(item, group);
     }
     if (bucketOf(view) === undefined) return null;
-    const waits = backups.flatMap(({ dueMs }) =>
-      dueMs !== null && dueMs > nowMs ? dueMs - nowMs : [],
-    );
+    const waits = backups.map(({ dueMs }) => (dueMs ?? nowMs) - nowMs).filter(waitMs => waitMs > 0);
     return waits.reduce((a, b) => Math.min(a, b), RECHECK_MS);
   }
 
@@ -110,6 +109,7 @@ export class Backups {
     const isCopying = [...this.#running].some(([{ names, nodeId }, joint]) => {
       if (joint === undefined || joint.work.stack === work.stack) return false;
       const isShared = work.parts.some(part => part.nodeId === nodeId);
+      // A part records its local copy with the moment of the backup when it has finished copying.
       return isShared && backupOf(store.view, names[0] ?? "")?.copy?.moment !== joint.moment;
     });
     if (isCopying && !work.isRequested) return;
@@ -127,6 +127,7 @@ export class Backups {
     );
   }
 
+  /** Has each node remove the shadow copies (local copies that backups read) that are no longer needed. */
   #removeShadowCopies(backups: readonly BackupView[], group: TaskGroup): void {
     const { store, logger } = this.#deps;
     const jobs = new NodeJobs({ ...this.#deps, view: store.view });

@@ -96,7 +96,8 @@ export class Catalog implements BucketCatalog {
   list(bucket: BucketClaim, name: string, outer: AbortSignal): Promise<readonly ListedBackup[]> {
     return this.#quickly(bucket, outer, async signal => {
       const { complete, receipts } = await this.#repository(bucket, name, signal).contents();
-      const [writer, lastOrder] = [writerOf(bucket), this.#lastOrder()];
+      const writer = writerOf(bucket);
+      const lastOrder = this.#lastOrder();
       // Until a restored cluster takes the bucket over, the backups of its original are not foreign.
       const others = bucket.isPaused
         ? []
@@ -140,10 +141,13 @@ export class Catalog implements BucketCatalog {
   takeOver(bucket: BucketClaim, force: boolean, outer: AbortSignal): Promise<number> {
     return this.#quickly(bucket, outer, async signal => {
       const files = openFiles(bucket, this.#clock, signal);
+      // Only a restored cluster is paused. Any other just checks that it is still the writer.
       if (!force && !bucket.isPaused)
         return (await this.#ownReceipts(files, bucket))[0]?.order ?? 0;
       const receipts = receiptsIn(await files.list(WRITER_DIR));
-      const [[last], writer] = [receipts, writerOf(bucket)];
+      const [last] = receipts;
+      const writer = writerOf(bucket);
+      // `writer` is the time at which this cluster began, so a later backup is that of another cluster.
       if (!force && last?.writer !== writer) {
         if (last && isForeign(last, writer, this.#lastOrder())) throw otherWriter(last.atMs);
         // COMPAT(0.3): that release leaves no receipts, so look at its hourly backups of the state.
@@ -168,7 +172,8 @@ export class Catalog implements BucketCatalog {
     return this.#quickly(bucket, outer, async signal => {
       const files = openFiles(bucket, this.#clock, signal);
       const names = await files.list(WRITER_DIR);
-      const [lastMs, { recoveredAtMs = 0 }] = [lastFoundingIn(names), bucket];
+      const lastMs = lastFoundingIn(names);
+      const { recoveredAtMs = 0 } = bucket;
       if (lastMs === 0 && this.#lastOrder() > 0) throw failure("it is empty, or not mounted");
       if (lastMs > 0 && recoveredAtMs > lastMs)
         await files.put([`${WRITER_DIR}/${recoveryName(recoveredAtMs)}`]);
@@ -203,7 +208,8 @@ export class Catalog implements BucketCatalog {
     for (const dir of dirs) last = Math.max(last, receiptsIn(await files.list(dir))[0]?.order ?? 0);
     await record(last + 1);
     await write(files, { order: last + 1, writer: writerOf(bucket), atMs }, dirs, earlier);
-    if (host !== undefined && bucket.address.startsWith("/"))
+    const isDirectory = bucket.address.startsWith("/");
+    if (host !== undefined && isDirectory)
       await this.#checkShared(bucket, { names, atMs, host }, signal);
     return last + 1;
   }
@@ -222,7 +228,10 @@ export class Catalog implements BucketCatalog {
     for (const waitMs of SHARED_WAITS_MS) {
       await sleep(this.#clock, waitMs, signal);
       const { complete } = await this.#repository(bucket, name, signal).contents();
-      if (complete.some(snapshot => snapshot.atMs === atMs)) return void this.#sharing.add(key);
+      if (complete.some(snapshot => snapshot.atMs === atMs)) {
+        this.#sharing.add(key);
+        return;
+      }
     }
     throw failure(
       `the leader does not see the backup that ${host} has written to ${bucket.address}: ` +

@@ -67,7 +67,8 @@ export class ClusterBackup {
     const faults: string[] = [];
     const stored = neededImages(view).size === 0 ? [] : await restic.snapshots();
     const known = new Set(stored.flatMap(snapshot => tagValues(snapshot, "image")));
-    const [seen, skipped] = [new Set<string>(), new Set<string>()];
+    const seen = new Set<string>();
+    const skipped = new Set<string>();
     // A deployment during an upload may need further images.
     const next = (): string | undefined => [...neededImages(view)].find(image => !seen.has(image));
     for (let image = next(); image !== undefined; image = next()) {
@@ -155,7 +156,7 @@ async function open(
 interface Newest {
   readonly restic: Restic;
   readonly state: Snapshot & Tagged;
-  /** By name: the id of the image's snapshot. */
+  /** By name: the id of the image's snapshot, or undefined if the bucket lacks it. */
   readonly images: ReadonlyMap<string, string | undefined>;
 }
 

@@ -166,16 +166,19 @@ function backupProblem(
   bucket: Bucket,
   nowMs: number,
 ): string {
+  // The host is lost, and tasks wait for a restore or there is a backup to restore.
   if (isLost && (isAwaited || last !== null)) {
     if (bucket.isPaused)
       return "its host has not connected. If the old hosts are permanently lost, run: swarmd bucket restore";
     return `its host is down or gone. If that is permanent, run: swarmd volume restore ${name}`;
   }
+  // A failure matters only while backups are wanted, and if it will not pass by itself.
   if (failure !== null && schedule !== OFF && !bucket.isPaused && !isTransient(failure))
     return failure.message;
   if (check?.problem)
     return `the check failed: ${check.problem}. To repeat it: swarmd bucket check`;
   if (bucket.isPaused) {
+    // A volume without a schedule is never late, so the pause does not affect it.
     return lateAtMs === null ? "" : "paused. Unless this is a drill, run: swarmd bucket resume";
   }
   if (lateAtMs !== null && nowMs >= lateAtMs) return "the last two scheduled backups are missing";

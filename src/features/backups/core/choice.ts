@@ -79,6 +79,8 @@ export function warningsAbout(
   const { name, bytes, atMs, generation } = chosen;
   const earlier = all.filter(backup => backup.atMs < atMs);
   const warnings: BackupWarning[] = [];
+  // `rival` is the last backup before the loss, which the backup after it is the first to show. It is
+  // offered only if the loss is serious and recent.
   const add = (text: string, rival: ListedBackup, isSerious: boolean): void => {
     const lostAtMs = (earlier[earlier.indexOf(rival) - 1] ?? chosen).atMs;
     warnings.push(isSerious && atMs - lostAtMs < RECENT_LOSS_MS ? { text, rival } : { text });
@@ -100,6 +102,7 @@ export function warningsAbout(
 
 /** Whether the volume was removed with its project between `backup` and the `next` one. */
 function isLastOfProject(backup: ListedBackup, next: ListedBackup | undefined): boolean {
+  // A project's history begins anew when it is deployed after its removal.
   const [before, after] = [backup, next].map(other => other?.record?.history?.beganAtMs);
   return Boolean(before && after) && before !== after && backup.generation !== next?.generation;
 }

@@ -29,6 +29,7 @@ export function withheldUntil(
   // Prefer keys that can read data: an older view-only key must not unlock old backups for a newer key.
   const reading = keys.filter(({ role }) => isAtLeast(role, "deploy"));
   const deciding = reading.length > 0 ? reading : keys;
+  // A key without a project is valid for the whole cluster.
   if (deciding.some(({ project }) => project === "")) return undefined;
   return lastRemoval(view, name, Math.min(...deciding.map(key => key.createdAtMs)));
 }

@@ -5,7 +5,7 @@ import type { StateView } from "../../../model/state/view.ts";
 import { pinnedBackups } from "./projects.ts";
 import { backupSource } from "./schedule.ts";
 
-/** Which local copies of backups the nodes must keep. */
+/** Which *shadow copies*, the local copies of volumes that backups read, the nodes must keep. */
 
 /** The copy that a node holds because the bucket lacks it, if a release still needs that copy. */
 export function neededCopy(view: StateView, { id, unsent }: Backup): UnsentCopy | null {
@@ -28,7 +28,7 @@ export function neededShadowCopies(
   // Also keep copies that a release needs, even if the release has taken the volume out of use.
   for (const row of view.table("backups").unordered()) {
     const names = shadowCopies.get(neededCopy(view, row)?.nodeId ?? "");
-    if (names?.includes(row.id) === false) names.push(row.id);
+    if (names !== undefined && !names.includes(row.id)) names.push(row.id);
   }
   return shadowCopies;
 }

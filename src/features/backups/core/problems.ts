@@ -38,11 +38,12 @@ export function withRestore(
   isOwn: (volume: string) => boolean,
   host: string | null = null,
 ): Problem {
-  const lost = backups.flatMap(({ name, isLost, last }) =>
-    isLost && last && isOwn(name) ? name : [],
-  );
+  const lost = backups
+    .filter(({ name, isLost, last }) => isLost && last !== null && isOwn(name))
+    .map(({ name }) => name);
   if (lost.length === 0) return problem;
-  const command = `swarmd volume restore ${(lost.length > 1 && host) || lost[0]}`;
+  const target = lost.length > 1 && host ? host : lost[0];
+  const command = `swarmd volume restore ${target}`;
   const hasChoice = lost.some(name => mayReturn(view, name));
   // The problem about the host itself already gives the advice.
   if (hasChoice && problem.cause === "down") return problem;
@@ -81,9 +82,9 @@ export function unrestoredProblems(
     const homes = homesOf(view, name).map(({ nodeId }) => nodeOf(view, nodeId));
     return homes.length > 0 && homes.every(node => node?.status.state !== "ready");
   };
-  const lost = backups.flatMap(({ name, isLost, last }) =>
-    last && (isLost || isAway(name)) ? name : [],
-  );
+  const lost = backups
+    .filter(({ name, isLost, last }) => last !== null && (isLost || isAway(name)))
+    .map(({ name }) => name);
   if (lost.length === 0) return [];
   const text = "The cluster was restored, but its volumes were not";
   const restore = "swarmd bucket restore";
@@ -135,7 +136,11 @@ function longPauses(backups: readonly BackupView[]): readonly Problem[] {
  */
 function endedBackups(view: StateView): readonly Problem[] {
   return [...view.table("backups").all()].flatMap(({ id: name, last, isAwaited }): Problem | [] => {
-    if (last === null || !isAwaited || isKept(view, name) || isRemote(view, name)) return [];
+    // The volume never had a backup, or a user has given up its data.
+    if (last === null || !isAwaited) return [];
+    // A kept volume still gets backups, and one on a remote file system needs none from swarmd.
+    if (isKept(view, name) || isRemote(view, name)) return [];
+    // `prefer` is the mode of a service without the label `swarmd.data`.
     const user = usersOf(view, name)
       .map(({ service }) => readService(service.spec))
       .find(({ data, isGlobal }) => data === "prefer" && !isGlobal);

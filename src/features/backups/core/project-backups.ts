@@ -33,9 +33,10 @@ export function projectBackups(
     all.filter(backup => backup.moment === undefined),
     backup => backup.atMs,
   );
+  // By name: the time of the volume's first backup.
   const firstOf = new Map(all.toReversed().map(({ name, atMs }) => [name, atMs]));
   const existingAt = (atMs: number): readonly string[] =>
-    [...firstOf].flatMap(([name, sinceMs]) => (sinceMs <= atMs ? name : []));
+    [...firstOf].filter(([, sinceMs]) => sinceMs <= atMs).map(([name]) => name);
   const expectedIn = (volumes: Group): readonly string[] =>
     recordOf(volumes)?.volumes.filter(name => histories.has(name)) ??
     // COMPAT(0.5): backups of that release do not say which volumes the project had.
@@ -65,6 +66,7 @@ function withParts(joint: readonly Group[], parts: readonly Group[]): readonly G
   for (const { backup, part } of pairs) {
     if (fits(backup, part) && left.delete(part)) backup.push(...part);
   }
+  // Parts that fit no joint backup form backups of their own.
   const loose: Chosen[][] = [];
   for (const part of left) {
     const last = loose.at(-1);

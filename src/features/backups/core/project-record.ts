@@ -52,7 +52,9 @@ export function dataHistory(
   nowMs: number,
 ): DataHistory | undefined {
   const releases = releasesOf(view, stack);
-  const [last, current] = [releases.at(-1), currentOf(releases)];
+  // The two differ if the last release did not become current. `last.began` is the history at its start.
+  const last = releases.at(-1);
+  const current = currentOf(releases);
   if (last === undefined || current === undefined) return undefined;
   const runs = (last.runs ?? []).map(({ service }) => ({ kind: "run", service }) as const);
   // While a project is down, only one-off jobs can run on its data.

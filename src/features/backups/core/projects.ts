@@ -89,6 +89,7 @@ export function dueProjects(
 ): readonly ProjectWork[] {
   const isFree = ({ name }: BackupView): boolean =>
     isAtRest(view, name) && !backupOf(view, name)?.run && !context.isInProgress(name);
+  // A backup is urgent if it was requested (`isBusy`), is the volume's first, or has waited long enough.
   const isUrgent = ({ isBusy, dueMs, last }: BackupView): boolean =>
     isBusy || (dueMs !== null && (last === null || dueMs + BUSY_VOLUME_WAIT_MS <= context.nowMs));
   return [...projects].flatMap(([stack, all]) => {
@@ -127,6 +128,7 @@ function dueAmong(
     const next = times.next(nowMs) ?? nowMs;
     return (times.next(next) ?? Number.POSITIVE_INFINITY) - next;
   };
+  // A first backup or a retry takes no other volumes along.
   const regular = volumes.filter(
     volume => isDue(volume) && volume.last !== null && volume.failure === null,
   );
@@ -149,8 +151,9 @@ function inParts(
     const place = backupSource(view, first.name);
     const joins = (name: string): boolean => {
       const other = left.get(name);
-      if (other === undefined || (other.pauseLimitMs === 0) !== (first.pauseLimitMs === 0))
-        return false;
+      if (other === undefined) return false;
+      // Volumes that are copied without a pause never share a part with those that need one.
+      if ((other.pauseLimitMs === 0) !== (first.pauseLimitMs === 0)) return false;
       const isIncluded = due.includes(other) || other.schedule === first.schedule;
       return isIncluded && backupSource(view, name).nodeId === place.nodeId;
     };

@@ -146,6 +146,7 @@ export function expired<T extends Snapshot>(
   const moments = new Set(kept.map(({ atMs }) => atMs));
   return volumes.map(({ complete, unconfirmed, keep, pinned = [] }) => {
     const longestMs = Math.max(keep.hours / 24, keep.days, keep.weeks * 7) * MS_PER_DAY;
+    // The start of the longest retention period, or the oldest kept backup if that is earlier.
     const limitMs = complete.reduce(
       (min, { atMs }) => (moments.has(atMs) ? Math.min(min, atMs) : min),
       (complete[0]?.atMs ?? 0) - longestMs,

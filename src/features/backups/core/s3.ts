@@ -55,6 +55,7 @@ export function pageOf(xml: string, prefix: string): Page | null {
   const paths = [...elementsOf(xml, "Key"), ...elementsOf(xml, "Prefix")];
   const next =
     elementOf(xml, "IsTruncated") === "true" ? elementOf(xml, "NextContinuationToken") : null;
+  // An empty token means that the list is truncated, but cannot be continued.
   if (next === "" || !paths.every(path => path === "" || `${path}/`.startsWith(prefix)))
     return null;
   const names = paths.map(path => path.slice(prefix.length).replace(/\/$/, ""));

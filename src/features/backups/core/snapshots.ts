@@ -90,6 +90,7 @@ export function completeIn<T extends Snapshot>(
     .sort((a, b) => b.generation - a.generation || timeOf(b) - timeOf(a));
   const [last] = confirmed;
   if (last === undefined) return older;
+  // Backups without a receipt come last, except for those that are later than all confirmed ones.
   const latestMs =
     confirmed.reduce((max, snapshot) => Math.max(max, timeOf(snapshot)), 0) || last.atMs;
   const isLater = (snapshot: T): boolean =>

@@ -26,7 +26,10 @@ export class DirectoryFiles implements BucketFiles {
   list(dir: string): Promise<readonly string[]> {
     return this.#inTime(async () => {
       const names = await orMissing(readdir(join(this.#root, dir)));
-      if (names !== null || (await orMissing(readdir(this.#root))) !== null) return names ?? [];
+      if (names !== null) return names;
+      // A missing directory counts as empty, but only if the bucket itself is there.
+      const hasRoot = (await orMissing(readdir(this.#root))) !== null;
+      if (hasRoot) return [];
       const text = `directory ${this.#root} does not exist: mount it on every host`;
       throw new SwarmError("failed_precondition", text);
     });

@@ -97,6 +97,7 @@ export class SftpFiles implements BucketFiles {
       }),
     );
     const lines = output.split("\n").filter(line => line !== "");
+    // Without even an echoed command, the login has failed.
     if (lines.length > 0) return { isDone: end.code === 0, lines, stderr: end.stderr };
     throw loginFailure(lastLineOf(end.stderr.replace(/^Connection closed\W*$/gm, "")));
   }

@@ -79,7 +79,8 @@ export interface BucketWorkDeps {
  *
  * A backup first makes a local copy while the containers are paused (a shadow copy, or a snapshot of the
  * standby pool), and then has restic upload that copy. A restore fills a *stage*, a temporary volume that
- * replaces the real one later.
+ * replaces the real one later. A *held* copy stays on the node until the bucket has it. A *part* is this
+ * node's share of a project's backup, whose pauses the leader coordinates.
  */
 export class BucketWork implements BucketWorker {
   readonly answers: Answerers<"can-back-up" | "joint-backup"> = {
@@ -142,9 +143,10 @@ export class BucketWork implements BucketWorker {
     );
     const own = held.filter(({ jobId, facts }) => jobId === id || facts.atMs === job.heldAtMs);
     if (own[0] !== undefined && own.length === job.volumes.length) {
-      this.#parts.get(id)?.copied(own[0].facts.atMs, false, true);
+      this.#parts.get(id)?.copied(own[0].facts.atMs, /* isStill */ false, /* isHeld */ true);
       return this.#uploadInTurn(job, own, signal);
     }
+    // The job was only to upload a held copy, which is gone. The empty result tells the leader so.
     if (job.heldAtMs !== undefined) return { pauseMs: 0, bytes: [] };
     await this.#held.release(held);
     return this.#backUp(job, id, signal);
@@ -155,8 +157,9 @@ export class BucketWork implements BucketWorker {
     const { volumes, before, writer } = job;
     await checkPrograms(signal);
     // COMPAT(0.3): a leader of that release sends no `writer`, and creates no repositories.
-    for (const { repository } of writer === undefined ? volumes : []) {
-      await new BackupRepository(repository, this.#cacheDir, this.#deps.clock, signal).create();
+    if (writer === undefined) {
+      for (const { repository } of volumes)
+        await new BackupRepository(repository, this.#cacheDir, this.#deps.clock, signal).create();
     }
     for (const command of before) {
       await withDeadline(this.#deps.clock, "the dump", BEFORE_LIMIT_MS, signal, inner =>
@@ -171,7 +174,8 @@ export class BucketWork implements BucketWorker {
     const pooled = await this.#snapshot(job, pausing, signal);
     let isHeld = false;
     try {
-      for (const name of pooled ? names : []) await removeShadowCopy(this.#deps.engine, name);
+      // Volumes in the pool need no shadow copy any more.
+      if (pooled) for (const name of names) await removeShadowCopy(this.#deps.engine, name);
       const { folders, atMs, pauseMs } =
         pooled ?? (await this.#shadowCopies.take(names, job.pauseLimitMs, signal, pausing));
       const wasPaused = pausesContainers && pooled?.hasPauseFailed !== true;
