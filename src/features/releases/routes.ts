@@ -61,6 +61,7 @@ export const STACK_ROUTES = [
       "`?backup=`: the `moment` of the project's backup that precedes the release. " +
       PROVENANCE_HELP,
     answer: async ({ params, query, body: request }, exchange) => {
+      // A user who is limited to some projects may deploy only images to which they have a right.
       if (exchange.limited !== null) {
         const { specs, removedSpecs = [] } = await exchange
           .of<ReleaseOperations>()

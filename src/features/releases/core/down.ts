@@ -78,6 +78,7 @@ export function repeatsLastRelease(
     dataChangedAtMs(view, stack) <= down.createdAtMs &&
     specs.every(spec => earlier.some(other => sameVersion(other, spec))) &&
     specs
+      // Each mounted volume must still exist on some node.
       .flatMap(spec => [...mountedNames({ id: "", spec }).keys()])
       .every(name => homesOf(view, name).length > 0)
   );
@@ -89,7 +90,8 @@ export function missingNetworks(
   stack: string,
   specs: readonly NamedSpec[],
 ): readonly Network["spec"][] {
-  const [used, newIds] = [networkIdsIn(specs), newNetworkIds(view, stack)];
+  const used = networkIdsIn(specs);
+  const newIds = newNetworkIds(view, stack);
   const missing = removedNetworks(view, stack).filter(({ id }) => used.has(id) && !newIds.has(id));
   return missing.map(({ spec }) => spec);
 }

@@ -49,9 +49,11 @@ export function changesBetween(
   before: readonly NamedSpec[],
   after: readonly NamedSpec[],
 ): readonly string[] {
-  const [old, now] = [byName(before), byName(after)];
+  const old = byName(before);
+  const now = byName(after);
   return [...new Set([...old.keys(), ...now.keys()])].sort().flatMap(name => {
-    const [was, is] = [old.get(name), now.get(name)];
+    const was = old.get(name);
+    const is = now.get(name);
     if (was === undefined || is === undefined) return changeLine(stack, was, is);
     return sameVersion(was, is) ? [] : changeLine(stack, withStateOf(was, is), is);
   });
@@ -92,6 +94,8 @@ export function outsideChanges(view: StateView, stack: string): OutsideChanges |
   const by = [...new Set(authors.map(author => author.by))].join(", ");
   const atMs = Math.max(sinceMs, ...authors.map(author => author.atMs));
   const { number = 0, failure } = releases.at(-1) ?? {};
+  // If no user has changed anything, the differences may just be the new images that the automatic
+  // rollback has left in place.
   const isKept = authors.length === 0 && failure?.keptImages?.length === changes.length;
   return { by, atMs, changes, ...(isKept && { keptFrom: number }) };
 }
@@ -167,7 +171,8 @@ export function withOutsideChanges(releases: readonly Release[], target: Release
   const later = releases.filter(({ number }) => number > found.number);
   const isReplaced = (name: string): boolean =>
     later.some(release => release.watched.includes(name) || !byName(release.services).has(name));
-  const [dropped, proven] = [found.watched.filter(isReplaced), byName(target.services)];
+  const dropped = found.watched.filter(isReplaced);
+  const proven = byName(target.services);
   const services = found.services.flatMap(spec =>
     dropped.includes(spec.Name) ? (proven.get(spec.Name) ?? []) : spec,
   );
@@ -204,15 +209,17 @@ export function appendRelease(
   const unadopted = byName(found?.earlier.filter(spec => !watched.includes(spec.Name)) ?? []);
   const services = added.services.map(spec => unadopted.get(spec.Name) ?? asReleased(spec));
   const { history, outside } = withHistory(moment, stack, found?.release);
-  const data = dataBefore &&
+  const savedData = dataBefore &&
     history && { dataBefore: { ...dataBefore, release: history.release, history } };
+  // `began` is the history of the data on which the release starts. A restore brings its own.
   const began = added.restored ? added.began : history;
+  // A `down` runs no new code, so it keeps the fingerprint of the code that last had the data.
   const code = (added.down && history?.code) ?? releaseCode(earlier, { ...added, services });
   const containerNames = containerNamesOf(moment.view, stack);
   const release: NewRelease = {
     ...(containerNames && { containerNames }),
     ...added,
-    ...data,
+    ...savedData,
     ...(began && { began }),
     ...(added.origin === "compose up" &&
       repeatsLastRelease(moment.view, stack, services) && { isRepetition: true }),
@@ -227,6 +234,8 @@ export function appendRelease(
     return { id, stack, number, ...fields };
   });
   const changes: Change[] = rows.map(row => ({ op: "create", table: "releases", row }));
+  // Settle the last release. It counts as deployed if all its services work by now and no site is in
+  // doubt. Otherwise an unfinished release is replaced, and a failed one stays failed.
   if (isOpen && (unproven.length === 0 || last.state === "deploying")) {
     const awaitsSite = last.state === "deploying" && last.sites?.isOpen && last.sites.notes?.length;
     const fields = {
@@ -268,6 +277,7 @@ function withHistory(
   const release = (releasesOf(view, stack).at(-1)?.number ?? 0) + 1;
   const { beganAtMs = Math.floor(nowMs), jobs = [], gaps = [], others: all = [] } = present ?? {};
   const others = all.filter(({ kind }) => kind !== "outside");
+  // Reuse the fingerprint, unless the history lists code from outside, which now becomes the release.
   const code = present && others.length === all.length ? present.code : projectCode(found.services);
   return { history: { beganAtMs, release, code, jobs, others, gaps }, outside: { ...found, code } };
 }

@@ -36,13 +36,15 @@ export function withoutRiskyDowngrades(
   const isProxy =
     site !== undefined && !all.some(step => step.after?.Name === site && changesImage(step));
   const proxy = isProxy ? view.serviceByName(site) : undefined;
+  // The steps whose service keeps its new image, each with the spec that has that image.
   const kept = new Map<Step, NamedSpec>();
   for (const step of all) {
     const writer = newerWriter(view, step);
     if (writer === undefined || isOwnCode(writer)) continue;
     const hasFailed =
       failed.includes(writer.Name) && imageOf(writer) === imageOf(step.before?.spec);
-    if (!hasFailed && !(proxy && mayBeBackend(writer, proxy.spec))) kept.set(step, writer);
+    const mayBeCause = hasFailed || (proxy !== undefined && mayBeBackend(writer, proxy.spec));
+    if (!mayBeCause) kept.set(step, writer);
   }
   // Services that share an image are one program, even if CI builds it, so they are downgraded
   // together. Databases are exempt, because their image also runs their tools and other servers.
@@ -52,15 +54,17 @@ export function withoutRiskyDowngrades(
   for (const [step, writer] of kept)
     if (withdrawn.includes(imageOf(writer)) && !isDatabase(writer)) kept.delete(step);
   const steps = all.flatMap((step): Step | [] => {
-    const [after, { before }] = [kept.get(step), step];
+    const { before } = step;
+    const after = kept.get(step);
     if (after === undefined || before === undefined) return step;
     return sameTasks(before.spec, after) ? [] : { before, after: withStateOf(after, before.spec) };
   });
   return { steps, keptImages: [...kept.values()].map(({ Name }) => Name) };
 }
 
-/** The spec that last ran on the service's kept volumes, if the step would give them another image. */
+/** The spec that last ran on the service's persistent volumes, if the step gives them another image. */
 function newerWriter(view: StateView, { before, after }: Step): NamedSpec | undefined {
+  // Ignore services that are created or removed, and those that run once, such as migrations.
   if (before === undefined || after === undefined || roleOf(view, before) === "step")
     return undefined;
   const last = view.tasksOfService(before.id).filter(mayHaveRun).sort(compareByAge).at(-1);

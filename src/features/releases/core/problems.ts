@@ -126,6 +126,7 @@ function remediesOf(
   const hasSameImage = (name: string): boolean =>
     readService(services.find(({ Name }) => Name === name)).image ===
     readService(view.serviceByName(name)?.spec).image;
+  // If the rollback has changed no image of the broken services, old code on new data is not the cause.
   if (failure && broken.includes(failure.service) && broken.every(hasSameImage))
     return { sentences: undoAdvice, command: `swarmd logs ${failure.service}` };
   const again =
@@ -134,6 +135,10 @@ function remediesOf(
   return { sentences: [again, ...undoAdvice], command: rollbackCommand(release) };
 }
 
+/**
+ * Whether a service that the automatic rollback has changed fails too. Services that run once, and those
+ * that kept their new image, were not rolled back.
+ */
 function failsAfterRollback(
   view: StateView,
   { failure }: Release,
@@ -154,7 +159,8 @@ function failsAfterRollback(
 /** Updates that have missed their deadline, except those that the problem of a release covers. */
 function overdueUpdates(view: StateView): readonly Problem[] {
   return [...visibleServices(view)].flatMap(service => {
-    const [{ id, spec }, detail] = [service, overdueUpdateText(service)];
+    const { id, spec } = service;
+    const detail = overdueUpdateText(service);
     if (detail === null) return [];
     const release = releasesOf(view, stackOf(spec.Labels)).at(-1);
     if (release?.state === "deploying" && release.watched.includes(spec.Name)) return [];
@@ -181,7 +187,8 @@ export interface Suspect {
 /** The current release of the service's stack, if it may have introduced a fault. */
 export function suspectFor(view: StateView, service: Service): Suspect | null {
   const releases = releasesOf(view, stackOf(service.spec.Labels));
-  const [release, before] = [releases.at(-1), fallbackOf(releases)];
+  const release = releases.at(-1);
+  const before = fallbackOf(releases);
   if (release?.state !== "deployed" || before === undefined) return null;
   const isRollbackOrRestore = release.origin === "rollback" || release.origin === "restore";
   return isRollbackOrRestore ? null : { release, before };
@@ -202,12 +209,8 @@ export function withSuspectedRelease(view: StateView, problem: Problem): Problem
     hasCrashed(view, task) &&
     task.createdAtMs >= release.createdAtMs &&
     task.endedAtMs - release.createdAtMs < SUSPECTED_MS;
-  if (
-    !runsSpecOf(release) ||
-    runsSpecOf(before) ||
-    !view.tasksOfService(service.id).some(isEarlyCrash)
-  )
-    return problem;
+  const wasChangedByRelease = runsSpecOf(release) && !runsSpecOf(before);
+  if (!wasChangedByRelease || !view.tasksOfService(service.id).some(isEarlyCrash)) return problem;
   return {
     ...problem,
     text: `${problem.text} since release ${release.number}`,
@@ -217,7 +220,7 @@ export function withSuspectedRelease(view: StateView, problem: Problem): Problem
 
 const KEEPS_STOPPED: readonly RestorePhase[] = ["stopping", "replacing", "starting"];
 
-/** The projects that a restore keeps stopped. */
+/** The projects that a restore keeps stopped. A `torn` restore has failed half-way. */
 export function restoreProblems(view: StateView): readonly Problem[] {
   const stacks = view
     .table("moves")

@@ -29,10 +29,12 @@ export function releaseProgressOf(
 ): ReleaseProgress {
   const verdict = verdictOf(view, service, nowMs, watchedForMs);
   const { state, reason: text, condition, wakeAtMs, unready } = verdict;
+  // `unready` is a task that is late or unhealthy. The release waits for it if it may be migrating data.
   if (unready !== undefined && mayExcuseUnhealthy(view, unready)) {
     // A task that fails its health check becomes overdue only when `judgeUnhealthy` has checked its site
     // and set `awaitsMigration`. Until then, errors of the site can still make the task fail.
-    const isOverdue = unready.awaitsMigration ?? unready.status.health === undefined;
+    const failsHealthCheck = unready.status.health !== undefined;
+    const isOverdue = unready.awaitsMigration ?? !failsHealthCheck;
     return { state: "waiting", text, isOverdue };
   }
   if (state === "failed" || state === "looping" || condition === "unhealthy")
@@ -50,7 +52,7 @@ export function overdueOf(
   nowMs: number,
 ): ReleaseView["overdue"] {
   if (state !== "deploying") return undefined;
-  const [late = sites?.overdue] = watched.flatMap(name => {
+  const lateServices = watched.flatMap(name => {
     const service = view.serviceByName(name);
     if (service === undefined) return [];
     if (service.updateStatus?.isOverdue)
@@ -58,6 +60,7 @@ export function overdueOf(
     const { isOverdue, text } = releaseProgressOf(view, service, nowMs);
     return isOverdue ? { service: name, reason: text } : [];
   });
+  const late = lateServices[0] ?? sites?.overdue;
   if (late === undefined) return undefined;
   const target = fallbackOf(releasesOf(view, stack));
   const rollback = target ? rollbackCommand(target) : `swarmd service rollback ${late.service}`;

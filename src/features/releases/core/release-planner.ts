@@ -64,6 +64,8 @@ export class ReleasePlanner implements Planner, PlannerCache {
     const affectsReleases = ["services", "tasks", "nodes", "moves"].includes(event.table);
     const watched = affectsReleases ? [...this.#watched.values()] : [];
     if (event.table !== "services") return watched;
+    // A stack that is not deploying needs a plan too if a service is changed or removed, or its update
+    // fails.
     const isSame = event.after?.pendingDelete === false && event.after.spec === event.before?.spec;
     const isPaused = event.after?.updateStatus?.state === "paused";
     return isSame && !isPaused ? watched : [...watched, stackOf(event.before?.spec.Labels)];
@@ -111,6 +113,7 @@ function planOutcome(
     return planFailure(view, releases, { service: spec.Name, reason: cause.text }, culprits, ctx);
   }
   if (results.every(({ state }) => state === "ready")) {
+    // The services work, so the check of the sites decides. `isOpen` means that it has no result yet.
     const { failure, isOpen } = last.sites ?? {};
     if (failure)
       return planFailure(
@@ -160,6 +163,7 @@ function watchedProgress(
     if (isSame(spec) || specsToRestore(view, { ...release, services: [spec] }).some(isSame))
       return { ...releaseProgressOf(view, service, nowMs, watchedForMs), service };
     const { state = "", message = "" } = service.updateStatus ?? {};
+    // The spec differs from the release. Without an author, the service has rolled itself back.
     const hasGivenUp = state.startsWith("rollback") && authorOf(service) === null;
     return hasGivenUp ? { state: "failed", text: updateText(message), service } : [];
   });
@@ -194,7 +198,7 @@ function planFailure(
   culprits: Culprits,
   { nowMs, ids }: PlanContext,
 ): Plan {
-  const [last] = releases.slice(-1);
+  const last = releases.at(-1);
   const target = fallbackOf(releases);
   if (last === undefined) return EMPTY_PLAN;
   const failure = { ...cause, jobs: startedJobs(view, last) };
@@ -249,18 +253,21 @@ function planLateRollbacks(
   releases: readonly Release[],
   { nowMs, ids }: PlanContext,
 ): Plan {
-  const [last, target] = [releases.at(-1), currentOf(releases)];
+  const last = releases.at(-1);
+  const target = currentOf(releases);
   if (last?.failure?.keptImages === undefined || target === undefined) return EMPTY_PLAN;
   const { keptImages: earlier } = last.failure;
   const kept = watchedProgress(view, { ...last, watched: earlier }, { nowMs }).map(
     ({ service }) => service,
   );
-  const failed = kept.flatMap(({ spec, updateStatus }) =>
-    updateStatus?.state === "paused" && updateStatus.startedAtMs <= last.updatedAtMs
-      ? spec.Name
-      : [],
-  );
+  const failed = kept
+    .filter(
+      ({ updateStatus }) =>
+        updateStatus?.state === "paused" && updateStatus.startedAtMs <= last.updatedAtMs,
+    )
+    .map(({ spec }) => spec.Name);
   if (failed.length === 0) return EMPTY_PLAN;
+  // Only those services can return, and only if their old secrets, configs and networks still exist.
   const possible = stepsBackTo(view, withOutsideChanges(releases, target), nowMs, last).filter(
     ({ before, after }) =>
       before && after && kept.includes(before) && removedParts(view, after).length === 0,

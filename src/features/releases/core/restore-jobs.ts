@@ -45,6 +45,7 @@ export function planJobWait(view: StateView, restore: Restore, nowMs: number): P
     interruptsJobs,
   } = restore;
   if (interruptsJobs) return null;
+  // The first of the restore's moves (`parts`) records what the whole restore waits for.
   const wait = (waitsFor: "job" | "schedule", what: string): Plan => {
     const message = `${what}. To continue at once: ${commandToRepeat(restore)} --interrupt-jobs`;
     const isKnown = first.waitsFor === waitsFor && first.message === message;
@@ -98,6 +99,7 @@ export function endRuns(view: StateView, stack: string): readonly Change[] {
   const scheduled = servicesOfStack(view, stack).flatMap(service => {
     const { schedule, jobIteration } = service;
     if (!schedule || currentRun(service) === null) return [];
+    // Drop the current run, which is the first. The new iteration makes its tasks obsolete.
     const runs = schedule.runs.slice(1);
     return patchOf("services", service, {
       schedule: { ...schedule, runs },
@@ -123,15 +125,16 @@ export function planShortGrace(view: StateView, stack: string, { nowMs }: PlanCo
       .tasksOfService(id)
       .filter(task => isEnding(view, task) && !task.isGraceOver)
       .filter(task => {
-        const isReplaced = moves.some(move => isInterruptedBy(view, task, move));
-        return isOnlyDependent(view, { id, spec }) || !(isReplaced || hasOwnData(spec));
+        const usesRestoredVolume = moves.some(move => isInterruptedBy(view, task, move));
+        const hasNoData = !usesRestoredVolume && !hasOwnData(spec);
+        return isOnlyDependent(view, { id, spec }) || hasNoData;
       })
       .map(task => ({ task, leftMs: CLIENT_GRACE_MS - elapsedMs(nowMs, updatedAtMs) })),
   );
-  const changes = ending.flatMap(({ task, leftMs }) =>
-    leftMs > 0 ? [] : patchOf("tasks", task, { isGraceOver: true }),
-  );
-  const later = ending.flatMap(({ leftMs }) => (leftMs > 0 ? nowMs + leftMs : []));
+  const changes = ending
+    .filter(({ leftMs }) => leftMs <= 0)
+    .map(({ task }) => patchOf("tasks", task, { isGraceOver: true }));
+  const later = ending.filter(({ leftMs }) => leftMs > 0).map(({ leftMs }) => nowMs + leftMs);
   return { ...EMPTY_PLAN, changes, ...(later.length > 0 && { wakeAtMs: Math.min(...later) }) };
 }
 

@@ -34,6 +34,7 @@ export function restoresOf(view: StateView, stack: string): readonly RestoreProg
     const { id, parts, phase, returnsTo } = restore;
     const release = releasesOf(view, stack).find(({ restored }) => restored?.id === id);
     const replaced = release?.dataBefore;
+    // The volumes in which the replaced data was set aside. A volume without data has an empty name here.
     const keptAs = parts.flatMap(({ toId, asideNames = [] }) =>
       asideNames.filter(Boolean).map(name => `${hostOf(view, toId)}/${name}`),
     );
@@ -54,6 +55,7 @@ export function restoresOf(view: StateView, stack: string): readonly RestoreProg
 
 /** Why a restore whose services are stopped is stuck, and what a user can do. Null if it is not stuck. */
 export function whyStalled(view: StateView, parts: readonly VolumeMove[]): string | null {
+  // These parts have fetched their data, but have not installed it yet.
   for (const move of parts.filter(({ phase, step }) => phase === "stopped" && step === "filled")) {
     const why = lossOf(view, move) ?? move.message;
     if (why !== "")
@@ -67,6 +69,7 @@ export function restoreText(view: StateView, { phase, parts }: Restore): string 
   const [first] = parts;
   switch (phase) {
     case "fetching": {
+      // A part gets its first `step` when it has fetched its data.
       const bytes = parts.reduce((sum, move) => sum + (move.step ? 0 : move.bytes), 0);
       return `fetching ${formatBytes(bytes)}, while the services run`;
     }

@@ -57,9 +57,11 @@ function consentOf(
   stack: string,
   partial: readonly VolumeMove[],
 ): { readonly by: string } | null {
-  const [all, left] = [servicesOfStack(view, stack), leftStopped(view, stack)];
+  const all = servicesOfStack(view, stack);
+  const left = leftStopped(view, stack);
   const hasData = partial.some(({ names }) => names.some(name => homesOf(view, name).length > 0));
   if (all.length === 0) return hasData ? null : { by: "" };
+  // The user must start the services that the restore has stopped, or, if it lists none, all but jobs.
   const awaited = all.filter(({ spec }) =>
     left.length > 0 ? left.includes(spec.Name) : !readService(spec).isJob,
   );

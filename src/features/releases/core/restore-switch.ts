@@ -79,7 +79,9 @@ function failureOf(restore: OpenRestore): string | null {
   const mayWait = ({ toId }: VolumeMove): boolean =>
     isIrreversible(parts) && nodeOf(view, toId) !== undefined;
   const loss = parts.map(move => (mayWait(move) ? null : lossOf(view, move))).find(Boolean);
-  if (loss !== undefined || returnsTo === undefined) return loss ?? null;
+  if (loss) return loss;
+  // A restore of only the data needs no earlier release.
+  if (returnsTo === undefined) return null;
   if (targetOf(restore) === undefined) return `${stack} no longer has release ${returnsTo}`;
   try {
     for (const { after } of stepsOf(restore)) if (after !== undefined) checkReferences(view, after);
@@ -120,8 +122,8 @@ function withStopped({ stopped: known = [] }: VolumeMove, names: readonly string
 }
 
 /**
- * The services that must still be stopped, including any that were started meanwhile. Steps and
- * suspended schedules are left alone, because starting them again would run them.
+ * The services that must still be stopped, including any that were started meanwhile. Services that run once
+ * (the role `step`) and suspended schedules are left alone, because starting them again would run them.
  */
 function servicesToStop(view: StateView, stack: string): readonly Service[] {
   return servicesOfStack(view, stack).filter(
@@ -143,10 +145,10 @@ function stopServices({ view, stack, parts, nowMs }: OpenRestore): readonly Chan
   // This restore takes over the services that a failed restore has left stopped.
   const names = [...next.map(({ spec }) => spec.Name), ...leftStopped(view, stack)];
   const stopping = { phase: "stopping", waitsFor: null, message: "" } as const;
-  const isFirst = first.phase === "copying";
+  const isFirstStop = first.phase === "copying";
   return [
-    ...(isFirst || next.length > 0
-      ? [patchMove(first, { ...withStopped(first, names), ...(isFirst && stopping) })]
+    ...(isFirstStop || next.length > 0
+      ? [patchMove(first, { ...withStopped(first, names), ...(isFirstStop && stopping) })]
       : []),
     ...next.flatMap(service =>
       updateServiceChanges(
@@ -194,12 +196,12 @@ function switchServices(restore: OpenRestore): readonly Change[] {
 function jobMarks(restore: OpenRestore, steps: readonly Step[]): readonly Change[] {
   const { view, stack, history } = restore;
   const unseen = unseenJobs(restore, stack, history);
+  const isUnchanged = (service: Service): boolean =>
+    steps.every(({ before }) => before !== service);
+  const hasWrongMark = (service: Service): boolean =>
+    isUndone(service) !== unseen.includes(service);
   return servicesOfStack(view, stack)
-    .filter(
-      service =>
-        steps.every(({ before }) => before !== service) &&
-        isUndone(service) !== unseen.includes(service),
-    )
+    .filter(service => isUnchanged(service) && hasWrongMark(service))
     .map(service =>
       isUndone(service) ? patchOf("services", service, { undoneRun: "" }) : markUndone(service),
     );

@@ -100,6 +100,7 @@ function onPresentHosts(
   failed: Release | undefined,
 ): readonly NamedSpec[] {
   const tried = new Map(failed?.services.map(spec => [spec.Name, tiedHost(spec)]));
+  // The services whose present host does not come from the failed release.
   const settled = present.filter(spec => tried.get(spec.Name) !== tiedHost(spec));
   const past = releasesOf(view, stack)
     .filter(({ id, state }) => id !== failed?.id && state !== "rolled back")
@@ -110,6 +111,7 @@ function onPresentHosts(
   };
   return onNewestHosts(services, [settled, ...past.toReversed()]).map(spec => {
     if (tiedHost(spec) === null || hasHost(spec)) return spec;
+    // The earlier host is gone, so the service stays on its present host.
     const own = present.find(other => other.Name === spec.Name);
     return own !== undefined && hasHost(own) ? withConstraintsOf(spec, own) : spec;
   });
@@ -132,9 +134,10 @@ export function specsToRestore(
       const row = objectNamed(view, table, name);
       return row === undefined || stackOf(row.spec.Labels) === stack ? id : row.id;
     });
-    const own = present.filter(other => other.Name === spec.Name);
-    const withData = own.reduce(withKeptImageVolumes, newest);
-    return withNewestAuth(own.reduce(withStateOf, withData), own.length > 0 ? own : present);
+    const own = present.find(other => other.Name === spec.Name);
+    // A service that returns after its removal borrows the credentials of the others.
+    if (own === undefined) return withNewestAuth(newest, present);
+    return withNewestAuth(withStateOf(withKeptImageVolumes(newest, own), own), [own]);
   });
 }
 
@@ -154,12 +157,15 @@ export function stepsBackTo(
     servicesOfStack(view, target.stack).map(service => [service.spec.Name, service]),
   );
   const wanted = new Set(target.services.map(spec => spec.Name));
-  const removals = [...present].flatMap(([name, before]) => (wanted.has(name) ? [] : { before }));
+  const removals = [...present.values()]
+    .filter(({ spec }) => !wanted.has(spec.Name))
+    .map(before => ({ before }));
   const returns = specsToRestore(view, target, failed).flatMap((spec): Step | [] => {
     const before = present.get(spec.Name);
     const { mode, isJob } = readService(spec);
     const isSameMode = before !== undefined && isUpdate({ before, after: spec });
     if (isSameMode && roleOf(view, before) === "step") {
+      // An ordinary service that runs once would run again with any change of its spec.
       if (!isJob) return [];
       // A job that is only created has no runs yet, which also counts as complete.
       if (!isStopped(before.spec) && outcomeOfJob(view, before, nowMs) === "complete") return [];

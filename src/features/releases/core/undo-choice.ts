@@ -69,6 +69,7 @@ export function pointsWithCode(
 /**
  * The save point that the user must mean. Undefined if there is none, or if another is equally likely.
  *
+ * @param to - as for `undoTarget`.
  * @param isLastMeant - the user wants to undo exactly the last release, whatever had run before it.
  */
 export function obviousPoint(
@@ -76,16 +77,19 @@ export function obviousPoint(
   to: number,
   isLastMeant: boolean,
 ): SavePoint | undefined {
-  const [last, target] = [releases.at(-1), undoTarget(releases, to)];
+  const last = releases.at(-1);
+  const target = undoTarget(releases, to);
   if (last === undefined || target === undefined) return undefined;
   const points = pointsWithCode(releases, target).filter(
     point => point.target.number >= target.number,
   );
   if (to === 0) {
+    // After a `compose run` with new code, the user may mean either that run or the release.
     const point = last.runs?.length ? undefined : points.find(({ holder }) => holder === last);
     // The undo of a restore always means the data that this restore has set aside.
     return isLastMeant || last.restored || point?.others.length === 0 ? point : undefined;
   }
+  // A named release must have exactly one save point, which no other code has touched.
   const [only, second] = points;
   if (only === undefined || second !== undefined || only.others.length > 0) return undefined;
   return hasServedAfter(releases, only) ? undefined : only;
@@ -125,14 +129,16 @@ export function undoInEffect(
   if (undo?.origin !== "rollback" || present === undefined) return undefined;
   const since = releases.filter(({ number }) => number >= undo.number);
   const isSame = since.every(release => releaseCode(releases, release) === present.code);
-  return isSame && present.others.length <= (undo.began?.others.length ?? 0) ? undo : undefined;
+  const hasOtherCodeRun = present.others.length > (undo.began?.others.length ?? 0);
+  return isSame && !hasOtherCodeRun ? undo : undefined;
 }
 
 const OFFERED_MAX = 5;
 
 /** The newest save points that the user may mean, and the last point that no other code has touched. */
 export function offeredPoints(releases: readonly Release[], to: number): readonly SavePoint[] {
-  const [all, target] = [savePoints(releases), undoTarget(releases, to)];
+  const all = savePoints(releases);
+  const target = undoTarget(releases, to);
   const own = new Set((target ? pointsWithCode(releases, target) : []).map(({ data }) => data));
   const meant = all.filter(
     point => own.has(point.data) || (to === 0 && point.holder === releases.at(-1)),

@@ -28,6 +28,8 @@ export function stepsWithData(
   history: DataHistory | undefined,
 ): readonly Step[] {
   const steps = stepsBackTo(view, target, nowMs);
+  // A plain rollback leaves services that run once as they are. Give those that differ their earlier spec,
+  // but nothing to run.
   const undone = specsToRestore(view, target).flatMap((spec): Step | [] => {
     const before = view.serviceByName(spec.Name);
     const hasNoStep = before !== undefined && steps.every(step => step.before !== before);
@@ -48,8 +50,9 @@ export function stepsWithData(
  */
 function withoutRepeat(view: StateView, step: Step, history: DataHistory | undefined): Step {
   const { before, after } = step;
-  if (!after || !mayBeUndeclaredStep(after) || !history?.jobs.includes(serviceCode(after)))
-    return step;
+  if (after === undefined || !mayBeUndeclaredStep(after)) return step;
+  const dataHasItsWork = history?.jobs.includes(serviceCode(after));
+  if (!dataHasItsWork) return step;
   // Leave a service with callers alone: a database that somebody has stopped has exited with 0 too.
   const tasks = before ? view.tasksOfService(before.id) : [];
   const idle = hasCallers(readService(after), { tasks }) ? null : withoutWork(started(after));

@@ -59,7 +59,7 @@ export async function checkedChanges(
 }
 
 /**
- * Refuses a deadlock: a service that takes over a kept volume waits for the old owner's task to end, so
+ * Refuses a deadlock: a service that takes over a persistent volume waits for the old owner's task to end, so
  * the old owner must not start after it.
  */
 function checkHandover(
@@ -71,10 +71,12 @@ function checkHandover(
     name => !mountedNames(service).has(name) && isKept(view, name),
   );
   if (left.length === 0) return;
+  // The service and all that it starts after, directly or not. The loop also visits what it adds.
   const awaited = new Set([service]);
   for (const { spec } of awaited) {
     for (const name of startsAfter(spec)) {
-      awaited.add(findDependency(full => view.serviceByName(full), spec, name) ?? service);
+      const dependency = findDependency(full => view.serviceByName(full), spec, name);
+      if (dependency) awaited.add(dependency);
     }
   }
   for (const name of left) {

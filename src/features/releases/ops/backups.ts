@@ -40,6 +40,7 @@ interface Named {
 
 /** The project's volumes that are backed up. Throws if there are none, or too many to back up together. */
 export function requireProjectVolumes(view: StateView, stack: string): readonly string[] {
+  // Throws if no bucket is set.
   theBucket(view);
   if (servicesOfStack(view, stack).length === 0)
     throw new SwarmError(
@@ -84,9 +85,11 @@ export async function requestProjectBackup(
   if (prepare) return prepareBackup(ctx, names);
   const isPrepared = (volume: string): boolean => {
     const { isUnclaimed = false, isProjectRequested, run, copy } = backupOf(ctx.view, volume) ?? {};
+    // The prepared backup has not started yet, or runs but has not made its local copy.
     return isUnclaimed && (isProjectRequested || (Boolean(run) && !copy));
   };
-  const request = !(claim && names.every(isPrepared)) && { isProjectRequested: true };
+  const continuesPrepared = claim && names.every(isPrepared);
+  const request = continuesPrepared ? {} : { isProjectRequested: true };
   await ctx.submit(patchBackups(ctx, names, { isUnclaimed: false, ...request }));
   return names;
 }
@@ -170,6 +173,7 @@ export async function listProjectBackups(
 ): Promise<readonly ListedProjectBackup[]> {
   const backups = projectBackups(await historiesOf(ctx, requireProjectVolumes(ctx.view, stack)));
   const releases = releasesOf(ctx.view, stack);
+  // Whether the backup is the data saved before a release. Data that a restore set aside has no `atMs`.
   const isIn = ({ volumes }: Listed, saved: DataBefore["volumes"] = []): boolean =>
     saved.some(
       volume =>
@@ -258,14 +262,15 @@ function newRuns(view: StateView, stack: string, steps: readonly Step[]): readon
 
 const RUNS_MAX = 10;
 
-/** Records the runs of new code with the newest release. `moment` is that of their backup, or 0. */
+/** Records the runs of new code with the newest release. `moment` is the id of their backup, or 0. */
 export function recordRuns(
   { view, nowMs }: Moment,
   stack: string,
   steps: readonly Step[],
   moment: number,
 ): readonly Change[] {
-  const [last, history] = [releasesOf(view, stack).at(-1), dataHistory(view, stack, nowMs)];
+  const last = releasesOf(view, stack).at(-1);
+  const history = dataHistory(view, stack, nowMs);
   const added = newRuns(view, stack, steps);
   if (last === undefined || history === undefined || added.length === 0) return [];
   const saved = moment > 0 && {

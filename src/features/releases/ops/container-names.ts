@@ -66,14 +66,16 @@ export function grantContainerNames(
   const replaced = new Set([...Remove, ...requested.map(([service]) => service)]);
   const names = new Map(Object.entries(before).filter(([service]) => !replaced.has(service)));
   const notes: string[] = [];
+  // An empty name only removes the earlier one.
   for (const [service, name] of requested.filter(([, text]) => text !== "")) {
+    // A name that this stack already has is never lost to another project.
     const hadName = Object.values(before).includes(name);
     const without = `${unscoped(stack, service)} runs without its container_name`;
     const owner = hadName ? null : otherOwner(view, stack, name);
-    const holder = [...names].find(([, taken]) => taken === name)?.[0];
+    const sibling = [...names].find(([, taken]) => taken === name)?.[0];
     const foreign = foreignContainers.find(found => found.name === name);
-    if (owner !== null || holder !== undefined) {
-      notes.push(`${without}, because ${holder ?? `project ${owner}`} has the name ${name}`);
+    if (owner !== null || sibling !== undefined) {
+      notes.push(`${without}, because ${sibling ?? `project ${owner}`} has the name ${name}`);
       continue;
     }
     // A project that moves in from docker compose gets the name as soon as its old container is gone.
@@ -100,6 +102,7 @@ function otherOwner(view: StateView, stack: string, name: string): string | null
     if (names !== undefined) return Object.values(names).includes(name);
     // COMPAT(0.7): projects of that release have their names only as aliases, until their next deployment.
     const users = servicesOfStack(view, other).filter(service => isAliasOf(service, name));
+    // The older project wins. The minimum of no services is Infinity.
     return oldestMs(users) < oldestMs(servicesOfStack(view, stack));
   });
   return owner ?? null;

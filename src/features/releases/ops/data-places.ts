@@ -16,6 +16,7 @@ import { answered, readyNodes, reportsOf } from "../../volumes/ops/volume-report
 
 /** Finds the hosts of a project's volumes before a deployment, and checks that the project may use them. */
 
+/** The *kept* volumes of a service: those whose data must persist, and which so tie it to one host. */
 export function keptVolumesOf(spec: NamedSpec): readonly string[] {
   return keepsData({ spec }) ? [...mountedNames({ id: "", spec }).keys()] : [];
 }
@@ -62,8 +63,10 @@ export async function locateKeptVolumes(
     .sort();
   const unused = names.filter(name => view.servicesMounting(name).length === 0);
   const nodes = unused.length === 0 ? [] : readyNodes(ctx);
+  // The 0 is the time to wait for sizes, which are not needed here.
   const reports = answered(await reportsOf(ctx, nodes, unused, 0));
   const blockers: string[] = [];
+  // Returns the host of one volume, and adds its users to `blockers`.
   const hostFor = (name: string): string => {
     const copies = [...reports].flatMap(([id, { volumes }]) =>
       volumes
@@ -78,7 +81,8 @@ export async function locateKeptVolumes(
     if (home !== undefined) return hostOfVolume(view, home);
     const old = copies.find(({ nodeId }) => recordOn(view, nodeId, name)?.isSuperseded);
     if (old !== undefined) refuseOldCopy(old.host, name);
-    // Without a record in the state, the copies that the Engines report decide.
+    // Without a record in the state, the copies that the Engines report decide. A dormant record is
+    // about a removed node. An `obstacle` says why swarmd cannot read a copy's data.
     const unrecorded = view.volumesNamed(name).every(row => isDormant(view, row)) ? copies : [];
     const local = unrecorded.filter(({ obstacle }) => obstacle === "").map(({ host }) => host);
     if (local.length > 1) {

@@ -118,9 +118,9 @@ export async function deployProject(
     Services: (args.request.Services ?? []).map(normalizeServiceSpec),
   };
   const present = servicesOfStack(ctx.view, stack);
-  const takesOver = present.some(({ spec }) => !readService(spec).isCompose);
+  const needsTakeOver = present.some(({ spec }) => !readService(spec).isCompose);
   const isRun = sent.Services.every(spec => readService(spec).oneOff !== null);
-  if (takesOver && !isPlan && !args.takesOver && !isRun) {
+  if (needsTakeOver && !isPlan && !args.takesOver && !isRun) {
     refusePlainly(`stack ${stack} was not made by swarmd compose: add --take-over`);
   }
   const found = await locateData(ctx, stack, sent);
@@ -171,7 +171,7 @@ export async function deployProject(
     advice: lastRecorded(ctx.view, stack, "advice"),
     standingWarnings: [...(bucketOf(ctx.view) ? [] : ofBackups), ...advice],
     ...place,
-    takesOver,
+    takesOver: needsTakeOver,
     warnings: [
       ...warnings,
       ...found.notes,
@@ -249,6 +249,7 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
     return { outcome: { release: 0, changes: [] }, steps, writes: renames };
   const writes = await checkedChanges(ctx, steps, { ids });
   const changes = changeLines(stack, steps);
+  // A `compose run`, or the mere start of stopped services, makes no release.
   if (isRun || (!wasRolledBack && steps.every(isStart))) {
     const runs = recordRuns(ctx, stack, steps, backup);
     return { outcome: { release: 0, changes }, steps, writes: [...writes, ...runs, ...renames] };
@@ -341,6 +342,7 @@ async function stepsOf(
     });
     names.add(name);
   }
+  // Services that the request leaves out change too, if they share project files with a changed one.
   const leftOut = servicesOfStack(dryRun.view, stack)
     .map(({ spec }) => spec)
     .filter(spec => !deployment.isRun && !names.has(spec.Name));
@@ -431,8 +433,10 @@ function hasRestartingDependency(
   { request, live }: Deployment,
 ): boolean {
   return (request.RestartsWith?.[name]?.split(",") ?? []).some(other => {
-    const [before, after] = [live.view, planned].map(view => view.serviceByName(other)?.spec);
-    if (!before || !after || ![before, after].every(hasContainers)) return false;
+    const before = live.view.serviceByName(other)?.spec;
+    const after = planned.serviceByName(other)?.spec;
+    if (before === undefined || after === undefined) return false;
+    if (!hasContainers(before) || !hasContainers(after)) return false;
     return !sameTasks(before, withForceUpdateOf(after, before));
   });
 }

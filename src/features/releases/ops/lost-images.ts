@@ -21,13 +21,14 @@ import { bucketOf } from "../../../model/volumes/backups.ts";
 export async function lostImages(
   ctx: OperationContext,
   releases: readonly Release[],
-  reserves = false,
+  { reserves = false } = {},
 ): Promise<Readonly<Record<number, readonly string[]>>> {
   const all = [...new Set(releases.flatMap(({ services }) => services.flatMap(clusterImagesOf)))];
   const nodeIds = ctx.view
     .table("nodes")
     .unordered()
-    .flatMap(({ id, status }) => (status.state === "down" ? [] : id));
+    .filter(({ status }) => status.state !== "down")
+    .map(({ id }) => id);
   const managers = nodeIds.filter(id => isMember(ctx.view, id));
   const workers = nodeIds.filter(id => !isMember(ctx.view, id));
   const notOn = (ids: readonly string[], images: readonly string[]): Promise<readonly string[]> =>
@@ -84,7 +85,7 @@ async function notInBucket(
  */
 export async function reserveImages(ctx: OperationContext, target: Release): Promise<void> {
   const { number, commit } = target;
-  const services = (await lostImages(ctx, [target], true))[number];
+  const services = (await lostImages(ctx, [target], { reserves: true }))[number];
   if (services === undefined) return;
   refusePlainly(
     `cannot return to release ${number}: ${lostImagesText(services)}. A prune or a full disk has ` +

@@ -31,7 +31,7 @@ import { locateKeptVolumes } from "./data-places.ts";
 const CANNOT_LOOK = /older swarmd|does not support the request/;
 
 interface FoundData {
-  /** The host of each kept volume; empty for a new volume. */
+  /** The host of each persistent volume; empty for a new volume. */
   readonly volumes: Readonly<Record<string, string>>;
   readonly directories: readonly OldDirectory[];
   /** Descriptions of other programs' containers that still use the data. */
@@ -50,10 +50,12 @@ export async function locateData(
   const unused = new Set(
     Object.keys(volumes).filter(name => view.servicesMounting(name).length === 0),
   );
+  // Only admins may learn what is in the paths of hosts.
   const paths = isLimited(ctx.person)
     ? []
     : request.Services.flatMap(spec => newDatabasePaths(view, spec));
   if (unused.size + paths.length === 0) return { volumes, blockers, directories: [], notes: [] };
+  // Running tasks of swarmd may have data in anonymous volumes too.
   const tasks = request.Services.flatMap(({ Name }) =>
     view.tasksOfService(view.serviceByName(Name)?.id ?? ""),
   ).filter(
@@ -74,6 +76,7 @@ export async function locateData(
     ctx.signal,
   );
   const directories: OldDirectory[] = [];
+  // The path that each foreign container still uses, by a description of the container.
   const running = new Map<string, string>();
   for (const [id, { mounts }] of answers) {
     const host = nodeHostname(view, id);
@@ -85,11 +88,13 @@ export async function locateData(
         volumes[volume] === "" ||
         homesOf(view, volume).some(home => home.updatedAtMs < old.ranAtMs);
       const needsCopy = unused.has(volume) && volume !== old.volume && volumeLacksData;
+      // Whether deployments will update the files in the volume. Seed files are only its first content.
       const follows = filesOf(mount) !== null && !isSeed(mount.VolumeOptions?.Labels ?? {});
       const service = tasks.find(task => taskName(task) === old.container)?.serviceName;
       if (needsCopy)
         directories.push({ volume, host, path: old.source, follows, ...(service && { service }) });
-      if (old.isRunning && service === undefined && (needsCopy || paths.includes(old.source)))
+      const isForeignAndRunning = old.isRunning && service === undefined;
+      if (isForeignAndRunning && (needsCopy || paths.includes(old.source)))
         running.set(`container ${old.container} on ${host}`, old.source);
     }
   }
@@ -138,6 +143,7 @@ function successorOf(
     readService(spec).mounts.filter(
       ({ Type, VolumeOptions }) => Type === "volume" && !VolumeOptions?.Subpath,
     );
+  // The label has a path of the project, such as `./data`, in which `.` is the project's directory.
   const isOfPath = ({ VolumeOptions }: Mount): boolean =>
     VolumeOptions?.Labels?.[PATH_LABEL]?.replace(/^\./, () => old.directory) === old.source;
   const same = specs.filter(

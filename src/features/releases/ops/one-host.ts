@@ -31,14 +31,14 @@ export function onHost(spec: NamedSpec, host: string): NamedSpec {
 }
 
 /** The sources of the bind mounts. With `onlyWritable`, read-only mounts are left out. */
-function boundPaths(specs: readonly NamedSpec[], onlyWritable = false): readonly string[] {
+function boundPaths(specs: readonly NamedSpec[], { onlyWritable = false } = {}): readonly string[] {
   return specs
     .flatMap(spec => readService(spec).mounts)
     .filter(({ Type, ReadOnly }) => Type === "bind" && !(onlyWritable && ReadOnly))
     .map(({ Source = "" }) => Source);
 }
 
-/** Chooses the host for the services that need one. `volumes` has the host of each kept volume. */
+/** Chooses the host for the services that need one. `volumes` has the host of each persistent volume. */
 export async function chooseHost(
   ctx: OperationContext,
   { Services, OnOneHost = [], HostPaths = [] }: NamedRequest,
@@ -52,7 +52,8 @@ export async function chooseHost(
   const fits = (node: Node): boolean =>
     specs.every(spec => readService(spec).placement.meets(node));
   const nodes = view.table("nodes").unordered().filter(fits);
-  const [bound, wasBound] = [boundPaths(specs), boundPaths(present)];
+  const bound = boundPaths(specs);
+  const wasBound = boundPaths(present);
   // Only admins may mount paths of hosts, and learn which exist.
   const paths = isLimited(ctx.person) ? [] : HostPaths.filter(path => isIn(bound, path));
   const earlier = earlierHost(present);
@@ -69,11 +70,14 @@ export async function chooseHost(
         "Bring them together first: swarmd volume move",
     );
   }
-  const [neededHost] = keepsHost ? [earlier] : homes;
+  const [home] = homes;
+  const neededHost = keepsHost ? earlier : home;
   const choices = nodes.filter(node => neededHost === undefined || hostnameOf(node) === neededHost);
   const asked = keepsHost ? paths.filter(path => !isIn(wasBound, path)) : paths;
   if (keepsHost && asked.length === 0) return { host: earlier, newPaths: [] };
-  if (choices.length === 0 && nodes.length > 0 && !keepsHost && earlier !== undefined) {
+  const leavesHost = earlier !== undefined && !keepsHost;
+  const onlyOtherHostsFit = choices.length === 0 && nodes.length > 0;
+  if (leavesHost && onlyOtherHostsFit) {
     refusePlainly(
       `${names} cannot leave ${neededHost} without their volumes. First untie each service that has one: ` +
         `swarmd service update --constraint-rm ${HOST_KEY}==${earlier} SERVICE. Then: swarmd volume move`,
@@ -81,7 +85,7 @@ export async function chooseHost(
   }
   if (choices.length === 0)
     refusePlainly(`${names} must run on one host, but none meets all their needs`);
-  return byPaths(ctx, choices, asked, boundPaths(specs, true));
+  return byPaths(ctx, choices, asked, boundPaths(specs, { onlyWritable: true }));
 }
 
 /**
@@ -115,7 +119,8 @@ export function pathNotes(
 ): readonly string[] {
   const present = OnOneHost.flatMap(name => view.serviceByName(name)?.spec ?? []);
   const earlier = earlierHost(present) ?? host;
-  const [wasBound, written] = [boundPaths(present), boundPaths(Services, true)];
+  const wasBound = boundPaths(present);
+  const written = boundPaths(Services, { onlyWritable: true });
   const left = newPaths.filter(path => earlier !== host && isIn(wasBound, path));
   const added = HostPaths.filter(path => isIn(written, path) && !isIn(wasBound, path));
   return [
@@ -161,6 +166,7 @@ async function byPaths(
       Number(b.isUsable) - Number(a.isUsable) ||
       (a.name < b.name ? -1 : 1),
   );
+  // If no host has reported data, it may be on a host that has not answered.
   const silentHost = hosts.find(({ id }) => silent.has(id));
   if (best === undefined || (silentHost !== undefined && best.filled.length === 0)) {
     refusePlainly(`${silentHost?.name} does not say whether it has ${paths.join(", ")}. ${remedy}`);

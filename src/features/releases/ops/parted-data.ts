@@ -11,8 +11,8 @@ import { usersOf } from "../../../model/volumes/users.ts";
 import { keptVolumesOf } from "./data-places.ts";
 
 /**
- * Warns if a deployment separates services from their data: a kept volume is no longer mounted, or a
- * database gets a data directory that is different or in no volume.
+ * Warns if a deployment separates services from their data: a persistent volume is no longer mounted,
+ * or a database gets a data directory that is different or in no volume.
  */
 export function partedDataNotes(
   before: StateView,
@@ -39,6 +39,7 @@ export function separateFailoverNotes(view: StateView, stack: string): readonly 
     const group = groups.get(keptVolumesOf(spec)[0] ?? "");
     return group === undefined ? [] : { group, name: spec.Name };
   });
+  // One service for each group of volumes that fail over together.
   const names = [...new Map(parts.map(({ group, name }) => [group, name])).values()].sort();
   if (names.length < 2) return [];
   return [
@@ -53,7 +54,8 @@ function databaseNote(before: NamedSpec | undefined, spec: NamedSpec): string | 
     return `${spec.Name} LOSES its database with each restart, because no volume contains ${unmounted}`;
   const placesOf = (version: ServiceSpec): readonly string[] =>
     databaseDirectories(version).flatMap(({ place, isCertain }) => (isCertain ? place : []));
-  const [had, has] = [placesOf(before ?? {}), placesOf(spec)];
+  const had = placesOf(before ?? {});
+  const has = placesOf(spec);
   const added = has.find(place => !had.includes(place));
   if (had.length === 0 || added === undefined) return null;
   return (

@@ -105,6 +105,7 @@ export async function chooseByTime(
     atMs !== null
       ? []
       : backup.volumes.flatMap(volume => warningsAbout(volume, histories.get(volume.name) ?? []));
+  // A newer backup within the requested time that was passed over because it lacks volumes.
   const later = backups.find(
     other =>
       other.lacks.length > 0 && other.atMs > backup.atMs && other.atMs <= (atMs ?? other.atMs),
@@ -160,7 +161,8 @@ function backupCode(releases: readonly Release[], backup: Listed): string | unde
 
 /** Warns if the backup was made while other code ran than the services have now. */
 function releaseNotes(releases: readonly Release[], backup: Listed): readonly string[] {
-  const [current, code] = [currentOf(releases), backupCode(releases, backup)];
+  const current = currentOf(releases);
+  const code = backupCode(releases, backup);
   if (current === undefined || code === releaseCode(releases, current)) return [];
   const stays = `The services stay at release ${current.number}`;
   if (backup.release === 0) return [`${stays}. This backup does not say which release it is from.`];
@@ -184,6 +186,7 @@ export async function chooseByRelease(
   atMs: number | null,
   isLastMeant: boolean,
 ): Promise<Choice> {
+  // Throws if no bucket is set.
   theBucket(ctx.view);
   const releases = releasesOf(ctx.view, stack);
   if (isDown(releases.at(-1)))
@@ -247,6 +250,7 @@ async function fromPoint(
         undoCommand(target.stack, target.number, data.atMs - MS_PER_S),
     );
   };
+  // A volume with `atMs` was backed up. The others were set aside by a restore, and are their own source.
   const sources = await Promise.all(
     data.volumes.map(volume => ("atMs" in volume ? sourceOf(volume) : volume)),
   );
@@ -288,7 +292,8 @@ async function listChoices(
   changed: Release | undefined,
 ): Promise<SwarmError> {
   const releases = releasesOf(ctx.view, stack);
-  const [last, target] = [releases.at(-1), undoTarget(releases, to)];
+  const last = releases.at(-1);
+  const target = undoTarget(releases, to);
   if (last === undefined)
     return new SwarmError(
       "not_found",
@@ -298,6 +303,7 @@ async function listChoices(
     const what = `release ${data.release} as it was before ${otherCodeText([precedes])}`;
     return { ...data, what, others };
   });
+  // Offer a backup only if it beats each save point: it is newer, or only the point has other code's work.
   const backups = (target ? await backupOffers(ctx, target) : []).filter(({ atMs, others }) =>
     points.every(point => point.atMs < atMs || (point.others?.length && !others?.length)),
   );

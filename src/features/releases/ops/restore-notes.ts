@@ -29,6 +29,7 @@ function writablePlaces(specs: readonly NamedSpec[]): ReadonlySet<string> {
   const places = specs.flatMap(spec =>
     readService(spec).mounts.flatMap(({ Type = "volume", Source = "", ReadOnly }) => {
       if (ReadOnly || Source === "" || Type === "image" || WITHOUT_DATA.test(Source)) return [];
+      // A templated name stands for one volume for each replica.
       const ofSlots = Source.includes("{{") ? [...mountedNames({ id: "", spec }).keys()] : [];
       return ofSlots.length > 0 ? ofSlots : Source;
     }),
@@ -49,6 +50,8 @@ export function describeRestore(
   const specs = target?.services ?? present;
   const later = releasesOf(view, stack).filter(({ number }) => target && number > target.number);
   const isNotRestored = (place: string): boolean => sources.every(({ name }) => name !== place);
+  // Places that the restore does not change: `staying` are those of the restored services, and `added`
+  // those that only later releases have.
   const staying = [...writablePlaces(specs)].filter(isNotRestored);
   const added = [
     ...writablePlaces([...present, ...later.flatMap(release => release.services)]),
@@ -88,6 +91,7 @@ export function jobsMissingFromData(
 }
 
 function historyNotes({ sources, history }: Choice): readonly string[] {
+  // Only backups in the bucket have an `id`.
   const backups = sources.filter(source => "id" in source);
   const record = recordOf(backups);
   const unknown = record ? "" : ", or which volumes the project had";
@@ -146,13 +150,14 @@ export function earlierSecretNotes(
   const names = specs.flatMap(spec => {
     const { secrets } = readService(view.serviceByName(spec.Name)?.spec);
     const present = new Map(secrets.map(({ SecretName, SecretID }) => [SecretName, SecretID]));
-    return readService(spec)
-      .secrets.filter(
-        ({ SecretName, SecretID }) => (present.get(SecretName) ?? SecretID) !== SecretID,
-      )
-      .filter(
-        ({ SecretID = "" }) => stackOf(view.table("secrets").get(SecretID)?.spec.Labels) !== "",
-      )
+    const isOfStack = (id = ""): boolean =>
+      stackOf(view.table("secrets").get(id)?.spec.Labels) !== "";
+    const changed = readService(spec).secrets.filter(({ SecretName, SecretID }) => {
+      const presentId = present.get(SecretName);
+      return presentId !== undefined && presentId !== SecretID;
+    });
+    return changed
+      .filter(({ SecretID }) => isOfStack(SecretID))
       .map(({ SecretName }) => SecretName);
   });
   return [...new Set(names)].map(

@@ -17,7 +17,14 @@ import { checkSwitch } from "../../volumes/ops/volume-data.ts";
 import { reportOf } from "../../volumes/ops/volume-reports.ts";
 import type { Source } from "./restore-choice.ts";
 
-/** Which node restores which volumes of a project, and whether it can. */
+/**
+ * Decides which node restores which volumes of a project, and whether it can. The `Source` of a volume's
+ * data is one of three kinds:
+ * - a backup in the bucket, which has an `id`;
+ * - data that an earlier restore has set aside on `nodeId`, in the volume `keptAs`. That name is empty if
+ *   there was no data, so that the volume is restored as empty;
+ * - the copy of a backup that is still on `nodeId`, which has neither `id` nor `keptAs`.
+ */
 
 /**
  * How long to wait for the size of data that was set aside. The node checks its room again before it
@@ -87,7 +94,8 @@ async function partFor(ctx: OperationContext, node: Node, own: readonly Source[]
   // COMPAT(0.4): nodes of that release discard their stages at a restart, or while waiting for other nodes.
   if (!node.description?.joinsBackups) refusePlainly(runsOlder(`node ${host}`));
   const all = own.flatMap(volumesOf);
-  const report = await reportOf(ctx, node, all, all.length > own.length ? MEASURE_WAIT_MS : 0);
+  const hasDataSetAside = own.some(source => "keptAs" in source && source.keptAs !== "");
+  const report = await reportOf(ctx, node, all, hasDataSetAside ? MEASURE_WAIT_MS : 0);
   const foundOf = (name: string) => report.volumes.find(volume => volume.name === name);
   const sources = own.map(source => {
     // A backup in the bucket knows its size.
@@ -100,7 +108,8 @@ async function partFor(ctx: OperationContext, node: Node, own: readonly Source[]
         bytes: backupOf(view, source.name)?.last?.bytes ?? foundOf(source.name)?.size?.bytes ?? 0,
       };
     const replaced = foundOf(source.keptAs);
-    if (source.keptAs !== "" && replaced?.isEmpty !== false)
+    const stillHasData = replaced?.isEmpty === false;
+    if (source.keptAs !== "" && !stillHasData)
       refusePlainly(
         `the earlier data of ${source.name} was in volume ${host}/${source.keptAs}, which was removed`,
       );
@@ -121,7 +130,10 @@ async function partFor(ctx: OperationContext, node: Node, own: readonly Source[]
     const request = { action: "replace", force: true, nodeId: node.id } as const;
     return names.map(name => permitOf(view, { ...request, name, found: foundOf(name) }));
   };
+  // Ask now, so that a plan shows a refusal too. The permits are fetched again when the restore starts.
   askGuard();
-  checkSwitch(view, node, names, true);
+  // The caller checks for nodes that are down but may still run tasks, so that check is skipped here.
+  const force = true;
+  checkSwitch(view, node, names, force);
   return { node, sources, askGuard };
 }

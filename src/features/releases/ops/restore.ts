@@ -82,9 +82,10 @@ export async function restoreProject(
   // Detect a repeated undo before choosing, because the undo may have pushed its target out of the history.
   const isSameData = args.atMs === null || isNamedBy(args.atMs, lastUndo?.restored?.atMs ?? 0);
   if (lastUndo?.returnsTo === to && isSameData) return repeatedUndo(lastUndo, lastRelease);
+  const isLastMeant = args.lastRelease > 0;
   const choice = await (to === null
     ? chooseByTime(ctx, stack, args.atMs)
-    : chooseByRelease(ctx, stack, to, args.atMs, args.lastRelease > 0));
+    : chooseByRelease(ctx, stack, to, args.atMs, isLastMeant));
   if (to !== null && lastUndo?.restored?.atMs === choice.atMs)
     return repeatedUndo(lastUndo, lastRelease);
   if (choice.question !== undefined && !isPlan) refusePlainly(choice.question);
@@ -98,7 +99,8 @@ export async function restoreProject(
   return ctx.exclusive([`stack/${stack}`, "volumes", ...locks], async () => {
     const parts = await partsFor(ctx, stack, choice.sources);
     const silentHosts = silentHostsOf(view, stack);
-    if (silentHosts.length > 0 && !args.force && !args.ifOff && !isPlan)
+    const acceptsSilentHosts = args.force || args.ifOff || isPlan;
+    if (silentHosts.length > 0 && !acceptsSilentHosts)
       refusePlainly(`node ${silentHosts[0]} is down and may still run services of ${stack}`);
     if (!isPlan) {
       if (args.ifOff) await checkHostsAreOff(ctx, silentHosts);
@@ -150,6 +152,7 @@ function repeatedUndo(
 
 /** Refuses a local copy whose upload has ended meanwhile, because the node may have removed it. */
 function checkStillLocal(view: StateView, source: Source): void {
+  // Neither a backup in the bucket (`id`) nor data that was set aside (`keptAs`) is such a copy.
   if ("id" in source || "keptAs" in source) return;
   if (backupOf(view, source.name)?.unsent?.atMs !== source.atMs) throw stillUploading(source.name);
 }
@@ -190,16 +193,22 @@ async function checkedSteps(
   for (const { before, after } of [...stops, ...steps]) {
     if (isLimited(person)) checkReturn({ view, nowMs, person }, before?.spec, after);
   }
+  // Only for its refusals. A planner makes the changes later, when the data is in place.
   await checkedChanges(ctx, steps, { ids: idsFrom(id), rollback: "" });
   return steps;
 }
 
+/** The hosts that are down or removed, and may still run tasks of the stack. */
 function silentHostsOf(view: StateView, stack: string): readonly string[] {
   const tasks = servicesOfStack(view, stack).flatMap(({ id }) => view.tasksOfService(id));
   const silent = tasks.filter(task => occupiesNode(task) && isGone(nodeOf(view, task.nodeId)));
   return [...new Set(silent.map(({ nodeId }) => nodeHostname(view, nodeId)))].sort();
 }
 
+/**
+ * Tells the node where the data is: in a volume that was set aside, in the local copy of a backup, or in
+ * the bucket.
+ */
 function backupField(source: Source): NonNullable<MoveFields["backups"]>[number] {
   if ("keptAs" in source) return { snapshot: "", copyOf: source.keptAs, keptAs: "" };
   if ("nodeId" in source) return { snapshot: "", heldAtMs: source.atMs, keptAs: "" };

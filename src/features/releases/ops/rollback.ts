@@ -163,7 +163,7 @@ export async function rollBackStack(
   const { name: stack, isPlan } = args;
   const target = targetOf(ctx, args);
   const returning = stepsBackTo(view, target, ctx.nowMs).flatMap(({ after }) => after ?? []);
-  // Steps do not run again, so their images are not needed.
+  // Services that run once, such as migrations, do not run again, so their images are not needed.
   const services = returning.filter(spec => declaredRole(spec) !== "step");
   await reserveImages(ctx, { ...target, services });
   const returnsTo = target.number;
@@ -177,6 +177,7 @@ export async function rollBackStack(
   const warned = warnings.length > 0 && { warnings };
   const ids = idsFrom(args.id);
   const needsNetworks = missingNetworks(view, stack, target.services).length > 0;
+  // Try the rollback first. Missing networks are created only in a copy of the state for that.
   const planCtx = needsNetworks ? await dryRunContext(ctx) : ctx;
   await restoreNetworks(planCtx, target, ids);
   const plan = await planRollback(planCtx, target, ids);

@@ -98,6 +98,7 @@ function viewOf(view: StateView, release: Release, nowMs: number): ReleaseView {
   };
 }
 
+/** The release as this user may see it. The other `shown` functions filter in the same way. */
 function shownRelease(asked: Asked, release: ReleaseView): ReleaseView {
   const { failure, overdue } = release;
   return {
@@ -120,7 +121,9 @@ function historyOf({ view, nowMs }: OperationContext, { name }: Named): StackHis
 /** The services that may have broken a site: all that have changed, because a proxy only passes errors on. */
 function suspectsOf(view: StateView, release: Release): Pick<ReleaseView, "suspects"> {
   const { failure, sites, watched } = release;
+  // `blame`: a site has broken, but not in a way that causes a rollback.
   if (sites?.blame && watched.length > 0) return { suspects: watched };
+  // There are no further suspects if only the failed service has changed.
   if (failure === undefined || watched.every(name => name === failure.service)) return {};
   const hasFailedCheck = hasFailedSiteCheck(view, release, failure.service);
   return sites?.failure || hasFailedCheck ? { suspects: watched } : {};

@@ -93,6 +93,7 @@ export async function askService(
     .map(({ task, spec }) => {
       // Prefer the service's current spec, because host names change without new tasks.
       const own = sameTasks(spec, service.spec) ? service.spec : spec;
+      // Of the sites that this task's version serves, ask those that the current spec still checks.
       const wanted = siteChecks(view, service.spec, siteKeys(view, own)).map(({ site }) => site);
       return { task, checks: siteChecks(view, own, wanted) };
     })

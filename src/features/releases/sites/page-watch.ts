@@ -81,6 +81,7 @@ export class PageWatch {
         check: {
           condition: conditionOf(status),
           status,
+          // How the site has behaved so far: with 2xx, or with any answer.
           baseline: this.hasSucceeded(owner.stack, site) ? "succeeded" : "answered",
           deadlineMs: readService(spec).updateDeadlineMs,
           isDisturbed: isDisturbed(store.view, service),
@@ -91,6 +92,7 @@ export class PageWatch {
       if (isAnswer(status) && status !== NOT_FOUND)
         this.#pages.set(site, { ...owner, hasSucceeded: isSuccessStatus(status) });
       const present = store.view.table("services").get(id);
+      // `degraded` is the page that has turned to 404. An existing lockout is not replaced.
       if (next.state !== "degraded" || present === undefined || present.lockout) continue;
       const fields = { lockout: { site, status } };
       await store.submit([{ op: "patch", table: "services", id, fields }], signal);

@@ -72,6 +72,8 @@ export class ReleaseEnding {
     const longerLimit = before.notes?.length ? { limitMs: SLOW_ANSWER_MS } : {};
     const all = await askStack({ ...this.#deps, ...longerLimit }, release.stack, signal);
     const waitedMs = clock.monoMs() - startedAtMs;
+    // `all` is null while a host does not reply. Wait for it: for a while, or without limit once the
+    // release is overdue.
     if (all === null && (before.overdue || waitedMs < SILENT_HOST_MS)) return null;
     const latest = all === null ? null : await this.#readTrafficOnce(signal);
     const findings = (all ?? []).flatMap(({ service, answers }) => {
@@ -202,7 +204,9 @@ function withFindings(
     const found = findings.find(({ effect }) => effect === wanted);
     return found && { service: found.service, reason: found.reason };
   };
-  const [failure, overdue, blame] = [first("fail"), first("overdue"), first("blame")];
+  const failure = first("fail");
+  const overdue = first("overdue");
+  const blame = first("blame");
   if (failure) return { ...sites, isOpen: false, notes: [], failure };
   const awaited = overdue ?? first("wait");
   if (awaited) return { ...sites, notes: [awaited.reason], ...(overdue && { overdue }) };

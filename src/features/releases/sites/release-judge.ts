@@ -38,10 +38,11 @@ export async function judgeRelease(
     const release = store.view.table("releases").get(id);
     if (release === undefined || !awaitsJudgement(store.view, release)) return;
     const { stack, sites: before } = release;
-    if (
+    // The first check sets `sites`. The second waits until the services work, and no restore stops them.
+    const awaitsServices =
       before &&
-      (stopsServices(store.view, stack) || !isWorking(store.view, release, clock.nowMs()))
-    ) {
+      (stopsServices(store.view, stack) || !isWorking(store.view, release, clock.nowMs()));
+    if (awaitsServices) {
       await sleep(clock, POLL_MS, signal);
       continue;
     }
@@ -50,6 +51,7 @@ export async function judgeRelease(
       : askBaseline(deps, release, signal));
     if (sites !== null && store.view.table("releases").get(id)?.state === "deploying")
       await store.submit([{ op: "patch", table: "releases", id, fields: { sites } }], signal);
+    // Pause before asking again, if there is nothing new or a site is still starting.
     if (sites === null || (before && sites.isOpen)) {
       const delayMs = siteRetryMs(waitedMs);
       waitedMs += delayMs;
@@ -89,8 +91,9 @@ async function askBaseline(
   // A release that has replaced an unfinished release is compared with the state before both.
   const releases = releasesOf(deps.store.view, release.stack);
   const replaced = releases.at(-2);
-  const { answered = answeredBeforeDown(deps.store.view, releases), succeeded = [] } =
-    (replaced?.state === "replaced" && replaced.sites) || {};
+  const inherited = replaced?.state === "replaced" ? replaced.sites : undefined;
+  const answered = inherited?.answered ?? answeredBeforeDown(deps.store.view, releases);
+  const succeeded = inherited?.succeeded ?? [];
   const answering = sitesWith(isAnswer);
   const earlier = lastSucceeded(deps, release).filter(site => !answering.includes(site));
   return {
@@ -117,6 +120,7 @@ function lastSucceeded(
  */
 function answeredBeforeDown(view: StateView, releases: readonly Release[]): readonly string[] {
   const downNumber = lastDownOf(releases)?.number ?? 0;
+  // This matters only if a rollback would return to a release from before the `down`.
   if ((fallbackOf(releases)?.number ?? downNumber) >= downNumber) return [];
   const judged = releases.findLast(
     ({ number, state, sites }) => number < downNumber && state === "deployed" && sites,
@@ -124,6 +128,8 @@ function answeredBeforeDown(view: StateView, releases: readonly Release[]): read
   const { notes } = judged?.sites ?? {};
   if (judged === undefined || notes === undefined) return [];
   const present = currentOf(releases.slice(0, -1))?.services.map(({ Name }) => Name) ?? [];
+  // Take the sites of the removed services, except those for which that release has noted a fault or
+  // doubt.
   return judged.services
     .flatMap(spec => (present.includes(spec.Name) ? [] : siteKeys(view, spec)))
     .filter(site => !notes.some(note => note === SILENT_HOST_NOTE || note.startsWith(`${site} `)));

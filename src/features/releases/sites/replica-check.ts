@@ -56,6 +56,7 @@ async function checkReplicas(
     // Tasks of two versions need not have the same ports.
     const own = specOfTask(view, task)?.spec ?? service.spec;
     const checks = siteChecks(view, sameTasks(own, service.spec) ? service.spec : own);
+    // A single replica is never ejected, so it is not asked.
     if (tasks.length < 2 || checks.length === 0) return { state: "answers" };
     const answers = await turns.use(signal, () => askTask(deps, task, checks, signal));
     if (answers === null) return { state: "unknown" };

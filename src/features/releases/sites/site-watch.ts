@@ -66,11 +66,13 @@ export async function watchSites(deps: SitesDeps, signal: AbortSignal): Promise<
   const onTask = (task: Task, before: Task | null): void => {
     const service = view.table("services").get(task.serviceId);
     if (service === undefined) return;
+    // A new task that is held back until its sites answer needs a judge for its update.
     if (before === null && task.awaitedAnswers) onService(service);
-    if (task.status.health !== undefined && mayExcuseUnhealthy(view, task))
+    const isUnhealthy = task.status.health !== undefined;
+    if (isUnhealthy && mayExcuseUnhealthy(view, task))
       start(`unhealthy ${task.id}`, inner => judgeUnhealthy(judgeDeps, task.id, inner));
-    if (before?.runningSinceMs === 0 && task.runningSinceMs > 0)
-      for (const site of affectedBy(view, service)) checkPages(site);
+    const hasJustStarted = before?.runningSinceMs === 0 && task.runningSinceMs > 0;
+    if (hasJustStarted) for (const site of affectedBy(view, service)) checkPages(site);
   };
   const onService = (service: Service | undefined): void => {
     if (service === undefined) return;

@@ -92,9 +92,9 @@ export class TrafficWatch {
     const responses = new Map(
       bySite.map(([site, own]) => [site, own.flatMap(({ last }) => last ?? [])]),
     );
-    const suspects = [...responses].flatMap(
-      ([site, hosts]) => (isSuspicious(hosts) && routes.ownerOf(site)) || [],
-    );
+    const suspects = [...responses]
+      .filter(([, hosts]) => isSuspicious(hosts))
+      .flatMap(([site]) => routes.ownerOf(site) ?? []);
     const known = this.#deps.store.view
       .table("services")
       .unordered()

@@ -25,6 +25,7 @@ export async function judgeUnhealthy(
   const health = new Map<string, SiteHealth>();
   for (;;) {
     const task = store.view.table("tasks").get(id);
+    // `health` is set only while the task fails its health check.
     if (task?.status.health === undefined || !mayExcuseUnhealthy(store.view, task)) return;
     const fields = await findingOf(deps, task, health, signal);
     if (fields !== null && store.view.table("tasks").get(id) !== undefined)
@@ -53,6 +54,7 @@ async function findingOf(
       check: {
         condition: conditionOf(status),
         status,
+        // How the site behaved before this task: with 2xx, or with any answer.
         baseline: hasSucceeded ? "succeeded" : "answered",
         deadlineMs: Number.POSITIVE_INFINITY,
         // Once the task has been given time to migrate, errors need confirming: they may come from a

@@ -71,7 +71,8 @@ export class UpdateJudge {
   constructor(service: Service, deps: JudgeDeps) {
     this.#serviceAtStart = service;
     this.#deps = deps;
-    // Prefer the release's baseline, which an earlier leader may have recorded before a migration.
+    // The baseline is how the sites behaved before the update. Prefer the release's, which an earlier
+    // leader may have recorded before a migration.
     const release = releasesOf(deps.store.view, stackOf(service.spec.Labels)).at(-1);
     const sites = release?.state === "deploying" ? release.sites : undefined;
     this.#answered = sites?.answered ?? null;
@@ -107,7 +108,8 @@ export class UpdateJudge {
 
   async #judgeStart(service: Service, task: Task, signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#deps;
-    const [answered, { awaitedAnswers = [] }] = [this.#answered, task];
+    const answered = this.#answered;
+    const { awaitedAnswers = [] } = task;
     if (answered === null) return;
     // The user may have turned the check off since, or closed the site.
     const due = siteChecks(store.view, service.spec, answered).map(({ site }) => site);
@@ -155,6 +157,7 @@ export class UpdateJudge {
     const visitors = errorsOfCanary(seen, { ageMs, shareBefore: this.#shareBefore });
     const { state } = nextHealth(undefined, { atMs: clock.monoMs(), visitors });
     const paths = failingPaths(failuresWithin(seen, ageMs));
+    // The canary also fails if it was ejected from the reverse proxy's rotation for failing its checks.
     const siteFailure =
       CONSEQUENCES[state].update === "fail"
         ? `several visitors have got errors since it started, most at ${paths}`

@@ -28,8 +28,10 @@ import {
 /**
  * The *guard*: the one place that decides whether a copy of a volume may lose its data
  * (docs/design/volumes.md). Several nodes can have a copy of one volume, and the copy that tasks use is
- * the *home*. The guard answers with a reason to refuse, or with a `Permit`. A permit has a *fence*: empty
- * patches that check row versions, so that the transaction fails if the facts have changed since.
+ * the *home*; the others are *left*. A volume is *on hold* while its home may have the wrong data.
+ *
+ * The guard answers with a reason to refuse, or with a `Permit`. A permit has a *fence*: empty patches
+ * that check row versions, so that the transaction fails if the facts have changed since.
  */
 
 /**
@@ -129,6 +131,7 @@ export function isReplaceable(
   toId: string,
   copy: MeasuredVolume,
 ): boolean {
+  // Copies with the same lineage are states of the same data.
   const lineage = lineageOn(view, fromId, copy.name);
   const record = recordOn(view, toId, copy.name);
   if (copy.obstacle !== "" || (record !== undefined && isHome(record))) return false;
@@ -154,7 +157,7 @@ function beingMoved(view: StateView, { name, moveId }: Request): string | null {
 
 /**
  * Objects to an overwrite whose source is not a trusted home any more. During the copy, a hold may have
- * begun, or tasks of an unlabeled service may have started on other nodes.
+ * begun, or tasks of a service without `swarmd.data=keep` may have started on other nodes.
  */
 function sourceLost(view: StateView, request: Request): string | null {
   if (request.action !== "overwrite") return null;

@@ -43,6 +43,7 @@ function targetRecord(
     return { ...place, serviceName, slot, ...(kind && { kind }), ...(serviceId && { serviceId }) };
   }
   const [user] = usersOf(view, name).toSorted((a, b) => rankOf(b.service) - rankOf(a.service));
+  // No service mounts the volume. A `plain` record does not ask for its data to be kept.
   if (user === undefined) return { ...place, serviceName: "", slot: 1, kind: "plain" };
   const serviceName = user.service.spec.Name;
   return { ...place, serviceName, slot: user.slot ?? 1, ...ownedBy(kindOf(user.service)) };
@@ -123,6 +124,7 @@ export function commitChanges(view: StateView, move: VolumeMove): readonly Chang
     const isRemoved = view.table("nodes").get(home.nodeId) === undefined;
     if (isRemoved) return [supersede(view, home)];
     if (wasCopied) return leaveChanges(view, home, { lineage: lineageOf(view, move, home.name) });
+    // In a failover, the former home may have writes that the standby lacks. Record that.
     const standby = view.table("standbys").get(move.standbyId ?? "");
     if (!standby?.copy) return leaveChanges(view, home);
     const lostWrites: LostWrites = {

@@ -54,7 +54,9 @@ export function blockerAtSource(
   for (const { service, slot } of group.users) {
     const isTied = [...mountedNames(service).keys()].some(name => isKept(view, name));
     const { name, data } = readService(service.spec);
-    if (slot !== null || isTied || !isSpread(service) || data === "disposable") continue;
+    // The replicas share the volume's name (`slot` is null), and no kept volume ties them to one node.
+    const hasCopyOnEachNode = slot === null && !isTied && isSpread(service);
+    if (!hasCopyOnEachNode || data === "disposable") continue;
     return (
       `the replicas of ${name} spread over the nodes, each with its own copy: ` +
       `set the service label ${DATA_LABEL}=keep first`

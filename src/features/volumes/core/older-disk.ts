@@ -10,7 +10,7 @@ import { readVolume } from "../../../model/volumes/read-volume.ts";
  * write to the disk (disk-stamps.ts).
  */
 
-/** The homes whose data users have asked to keep. */
+/** The homes (the copies that tasks use) whose data users have asked to keep. The rest are `plain`. */
 export function keptHomes(view: StateView): readonly SlotVolume[] {
   return view
     .table("volumes")

@@ -16,14 +16,16 @@ export function pooledStageOf(
   move: VolumeMove,
   name: string,
 ): PooledStage | undefined {
+  // The volumes that share a standby with this one. Undefined if it has none.
   const group = standbyGroups(view).get(name);
   if (group === undefined || group.length > MOVED_AT_ONCE_MAX) return undefined;
-  if (view.table("nodes").get(move.toId)?.description?.standbyLack || undoesStandby(view, move))
-    return undefined;
+  const cannotHavePool = view.table("nodes").get(move.toId)?.description?.standbyLack;
+  if (cannotHavePool || undoesStandby(view, move)) return undefined;
   // Only an existing standby copy proves that a pool can store these files.
   if (move.kind === "move" && !standbysOf(view, [name])[0]?.copy) return undefined;
   const { length = move.bytes, copyOf } = move.backups?.[move.names.indexOf(name)] ?? {};
-  // Keep an empty volume outside: the Engine gives it the image's owner only if it is not a link.
+  // An empty `copyOf` restores the volume as empty.
+  // Keep such a volume outside: the Engine gives it the image's owner only if it is not a link.
   if (copyOf === "") return undefined;
   const staying = group.filter(volume => !move.names.includes(volume));
   return { group, staying, bytes: Math.max(0, Math.min(length, move.bytes - move.copiedBytes)) };

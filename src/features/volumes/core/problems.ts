@@ -43,6 +43,7 @@ function homesOnHold(
 export function oldCopyProblems(view: StateView): readonly Problem[] {
   const problems = new Map<string, Problem>();
   for (const { home, hold } of homesOnHold(view, "restored-state")) {
+    // A hold without a remedy only waits for the answers of nodes.
     if (hold.remedy === null) continue;
     for (const { service } of usersOf(view, home.name)) {
       const { name: owner, isGlobal } = readService(service.spec);
@@ -81,7 +82,8 @@ export function olderDiskProblems(view: StateView): readonly Problem[] {
   return [...groupBy(held, ({ home }) => home.nodeId)].flatMap(([nodeId, all]): Problem | [] => {
     if (all[0] === undefined) return [];
     const { home, hold } = all[0];
-    const [{ name }, host] = [home, hostOfVolume(view, home)];
+    const { name } = home;
+    const host = hostOfVolume(view, home);
     const hasNewerBackup = hold.kind === "behind-backup";
     const choice = hasNewerBackup
       ? `The last backup of ${name} is newer than that disk, but lacks what was written since the host ` +

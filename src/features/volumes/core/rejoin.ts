@@ -31,7 +31,7 @@ export interface Rejoin {
 
 /**
  * The records of lost nodes whose host may have joined again. If the old node is down but not removed, the
- * home of a kept volume stays with it, because its tasks may still be running there.
+ * record of a volume whose data must be kept stays with it, because its tasks may still be running there.
  */
 export function possibleRejoins(view: StateView): readonly Rejoin[] {
   return view
@@ -41,6 +41,8 @@ export function possibleRejoins(view: StateView): readonly Rejoin[] {
       const { nodeId, name, hostname = "" } = volume;
       const old = view.table("nodes").get(nodeId);
       const isPlain = readVolume(volume).owner === "plain" && !isKept(view, name);
+      // Two records need no such care: a `plain` one, whose data nobody has asked to keep, and the copy
+      // that a failover has left behind, with lost writes.
       const mayFollow = isPlain || lostWritesOf(volume) !== undefined;
       const isLost = old === undefined || (old.status.state === "down" && mayFollow);
       if (!isLost || isDormant(view, volume)) return [];
@@ -84,9 +86,12 @@ export function returnedCopyChanges(
   const mayBeHome =
     homesOf(view, name).some(isOfHost) || tasksMounting(view, node.id, [name]).length > 0;
   if (mayBeHome) return [];
+  // Index 0 does not identify a copy.
+  const hasSameMark = (row: SlotVolume) =>
+    mark?.index && row.mark?.index === mark.index && row.mark.isLeft === mark.isLeft;
+  // If the recorded copy had a mark and this one has none, it is a new volume with the same name.
+  const hasLostMark = (row: SlotVolume): boolean => row.mark !== undefined && mark === undefined;
   const volume =
-    dormant.find(
-      row => mark?.index && row.mark?.index === mark.index && row.mark.isLeft === mark.isLeft,
-    ) ?? dormant.find(row => isOfHost(row) && (mark !== undefined || row.mark === undefined));
+    dormant.find(hasSameMark) ?? dormant.find(row => isOfHost(row) && !hasLostMark(row));
   return volume === undefined ? [] : rejoinChanges(view, { volume, node });
 }

@@ -82,7 +82,7 @@ export function searchPolicyOf({ stateful }: Task): SearchPolicy {
   return stateful === true ? STATEFUL : SHARED;
 }
 
-/** The kept volumes of the slot and its companions. */
+/** The *kept* volumes of the slot and its companions: those with `swarmd.data=keep`. Others are `plain`. */
 export function keptNamesOfSlot(
   view: StateView,
   service: Mounting,
@@ -115,8 +115,11 @@ function recordOf(
 
 /** Sorts the best copy first: it has data, is not marked as left, and was changed most recently. */
 function compareCopies(a: Copy, b: Copy): number {
-  const rank = ({ changedAtMs, mark }: Copy): number =>
-    changedAtMs === 0 ? 0 : mark?.isLeft ? 1 : 2;
+  const rank = ({ changedAtMs, mark }: Copy): number => {
+    const isEmpty = changedAtMs === 0;
+    if (isEmpty) return 0;
+    return mark?.isLeft ? 1 : 2;
+  };
   return rank(b) - rank(a) || b.changedAtMs - a.changedAtMs;
 }
 
@@ -136,6 +139,7 @@ function correctSlot(findings: Findings): ReturnType<SearchPolicy["correct"]> {
     if (readVolume(volume).releasedTask === last.id) return [];
     return [{ op: "patch", table: "volumes", id, fields: { releasedTask: last.id } }];
   });
+  // If a record that tied the task to its node was wrong, take the node of another tie, or none.
   const present = ties.filter(tie => !isMissing(answers, tie));
   if (present.length === ties.length) return { changes, asksAgain: false };
   const fields = { nodeId: present[0]?.nodeId ?? "" };
@@ -187,10 +191,12 @@ function isWrong({ view, answers }: Findings, row: SlotVolume): boolean {
   const { nodeId, name, version, serviceId = "" } = row;
   const { state, owner } = readVolume(row);
   const askedAt = answers.get(nodeId)?.index ?? Number.POSITIVE_INFINITY;
+  // The answer says nothing about a record that is newer, or about a volume that is being moved.
   if (version > askedAt || moveOf(view, name)) return false;
   // A stateful service corrects its own records.
   if (owner === "stateful" && view.serviceByName(row.serviceName) !== undefined) return false;
   const found = foundOn(answers, nodeId, name);
+  // The volume exists, so the record is wrong only if it errs about whether the storage is remote.
   if (found !== undefined) return (found.isRemote === true) !== (state === "remote");
   // Keep the record of a missing kept home, because its disk may only be unmounted. The node then
   // rejects the tasks until the user gives up the data.
@@ -228,6 +234,7 @@ function mayMissData(findings: Findings, homes: readonly VolumeFields[]): boolea
   const { view, answers, nodes, copies } = findings;
   const [homeId, otherId] = new Set(homes.map(({ nodeId }) => nodeId));
   const isRemoved = homeId !== undefined && view.table("nodes").get(homeId) === undefined;
+  // With homes on several nodes or on a removed one, the task waits. Remote data is the same everywhere.
   if (otherId !== undefined || isRemoved || copies.some(copy => copy.isRemote)) return false;
   return (
     copies.some(({ node, changedAtMs }) => node.id !== homeId && changedAtMs > 0) ||

@@ -49,8 +49,10 @@ function serviceOf(view: StateView, task: Task): Mounting {
 function searchOf(view: StateView, task: Task, answering: readonly Node[]): VolumeSearch {
   const service = serviceOf(view, task);
   const parts = searchPolicyOf(task).partsOf(view, service);
+  // The records of volumes that already tie the task to a node.
   const ties = [...new Set(parts.flatMap(part => tiesOf(view, part, task.slot)))];
   const isSame = parts.every(({ spec }) => hasSameVolumesOnAllNodes(spec));
+  // Computed once, unless a template makes the names depend on the node.
   let names: ReadonlySet<string> | null = null;
   const namesOn = (node: Node): ReadonlySet<string> => {
     if (names === null || !isSame) {
@@ -58,7 +60,7 @@ function searchOf(view: StateView, task: Task, answering: readonly Node[]): Volu
     }
     return names;
   };
-  // Any node will do to compute the volumes' names, if the node of a kept volume has been removed.
+  // Any node will do to compute the volumes' names, if the node of the first tie has been removed.
   const home = view.table("nodes").get(ties[0]?.nodeId ?? "") ?? (ties[0] && answering[0]);
   const tiedNames = new Set(ties.map(({ name }) => name));
   const tiedNodes = new Set(ties.map(({ nodeId }) => nodeId));
@@ -101,6 +103,7 @@ export function volumeChanges(
   if (!isAnswered) return [];
   const policy = searchPolicyOf(task);
   const findings = findingsOf(view, search, answers);
+  // First record any outdated copy that a removed host has brought back. The search then runs again.
   for (const copy of findings.copies) {
     const returned = returnedCopyChanges(view, copy.node, copy);
     if (returned.length > 0) return returned;
@@ -133,7 +136,10 @@ function searchEnd(
   return patchOf("tasks", task, fields);
 }
 
-/** Whether the task waits even for slow nodes. Only stateful tasks and tasks with kept volumes do. */
+/**
+ * Whether the task waits even for slow nodes. It does only if its data must be kept: its service has
+ * `swarmd.stateful=true`, or it mounts a *kept* volume (`swarmd.data=keep`).
+ */
 export function awaitsAllAnswers(view: StateView, task: Task): boolean {
   return (
     task.stateful === true || keptNamesOfSlot(view, serviceOf(view, task), task.slot).length > 0

@@ -99,6 +99,8 @@ function laterHome(others: readonly Copy[], since: number): Copy | undefined {
  * they count only where the marks are inconclusive, and can only ever make a task wait.
  */
 function laterData(others: readonly Copy[], since: number, atMs: number): Copy | undefined {
+  // A copy without a mark counts if it has data (`changedAtMs` is 0 for an empty one). A copy with a mark
+  // counts if it was left after the index `since`.
   const isSuspect = ({ mark, changedAtMs }: Copy): boolean =>
     mark === undefined
       ? changedAtMs > 0 && changedAtMs >= atMs
@@ -113,6 +115,7 @@ function firstVerdict(
   others: readonly Copy[],
 ): VolumeFields {
   const isLeft = own?.mark?.isLeft === true;
+  // If the node says that its copy was left, the recorded mark tells since when it had been the home.
   const mark = isLeft ? recorded : own?.mark;
   const since = Math.max(mark?.index ?? 0, recorded?.index ?? 0);
   const newer = laterHome(others, since) ?? laterData(others, since, own?.changedAtMs ?? 0);

@@ -25,6 +25,7 @@ export function ejectionsOf(replicas: readonly Replica[]): ReadonlyMap<string, s
   const hasCheckedActiveReplica = replicas.some(
     ({ result, ejection }) => result.state !== "unknown" && ejection === null,
   );
+  // If no replica answers, all get traffic again. That needs a result from one that has traffic now.
   const allFail =
     hasCheckedActiveReplica && replicas.every(({ result }) => result.state !== "answers");
   // At the limit, the replicas that are already ejected come first.

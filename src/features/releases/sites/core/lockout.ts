@@ -45,6 +45,7 @@ export function lockoutStatus(
   if (checked === NO_ANSWER) return known;
   if (checked === NOT_FOUND && known !== null) return checked;
   if (checked !== null && isErrorStatus(checked)) return known === null ? null : checked;
+  // swarmd's own request is served, or the site has no check. Then only 400 for many clients is proof.
   const refusesMany = hosts.some(
     host => host.refusedClients >= REFUSED_CLIENTS_MIN && host.badRequests >= host.redirects,
   );
