@@ -1,5 +1,5 @@
-import { stat } from "node:fs/promises";
-import { errorMessage } from "../../base/errors.ts";
+import { statfs } from "node:fs/promises";
+import { errorMessage, orMissing } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { familyOf } from "../../model/text/ip.ts";
 import { NAMESPACE_PREFIX, namespaceOf } from "../core/names.ts";
@@ -10,6 +10,9 @@ import type { LocalState } from "../local-state.ts";
 import { listNamespaces } from "./host-facts.ts";
 import type { Namespaces } from "./namespaces.ts";
 import type { Sandboxes } from "./sandboxes.ts";
+
+/** The type that statfs(2) gives for nsfs. */
+const NAMESPACE_FILE_SYSTEM = 0x6e736673;
 
 export interface NamespaceRepairsDeps {
   readonly table: OverlayTable;
@@ -78,10 +81,11 @@ export class NamespaceRepairs {
   }
 }
 
-/** Whether the container's namespace exists. */
+/**
+ * Whether the container's namespace exists. An Engine that cleans up after a reboot leaves empty files at
+ * the paths of old namespaces. Reconnecting such an endpoint would take the route from the container that
+ * has its address now.
+ */
 export async function sandboxExists(path: string): Promise<boolean> {
-  return stat(path).then(
-    () => true,
-    () => false,
-  );
+  return (await orMissing(statfs(path)))?.type === NAMESPACE_FILE_SYSTEM;
 }

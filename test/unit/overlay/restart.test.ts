@@ -4,6 +4,7 @@ import t from "tap";
 import type { OverlayChange } from "../../../src/model/state/overlay.ts";
 import { hostMac, UPLINK } from "../../../src/overlay/core/names.ts";
 import { OverlayTable } from "../../../src/overlay/core/table.ts";
+import { sandboxExists } from "../../../src/overlay/kernel/namespace-repairs.ts";
 import { AUDIT_INTERVAL_MS } from "../../../src/overlay/upkeep/data-path-auditor.ts";
 import { eventually } from "../../support/eventually.ts";
 import { exactly } from "../../support/exactly.ts";
@@ -138,7 +139,7 @@ t.test("a node does not know an address that managers have not sent", async t =>
 });
 
 t.test("a node that lost its list of containers gets it from its Engine", async t => {
-  const sandbox = t.testdir();
+  const sandbox = "/proc/self/ns/net";
   const endpoint = { id: "e1", addr: "10.0.1.5", mac: "02:42:0a:00:01:05", sandbox };
   const records = [{ id: "net", networkId: "open", internal: false, endpoints: [endpoint] }];
   const commands = new HostTables();
@@ -155,6 +156,12 @@ t.test("a node that lost its list of containers gets it from its Engine", async 
   t.match(await node.call("NetworkDriver.CreateEndpoint", next), { Interface: {} });
   stop.abort();
   await running;
+});
+
+t.test("the empty file that an Engine leaves of a namespace is not a container", async t => {
+  const dir = t.testdir({ stale: "" });
+  const paths = ["/proc/self/ns/net", join(dir, "stale"), join(dir, "missing")];
+  t.strictSame(await Promise.all(paths.map(sandboxExists)), [true, false, false]);
 });
 
 /** A host that may refuse a command. Each audit finds all of them gone. */
