@@ -21,7 +21,9 @@ import { unsentEdits } from "./unsent-files.ts";
 
 const KILL = /^(?:(?:SIG)?KILL|9)$/i;
 /** These ask a program to exit, which may take its grace period. */
-const ENDING = /^(?:(?:SIG)?(?:INT|QUIT|TERM)|2|3|15)$/i;
+const ENDING = /^(?:(?:SIG)?(?:INT|TERM)|2|15)$/i;
+/** This asks nginx to exit, but Java only for a thread dump. The container's stop signal tells which. */
+const QUIT = /^(?:(?:SIG)?QUIT|3)$/i;
 /** Another signal ends only a program that does not expect it, and does so at once. */
 const SURPRISE_MS = MS_PER_S;
 /** By custom, this signal makes a server read its configuration again. */
@@ -44,7 +46,7 @@ export async function kill(
   const deployed = opened.isNamed ? opened : withOrphans(opened, flags);
   const { stack, chosen } = deployed;
   const { signal } = flags;
-  if ((KILL.test(signal) || ENDING.test(signal)) && chosen.some(runsContinuously)) {
+  if ([KILL, ENDING, QUIT].some(kind => kind.test(signal)) && chosen.some(runsContinuously)) {
     refuseCompanions(stack, withoutCompanions(chosen), "kill");
     await refuseUnkeptVolumes(context, stack, chosen);
     // A migration must not lose its database.
@@ -103,7 +105,8 @@ async function stopEnded(
   tasks: readonly PlacedTask[],
   flags: KillFlags,
 ): Promise<void> {
-  const isEnding = ENDING.test(flags.signal);
+  const isEnding =
+    ENDING.test(flags.signal) || (QUIT.test(flags.signal) && (await stopsByQuit(context, tasks)));
   const sentMs = context.nowMs();
   const running = new Set(tasks);
   const runs = ({ Name }: NamedSpec): boolean => [...running].some(task => task.service === Name);
@@ -133,9 +136,20 @@ async function stopEnded(
     );
 }
 
+interface InspectedContainer {
+  readonly State: { readonly Running: boolean };
+  readonly Config?: { readonly StopSignal?: string };
+}
+
+function inspect(context: CliContext, task: PlacedTask): Promise<InspectedContainer | null> {
+  return orNull(context.client().get<InspectedContainer>(containerPath(task, "json")));
+}
+
+async function stopsByQuit(context: CliContext, tasks: readonly PlacedTask[]): Promise<boolean> {
+  const containers = await Promise.all(tasks.map(task => inspect(context, task)));
+  return containers.some(container => QUIT.test(container?.Config?.StopSignal ?? ""));
+}
+
 async function hasExited(context: CliContext, task: PlacedTask): Promise<boolean> {
-  const container = await orNull(
-    context.client().get<{ State: { Running: boolean } }>(containerPath(task, "json")),
-  );
-  return container?.State.Running !== true;
+  return (await inspect(context, task))?.State.Running !== true;
 }

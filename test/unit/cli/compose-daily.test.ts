@@ -136,6 +136,10 @@ t.test("kill stops a service only if the signal ends its containers", async t =>
   t.same((await kill("-s HUP web", false)).updates, [stopped(WEB)]);
   t.same((await kill("web", true)).updates, [stopped(WEB)]);
   t.match(await kill("-s 15 web", true), { changed: { length: 0 }, err: /web still runs/ });
+  t.equal((await kill("-s QUIT web", true)).err, "", "a thread dump");
+  const nginx = { State: { Running: true }, Config: { StopSignal: "SIGQUIT" } };
+  const graceful = await kill("-s QUIT web", true, { "GET /containers/web/json": nginx });
+  t.match(graceful.err, /web still runs/);
   t.match(await kill("web", true, { "POST /containers/web/kill": new ApiError(403, "no") }), {
     changed: { length: 0 },
     error: { message: /newer than 0.7 on the managers and m1.*stop web/ },
