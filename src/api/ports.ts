@@ -3,6 +3,7 @@ import type { ControlClient } from "../control/operations.ts";
 import type { SwarmEventFeed } from "../control/swarm-events.ts";
 import type { ImageOffers } from "../images/offers.ts";
 import type { RequestFilter, RequestLine, RequestPage } from "../model/access/audit-log.ts";
+import type { Right } from "../model/access/person.ts";
 import type { RestoredCluster } from "../model/answers/bucket-views.ts";
 import type { AttachedNetwork } from "../model/node/name-resolution.ts";
 import type { TunnelTarget } from "../model/node/tunnel.ts";
@@ -119,6 +120,8 @@ export interface ApiCredentialsSource {
   current(): ApiCredentials | null;
   /** The entry of a key, also an expired one. */
   entryOf(key: string): AccessEntry | null;
+  /** The rights of the key's user in this manager's copy of the state. None if the key is not valid. */
+  rightsOf(key: string): readonly Right[];
   /** Calls the listener when the credentials may have changed, or a user may have lost access. */
   onChange(listener: () => void): () => void;
 }

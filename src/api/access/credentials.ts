@@ -2,6 +2,8 @@ import type { Clock } from "../../base/clock.ts";
 import { deepEqual } from "../../base/deep-equal.ts";
 import type { Rng } from "../../base/rng.ts";
 import { MS_PER_DAY } from "../../base/units.ts";
+import type { Right } from "../../model/access/person.ts";
+import { personOf } from "../../model/state/access-entries.ts";
 import { apiNames } from "../../model/state/api-port.ts";
 import type { Commit } from "../../model/state/change.ts";
 import type { AccessEntry, Cluster } from "../../model/state/rows.ts";
@@ -72,6 +74,11 @@ export class OwnApiCredentials implements ApiCredentialsSource {
 
   entryOf(key: string): AccessEntry | null {
     return this.#view?.table("access").get(key) ?? null;
+  }
+
+  rightsOf(key: string): readonly Right[] {
+    if (this.#view === null) return [];
+    return personOf(this.#view.table("access"), key, this.#deps.clock.nowMs())?.rights ?? [];
   }
 
   onChange(listener: () => void): () => void {

@@ -42,7 +42,7 @@ const FOREIGN_CERTIFICATE =
 interface OpenConnection {
   readonly socket: Socket;
   readonly key: string;
-  /** The person's rights at the last check. */
+  /** The person's rights at the last check, or when the connection was opened. */
   rights: readonly Right[];
 }
 
@@ -175,7 +175,7 @@ export class RemoteUserPort {
       this.#refuse(socket, reason);
       return false;
     }
-    const open = { socket, key, rights: [] };
+    const open = { socket, key, rights: this.#deps.credentials.rightsOf(key) };
     this.#open.add(open);
     socket.once("close", () => this.#open.delete(open));
     // Some clients close their sending side and keep reading (`docker exec -i`).

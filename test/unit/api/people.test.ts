@@ -23,6 +23,7 @@ interface Port {
   readonly client: (tls: ClientTls) => ApiClient;
   readonly grant: (name: string, role: string) => Promise<ClientTls>;
   readonly remove: (name: string) => Promise<unknown>;
+  readonly expire: (role: string) => void;
   readonly root: () => RootCa;
 }
 
@@ -61,6 +62,10 @@ async function manager(t: Test): Promise<Port> {
       return { ca: rootPem, cert: certificatePem, key, trustsAll: false };
     },
     remove: name => ask(api.socketPath, "DELETE", `/swarmd/v1/access/${name}`),
+    expire: role => {
+      const id = [...rig.store.view.table("access").all()].find(key => key.role === role)?.id ?? "";
+      rig.store.put({ op: "patch", table: "access", id, fields: { expiresAtMs: 1 } });
+    },
     root: () => {
       const [cluster] = rig.store.view.table("cluster").all();
       if (!cluster?.accessRoot) throw new Error("nobody has access");
@@ -97,6 +102,18 @@ t.test("a person uses the API until the access is removed", async t => {
       what: "the end of the port without people",
     },
   );
+});
+
+t.test("a new shell ends when its user loses one of several rights", async t => {
+  const { grant, client, expire } = await manager(t);
+  await grant("ada", "admin");
+  const ada = client(await grant("ada", "view"));
+  await eventually(() => ada.ping().then(() => true), { what: "the port" });
+  const shell = await ada.upgrade("/exec/a/start", {});
+  shell.on("error", () => undefined).resume();
+  expire("admin");
+  await eventually(() => shell.destroyed, { what: "the end of the shell" });
+  await t.resolves(eventually(() => ada.ping().then(() => true), { what: "the other right" }));
 });
 
 /** Whether the kernel probes both ends of the connections to a port of this machine (proc(5)). */
