@@ -131,6 +131,7 @@ export class PeerSender {
 
   /** Sends the queued messages and closes. A peer that does not accept them gets `LINGER_MS` to do so. */
   closeAfterFlush(): void {
+    this.#closed = true;
     this.#flush();
     if (this.#connection === null || this.#queue.size === 0) {
       this.#endGracefully();
@@ -147,7 +148,6 @@ export class PeerSender {
   }
 
   #endGracefully(): void {
-    this.#closed = true;
     this.#timer?.cancel();
     const connection = this.#connection;
     this.#connection = null;

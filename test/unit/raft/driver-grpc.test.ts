@@ -1,3 +1,4 @@
+import { EventEmitter } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import t, { type Test } from "tap";
@@ -10,7 +11,7 @@ import { MAX_ENTRY_BYTES } from "../../../src/raft/driver/options.ts";
 import { crc32c } from "../../../src/raft/storage/crc32c.ts";
 import { EntryPacker, encodeMessage, metaToWire } from "../../../src/raft/transport/codec.ts";
 import { PeerSender } from "../../../src/raft/transport/peer-sender.ts";
-import type { SnapshotChunk } from "../../../src/rpc/gen/swarmd/v1/raft.ts";
+import type { RaftClient, SnapshotChunk } from "../../../src/rpc/gen/swarmd/v1/raft.ts";
 import { eventually } from "../../support/eventually.ts";
 import { dialPlainly, freePort, GRPC_CLUSTER_ID, GrpcNode } from "../../support/raft-grpc-node.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -399,4 +400,35 @@ t.test("the connection to a silent peer is opened again", async t => {
   sender.close();
   clock.advance(10_000);
   t.equal(clock.pending, 0, "after close no timer is left");
+});
+
+t.test("a removed peer is not dialled again if its stream breaks with messages queued", async t => {
+  const clock = new VirtualClock();
+  const peer = { raftId: 2, nodeId: "node-2", addr: "peer" };
+  const self = { raftId: 1, nodeId: "node-1", addr: "self" };
+  const counters = { sentMessages: 0, sentBatches: 0, droppedMessages: 0, connects: 0 };
+  // The stream's buffer is always full, so the second message stays in the queue.
+  const stream = Object.assign(new EventEmitter(), { write: () => false, cancel: () => undefined });
+  const client = { stream: () => stream, close: () => undefined } as unknown as RaftClient;
+  const sender = new PeerSender(
+    { clusterId: "c", self, peer },
+    {
+      dial: () => client,
+      clock,
+      rng: new SeededRng(1),
+      log: silentLogger,
+      packer: new EntryPacker(),
+      onUnreachable: () => undefined,
+    },
+    counters,
+  );
+  const heartbeat = newMessage("heartbeat", { from: 1, to: 2, term: 1 });
+  sender.send(heartbeat);
+  await eventually(() => counters.sentMessages === 1, { what: "the first message" });
+  sender.send(heartbeat);
+  sender.closeAfterFlush();
+  stream.emit("error", new Error("the connection was reset"));
+  clock.advance(10_000);
+  t.equal(counters.connects, 1);
+  t.equal(clock.pending, 0, "no timer is left");
 });
