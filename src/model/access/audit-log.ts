@@ -76,13 +76,15 @@ export function joinPages<Request extends LoggedRequest>(
   return { requests: until === null ? all : all.filter(({ time }) => time <= until), until };
 }
 
+/** What follows the service in a task's name, such as `shop.1.ID`. A project's name may have dots too. */
+const TASK_SUFFIX = /\.[0-9a-z]+\.[0-9a-z]{25}$/;
+
 export function matchesFilter(
   { person, object }: LoggedRequest,
   filter: Pick<RequestFilter, "person" | "project">,
 ): boolean {
   if (filter.person !== "" && person !== filter.person) return false;
-  // Tasks have names such as `shop.1.ID`.
-  return owns(filter.project, object) || object.startsWith(`${filter.project}.`);
+  return owns(filter.project, object.replace(TASK_SUFFIX, ""));
 }
 
 const MAX_NAME_BYTES = 256;

@@ -55,6 +55,16 @@ t.test("requests are found by time, person and project", async t => {
   t.equal((await objects()).length, 4, "a part of a line does not count");
 });
 
+t.test("a project has its tasks, but no objects of a project with a longer name", async t => {
+  const { log, objects } = world(t);
+  const id = "a1".repeat(12).padEnd(25, "z");
+  const ofShop = [`shop.1.${id}`, `shop.${id}.${id}`];
+  const ofOther = ["shop.eu", "shop.eu_data", "shop.eu_tls.key"];
+  for (const object of [...ofShop, ...ofOther]) log.add(request(object));
+  t.same(await objects({ project: "shop" }), ofShop);
+  t.same(await objects({ project: "shop.eu" }), ofOther);
+});
+
 t.test("old files go after 30 days, and the oldest ones above the limit of size", async t => {
   const { log, dir, clock, objects, files } = world(t, { maxBytes: 500, maxFileBytes: 200 });
   for (let i = 0; i < 10; i += 1) {
