@@ -1,11 +1,13 @@
 import { isSwarmError, orNull, SwarmError } from "../../base/errors.ts";
 import { newOrderedId } from "../../base/ids.ts";
-import { hasLabels, valuesOf } from "../../control/core/filters.ts";
+import { MS_PER_S, NS_PER_MS } from "../../base/units.ts";
+import { hasLabels, type LabelMap, valuesOf } from "../../control/core/filters.ts";
 import type { ControlClient } from "../../control/operations.ts";
 import type { Filters, NetworkView } from "../../control/views.ts";
 import type { Fields } from "../../model/api/untrusted.ts";
 import { badRequestAs500, refusal as modelRefusal } from "../../model/api/validate-errors.ts";
 import { predefinedName, shownTarget } from "../../model/state/predefined-networks.ts";
+import { isDuration, parseDuration } from "../../model/text/quantities.ts";
 import { ipv4Field, networkDto } from "../dto/network.ts";
 import {
   asClusterNetwork,
@@ -332,17 +334,37 @@ async function removeShared(exchange: Exchange, control: ControlClient, id: stri
  * counts as used.
  */
 const GATEWAY_BRIDGE = "docker_gwbridge";
-/** The filters of a prune that the Engine's list of networks supports too, which `pruneOneByOne` needs. */
-const LISTED_FILTERS: ReadonlySet<string> = new Set(["label", "dangling"]);
+/** The filters that `pruneOneByOne` supports. */
+const PRUNE_FILTERS: ReadonlySet<string> = new Set(["label", "label!", "dangling", "until"]);
+
+/** The time of a prune's filter `until`, or infinity without one. NaN for other forms than the usual ones. */
+function untilMsOf(filters: Filters, nowMs: number): number {
+  const [text, ...others] = valuesOf(filters, "until");
+  if (text === undefined) return Number.POSITIVE_INFINITY;
+  if (others.length > 0) return Number.NaN;
+  if (/^\d+(\.\d+)?$/.test(text)) return Number(text) * MS_PER_S;
+  if (isDuration(text)) return nowMs - parseDuration(text) / NS_PER_MS;
+  // The Engine reads a date in local time. `Date.parse` does that only if a time follows.
+  if (/^\d{4}-\d\d-\d\d$/.test(text)) return Date.parse(`${text}T00:00`);
+  return /^\d{4}-\d\d-\d\dT/.test(text) ? Date.parse(text) : Number.NaN;
+}
+
+/** Whether the filter `label!` protects a network with these labels from a prune. */
+function isExcluded(labels: LabelMap, filters: Filters): boolean {
+  const excluded = valuesOf(filters, "label!");
+  return excluded.length > 0 && hasLabels(labels, excluded);
+}
 
 /** Removes unused networks of the cluster, then those of the Engine. */
 async function prune(exchange: Exchange): Promise<void> {
   if (exchange.deps.lifecycle.state().localNodeState === "inactive") return exchange.passToEngine();
   const filters = filtersParam(exchange.query);
   const control = exchange.controlOrNull();
-  const canListUnused = Object.keys(filters).every(name => LISTED_FILTERS.has(name));
-  const local = canListUnused
-    ? await pruneOneByOne(exchange, filters)
+  const untilMs = untilMsOf(filters, exchange.deps.clock.nowMs());
+  const isSupported =
+    !Number.isNaN(untilMs) && Object.keys(filters).every(name => PRUNE_FILTERS.has(name));
+  const local = isSupported
+    ? await pruneOneByOne(exchange, filters, untilMs)
     : await pruneByEngine(exchange);
   if (local === null) return;
   const shared = control === null ? [] : await pruneShared(exchange, control);
@@ -372,7 +394,11 @@ async function pruneByEngine(exchange: Exchange): Promise<readonly string[] | nu
  * Removes unused networks of the Engine one by one. The Engine's own command would also remove the
  * gateway bridge and the cluster's networks.
  */
-async function pruneOneByOne(exchange: Exchange, filters: Filters): Promise<readonly string[]> {
+async function pruneOneByOne(
+  exchange: Exchange,
+  filters: Filters,
+  untilMs: number,
+): Promise<readonly string[]> {
   const { engine } = exchange.deps;
   const { signal } = exchange;
   const unused = { dangling: ["true"], type: ["custom"], label: valuesOf(filters, "label") };
@@ -391,6 +417,8 @@ async function pruneOneByOne(exchange: Exchange, filters: Filters): Promise<read
       local["ConfigOnly"] === true
     )
       continue;
+    if (Date.parse(String(local["Created"])) > untilMs) continue;
+    if (isExcluded((local["Labels"] ?? undefined) as LabelMap, filters)) continue;
     const path = await engine.versioned(`/networks/${String(local["Id"])}`);
     // Networks that are used or already removed are left out.
     if ((await engine.request("DELETE", path, { signal })).status === 204) deleted.push(name);
@@ -401,15 +429,13 @@ async function pruneOneByOne(exchange: Exchange, filters: Filters): Promise<read
 async function pruneShared(exchange: Exchange, control: ControlClient): Promise<string[]> {
   const filters = filtersParam(exchange.query);
   const deleted: string[] = [];
-  // Only the Engine can compute the age for `until`, so this filter does not apply to the cluster.
+  // A prune with `until` removes no network of the cluster.
   if (valuesOf(filters, "until").length > 0) return deleted;
   const wanted = { label: valuesOf(filters, "label") };
   for (const view of (await clusterNetworks(exchange)) ?? []) {
     const { network } = view;
     if (network.spec.Ingress === true || !matches(view, wanted)) continue;
-    const excluded = valuesOf(filters, "label!");
-    const labels = network.spec.Labels;
-    if (excluded.length > 0 && hasLabels(labels, excluded)) continue;
+    if (isExcluded(network.spec.Labels, filters)) continue;
     try {
       await removeShared(exchange, control, network.id);
       deleted.push(network.spec.Name);

@@ -10,7 +10,7 @@ import { findNode, findService } from "./lookup.ts";
 type Filters = Readonly<Record<string, readonly string[]>>;
 export type Test<Row> = (row: Row) => boolean;
 
-type LabelMap = Readonly<Record<string, string>> | undefined;
+export type LabelMap = Readonly<Record<string, string>> | undefined;
 
 const SERVICE_FILTERS = ["name", "id", "label", "mode", "runtime"];
 const NODE_FILTERS = ["name", "id", "label", "node.label", "role", "membership"];

@@ -325,6 +325,30 @@ t.test("network prune keeps networks that only hold a configuration", async t =>
   t.same((await ask("POST", "/networks/prune")).body, { NetworksDeleted: ["unused"] });
 });
 
+t.test("a prune with filters keeps the gateway bridge and copies of shared networks", async t => {
+  const { ask, engine } = await managerRig(t);
+  const Created = "2020-01-01T00:00:00.123456789Z";
+  const networks = [
+    { Name: "docker_gwbridge", Id: "1", Created },
+    { Name: "copy", Id: "2", Created, Labels: { "swarmd.network.id": "n" } },
+    { Name: "old", Id: "3", Created, Labels: null },
+    { Name: "new", Id: "4", Created: "2999-01-01T00:00:00Z" },
+    { Name: "labelled", Id: "5", Created, Labels: { keep: "yes" } },
+  ];
+  engine.json("GET /networks", networks);
+  engine.json("POST /networks/prune", { NetworksDeleted: networks.map(({ Name }) => Name) });
+  for (const { Id } of networks) engine.json(`DELETE /networks/${Id}`, {}, 204);
+  const pruned = async (filters: object): Promise<unknown> => {
+    const query = encodeURIComponent(JSON.stringify(filters));
+    return (await ask("POST", `/networks/prune?filters=${query}`)).body;
+  };
+  t.same(await pruned({ "label!": ["keep"] }), { NetworksDeleted: ["old", "new"] });
+  for (const until of ["1h30m", "1600000000", "2020-06-01", "2020-06-01T10:00:00+02:00"]) {
+    t.same(await pruned({ until: [until] }), { NetworksDeleted: ["old", "labelled"] }, until);
+  }
+  t.same(await pruned({ until: ["2019-06-01"] }), { NetworksDeleted: null });
+});
+
 t.test("networks of the Engine can be used while the cluster has no leader", async t => {
   const { ask, engine, lifecycle } = await managerRig(t);
   const call = (): Promise<never> => Promise.reject(noLeader());

@@ -313,7 +313,8 @@ t.test("the list of networks contains those of the cluster and of the Engine", a
     "prune removes no network of the cluster",
   );
   engine.json("POST /networks/prune", { NetworksDeleted: ["old"] });
-  const until = encodeURIComponent('{"until":["1h"]}');
+  // Only the Engine reads a time without minutes.
+  const until = encodeURIComponent('{"until":["2020-01-02T15"]}');
   t.same((await ask("POST", `/networks/prune?filters=${until}`)).body, {
     NetworksDeleted: ["old"],
   });
