@@ -2,7 +2,10 @@ import { errorMessage } from "../../src/base/errors.ts";
 import { groupBy } from "../../src/base/group-by.ts";
 import type { VolumeView } from "../../src/model/answers/slot-views.ts";
 import { readService } from "../../src/model/service/read-service.ts";
+import { runsContinuously } from "../../src/model/service/role.ts";
+import { isStopped } from "../../src/model/service/stopping.ts";
 import { scoped, stackOf } from "../../src/model/state/stack-names.ts";
+import { composeCommand } from "../../src/model/text/compose-commands.ts";
 import { claimedVolumes } from "../../src/model/volumes/owners.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
@@ -74,15 +77,19 @@ export async function ls(context: CliContext, flags: LsFlags): Promise<void> {
   const services = all.filter(
     ({ Spec }) => readService(Spec).isCompose && readService(Spec).oneOff === null,
   );
-  const rows = [...groupBy(services, ({ Spec }) => stackOf(Spec.Labels))]
-    .map(([name, own]): ProjectRow => {
-      const counts = own.map(({ ServiceStatus }) => ServiceStatus?.RunningTasks ?? 0);
-      const exited = flags.all === true ? counts.filter(count => count === 0).length : 0;
-      return { name, exited, running: counts.reduce((sum, count) => sum + count, 0) };
-    })
-    .filter(({ running, exited }) => running + exited > 0)
-    .filter(({ name }) => patterns.length === 0 || patterns.some(pattern => pattern.test(name)))
-    .sort((a, b) => a.name.localeCompare(b.name));
+  const projects = [...groupBy(services, ({ Spec }) => stackOf(Spec.Labels))]
+    .filter(([name]) => patterns.length === 0 || patterns.some(pattern => pattern.test(name)))
+    .sort(([a], [b]) => a.localeCompare(b));
+  const rows: ProjectRow[] = [];
+  for (const [name, own] of projects) {
+    const counts = own.map(({ ServiceStatus }) => ServiceStatus?.RunningTasks ?? 0);
+    const running = counts.reduce((sum, count) => sum + count, 0);
+    const exited = flags.all === true ? counts.filter(count => count === 0).length : 0;
+    if (running + exited > 0) rows.push({ name, running, exited });
+    // Unlike on one machine, a project can be missing here because its host is down.
+    else if (own.some(({ Spec }) => runsContinuously(Spec) && !isStopped(Spec)))
+      context.warn(`warning: no container of ${name} runs: ${composeCommand(name, "ps")}`);
+  }
   printArray(context, rows, PROJECT_COLUMNS, flags, row => row.name);
 }
 

@@ -123,13 +123,14 @@ export async function ps(
   if (flags.services === true) {
     return context.out(services.map(({ Spec }) => `${unscoped(stack, Spec.Name)}\n`).join(""));
   }
-  if (flags.all === true) return printTasks(context, own, { ...flags, resolve: true, trunc: true });
-  const running = own.filter(({ Status, isLost }) => Status.State === "running" && !isLost);
   const replicas = replicasOf(stack, own);
   if (flags.quiet === true && flags.format === undefined) {
-    const ids = replicas.filter(({ isRunning }) => isRunning || flags.status === "exited");
-    return context.out(ids.map(({ containerId }) => `${containerId}\n`).join(""));
+    const withStopped = flags.all === true || flags.status === "exited";
+    const shown = replicas.filter(({ isRunning }) => isRunning || withStopped);
+    return context.out(shown.map(({ containerId }) => `${containerId}\n`).join(""));
   }
+  if (flags.all === true) return printTasks(context, own, { ...flags, resolve: true, trunc: true });
+  const running = own.filter(({ Status, isLost }) => Status.State === "running" && !isLost);
   const isTable = flags.json !== true && (flags.format ?? "table") === "table";
   const rows = services.map(async (service): Promise<Row> => {
     const { Name = "" } = service.Spec;

@@ -31,6 +31,7 @@ export const LISTS = [
     `compose ps web --format json | grep -o '"Health":"[a-z]*"' | show`,
     "until docker -H $API inspect -f '{{.State.Health.Status}}' $(compose ps -q web) | grep -x healthy; do sleep 0.2; done",
     `compose stop && compose ps -q | show`,
+    "compose ps -aq | awk '{print length}' | show",
     withoutProject('compose ls -q --filter "name=^$PROJECT$"'),
     withoutProject('compose ls -aq --filter "name=^$PROJECT$"'),
     withoutProject("compose down && compose volumes -q"),

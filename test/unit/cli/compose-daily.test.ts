@@ -122,6 +122,11 @@ const inTurn = (first: unknown, later: unknown) => {
   return () => answers.pop() ?? later;
 };
 
+t.test("ls names a project that should run and does not", async t => {
+  t.match(await compose(t, "compose ls"), { err: /no container of shop runs/, error: null });
+  t.equal((await compose(t, "compose ls", [stopped(DB), MIGRATE])).err, "");
+});
+
 t.test("kill stops a service only if the signal ends its containers", async t => {
   const kill = (line: string, Running: boolean, more = {}) =>
     compose(t, `compose kill ${line}`, undefined, {
