@@ -41,7 +41,8 @@ export function isRepeated(view: StateView, { id, spec }: Service): boolean {
 export function isProven(view: StateView, service: Service, nowMs: number): boolean {
   const { spec, updateStatus } = service;
   const { isCompose, update } = readService(spec);
-  if (!isCompose || updateStatus?.state.startsWith("rollback")) return false;
+  const isRollback = updateStatus?.state.startsWith("rollback") === true;
+  if (!isCompose || isRollback) return false;
   const stack = stackOf(spec.Labels);
   const release = releasesOf(view, stack).at(-1);
   const tasks = view.tasksOfService(service.id);
@@ -50,6 +51,7 @@ export function isProven(view: StateView, service: Service, nowMs: number): bool
   );
   if (hasFailed || release?.state === "deploying") return false;
   const changedAtMs = dataChangedAtMs(view, stack);
+  // A task has worked if it ran for a whole monitor period, and still ran when the data last changed.
   const hasWorked = (task: Task): boolean => {
     const untilMs = isTerminal(task.status.state) ? task.endedAtMs : nowMs;
     return (

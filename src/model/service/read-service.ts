@@ -47,8 +47,8 @@ function settingsOf(spec: ServiceSpec): ServiceSettings {
   const mayPrepare = options.isCompose && !docker.isJob && options.fixedAddresses.length === 0;
   const policyOf = (policy: DockerUpdate): UpdatePolicy => {
     const { parallelism, delayMs, monitorMs, failureAction, maxFailureRatio } = policy;
-    const order =
-      stateful || (mayPrepare && policy.order === "stop-first") ? "prepare-first" : policy.order;
+    const preparesFirst = stateful || (mayPrepare && policy.order === "stop-first");
+    const order = preparesFirst ? "prepare-first" : policy.order;
     return { parallelism, delayMs, monitorMs, failureAction, maxFailureRatio, order, deadlineMs };
   };
   // `Object.assign`, because spreading this many fields takes five times as long.

@@ -29,17 +29,23 @@ export function mayLeaveContainer(view: StateView, spec: ServiceSpec): boolean {
   return !specs.some(other => hasDataOnNode(other) || writesToSharedStorage(other));
 }
 
+/**
+ * Whether the service writes to a volume with a configured driver, such as NFS, and may rely on being its
+ * only writer. With `swarmd.data=disposable`, the user has declared that the data does not matter.
+ */
 function writesToSharedStorage(spec: ServiceSpec): boolean {
   const { mounts, data } = readService(spec);
   if (data === "disposable" || mayOverlap(spec)) return false;
   return mounts.some(({ ReadOnly, VolumeOptions }) => !ReadOnly && VolumeOptions?.DriverConfig);
 }
 
+/** Whether the service has a writable bind mount or a local volume, with data that matters. */
 function hasDataOnNode(spec: ServiceSpec): boolean {
   const service = readService(spec);
   if (service.data === "disposable") return false;
   const writesToHost = service.mounts.some(({ Type, ReadOnly }) => Type === "bind" && !ReadOnly);
-  return writesToHost || localMounts(service, []).length > 0;
+  const globalDrivers: readonly string[] = [];
+  return writesToHost || localMounts(service, globalDrivers).length > 0;
 }
 
 /** Whether a task may start before its predecessor has ended. A single replica may rely on being alone. */

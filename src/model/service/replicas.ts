@@ -33,9 +33,14 @@ export function replicasOf({ spec, scaledTo }: Pick<Service, "spec" | "scaledTo"
  */
 export function scaledAfter(service: Service, spec: ServiceSpec): Pick<Service, "scaledTo"> {
   const scale = activeScale(spec);
-  if (readService(spec).main !== null && readService(service.spec).main !== null) return {};
+  const staysCompanion = readService(spec).main !== null && readService(service.spec).main !== null;
+  // A companion's number follows its main service, so the update leaves it alone.
+  if (staysCompanion) return {};
+  // Without autoscaling, an earlier number is cleared.
   if (scale === null) return service.scaledTo ? { scaledTo: null } : {};
-  const given = activeScale(service.spec) === null ? readService(spec).replicas : 0;
+  // The replicas in the new spec count only in the update that turns autoscaling on.
+  const turnsOn = activeScale(service.spec) === null;
+  const given = turnsOn ? readService(spec).replicas : 0;
   return { scaledTo: withinRange(scale, Math.max(replicasOf(service), given)) };
 }
 
@@ -43,8 +48,8 @@ export function scaledAfter(service: Service, spec: ServiceSpec): Pick<Service, 
 export function replicasWarnings(service: Service, spec: ServiceSpec): readonly string[] {
   const { name, replicas } = readService(spec);
   const present = replicasOf(service);
-  const isAsked = replicas !== present && replicas !== readService(service.spec).replicas;
-  if (!isAsked || activeScale(service.spec) === null || activeScale(spec) === null) return [];
+  const asksForChange = replicas !== present && replicas !== readService(service.spec).replicas;
+  if (!asksForChange || activeScale(service.spec) === null || activeScale(spec) === null) return [];
   return [followsLoadText(name)];
 }
 

@@ -61,8 +61,11 @@ export function runsContinuously(spec: ServiceSpec | undefined): boolean {
 /** Whether the last task has exited with 0, and is not meant to start again. */
 function hasFinished(view: StateView, { id, spec }: Named): boolean {
   const { isCompose, startsFirst } = readService(spec);
-  // With start-first, an earlier task may still serve.
-  if (lifetimeOf(spec) !== "once" || (startsFirst && !isCompose)) return false;
+  // With any other lifetime, a task that exits with 0 is followed by another.
+  if (lifetimeOf(spec) !== "once") return false;
+  // With start-first, an earlier task may still serve. In a compose project, `lifetimeOf` has already
+  // excluded the servers among such services.
+  if (startsFirst && !isCompose) return false;
   const [last] = view.tasksOfService(id).toSorted((a, b) => b.createdAtMs - a.createdAtMs);
   return last?.status.state === "complete" && !isUnexpectedExit(view, last);
 }
@@ -77,7 +80,9 @@ export function isUnexpectedExit(view: StateView, task: Task): boolean {
   const service = readService(spec);
   const { isJob, isCompose, stateful } = service;
   const hadClients = hasCallers(service, { keepsData: stateful, tasks: isCompose ? [task] : [] });
-  return (hadClients || ranMs(task) >= LONGEST_STEP_MS) && !isJob && lifetimeOf(spec) === "once";
+  const wasNoStep = hadClients || ranMs(task) >= LONGEST_STEP_MS;
+  // A job is meant to end. With a lifetime other than `once`, the task is restarted anyway.
+  return wasNoStep && !isJob && lifetimeOf(spec) === "once";
 }
 
 /** Whether the service looks like a migration, but is not a job, so that no release waits for its end. */

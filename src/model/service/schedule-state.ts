@@ -36,7 +36,9 @@ export function nextScheduleState(
   }
   const { expression, timezone } = readService(service.spec).schedule ?? schedule;
   const isSame = expression === schedule.expression && timezone === schedule.timezone;
+  // A changed schedule begins now, so that none of its earlier due times causes a run.
   const next = isSame ? before : { ...before, ...openFrom(nowMs) };
+  // Stopping the service suspends its schedule, and starting it resumes the schedule.
   return isStopped(spec) === isStopped(service.spec) ? next : suspend(next, isStopped(spec), nowMs);
 }
 
@@ -140,6 +142,7 @@ export function startDueRun(
   return start(service, { ...state, open, skipped: null }, due.ms, nowMs);
 }
 
+/** `dueMs` is 0 for a run that a user has started. `endedAtMs` is 0 while a run continues. */
 function start(service: Service, state: ScheduleState, dueMs: number, nowMs: number): StartFields {
   const iteration = service.jobIteration + 1;
   const ended = state.runs.filter(run => run.endedAtMs !== 0);
@@ -161,12 +164,11 @@ export function endRun(
   if (current === undefined) return state;
   const { failed } = end;
   const runs = [{ ...current, failed, endedAtMs: end.atMs }, ...earlier];
-  const newest = (ofFailed: boolean, count: number): readonly ScheduledRun[] =>
-    runs.filter(run => run.failed === ofFailed).slice(0, count);
+  // The runs are sorted newest first. The one that has just ended stays, whatever the limits.
   const stay = new Set([
     ...runs.slice(0, 1),
-    ...newest(false, kept.complete),
-    ...newest(true, kept.failed),
+    ...runs.filter(run => !run.failed).slice(0, kept.complete),
+    ...runs.filter(run => run.failed).slice(0, kept.failed),
   ]);
   return {
     ...state,

@@ -23,11 +23,14 @@ export type ReadDueTimes = (expression: string, timezone: string) => DueTimes;
  */
 export function scheduleIn(view: StateView, spec: ServiceSpec): Schedule | null {
   const schedule = knownSchedule(view, spec);
-  return schedule?.asksTool === true && toolIn(view, "cronjob") !== null ? null : schedule;
+  const isRunByTool = schedule?.asksTool === true && toolIn(view, "cronjob") !== null;
+  return isRunByTool ? null : schedule;
 }
 
 /** Like `scheduleIn`, but assumes that swarm-cronjob does not run. */
 export function knownSchedule(view: StateView, spec: ServiceSpec): Schedule | null {
   const { schedule } = readService(spec);
-  return schedule?.isForeign === true && !understands(view, "cronjob") ? null : schedule;
+  // A foreign schedule comes from the labels of swarm-cronjob, and counts only with `--foreign-labels`.
+  const isIgnored = schedule?.isForeign === true && !understands(view, "cronjob");
+  return isIgnored ? null : schedule;
 }

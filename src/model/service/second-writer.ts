@@ -4,8 +4,11 @@ import { readService } from "./read-service.ts";
 /** The volumes that the service mounts writable, if it keeps its data (`swarmd.data=keep`). */
 function keptWrites(spec: ServiceSpec | undefined): readonly string[] {
   const { data, mounts } = readService(spec);
-  const own = mounts.filter(({ Type, ReadOnly }) => Type === "volume" && ReadOnly !== true);
-  return data === "keep" ? own.flatMap(({ Source }) => Source || []) : [];
+  if (data !== "keep") return [];
+  return mounts
+    .filter(({ Type, ReadOnly }) => Type === "volume" && ReadOnly !== true)
+    .map(({ Source }) => Source ?? "")
+    .filter(name => name !== "");
 }
 
 /**
@@ -26,8 +29,8 @@ export function secondWriter(
     others.flatMap(name => keptWrites(present.get(name)).map(volume => [volume, name])),
   );
   for (const spec of wanted) {
-    const own = new Set(keptWrites(present.get(spec.Name)));
-    const volume = keptWrites(spec).find(name => writers.has(name) && !own.has(name));
+    const alreadyWritten = new Set(keptWrites(present.get(spec.Name)));
+    const volume = keptWrites(spec).find(name => writers.has(name) && !alreadyWritten.has(name));
     if (volume !== undefined)
       return `${spec.Name} would write to volume ${volume} beside ${writers.get(volume)}`;
   }

@@ -4,7 +4,7 @@ import { affinityLabel } from "./options/affinity.ts";
 import { USERS_LABEL } from "./options/host-guard.ts";
 import { AFTER_LABEL } from "./options/start-order.ts";
 
-/** The labels that may have such short names. */
+/** The labels that may name a service or secret by its short name: `db` for `shop_db` in stack `shop`. */
 const LABELS = [AFTER_LABEL, affinityLabel("near"), affinityLabel("apart"), USERS_LABEL];
 
 /** Matches the name at the start of each comma-separated entry: `db` and `cache` in `db:healthy,cache`. */
@@ -14,6 +14,7 @@ const NAME = /(?=[\w.-])(?<=(?:^|,)\s*)[\w.-]+/g;
  * Prefixes names in these labels with the stack's name, so that they can only mean objects of the
  * stack.
  *
+ * @param present - the spec that is deployed now.
  * @param isChosen - whether to prefix a name. `had` lists the names that `present` has in the same
  * label.
  */
@@ -26,8 +27,9 @@ export function withFullNames<S extends ServiceSpec>(
   if (stack === "") return spec;
   const Labels = { ...spec.Labels };
   for (const key of LABELS) {
-    const [text, had] = [Labels[key], present.Labels?.[key]?.match(NAME) ?? []];
+    const text = Labels[key];
     if (text === undefined) continue;
+    const had = present.Labels?.[key]?.match(NAME) ?? [];
     Labels[key] = text.replace(NAME, name => (isChosen(name, had) ? scoped(stack, name) : name));
   }
   return { ...spec, Labels };

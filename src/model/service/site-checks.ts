@@ -19,16 +19,22 @@ export function siteChecks(
   among?: readonly string[],
 ): readonly SiteCheck[] {
   const { hostCheck } = readService(spec);
-  if (hostCheck === null || view.table("edge").get(EDGE_ID) === undefined) return [];
+  // `hostCheck` is the path to request. Null turns the checks off, and empty means each site's own path.
+  if (hostCheck === null) return [];
+  const isEdgeOn = view.table("edge").get(EDGE_ID) !== undefined;
+  if (!isEdgeOn) return [];
   const checks = new Map<string, SiteCheck>();
   const routes = new HostRoutes(view);
   for (const route of routes.served(spec)) {
     const { host, target: port, protocol, redirect } = route;
-    const [site, path] = [routeKey(route), hostCheck || `${route.path}/`];
+    const site = routeKey(route);
+    const path = hostCheck || `${route.path}/`;
+    const isLeftOut = among !== undefined && !among.includes(site);
     const isInMaintenance = view.table("maintenance").get(host)?.isOn === true;
-    if (redirect !== undefined || isInMaintenance || among?.includes(site) === false) continue;
+    if (redirect !== undefined || isInMaintenance || isLeftOut) continue;
     const check = { site, host: host.replace("*", WILDCARD_PART), path, port, protocol };
     if (checks.has(`${port}${path}`)) continue;
+    // The paths below this route that other routes serve. A redirect to one of them leaves the task.
     const otherPaths = routes
       .at(host)
       .map(other => other.route.path)

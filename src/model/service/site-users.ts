@@ -27,7 +27,9 @@ export function findUsersSecret(
   const stack = stackOf(spec.Labels);
   if (stack === "") return named(name);
   const found = named(scoped(stack, name)) ?? named(name);
-  return ["", stack].includes(stackOf(found?.spec.Labels)) ? found : undefined;
+  const owner = stackOf(found?.spec.Labels);
+  const isOfOtherStack = owner !== "" && owner !== stack;
+  return isOfOtherStack ? undefined : found;
 }
 
 export interface SiteUsers {

@@ -32,14 +32,17 @@ const USER_DEFINED = /[ ]|\]$|\b(?:Labels|Options|DriverOpts|Sysctls)\./;
 
 /** Lists the differences. A missing value equals its default. */
 export function specChanges(before: unknown, after: unknown): SpecChange[] {
-  const [old, now] = [before, after].map(spec => new Map(leaves("", spec)));
-  const paths = new Set([...(old?.keys() ?? []), ...(now?.keys() ?? [])]);
+  const oldValues = new Map(leaves("", before));
+  const newValues = new Map(leaves("", after));
+  const paths = new Set([...oldValues.keys(), ...newValues.keys()]);
   return [...paths].flatMap(path => {
     const what = path.replace(HIDDEN_PREFIX, "");
-    const [a = null, b = null] = [old?.get(path), now?.get(path)];
+    const oldValue = oldValues.get(path) ?? null;
+    const newValue = newValues.get(path) ?? null;
+    // Docker's API omits fields that are false, so a missing field without a default equals "false".
     const fallback = DEFAULTS.get(path) ?? (USER_DEFINED.test(what) ? null : "false");
-    const isSame = what === IMAGE_NOTE || (a ?? fallback) === (b ?? fallback);
-    return isSame ? [] : { what, before: a, after: b };
+    const isSame = what === IMAGE_NOTE || (oldValue ?? fallback) === (newValue ?? fallback);
+    return isSame ? [] : { what, before: oldValue, after: newValue };
   });
 }
 

@@ -13,6 +13,10 @@ import { readService } from "./read-service.ts";
  * defaults. Such differences are not a change.
  */
 
+/**
+ * Whether the value means the same as an absent field. The *shape* describes the field: `unused` if it has
+ * no effect, `usual` for its default, and `zero: "value"` if 0 and false differ from an absent field.
+ */
 function isUnset(shape: Shape | undefined, value: unknown): boolean {
   if (value === undefined || value === null || value === "" || shape?.unused) return true;
   if (value === 0 || value === false) return shape?.zero !== "value";
@@ -32,10 +36,8 @@ export function sameSpec(shape: Shape | undefined, a: unknown, b: unknown): bool
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
   if (Array.isArray(a) !== Array.isArray(b)) return false;
   if (Array.isArray(a) && Array.isArray(b) && a.length !== b.length) return false;
-  const [left, right] = [
-    new Map<string, unknown>(Object.entries(a)),
-    new Map<string, unknown>(Object.entries(b)),
-  ];
+  const left = new Map<string, unknown>(Object.entries(a));
+  const right = new Map<string, unknown>(Object.entries(b));
   for (const name of new Set([...left.keys(), ...right.keys()])) {
     if (!sameSpec(partOf(shape, name), left.get(name), right.get(name))) return false;
   }

@@ -37,6 +37,7 @@ export function asGoJson(shape: Shape | undefined, value: unknown): unknown {
 /** Whether Go's JSON would include the field. It omits empty maps, but not empty objects such as `Limits`. */
 function isPrinted(shape: Shape | undefined, value: unknown): boolean {
   if (value === undefined || value === null || shape?.unused) return false;
+  // A shape has `zero` if Go prints the field's zero value (a pointer, or a field without `omitempty`).
   if (value === "" || value === 0 || value === false) return shape?.zero !== undefined;
   if (Array.isArray(value)) return value.length > 0;
   return shape?.kind !== "map" || Object.keys(value).length > 0;

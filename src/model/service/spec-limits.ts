@@ -17,6 +17,7 @@ interface ListLimit {
   readonly max: number;
   readonly unit: string;
   readonly advice: string;
+  /** The list itself, to tell whether an update has changed it. */
   readonly listOf: (spec: ServiceSpec) => unknown;
   readonly sizeOf: (spec: ServiceSpec) => number;
 }
@@ -141,7 +142,8 @@ export function checkSpecLimits(spec: ServiceSpec, present?: ServiceSpec): void 
     throw refusal(`${what} ${size} ${unit}, at most ${max} are allowed: ${advice}`);
   }
   for (const limit of TOTAL_LIMITS) {
-    if (!exceeds(spec, limit) || (present !== undefined && exceeds(present, limit))) continue;
+    if (!exceeds(spec, limit)) continue;
+    if (present !== undefined && exceeds(present, limit)) continue;
     const { unit, max, perReplica } = limit;
     const has = `${mostSlotsOf(spec)} replicas with ${perReplica(spec)} ${unit} each`;
     throw refusal(

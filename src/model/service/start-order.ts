@@ -35,7 +35,8 @@ export function findDependency<S extends Named>(
   const found = byName(own);
   if (found !== undefined || foreign === undefined) return found;
   const other = byName(foreign);
-  return stackOf(other?.spec.Labels) === "" ? undefined : other;
+  const isInStack = stackOf(other?.spec.Labels) !== "";
+  return isInStack ? other : undefined;
 }
 
 /**
@@ -118,6 +119,7 @@ export function startDependencies(view: StateView, service: Named): readonly Fou
   );
 }
 
+/** The direct dependencies, and those of each dependency that passes `isFollowed`. Empty in a cycle. */
 function dependenciesThrough(
   view: StateView,
   service: Named,
@@ -125,6 +127,7 @@ function dependenciesThrough(
 ): readonly FoundDependency[] {
   const found: FoundDependency[] = [];
   const seen = new Set([service]);
+  // The loop also visits the services that it adds to the set.
   for (const { spec } of seen) {
     for (const dependency of readService(spec).startsAfter) {
       const next = findDependency(name => view.serviceByName(name), spec, dependency.name);
@@ -203,7 +206,7 @@ export function neverMeets(spec: ServiceSpec, condition: StartCondition): string
 
 /**
  * The field `startWait` of a new or updated service. Null if its tasks may start at once. `runs` is the
- * spec version that keeps running during the wait.
+ * spec version that keeps running during the wait, or 0 for none.
  */
 export function nextStartWait(
   service: Service | null,
@@ -212,15 +215,19 @@ export function nextStartWait(
 ): StartWait | null {
   if (readService(spec).startsAfter.length === 0 || isStopped(spec)) return null;
   const since = { sinceMs: nowMs, reason: "" };
+  // A new or stopped service has no tasks that could keep running.
   if (service === null || isStopped(service.spec)) return { ...since, runs: 0 };
   const before = service.startWait ?? null;
+  // An update during a wait begins the wait again, and the same old version keeps running.
   if (before !== null) return { ...since, runs: before.runs };
+  // An update that replaces no tasks has nothing to wait for.
   if (sameTasks(service.spec, spec)) return null;
   return { ...since, runs: runsAsJob ? 0 : service.specVersion };
 }
 
 /** The update status that users see while an update waits for dependencies. Null if none waits. */
 export function waitingUpdate({ startWait }: Service): UpdateStatus | null {
+  // The reason is empty until the leader has examined the service.
   if (!startWait || startWait.reason === "") return null;
   const { sinceMs: startedAtMs, reason: message } = startWait;
   return { state: "updating", startedAtMs, completedAtMs: 0, message };
@@ -228,5 +235,6 @@ export function waitingUpdate({ startWait }: Service): UpdateStatus | null {
 
 /** Whether the task must not start yet, because its service waits for another one. */
 export function isHeldBack({ startWait }: Service, { specVersion }: Task): boolean {
-  return specVersion > (startWait?.runs ?? specVersion);
+  if (!startWait) return false;
+  return specVersion > startWait.runs;
 }

@@ -45,6 +45,7 @@ export function stopped<S extends ServiceSpec>(spec: S): S {
     return withCompletions(withLabel(spec, STOPPED_LABEL, String(completions)), 0);
   const marked = withLabel(spec, STOPPED_LABEL, String(mode === "replicated" ? replicas : 0));
   if (mode === "replicated") return withReplicas(marked, 0);
+  // A job on a schedule needs only the label, which suspends its schedule.
   const isOnEachNode = mode === "global" || (mode === "global-job" && schedule === null);
   return isOnEachNode ? placedNowhere(marked) : marked;
 }
@@ -81,6 +82,7 @@ export function sameVersion(a: ServiceSpec, b: ServiceSpec): boolean {
  * restart.
  */
 export function withStateOf<S extends ServiceSpec>(spec: S, present: ServiceSpec): S {
+  // `compose restart` increases `ForceUpdate`.
   const restartsOf = (version: ServiceSpec): number => version.TaskTemplate?.ForceUpdate ?? 0;
   const pulled = present.Labels?.[PULLED_LABEL];
   const counted = restartsOf(present) > restartsOf(spec) ? withForceUpdateOf(spec, present) : spec;

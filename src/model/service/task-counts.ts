@@ -48,7 +48,9 @@ export class TaskCounts {
     const { slot, nodeId, desiredState, status } = task;
     const isDone = status.state === "complete" && desiredState === "complete";
     if (status.state === "complete") this.completed += 1;
-    if (isWanted(desiredState) && !isDone && !(isHostSilent && slot === 0)) {
+    // Tasks of global services have slot 0, so their node stands for the slot.
+    const isGlobalOnSilentHost = isHostSilent && slot === 0;
+    if (isWanted(desiredState) && !isDone && !isGlobalOnSilentHost) {
       this.#wantedSlots.add(slot || nodeId);
     }
     if (isHostSilent || status.state !== "running") return;

@@ -21,8 +21,10 @@ export function readWwwRedirect(regex: string, replacement: string): WwwRedirect
   const from = PATTERN.exec(regex.replaceAll("\\", ""));
   const to = REPLACEMENT.exec(replacement);
   if (from === null || to === null) return null;
+  // `removed` is `www.` if the regex requires it, `(?:www.)?` if it is optional, and otherwise undefined.
   const [, removed, domain, slash] = from;
   const [, added = "", sameDomain, sameSlash] = to;
+  // The redirect must change nothing but `www.`.
   if (domain !== sameDomain || slash !== sameSlash) return null;
   // Such a rule would add `www.` again and again.
   if (removed === undefined && domain === undefined && added !== "") return null;

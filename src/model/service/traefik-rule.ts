@@ -49,11 +49,10 @@ function tokensOf(text: string): readonly Token[] | null {
   while (pattern.lastIndex < rest.length) {
     const match = pattern.exec(rest);
     if (match === null) return null;
-    const [, sign, ...others] = match;
-    const word = others.pop();
+    const [, sign, backQuoted, doubleQuoted, singleQuoted, word] = match;
     if (sign !== undefined) tokens.push({ kind: "sign", value: sign });
     else if (word !== undefined) tokens.push({ kind: "word", value: word });
-    else tokens.push({ kind: "text", value: others.find(other => other !== undefined) ?? "" });
+    else tokens.push({ kind: "text", value: backQuoted ?? doubleQuoted ?? singleQuoted ?? "" });
   }
   return tokens;
 }

@@ -115,6 +115,7 @@ function isPageGone({ status, baseline }: Check): boolean {
   return status === NOT_FOUND && baseline === "succeeded";
 }
 
+/** Judges the site by the check alone. `waitedMs` is the time since its deadline began to run. */
 function judgeCheck(check: Check, errors: ErrorRun | null, waitedMs: number): Judgement {
   const { condition, status, baseline } = check;
   const areErrorsProven = check.isConfirmed === true || haveLasted(errors);
@@ -129,12 +130,15 @@ function judgeCheck(check: Check, errors: ErrorRun | null, waitedMs: number): Ju
     return turnsAway && baseline === "succeeded" ? "unknown" : "healthy";
   }
   const hasWorked = baseline === "succeeded" || baseline === "answered";
+  // An error of the program itself needs no deadline once it is proven, even if the site was stopped before.
   if (condition === "error" && (hasWorked || baseline === "stopped")) {
     if (areErrorsProven) return "broken";
     if (!hasWorked) return "starting";
   }
+  // The change cannot be blamed if the site is not known to have worked, or if its nodes have not replied.
   if (!hasWorked || condition === "unknown")
     return waitedMs < graceMs(check) ? "starting" : "unknown";
+  // The site has worked before, and now has until the deadline to work again.
   if (waitedMs < check.deadlineMs) return "starting";
   if (check.mayBeMigrating) return "overdue";
   return check.isDisturbed ? "unknown" : "broken";
@@ -153,17 +157,19 @@ function nextVisitorErrors(
 ): SiteHealth["visitorErrors"] {
   // Hosts that are silent report no errors, which does not show that the errors have ended.
   if (visitors === undefined || visitors.extent === "unknown") return last;
-  const errors =
-    visitors.extent === "new" || (visitors.extent === "usual" && last !== null)
-      ? {
-          firstMs: last?.firstMs ?? atMs,
-          lastMs: Math.max(last?.lastMs ?? Number.NEGATIVE_INFINITY, atMs - visitors.agoMs),
-          paths: visitors.paths,
-        }
-      : last;
+  let errors = last;
+  // Errors that began with the change start a series. The site's usual errors only extend one.
+  if (visitors.extent === "new" || (visitors.extent === "usual" && last !== null)) {
+    errors = {
+      firstMs: last?.firstMs ?? atMs,
+      lastMs: Math.max(last?.lastMs ?? Number.NEGATIVE_INFINITY, atMs - visitors.agoMs),
+      paths: visitors.paths,
+    };
+  }
   return errors !== null && atMs - errors.lastMs < PAUSE_MS ? errors : null;
 }
 
+/** Judges the site by what visitors get now, and by `errors`, their series of errors since the change. */
 function judgeVisitors(
   visitors: VisitorErrors | undefined,
   errors: ErrorRun | null,
@@ -171,8 +177,10 @@ function judgeVisitors(
 ): SiteState {
   if (visitors?.extent === "most") return "broken";
   if (visitors?.extent === "many") return "degraded";
+  // Without a series, errors that are usual for the site or may not have ended prove nothing either way.
   if (errors === null)
     return visitors?.extent === "usual" || visitors?.extent === "possible" ? "unknown" : "healthy";
+  // A short series may belong to the start, so its end is awaited for a while.
   if (!haveLasted(errors))
     return atMs - errors.firstMs < ERRORS_AWAITED_MS ? "starting" : "unknown";
   return visitors?.extent === "new" && visitors.isProven ? "degraded" : "unknown";

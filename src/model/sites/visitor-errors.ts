@@ -117,6 +117,7 @@ export function knownShare(traffic: SeenTraffic): number {
   return Math.max(shareOf(traffic), usualShare(traffic));
 }
 
+/** Whether the failures are still going on, and span more time than those of a restart. */
 function isMoreThanBurst(failures: readonly Failure[]): boolean {
   const ages = failures.map(({ agoMs }) => agoMs).sort((a, b) => a - b);
   const [newestMs = ENDED_AFTER_MS] = ages;
@@ -142,8 +143,9 @@ function isFromSeveralClients(failures: readonly Failure[]): boolean {
  */
 function isEvidence(failures: readonly Failure[], traffic: SeenTraffic): boolean {
   if (isFromSeveralClients(failures)) return true;
+  const hasOneClient = !traffic.hasClients;
   return (
-    !traffic.hasClients &&
+    hasOneClient &&
     !isFailing(traffic) &&
     failures.length >= FAILURES_MIN &&
     isMoreThanBurst(failures)
@@ -161,9 +163,12 @@ function addedFailures(
   { ageMs, shareBefore }: SiteChange,
 ): readonly Failure[] {
   const since = failuresWithin(traffic, ageMs);
-  // Caps each client's errors, unless the sample is full: then it has only some errors, so use the total.
+  // `failures` is a sample of limited size. If it is full, it lacks some, so the totals are compared.
   const isFull = since.length >= FAILURES_OF_SITE_MAX;
-  const errors = isFull || !traffic.hasClients ? traffic.errors : cappedCount(since);
+  // Each client's errors are capped, unless all requests seem to come from one client, such as a proxy.
+  const canCap = !isFull && traffic.hasClients;
+  const errors = canCap ? cappedCount(since) : traffic.errors;
+  // The totals cover `TRAFFIC_MS`, so only a part of the requests came after a younger change.
   const requests = traffic.requests * (isFull ? 1 : Math.min(1, ageMs / TRAFFIC_MS));
   const isMore = errors >= requests * Math.max(SHARE_MIN, RISE_FACTOR * shareBefore);
   return isMore ? since : [];

@@ -23,10 +23,10 @@ function apiOf(member: Member, node: Node | undefined): string | null {
 /** HOST:PORT of the TLS API on each manager that has one. Managers that are ready come first. */
 export function apiAddresses(view: StateView): readonly string[] {
   const nodes = view.table("nodes");
-  const isDown = ({ nodeId }: Member): number =>
+  const rankOf = ({ nodeId }: Member): number =>
     nodes.get(nodeId)?.status.state === "ready" ? 0 : 1;
   return [...view.table("members").all()]
-    .sort((a, b) => isDown(a) - isDown(b))
+    .sort((a, b) => rankOf(a) - rankOf(b))
     .map(member => apiOf(member, nodes.get(member.nodeId)))
     .filter(address => address !== null);
 }

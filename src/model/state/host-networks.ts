@@ -20,6 +20,7 @@ export const MAX_HOST_NETWORKS = 256;
  * clients use.
  */
 const DEFAULT_ROUTE_BITS_MAX = 7;
+/** `parseCidr` maps IPv4 networks into IPv6, which makes their prefixes longer by this many bits. */
 const V4_OFFSET_BITS = 96;
 /** The assumed size of a data center's network (/16). Clouds and companies give each host a part of one. */
 const SITE_BITS = 16 + V4_OFFSET_BITS;

@@ -21,10 +21,17 @@ export const FORMER_ID_LABEL = "swarmd.former-id";
 /** Node label with the availability that the node gets at the switch. */
 export const AVAILABILITY_LABEL = "swarmd.from-swarm.availability";
 
+/**
+ * A takeover passes through `prepared`, `switching`, `switched` and `finishing`. With `--back`, it returns
+ * through `holding` and `returning` to `prepared`.
+ */
 const PHASES = ["prepared", "switching", "switched", "holding", "returning", "finishing"] as const;
 export type Phase = (typeof PHASES)[number];
 
-/** What has happened in the swarm since the switch. */
+/**
+ * What has happened in the swarm since the switch: nothing (empty), its services have changed
+ * (`deployed`), or one of its nodes takes tasks again (`active`).
+ */
 export type Alarm = "" | "deployed" | "active";
 
 /** The phase of the takeover; null if none is in progress. */

@@ -58,14 +58,16 @@ export function lastTargetOf(
   from: Release | undefined,
 ): Release | undefined {
   const targets = releases.filter(isRollbackTarget);
-  const down = lastDownOf(releases);
-  const beforeDown = down?.down?.isRecent
-    ? targets.findLast(target => target.number < down.number)
+  const lastDown = lastDownOf(releases);
+  // Only a `compose down` of the last hour counts.
+  const beforeDown = lastDown?.down?.isRecent
+    ? targets.findLast(target => target.number < lastDown.number)
     : undefined;
   const has = (release: Release | undefined, { Name }: NamedSpec): boolean =>
     release?.services.some(spec => spec.Name === Name) === true;
   // The services that `compose down` has removed, and that `from` has again. The target must have them all.
-  const returned = beforeDown?.services.filter(spec => has(from, spec) && !has(down, spec)) ?? [];
+  const returned =
+    beforeDown?.services.filter(spec => has(from, spec) && !has(lastDown, spec)) ?? [];
   return targets.findLast(target => returned.every(spec => has(target, spec)));
 }
 
@@ -83,6 +85,7 @@ export function removedByDown(view: StateView, stack: string): readonly NamedSpe
   const releases = releasesOf(view, stack);
   const downNumber = lastDownOf(releases)?.number ?? 0;
   const specs = new Map<string, NamedSpec>();
+  // Collects the services from before the `compose down`, and drops those that the stack has had since.
   for (const [i, { number }] of releases.entries()) {
     for (const spec of currentOf(releases.slice(0, i + 1))?.services ?? []) {
       if (number < downNumber) specs.set(spec.Name, spec);
@@ -100,7 +103,8 @@ export function allRemovedByDown(
   const stacks = view
     .table("releases")
     .unordered()
-    .flatMap(({ stack, down }) => (down && isCounted(down) ? stack : []));
+    .filter(({ down }) => down && isCounted(down))
+    .map(({ stack }) => stack);
   return [...new Set(stacks)].flatMap(stack => removedByDown(view, stack));
 }
 

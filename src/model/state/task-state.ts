@@ -109,6 +109,7 @@ export function hasRun({
   readonly status: { readonly state: TaskState; readonly containerId: string };
   readonly runningSinceMs: number;
 }): boolean {
+  // A program may run, and even end, before its task counts as running.
   const isStarted = ["starting", "failed", "complete"].includes(status.state);
   return runningSinceMs > 0 || (isStarted && status.containerId !== "");
 }

@@ -25,6 +25,7 @@ export function csvFields(text: string): readonly string[] | null {
   if (text === "") return [];
   const fields: string[] = [];
   const field = /(?:"((?:[^"]|"")*)"|([^",]*))(?:,|$)/y;
+  // A comma at the end is followed by one more, empty field.
   while (field.lastIndex < text.length || text[field.lastIndex - 1] === ",") {
     const match = field.exec(text);
     if (match === null) return null;

@@ -48,7 +48,9 @@ const SHARED: readonly {
 function refuse(service: CheckedService): void {
   const { main, name, schedule, isJob } = service;
   if (main === null) return;
-  if (schedule?.isForeign === false || isJob) {
+  // A foreign schedule comes only from the labels of swarm-cronjob, which the cluster may ignore.
+  const hasOwnSchedule = schedule?.isForeign === false;
+  if (hasOwnSchedule || isJob) {
     throw refusal(
       `service ${name} runs as a job, and label ${WITH_LABEL} needs a long-running service`,
     );

@@ -40,7 +40,8 @@ function checkProjectFiles({ labels, mounts }: CheckedService): void {
     if (ImageOptions?.Subpath) {
       throw badRequest(`${subject}, so it cannot have a subpath`);
     }
-    if (Type !== "image" && (Type !== "volume" || !Source)) {
+    const isNamedVolume = Type === "volume" && Boolean(Source);
+    if (Type !== "image" && !isNamedVolume) {
       throw badRequest(`${subject}, so it needs a named volume`);
     }
   }

@@ -57,6 +57,7 @@ function tmpfs(text: string): HostOptions | null {
     return path === undefined ? [] : [[path, options] as const];
   });
   const Tmpfs = Object.fromEntries(mounts);
+  // An invalid word or a repeated path leaves fewer mounts than words.
   return Object.keys(Tmpfs).length === words.length ? { Tmpfs } : null;
 }
 
@@ -184,6 +185,7 @@ export function hostOptions(labels: Labels): HostOptions {
     const value = labels[key];
     const more = value === undefined ? null : read(value);
     if (more === null) continue;
+    // Both `device` and `gpus` make requests, so these add up instead of replacing each other.
     const DeviceRequests = [...(options.DeviceRequests ?? []), ...(more.DeviceRequests ?? [])];
     options = { ...options, ...more, ...(DeviceRequests.length > 0 && { DeviceRequests }) };
   }
@@ -249,6 +251,7 @@ export const CONTAINER_OPTIONS: ServiceOption<HostOptions> = {
   ability: {
     name: "container options by label",
     isNeeded: options => Object.keys(options).length > 0,
+    // Only nodes that know these options report which devices they lack, in the field `missing`.
     field: "missing",
   },
   features: [

@@ -11,7 +11,7 @@ export interface DeviceMapping {
 /** Docker API `DeviceRequest`. */
 export interface DeviceRequest {
   readonly Driver: string;
-  /** -1 means all. */
+  /** -1 means all. 0 if `DeviceIDs` names the devices. */
   readonly Count: number;
   readonly DeviceIDs: readonly string[];
   readonly Capabilities: readonly (readonly string[])[];
@@ -33,6 +33,7 @@ const ALL_ACCESS = "rwm";
 function deviceMapping(text: string): DeviceMapping | null {
   const [, host, container = host, access = ALL_ACCESS] = DEVICE.exec(text) ?? [];
   if (host === undefined || container === undefined) return null;
+  // Each of the letters r, w and m may occur only once.
   if (new Set(access).size !== access.length) return null;
   return { PathOnHost: host, PathInContainer: container, CgroupPermissions: access };
 }
@@ -44,6 +45,7 @@ export function parseDevices(text: string): DeviceOptions | null {
   const mappings = words.filter(word => !CDI_DEVICE.test(word)).map(deviceMapping);
   const Devices = mappings.filter(mapping => mapping !== null);
   const targets = new Set([...named, ...Devices.map(device => device.PathInContainer)]);
+  // An invalid word or a repeated target leaves fewer targets than words.
   if (targets.size !== words.length) return null;
   const request = { Driver: "cdi", Count: 0, DeviceIDs: named, Capabilities: [], Options: {} };
   return {
@@ -69,10 +71,12 @@ function gpuRequest(text: string): DeviceRequest | null {
   );
   const fields = new Map(pairs);
   const isKnown = pairs.every(([key, value]) => GPU_KEYS.includes(key) && value !== "");
-  if (pairs.length === 0 || fields.size !== pairs.length || !isKnown) return null;
+  const repeatsKey = fields.size !== pairs.length;
+  if (pairs.length === 0 || repeatsKey || !isKnown) return null;
   const ids = fields.get("device")?.split(",") ?? [];
   const count = gpuCount(fields.get("count") ?? "1");
-  if (count === null || ids.includes("") || (ids.length > 0 && fields.has("count"))) return null;
+  const hasIdsAndCount = ids.length > 0 && fields.has("count");
+  if (count === null || ids.includes("") || hasIdsAndCount) return null;
   const capabilities = fields.get("capabilities")?.split(",") ?? [];
   return {
     Driver: fields.get("driver") ?? "",

@@ -90,7 +90,10 @@ function validateNetworkLabel(key: string, text: string): void {
   );
 }
 
-/** Refuses fixed addresses of a task if the service can have a second task. */
+/**
+ * Refuses an address that two labels ask for, a virtual address for a service without any, and an address
+ * of a task if the service can have a second task.
+ */
 function refuse(service: CheckedService): void {
   const asked = new Map<string, string>();
   for (const { key, kind, network, value } of networkLabelsOf(service.labels)) {

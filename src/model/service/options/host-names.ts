@@ -50,7 +50,8 @@ export function parseHostRoutes(text: string): readonly HostRoute[] | null {
   const routes = text.split(",").map(entry => parseRoute(entry.trim()));
   const known = routes.filter(route => route !== null);
   if (known.length < routes.length || known.length > ROUTES_MAX) return null;
-  return new Set(known.map(routeKey)).size === known.length ? known : null;
+  const repeatsRoute = new Set(known.map(routeKey)).size < known.length;
+  return repeatsRoute ? null : known;
 }
 
 function parseRoute(entry: string): HostRoute | null {
@@ -65,7 +66,8 @@ function parseRoute(entry: string): HostRoute | null {
 /** The form in which paths are stored and compared; null if the text is not a path. */
 export function routePath(text: string): string | null {
   const path = text.replace(/\/$/, "");
-  return PATH.test(path) && !/\/\.\.?(\/|$)/.test(path) ? path : null;
+  const hasDotSegment = /\/\.\.?(\/|$)/.test(path);
+  return PATH.test(path) && !hasDotSegment ? path : null;
 }
 
 /** The form in which names are stored and compared; null if the text is not a host name. */
@@ -96,6 +98,7 @@ export function routeKey({ host, path }: Pick<HostRoute, "host" | "path">): stri
   return `${host}${path}`;
 }
 
+/** The routes of `HOST_LABEL`, and the redirects, which lead to its first name that is not a wildcard. */
 export function hostRoutesOf(labels: Labels): readonly HostRoute[] {
   const routes = parseHostRoutes(labels[HOST_LABEL] ?? "") ?? [];
   const first = routes.find(({ host }) => !isWildcard(host));

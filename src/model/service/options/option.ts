@@ -32,13 +32,18 @@ export interface NodeAbility<T> {
   /** Completes the message "swarmd too old for …". */
   readonly name: string;
   isNeeded(value: T): boolean;
-  /** The field of a node's description that only nodes with the ability send. */
+  /**
+   * The field of a node's description that only nodes with the ability send: a flag, or `missing`, the list
+   * of devices that the host lacks.
+   */
   readonly field: AbilityFlag | "missing";
 }
 
 /** The settings of a service that an option's `refuse` may read. */
 export interface CheckedService extends DockerSettings {
+  /** For a companion: the name of the service that it accompanies. */
   readonly main: string | null;
+  /** `isForeign`: the schedule comes only from the labels of the tool swarm-cronjob. */
   readonly schedule: { readonly isForeign: boolean } | null;
   readonly stateful: boolean;
 }

@@ -64,6 +64,7 @@ export function parsePublishAddresses(text: string): PublishAddresses | null {
 /** The suffix for 0.0.0.0 and ::, which as listen addresses stand for all addresses of their family. */
 const ALL_ADDRESSES = "/0";
 
+/** The form in which places are compared. Null if the text is neither an address nor a network. */
 function canonicalPlace(text: string): string | null {
   const address = parseIp(text);
   if (address !== null) {
@@ -137,6 +138,7 @@ export function addressesByPort(
   ports: readonly AddressedPort[],
 ): ReadonlyMap<number, readonly string[]> {
   const byPort = groupBy(ports, ({ port }) => port.PublishedPort ?? 0);
+  // The ports under 0 get their numbers from the cluster, so the label cannot name them.
   for (const { port, address } of byPort.get(0) ?? []) {
     if (isEverywhere(address)) continue;
     throw refusal(
@@ -161,8 +163,11 @@ function sharedAddresses(number: number, same: readonly AddressedPort[]): readon
   const [addresses = [], ...others] = [...byProtocol.values()].map(list =>
     [...new Set(list)].sort(),
   );
+  // The empty string stands for all addresses.
   const isOpen = addresses.includes("");
-  if ((isOpen && addresses.length > 1) || others.some(other => other.join() !== addresses.join())) {
+  const isOpenAndLimited = isOpen && addresses.length > 1;
+  const differsByProtocol = others.some(other => other.join() !== addresses.join());
+  if (isOpenAndLimited || differsByProtocol) {
     throw refusal(
       `published port ${number} is given with different addresses: they apply to both tcp and udp, ` +
         "and a port without an address is published on all of them",
@@ -177,10 +182,11 @@ export function withPublishAddresses(
   changed: ReadonlyMap<number, readonly string[]>,
 ): Labels {
   const { [PUBLISH_ADDRESS_LABEL]: text = "", ...rest } = labels;
-  const kept = text.split(",").filter(entry => {
+  const isChanged = (entry: string): boolean => {
     const [port = "", address] = entry.split("=");
-    return entry !== "" && !(address !== undefined && changed.has(Number(port)));
-  });
+    return address !== undefined && changed.has(Number(port));
+  };
+  const kept = text.split(",").filter(entry => entry !== "" && !isChanged(entry));
   const added = [...changed].flatMap(([port, places]) => places.map(place => `${port}=${place}`));
   const entries = [...kept, ...added];
   if (entries.length > PUBLISH_ADDRESSES_MAX) {
@@ -204,7 +210,8 @@ export function portsByReach({
   readonly limited: readonly number[];
 } {
   const isOpen = (port: number): boolean => addressesAt(publishAddresses, port).length === 0;
-  const unique = [...new Set(ports.flatMap(({ PublishedPort }) => PublishedPort || []))];
+  const numbers = ports.map(({ PublishedPort }) => PublishedPort).filter(number => number !== 0);
+  const unique = [...new Set(numbers)];
   return { open: unique.filter(isOpen), limited: unique.filter(port => !isOpen(port)) };
 }
 

@@ -68,7 +68,7 @@ function scaleOf(labels: Labels): Scale | null {
   const targets = [
     ["cpu", readPercent(labels[CPU_LABEL])],
     ["memory", readPercent(labels[MEMORY_LABEL])],
-    ["metric", metric && readAmount(labels[TARGET_LABEL])],
+    ["metric", metric === null ? null : readAmount(labels[TARGET_LABEL])],
   ] as const;
   const goals = targets.flatMap(([kind, target]) => (target === null ? [] : { kind, target }));
   if (goals.length === 0) goals.push({ kind: "cpu", target: DEFAULT_CPU_PERCENT });

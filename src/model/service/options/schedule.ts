@@ -112,6 +112,7 @@ function refuse({ labels, isJob, mode, replicas, restart }: CheckedService): voi
     if (detail === undefined) return;
     throw refusal(`label ${detail} has no effect without label ${CRON_LABEL}`);
   }
+  // Like swarm-cronjob, accepts a service that is not a job if nothing keeps its tasks running between runs.
   const isIdle = mode === "global" || replicas === 0;
   if (isJob || (isIdle && restart.condition === "none")) return;
   throw refusal(

@@ -35,7 +35,9 @@ export function shortName({ name, labels }: Pick<CheckedService, "name" | "label
 function reasonAgainst(service: CheckedService): string | null {
   const { mode, schedule, update, rollback, replicas, container } = service;
   if (mode !== "replicated") return `the service must be replicated, and its mode is ${mode}`;
-  if (schedule?.isForeign === false) return "the service cannot have a schedule";
+  // A foreign schedule comes only from the labels of swarm-cronjob, which the cluster may ignore.
+  const hasOwnSchedule = schedule?.isForeign === false;
+  if (hasOwnSchedule) return "the service cannot have a schedule";
   const problem = reasonAgainstUpdate(update) ?? reasonAgainstUpdate(rollback);
   if (problem !== null) return problem;
   const hostname = `${shortName(service)}-${replicas}`;

@@ -101,6 +101,7 @@ interface Router {
   readonly routes: readonly TraefikRoute[];
 }
 
+/** Converts one router to routes. Each function that finds a refusal returns an empty string for none. */
 function routerOf(name: string, options: Options, parts: Parts): Router {
   const entries = listOf(options.get("entrypoints"));
   const hasTls = [...options].some(([key, value]) => /^tls(\.|$)/.test(key) && value !== "false");
@@ -110,10 +111,11 @@ function routerOf(name: string, options: Options, parts: Parts): Router {
   const target = Number(service?.get("loadbalancer.server.port") ?? DEFAULT_PORT);
   const scheme = service?.get("loadbalancer.server.scheme")?.toLowerCase() ?? "http";
   const protocol = (["http", "https", "h2c"] as const).find(known => known === scheme);
-  const targets = readRule(options.get("rule") ?? "");
+  const rule = readRule(options.get("rule") ?? "");
+  const isUnreadable = typeof rule === "string";
   const middlewares = middlewaresOf(options, parts);
   const refusal =
-    (typeof targets === "string" ? targets : "") ||
+    (isUnreadable ? rule : "") ||
     unknownEntry(entries) ||
     unknownOption("routers", name, options, ROUTER_OPTIONS) ||
     middlewares.refusal ||
@@ -122,11 +124,12 @@ function routerOf(name: string, options: Options, parts: Parts): Router {
     (protocol === undefined ? `swarmd does not support the scheme ${scheme}` : "") ||
     (target > 0 && target <= PORT_MAX ? "" : "its port is not a valid port number");
   // An unreadable rule yields no host name, so the router's name is shown instead.
-  const found = typeof targets === "string" ? [{ host: name, path: "" }] : targets;
+  const found = isUnreadable ? [{ host: name, path: "" }] : rule;
   const { allow, redirects } = middlewares;
   const routes = found.map((match): TraefikRoute => {
+    // A redirect that does not apply to a name returns that name.
     const redirect = redirects
-      .map(targetOf => targetOf(match.host))
+      .map(redirectOf => redirectOf(match.host))
       .find(host => host !== match.host);
     const route = { ...match, target, protocol: protocol ?? "http", refusal };
     if (redirect !== undefined) return { ...route, redirect };
@@ -137,7 +140,7 @@ function routerOf(name: string, options: Options, parts: Parts): Router {
 
 /**
  * The options of a router's service. If the router names none, Traefik takes the only service in the
- * labels.
+ * labels. Of several, the one with the router's name is used. Undefined if the service is not there.
  */
 function serviceOf(router: string, options: Options, { services }: Parts): Options | undefined {
   const name = options.get("service")?.toLowerCase();
@@ -166,6 +169,10 @@ interface Middlewares {
   refusal: string;
 }
 
+/**
+ * Collects a router's first allow-list, and its redirects that add or remove `www.`. Any other middleware,
+ * also a second allow-list, causes a refusal unless it is safe to ignore.
+ */
 function middlewaresOf(router: Options, { middlewares }: Parts): Middlewares {
   const found: Middlewares = { redirects: [], refusal: "" };
   for (const name of listOf(router.get("middlewares"))) {

@@ -90,7 +90,7 @@ class Execution {
   readonly #options: ExecuteOptions;
   readonly #chunks: string[] = [];
   readonly #budget: TemplateBudget;
-  #calls = 0;
+  #callDepth = 0;
 
   constructor(template: Template, options: ExecuteOptions) {
     this.#template = template;
@@ -119,6 +119,7 @@ class Execution {
       case "print": {
         const { pipeline } = statement;
         const value = this.#pipeline(pipeline, frame);
+        // As in Go, an action that sets a variable prints nothing.
         if (pipeline.variables.length === 0) this.#write(printed(value));
         return null;
       }
@@ -155,6 +156,7 @@ class Execution {
       const [first, second] = pipeline.variables;
       const set = (name: string, next: Value): void =>
         pipeline.assigns ? variables.assign(name, next) : variables.declare(name, next);
+      // One variable gets the item. Two get the key and the item.
       if (first !== undefined) set(first, second === undefined ? item : key);
       if (second !== undefined) set(second, item);
       if (this.run(body, { dot: item, variables }) === "break") break;
@@ -175,13 +177,13 @@ class Execution {
     const body = this.#template.defined.get(name);
     const place = { at, text: `{{template ${JSON.stringify(name)}}}` };
     if (body === undefined) throw new ExecutionFault(`template "${name}" not defined`, place);
-    this.#calls += 1;
-    if (this.#calls > MAX_CALL_DEPTH) {
+    this.#callDepth += 1;
+    if (this.#callDepth > MAX_CALL_DEPTH) {
       throw new ExecutionFault(`more than ${MAX_CALL_DEPTH} templates call each other`, place);
     }
     const dot = argument === null ? null : this.#pipeline(argument, frame);
     this.run(body, { dot, variables: new Scope(null, new Map([[ROOT, dot]])) });
-    this.#calls -= 1;
+    this.#callDepth -= 1;
   }
 
   #pipeline(pipeline: Pipeline, frame: Frame): Value {
@@ -194,6 +196,7 @@ class Execution {
   }
 
   #commands({ commands }: Pipeline, frame: Frame): Value {
+    // Each command gets the result of the one before as its last argument. The first gets none.
     let piped: readonly Value[] = [];
     for (const command of commands) piped = [this.#command(command, frame, piped)];
     return piped[0];
