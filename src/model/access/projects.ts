@@ -62,10 +62,12 @@ const MADE_BY_COMPOSE = /:swarmd-(?:build|files)(?:$|[.@])/;
  * always belong to their project. Everybody may use images that belong to no project.
  */
 export function mayUseImage(person: Person, image: string): boolean {
-  const first = ownerNameOf(image);
+  const ownerName = ownerNameOf(image);
+  // `projects` lists the projects in which any user has a right, not only this one.
   const isOfProject =
-    MADE_BY_COMPOSE.test(image) || (person.projects ?? []).some(project => owns(project, first));
-  return !isOfProject || isAtLeast(roleOn(person, first), "operate");
+    MADE_BY_COMPOSE.test(image) ||
+    (person.projects ?? []).some(project => owns(project, ownerName));
+  return !isOfProject || isAtLeast(roleOn(person, ownerName), "operate");
 }
 
 /** The part of an image's name that says to which project it belongs. */

@@ -81,6 +81,7 @@ export interface DoctorFinding {
 export interface MeshStatus {
   /** Present if all networks are encrypted. */
   readonly encryptsAll?: true;
+  /** The number of the newest set of keys. */
   readonly generation: number;
   /** Whether every host uses only this generation. */
   readonly settled: boolean;

@@ -81,6 +81,7 @@ export function projectOfOwner(owner: string): string {
   return owner.split("_", 1)[0] ?? owner;
 }
 
+/** `owner` names the service, stack or volume concerned. It is empty for a host or the whole cluster. */
 function isHostProblem({ kind, owner }: IncidentView): boolean {
   return kind === "problem" && owner === "";
 }

@@ -66,16 +66,19 @@ const CAUSES: Readonly<Record<string, readonly ProblemKind[]>> = {
  * service that lacks tasks because a host is down is listed under that host.
  */
 export function byCause(problems: readonly Problem[]): readonly Problem[] {
+  // For each cause, the first problem that reports it.
   const roots = new Map(
     Object.entries(CAUSES).map(([cause, kinds]) => [
       cause,
       problems.find(({ kind }) => kinds.includes(kind)),
     ]),
   );
+  // Problems of the whole cluster, and those whose cause is not reported, have no root and stand alone.
   const byRoot = groupBy(problems, ({ cause = "", owner }) =>
     owner === "" ? undefined : roots.get(cause),
   );
-  return (byRoot.get(undefined) ?? []).map(problem => {
+  const standalone = byRoot.get(undefined) ?? [];
+  return standalone.map(problem => {
     const consequences = (byRoot.get(problem) ?? []).filter(needsAttention);
     // Leaves out backup problems, because the host's problem already has advice about its backups.
     const listed = consequences.filter(({ kind }) => kind !== "backup");

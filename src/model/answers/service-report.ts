@@ -79,6 +79,7 @@ export interface SiteReport {
   readonly deadlineMs: number | null;
 }
 
+/** Whether the site answers. `refusing` means a 4xx status, which may be intended. */
 export function isAnswering({ condition }: SiteReport): boolean {
   return condition === "working" || condition === "refusing";
 }

@@ -148,7 +148,10 @@ export interface RollbackOutcome extends StackOutcome {
   readonly warnings?: readonly string[];
 }
 
-/** `compose up`, `rollback to 3` or `changed outside`. */
+/**
+ * Such as `compose up`, `rollback to 3` or `changed outside`. `keptFrom` is set if the only changes are new
+ * images that the rollback of that failed release has left in place.
+ */
 export function originText({ origin, returnsTo, dataAtMs, keptFrom }: ReleaseView): string {
   if (keptFrom) return `kept from ${keptFrom}`;
   if (origin === "rollback") return `rollback to ${returnsTo}${dataAtMs ? " with data" : ""}`;

@@ -32,12 +32,10 @@ export function withRawPlatforms(spec: Fields, platforms: readonly PlatformSpec[
  * "arm" is left out, because it stands for several kinds of processors.
  */
 export function platformsOf(reported: unknown): PlatformSpec[] {
-  return (Array.isArray(reported) ? reported : [])
-    .map(fieldsOf)
-    .map(({ architecture = "", os }) => ({
-      ...(!["", "arm"].includes(String(architecture).toLowerCase()) && {
-        Architecture: String(architecture),
-      }),
-      ...(typeof os === "string" && { OS: os }),
-    }));
+  const platforms = (Array.isArray(reported) ? reported : []).map(fieldsOf);
+  return platforms.map(({ architecture = "", os }) => {
+    const Architecture = String(architecture);
+    const isSpecific = !["", "arm"].includes(Architecture.toLowerCase());
+    return { ...(isSpecific && { Architecture }), ...(typeof os === "string" && { OS: os }) };
+  });
 }

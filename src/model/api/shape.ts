@@ -4,11 +4,7 @@
  * zero value means. `go` is the name of the type in Docker's Go code, which error messages quote.
  */
 
-/**
- * Describes the objects of Docker's API (api-shapes.ts). Each field is described once: its type in
- * TypeScript, how its JSON is read and checked, the version that introduced it, and the meaning of
- * zero.
- */
+/** The kind of a JSON value, with the limits or parts of that kind. */
 type Form =
   | { readonly kind: "string"; readonly go: string; readonly values?: readonly string[] }
   | { readonly kind: "bool"; readonly go: string }

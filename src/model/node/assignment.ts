@@ -67,7 +67,10 @@ export interface LogMessage {
 /** The agent, as a session uses it (implemented in `worker/agent`). */
 export interface AgentPort {
   describe(): Promise<NodeDescription>;
-  /** Resolves when the changes are on disk. Calls never overlap. */
+  /**
+   * Resolves when the changes are on disk. Calls never overlap. With `complete`, the changes are the whole
+   * set of assignments, and not only what has changed.
+   */
   applyAssignments(changes: readonly AssignmentChange[], complete: boolean): Promise<void>;
   /** Resolves when the data path has applied all assignments so far. */
   programmed(): Promise<void>;

@@ -26,7 +26,7 @@ export interface VolumeInBucket {
 
 export interface BackupJob {
   readonly action: "backup";
-  /** The volumes, which are all copied at the same instant. */
+  /** The volumes, which are all copied at the same instant. For `generation`, see `Snapshot`. */
   readonly volumes: readonly (VolumeInBucket & { readonly generation: number })[];
   /** The commands to run in containers before the copy, such as a database dump. */
   readonly before: readonly {
@@ -77,6 +77,7 @@ export interface PauseCue {
   readonly isDropped?: true;
 }
 
+/** `isTogether`: whether all parts were paused at once. */
 export type Cue = PauseCue | { readonly kind: "resume"; readonly isTogether: boolean };
 
 export interface JointReport {
@@ -84,7 +85,7 @@ export interface JointReport {
   /** `atMs` and `isTogether` are set once the stage is `copied`. */
   readonly atMs: number;
   readonly isTogether: boolean;
-  /** COMPAT(0.5): its nodes hold no copy. */
+  /** Set if the node keeps its local copy (`holdsCopy`). COMPAT(0.5): its nodes hold no copy. */
   readonly isHeld?: true;
 }
 
@@ -169,6 +170,7 @@ export interface Snapshot {
    * release have none.
    */
   readonly length?: number | undefined;
+  /** When the volume's data had last been replaced. The last backup of each generation is kept. */
   readonly generation: number;
   /** Whether it was copied while containers could write. */
   readonly isLive: boolean;
@@ -183,6 +185,6 @@ export interface Snapshot {
   readonly release?: number;
   /** Whether all volumes of that backup were paused at the same instant, as far as this node knows. */
   readonly isTogether?: boolean;
-  /** COMPAT(0.5): its backups have none. */
+  /** What the snapshot says about the whole project. COMPAT(0.5): its backups have none. */
   readonly record?: ProjectRecord;
 }

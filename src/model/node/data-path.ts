@@ -14,6 +14,7 @@ export const MAX_PROBE_HOSTS = 1_024;
 
 export interface ProbeTarget {
   readonly nodeId: string;
+  /** The number by which the reports below name this host. */
   readonly index: number;
   /** The address of its tunnels. */
   readonly addr: string;
@@ -97,9 +98,13 @@ export interface TableSummary {
 export interface ProgramSummary {
   /** Other hosts with a route to them. */
   readonly hosts: number;
+  /** Addresses of endpoints on other hosts. */
   readonly routes: number;
+  /** Addresses of endpoints on this host. */
   readonly locals: number;
+  /** Virtual addresses of services. */
   readonly vips: number;
+  /** Published ports. */
   readonly ports: number;
   /** Backends of all virtual addresses and ports together. */
   readonly backends: number;
@@ -132,23 +137,24 @@ export function summarize(
   services: Iterable<OverlayService>,
   endpoints: Iterable<OverlayEndpoint>,
 ): TableSummary {
-  const sums = { services: 0, endpoints: 0, serving: 0 };
-  let [sum, xor] = [0, 0];
+  const counts = { services: 0, endpoints: 0, serving: 0 };
+  let sum = 0;
+  let xor = 0;
   const add = (row: object): void => {
     const value = fnvHash(JSON.stringify(row));
     sum = (sum + value) >>> 0;
     xor = (xor ^ value) >>> 0;
   };
   for (const row of services) {
-    sums.services += 1;
+    counts.services += 1;
     add(row);
   }
   for (const row of endpoints) {
-    sums.endpoints += 1;
-    if (row.serving) sums.serving += 1;
+    counts.endpoints += 1;
+    if (row.serving) counts.serving += 1;
     add(row);
   }
-  return { ...sums, digest: [sum, xor].map(part => part.toString(16).padStart(8, "0")).join("") };
+  return { ...counts, digest: [sum, xor].map(part => part.toString(16).padStart(8, "0")).join("") };
 }
 
 /** The limit for each of the three phases of a probe. A phase takes a second, or 20 on a very slow host. */

@@ -55,6 +55,7 @@ export function olderRequests<Q extends Pick<EdgeRequestsQuestion, "count" | "un
   all: readonly EdgeRequest[],
 ): Q | null {
   if (JSON.stringify(lastRead).length < PAGE_CHARS || all.length >= first.count) return null;
+  // The next page ends at the oldest time read so far, and skips the requests already read with that time.
   const atMs = all[0]?.atMs ?? 0;
   const skip = all.filter(request => request.atMs === atMs).length;
   return { ...first, count: first.count - all.length, until: { atMs, skip } };

@@ -19,6 +19,7 @@ export interface Figure {
   readonly overHosts: Join;
 }
 
+/** The two joins are over time and over hosts. With only one, it applies to both. */
 function figure(
   name: string,
   title: string,

@@ -58,7 +58,8 @@ export interface IncidentsPage {
 
 /** With these limits, a page fits into a message. */
 export const INCIDENTS_PAGE = 200;
-const [NAME_BYTES, DETAIL_BYTES] = [300, 700];
+const NAME_BYTES = 300;
+const DETAIL_BYTES = 700;
 
 export function recordKey({ by, topic, atMs }: Incident): string {
   return `${by} ${atMs} ${topic}`;

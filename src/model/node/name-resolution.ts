@@ -28,6 +28,7 @@ export function withoutNdots(
 ): readonly string[] {
   const options = asked.length > 0 ? asked : hostOptions;
   const others = options.filter(option => !option.startsWith("ndots"));
+  // With nothing to remove, `asked` is enough: if it is empty, the Engine takes the host's options itself.
   if (others.length === options.length) return asked;
   return others.length > 0 ? others : DEFAULT_OPTIONS;
 }

@@ -61,10 +61,11 @@ const NAMES_MAX = 1_000;
 /** The `paths` that lie below `outer`, made relative to it: `./app/uploads` below `./app` is `uploads`. */
 export function innerPaths(outer: string, paths: readonly InnerPath[]): readonly InnerPath[] {
   const prefix = outer.endsWith("/") ? outer : `${outer}/`;
+  const isEmptyOrDots = (name: string): boolean => /^\.{0,2}$/.test(name);
   return paths
     .filter(({ path }) => outer !== "" && path !== outer && path.startsWith(prefix))
-    .map(path => ({ ...path, path: path.path.slice(prefix.length) }))
-    .filter(({ path }) => path.split("/").every(name => !/^\.{0,2}$/.test(name)));
+    .map(inner => ({ ...inner, path: inner.path.slice(prefix.length) }))
+    .filter(({ path }) => !path.split("/").some(isEmptyOrDots));
 }
 
 function decodeNames(value: unknown): readonly string[] {
@@ -104,6 +105,7 @@ function decodeFacts(value: unknown): PathVolumeFacts {
   };
 }
 
+/** Null if the value is not an answer to this request. */
 export function decodePathVolume(value: unknown): PathVolumeAnswer | null {
   const { facts, content, total, occupied } = fieldsOf(value);
   if (facts === undefined) return null;

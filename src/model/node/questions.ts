@@ -92,6 +92,7 @@ export interface QuestionKind<Fields, Answer> {
   };
 }
 
+/** Returns its argument. It only gives an entry of `KINDS` the types of its question and its answer. */
 function kind<Fields, Answer>(entry: QuestionKind<Fields, Answer>): QuestionKind<Fields, Answer> {
   return entry;
 }
@@ -99,6 +100,7 @@ function kind<Fields, Answer>(entry: QuestionKind<Fields, Answer>): QuestionKind
 type Nothing = Readonly<Record<never, never>>;
 const nothing = (): Nothing => ({});
 
+/** Decodes a list of at most `max` names, without empty ones. */
 function names(value: unknown, max: number): readonly string[] {
   return itemsOf(value, max, name => boundedText(name) || null);
 }
@@ -152,7 +154,8 @@ const KINDS = {
   >({ timeoutMs: 10_000, decode: nothing }),
   /**
    * The node replaces its disk stamp with `nextMs`, unless the stamp is older than `expectedMs`. It
-   * answers with its stamp, or 0.
+   * answers with its stamp, or 0. The stamp is a time in a file beside the volumes: an older one shows
+   * that the disk was reset to a snapshot.
    */
   "stamp-disk": kind<
     { readonly expectedMs: number; readonly nextMs: number },
@@ -202,6 +205,7 @@ const KINDS = {
     {
       readonly standbyId: string;
       readonly names: readonly string[];
+      /** Set for the node that sends the volumes. It also reports what a snapshot would leave out. */
       readonly isSource?: true;
       /** A round with which the node compares the volumes. */
       readonly since?: string;

@@ -38,6 +38,7 @@ export interface GateOrder {
 
 export interface GateReport {
   readonly ticket: Ticket;
+  /** Whether the containers have a gate that closes by itself. */
   readonly isLimited: boolean;
   /**
    * Whether the gate needs an order: its lease ends soon, a container waits to start, or the daemon to
@@ -158,6 +159,7 @@ export interface PoolJob {
   readonly action: "pool";
   readonly stageId: string;
   readonly names: readonly string[];
+  /** True: into the pool. False: out of it. */
   readonly isPooled: boolean;
   /** When the volumes were flushed, on the node's clock. */
   readonly flushedAtMs: number;

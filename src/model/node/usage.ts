@@ -57,8 +57,9 @@ export function decodeNodeUsage(value: unknown): NodeUsage | null {
     host: usageOf(host),
     tasks: itemsOf(tasks, MAX_TASKS, item => {
       const taskId = boundedText(fieldsOf(item)["taskId"]);
-      const start = fieldsOf(item)["isStarting"] === true && { isStarting: true as const };
-      return taskId === "" ? null : { taskId, ...usageOf(item), ...start };
+      if (taskId === "") return null;
+      const isStarting = fieldsOf(item)["isStarting"] === true;
+      return { taskId, ...usageOf(item), ...(isStarting && { isStarting }) };
     }),
   };
 }
@@ -87,6 +88,7 @@ function usageOf(value: unknown): Usage {
   return { cpus: amountOf(cpus), memoryBytes: amountOf(memoryBytes) };
 }
 
+/** A number that is not negative. Other values become 0. */
 function amountOf(value: unknown): number {
   return typeof value === "number" && value >= 0 && value <= Number.MAX_SAFE_INTEGER ? value : 0;
 }

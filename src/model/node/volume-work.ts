@@ -25,6 +25,7 @@ export interface FoundVolume {
   readonly isGlobal?: true;
   /** Whether its options mount a remote file system, or a tmpfs. */
   readonly isRemote?: true;
+  /** The note beside the data that says whether this copy is the current one, or was left by its tasks. */
   readonly mark?: VolumeMark;
 }
 
@@ -152,6 +153,7 @@ export interface Installation {
   readonly keptAs?: string;
 }
 
+/** `Permitted` is the name of a volume that has passed the check that its data may be destroyed. */
 export type PermittedInstallation = Installation & { readonly name: Permitted };
 
 /** A job that needs no tunnel. */
@@ -160,12 +162,14 @@ export type LocalJob =
   | StandbyJob
   /** Renames the volume to `keptAs`. */
   | { readonly action: "set-aside"; readonly name: Permitted; readonly keptAs: string }
+  /** Writes the volumes' cached data to disk. */
   | { readonly action: "flush"; readonly names: readonly string[] }
   | {
       readonly action: "install";
       readonly stageId: string;
       readonly volumes: readonly PermittedInstallation[];
     }
+  /** Removes a stage without installing it. */
   | { readonly action: "discard"; readonly stageId: string };
 
 export interface JobReport {

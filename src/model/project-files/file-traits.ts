@@ -59,8 +59,12 @@ export function accessOf(text = ""): Access {
 
 /** Run-length encoding: `2=a,1=` for a, a and an empty value. */
 function encodeRuns(values: readonly string[]): string {
-  const starts = values.flatMap((value, i) => (value === values[i - 1] ? [] : i));
-  return starts.map((at, i) => `${(starts[i + 1] ?? values.length) - at}=${values[at]}`).join();
+  const starts = [...values.keys()].filter(i => values[i] !== values[i - 1]);
+  const runs = starts.map((start, i) => {
+    const end = starts[i + 1] ?? values.length;
+    return `${end - start}=${values[start]}`;
+  });
+  return runs.join(",");
 }
 
 /** Decodes `encodeRuns`. Returns no values unless the text has exactly `count` of them. */

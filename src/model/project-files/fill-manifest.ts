@@ -21,6 +21,7 @@ export function readManifest(text: string): FillManifest {
     // COMPAT(0.3): its manifests have no `data`, and no traits of entries.
     const { image, sent, pending, data = [], differences, added } = fieldsOf(JSON.parse(text));
     const { to, paths } = fieldsOf(added);
+    // A null entry is a pending removal. The casts are unchecked: a wrong form throws a TypeError.
     const entries = (list: unknown): [string, FileEntry | null][] =>
       (list as [unknown, unknown][]).map(([path, item]) => [
         String(path),
@@ -28,9 +29,7 @@ export function readManifest(text: string): FillManifest {
       ]);
     return {
       image: String(image),
-      sent: new Map(
-        entries(sent).flatMap(([path, entry]) => (entry === null ? [] : [[path, entry]])),
-      ),
+      sent: new Map(entries(sent).filter((pair): pair is [string, FileEntry] => pair[1] !== null)),
       pending: new Map(entries(pending)),
       data: (data as unknown[]).map(String),
       differences: String(differences).slice(0, DIFFERENCES_MAX_CHARS),

@@ -11,7 +11,7 @@ import { known } from "../service/known-programs.ts";
  *
  * A file is replaced or removed only if it is still as it was sent. For example, if a container has edited
  * `config.php`, its version stays, and the plan lists the path in `kept`. A *seed* is initial content: it
- * is written once, and later fills leave it alone.
+ * is written once, and later fills leave it alone. *Tracked* means tracked by git, which can restore it.
  */
 
 /** The name of a single file in its volume. */
@@ -112,8 +112,10 @@ const JOURNALS = known("journals").flat();
 /** The path of the database whose journal has this name; null if the name is not that of a journal. */
 export function databaseOfJournal(path: string): string | null {
   const ending = JOURNALS.find(journal => path.endsWith(journal));
-  const database = ending && path.slice(0, -ending.length);
-  return database && /\.\w+$/.test(database) ? database : null;
+  if (ending === undefined) return null;
+  const database = path.slice(0, -ending.length);
+  const hasExtension = /\.\w+$/.test(database);
+  return hasExtension ? database : null;
 }
 
 /** A rename cannot exchange a directory and a file, so the old one is removed first. */
@@ -123,17 +125,21 @@ function needsRemoval(old: FileEntry, next: FileEntry): boolean {
 
 /** The manifest's `sent`, plus the changes that an interrupted fill has made, without the data paths. */
 export function sentSoFar({ sent, pending, data }: FillManifest, present: FileTree): FileTree {
-  const known = new Map(sent);
+  const soFar = new Map(sent);
   for (const [path, next] of pending) {
-    const [old, now] = [sent.get(path), present.get(path)];
+    const old = sent.get(path);
+    const now = present.get(path);
+    // The change has not happened.
     if (isSameContent(old, now)) continue;
-    if (next !== null && isSameContent(next, now)) known.set(path, next);
-    else if (now === undefined && old && (next === null || needsRemoval(old, next)))
-      known.delete(path);
+    if (next !== null && isSameContent(next, now)) {
+      // The fill has written the new entry.
+      soFar.set(path, next);
+    } else if (now === undefined && old && (next === null || needsRemoval(old, next))) {
+      // The fill has removed the old entry. Any other difference is a container's change.
+      soFar.delete(path);
+    }
   }
-  return new Map(
-    [...known].filter(([path]) => !data.some(dataPath => isAtOrBelow(dataPath, path))),
-  );
+  return new Map([...soFar].filter(([path]) => !isInAny(data, path)));
 }
 
 /**
@@ -146,6 +152,7 @@ export function unaffectedFile(
   path: string,
 ): FileEntry | undefined {
   const [old, next] = [sent.get(path), tree.get(path)];
+  // The entry proves nothing if an interrupted fill may have changed the file, or a checkout is the source.
   if (old?.kind !== "file" || pending.has(path) || image === CHECKED_OUT) return undefined;
   if (next === undefined) {
     const mayRemove = old.isTracked || isClutter(path) || (added && isIn(added.paths, path));
@@ -163,7 +170,9 @@ function removable(
   present: FileTree,
   mayRemove: (path: string, entry: FileEntry) => boolean,
 ): ReadonlySet<string> {
-  const [removals, occupied] = [new Set<string>(), new Set<string>()];
+  const removals = new Set<string>();
+  // The directories in which something stays. The reverse order visits their content before them.
+  const occupied = new Set<string>();
   for (const [path, entry] of [...present].sort(([a], [b]) => (a < b ? 1 : -1))) {
     if (!occupied.has(path) && mayRemove(path, entry)) removals.add(path);
     else occupied.add(parentOf(path));
@@ -210,7 +219,8 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
   for (const [path, asked] of [...wanted].sort(([a], [b]) => (a < b ? -1 : 1))) {
     const [old, now] = [sent.get(path), present.get(path)];
     const hasParent = writableDirectories.has(parentOf(path));
-    if (data.some(dataPath => isAtOrBelow(dataPath, path))) {
+    if (isInAny(data, path)) {
+      // Data is never overwritten. Only a data path itself is created, if it is missing.
       if (hasParent && now === undefined && target.data.includes(path)) writes.set(path, asked);
       continue;
     }
@@ -218,9 +228,11 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
     const isCurrent = isSameContent(entry, now);
     const database = databaseOfJournal(path);
     const isJournalOfDatabase = database !== null && present.has(database);
+    // A file is in the way of a directory, or the reverse, and could not be removed.
     const isBlocked = now !== undefined && needsRemoval(now, entry) && !removals.has(path);
     const mayWrite = hasParent && isUntouched(path) && !isBlocked && !isJournalOfDatabase;
     if (!isCurrent && !mayWrite) {
+      // The volume's version stays. Users hear of it only if the project has changed the path too.
       if (!isSameContent(entry, old)) kept.push(path);
       continue;
     }
@@ -231,9 +243,14 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
   }
   // 4. Record the changes in the manifests, and list what users must know.
   const pending = new Map([...[...removals].map(path => [path, null] as const), ...writes]);
-  const stale = [...nextSent].flatMap(([path, { kind, isSeed }]) =>
-    target.tree.has(path) || kind === "directory" || isSeed ? [] : path,
-  );
+  const stale = [...nextSent]
+    .filter(([path, { kind, isSeed }]) => !target.tree.has(path) && kind !== "directory" && !isSeed)
+    .map(([path]) => path);
+  const losesUntrackedFile = ([path, entry]: readonly [string, FileEntry | null]): boolean => {
+    const old = sent.get(path);
+    const isLost = entry === null ? undone.has(path) : !isSameContent(old, entry);
+    return old?.kind === "file" && !old.isTracked && isLost;
+  };
   const differences = differencesOf(kept, stale);
   const added = isUndo ? manifest.added : addedBy(writes, manifest, present);
   return {
@@ -250,11 +267,7 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
     },
     kept,
     stale,
-    untracked: [...pending].flatMap(([path, entry]) => {
-      const old = sent.get(path);
-      const isLost = entry === null ? undone.has(path) : !isSameContent(old, entry);
-      return old?.kind === "file" && !old.isTracked && isLost ? path : [];
-    }),
+    untracked: [...pending].filter(losesUntrackedFile).map(([path]) => path),
   };
 }
 
@@ -267,10 +280,11 @@ function addedBy(
   { image, added }: FillManifest,
   present: FileTree,
 ): FillManifest["added"] {
+  // The image is empty after an interrupted fill, and before the first one, which has no `added` either.
   const earlier = image === "" ? added : { to: image, paths: [] };
-  const created = [...writes].flatMap(([path, { isTracked, isSeed }]) =>
-    present.has(path) || isTracked || isSeed ? [] : path,
-  );
+  const created = [...writes]
+    .filter(([path, { isTracked, isSeed }]) => !present.has(path) && !isTracked && !isSeed)
+    .map(([path]) => path);
   const paths = [...new Set([...(earlier?.paths ?? []), ...created])];
   return earlier && paths.length > 0 ? { to: earlier.to, paths } : undefined;
 }
@@ -295,6 +309,7 @@ function withSeeds(
 ): FileTree {
   const wanted = new Map(tree);
   for (const folder of ignored) {
+    // In the folder, tracked neither then nor now, and outside the `code` folders that get all files.
     const isIgnored = ([path, entry]: readonly [string, FileEntry | null]): boolean =>
       isAtOrBelow(folder, path) &&
       !entry?.isTracked &&
@@ -302,11 +317,16 @@ function withSeeds(
       !isInAny(code, path);
     if (hasAlwaysFollowed([...sent].filter(isIgnored).map(([, entry]) => entry))) continue;
     const exists = folder === "" ? present.size > 0 : present.has(folder);
+    // The folder may exist only because an interrupted fill has begun to write its seeds.
     const needsSeeds =
       !exists || [...pending].some(change => isIgnored(change) && change[1]?.isSeed);
     for (const [path, entry] of [...tree].filter(isIgnored)) {
-      if (needsSeeds) wanted.set(path, { ...entry, isSeed: true });
-      else if (!code.some(codePath => isAtOrBelow(path, codePath))) wanted.delete(path);
+      if (needsSeeds) {
+        wanted.set(path, { ...entry, isSeed: true });
+        continue;
+      }
+      const leadsToCode = code.some(codePath => isAtOrBelow(path, codePath));
+      if (!leadsToCode) wanted.delete(path);
     }
   }
   return wanted;
@@ -317,13 +337,20 @@ function withSeeds(
  * All other entries become seeds.
  */
 export function openedFor(code: readonly string[], manifest: FillManifest): FillManifest {
+  // Any code opens a seeded volume. Others open only if the whole volume (the empty path) is named as code.
   const isOpened = manifest.image === SEEDED ? code.length > 0 : code.includes("");
-  if (!isOpened || !manifest.data.includes("")) return manifest;
+  const isDataVolume = manifest.data.includes("");
+  if (!isOpened || !isDataVolume) return manifest;
   const sent = [...manifest.sent].map(([path, entry]): [string, FileEntry] => [
     path,
     isInAny(code, path) ? entry : { ...entry, isSeed: true },
   ]);
-  return { ...manifest, image: "", sent: new Map(sent), data: manifest.data.filter(Boolean) };
+  return {
+    ...manifest,
+    image: "",
+    sent: new Map(sent),
+    data: manifest.data.filter(path => path !== ""),
+  };
 }
 
 /**

@@ -46,8 +46,11 @@ function specOf(view: StateView, task: Task): ServiceSpec {
  */
 function mayHaveFilled(task: Task, sinceMs: number): boolean {
   const { desiredState, status, runningSinceMs, endedAtMs } = task;
+  // The task has run, and filled its volumes at its start.
   if (runningSinceMs > 0) return runningSinceMs >= sinceMs;
+  // It has ended without running. If it got a container, it may have filled them before its end.
   if (isTerminal(status.state)) return status.containerId !== "" && endedAtMs >= sinceMs;
+  // It has not started yet. The desired state `ready` still holds it back.
   return desiredState !== "ready";
 }
 
@@ -59,7 +62,7 @@ function haveOtherFiles(a: ServiceSpec, b: ServiceSpec): boolean {
   );
 }
 
-/** By the name of a volume: the labels that describe its files. */
+/** By the name of a volume: the labels that describe its files, without the one that differs by mount. */
 function fillsOf(spec: ServiceSpec): ReadonlyMap<string | undefined, unknown> {
   const { mounts, oneOff } = readService(spec);
   // The task of `compose run` fills a copy, not the volume itself.

@@ -29,8 +29,8 @@ export function affinityNames(spec: ServiceSpec): readonly string[] {
 }
 
 /**
- * The bonds from a service's own labels. A rule that names a companion applies to its main service, which
- * decides about the node. `written` is a service whose new spec is not in the state yet.
+ * The bonds from a service's own labels. A rule that names a companion (a sidecar) applies to its main
+ * service, which decides about the node. `written` is a service whose new spec is not in the state yet.
  */
 export function ownBonds(
   view: StateView,
@@ -85,7 +85,8 @@ function isSameProject(view: StateView, a: string, b: string): boolean {
  * unit. Nodes without that label share one place.
  */
 export function placeReader(unit: string): (node: Node) => string {
-  return (unit === "" ? null : labelReader(`node.labels.${unit}`)) ?? (node => node.id);
+  const readLabel = unit === "" ? null : labelReader(`node.labels.${unit}`);
+  return readLabel ?? (node => node.id);
 }
 
 /** "service db", or "service db in the same zone". */

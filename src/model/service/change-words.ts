@@ -27,9 +27,11 @@ const WORDS: readonly (readonly [RegExp, string])[] = [
 
 function wordOf({ what, before, after }: SpecChange): string {
   if (what === "Image") {
+    // Names the image only if more than its digest has changed.
     const name = givenName(after ?? "");
     return name === givenName(before ?? "") ? "image" : `image ${name}`;
   }
+  // A project's files are mounted from an image with this tag.
   const isFiles = [before, after].some(value => value?.includes(`:${FILES_TAG}@`));
   if (what.startsWith("Mounts") && isFiles) return "files";
   const [pattern, word] = WORDS.find(([candidate]) => candidate.test(what)) ?? [];
@@ -57,7 +59,8 @@ export function changeLine(stack: string, before?: ServiceSpec, after?: ServiceS
   );
   const words = [...new Set([...start, ...named])].filter(word => word !== "");
   const more = words.length > WORDS_MAX ? [`${words.length - WORDS_MAX} more`] : [];
-  return `${name}: ${[...words.slice(0, WORDS_MAX), ...more].join(", ") || "runs again"}`;
+  const summary = [...words.slice(0, WORDS_MAX), ...more].join(", ");
+  return `${name}: ${summary || "runs again"}`;
 }
 
 /** The word for a changed mode if the job is idle before or after the change. Else null. */

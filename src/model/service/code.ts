@@ -46,9 +46,11 @@ export function releaseCode(
     services,
   }: Pick<ReleaseFields, "code" | "origin" | "returnsTo" | "services">,
 ): string {
+  // A stored fingerprint takes precedence.
   if (code !== undefined) return code;
-  const repeated = origin !== "compose up" && releases.find(({ number }) => number === returnsTo);
-  return repeated ? releaseCode(releases, repeated) : projectCode(services);
+  const repeated =
+    origin === "compose up" ? undefined : releases.find(({ number }) => number === returnsTo);
+  return repeated === undefined ? projectCode(services) : releaseCode(releases, repeated);
 }
 
 /** Whether `code` was first released after `other`. Code that is in none of the releases counts as oldest. */

@@ -88,6 +88,7 @@ export function compileConstraint(constraint: Constraint): NodeTest {
   if (constraint.key.toLowerCase() === "node.ip")
     return compileAddress(constraint.value, wantEqual);
   const wanted = constraint.value.toLowerCase();
+  // After the takeover of a swarm, a constraint may still name the id that the node had there.
   if (constraint.key.toLowerCase() === "node.id")
     return ({ id, spec }) => [id, spec.Labels?.[FORMER_ID_LABEL]].includes(wanted) === wantEqual;
   const read = readerOf(constraint.key);

@@ -16,6 +16,7 @@ export function containerNamesOf(
   return releasesOf(view, stack).findLast(({ containerNames }) => containerNames)?.containerNames;
 }
 
+/** The compose project of the task. Null if its service was not deployed by `swarmd compose`. */
 function projectOf(view: StateView, task: Task): string | null {
   const { isCompose, labels } = readService(specOfTask(view, task)?.spec);
   return isCompose ? stackOf(labels) : null;
@@ -30,6 +31,7 @@ export function containerNameOf(view: StateView, task: Task): string | undefined
 export function hasComposeName(view: StateView, task: Task, name: string): boolean {
   const stack = projectOf(view, task);
   if (stack === null) return false;
+  // A task of a global service has slot 0, and counts as the first container.
   const numbered = numberedName(stack, task.serviceName, task.slot || 1);
   return name === numbered || name === containerNameOf(view, task);
 }

@@ -77,7 +77,9 @@ function contains(directory: string, path: string): boolean {
 function serverOf(service: ServiceSettings): DatabaseServer | undefined {
   const command = commandOf(service);
   if (/--(?:version|help)\b/.test(command)) return undefined;
-  if (command !== "" && !command.startsWith("-")) {
+  // A command that begins with a flag only passes arguments to the image's own program.
+  const namesProgram = command !== "" && !command.startsWith("-");
+  if (namesProgram) {
     const programs = command
       .split(/[;&|\n]+/)
       .map(part => lastPart(part.trim().replace(WRAPPERS, "").split(/\s/, 1)[0] ?? ""));
@@ -97,6 +99,7 @@ function serverOf(service: ServiceSettings): DatabaseServer | undefined {
 /** The `place` of a mount. Null unless it is writable and has data that another container could mount too. */
 function placeOf({ Type = "volume", Source = "", ReadOnly, VolumeOptions }: Mount): string | null {
   if (ReadOnly || Source === "" || !["volume", "bind"].includes(Type)) return null;
+  // A volume's options can back it by a host path or an NFS export: `device=:/path,o=addr=SERVER`.
   const { device = "", o = "", type } = VolumeOptions?.DriverConfig?.Options ?? {};
   if (type === "tmpfs") return null;
   const isRemote = device.includes(":");
@@ -111,9 +114,9 @@ function chosenDirectory(
   server: DatabaseServer | undefined,
 ): string | undefined {
   const variables = new Map(service.env.map(keyValue));
-  return [server?.flag.exec(commandOf(service))?.[1], variables.get(server?.variable ?? "")].find(
-    path => path?.startsWith("/"),
-  );
+  const byFlag = server?.flag.exec(commandOf(service))?.[1];
+  const byVariable = variables.get(server?.variable ?? "");
+  return [byFlag, byVariable].find(path => path?.startsWith("/"));
 }
 
 /** The server's directory if the service has mounts, and none of them contains it. */
@@ -121,28 +124,34 @@ export function unmountedDirectory(spec: ServiceSpec): string | undefined {
   if (!hasMounts(spec)) return undefined;
   const service = readService(spec);
   const path = chosenDirectory(service, serverOf(service));
-  return path && service.mounts.every(({ Target = "" }) => !contains(Target, path))
-    ? path
-    : undefined;
+  if (path === undefined) return undefined;
+  const isMounted = service.mounts.some(({ Target = "" }) => contains(Target, path));
+  return isMounted ? undefined : path;
 }
 
+/**
+ * Finds the server's data directories in the container, and translates each to its `place` outside by the
+ * mount that holds it. Unless the service chooses a directory, a mount at a database's usual path counts too.
+ */
 function readDirectories(service: ServiceSettings): readonly DatabaseDirectory[] {
   const server = serverOf(service);
   const chosen = chosenDirectory(service, server);
-  const directories = chosen === undefined ? (server?.directories ?? []) : [chosen];
+  const containerPaths = chosen === undefined ? (server?.directories ?? []) : [chosen];
+  // Mounts can be nested, and the deepest one that contains a path holds its data.
   const deepestFirst = service.mounts.toSorted(
     (a, b) => (b.Target?.length ?? 0) - (a.Target?.length ?? 0),
   );
-  const directoryByMount = new Map(
-    directories.map(path => [deepestFirst.find(({ Target = "" }) => contains(Target, path)), path]),
-  );
+  const mountOf = (path: string): Mount | undefined =>
+    deepestFirst.find(({ Target = "" }) => contains(Target, path));
+  const containerPathByMount = new Map(containerPaths.map(path => [mountOf(path), path]));
   return service.mounts.flatMap(mount => {
-    const [place, { Target = "" }] = [placeOf(mount), mount];
+    const mountPlace = placeOf(mount);
+    const { Target = "" } = mount;
     const looksLikeDatabase = chosen === undefined && isDatabaseDirectory(Target);
-    const path = directoryByMount.get(mount) ?? (looksLikeDatabase ? Target : null);
-    if (place === null || path === null) return [];
-    const below = path.slice(Target.replace(/\/$/, "").length).replace(/\/$/, "");
-    return { place: place + below, mount, isCertain: server !== undefined };
+    const containerPath = containerPathByMount.get(mount) ?? (looksLikeDatabase ? Target : null);
+    if (mountPlace === null || containerPath === null) return [];
+    const belowMount = containerPath.slice(Target.replace(/\/$/, "").length).replace(/\/$/, "");
+    return { place: mountPlace + belowMount, mount, isCertain: server !== undefined };
   });
 }
 
@@ -169,14 +178,17 @@ export function initDirectoryOf(spec: ServiceSpec): InitDirectory | null {
   const directories = databaseDirectories(spec);
   const directory = directories.find(({ mount }) => !mount.Target?.startsWith("/data/configdb"));
   const service = readService(spec);
-  if (!directory?.isCertain || !service.isCompose || service.oneOff !== null) return null;
+  if (!directory?.isCertain) return null;
+  // `oneOff` is set for the job of a `compose run`.
+  if (!service.isCompose || service.oneOff !== null) return null;
   const server = serverOf(service);
   const { hasInitScripts, marker } =
     KNOWN_PROGRAMS.find(program => program.server === server) ?? {};
   const { place, mount } = directory;
   const { Type = "volume", Source: volume = "" } = mount;
-  const isNamed = Type === "volume" && contains(volume, place) && !volume.includes("{{");
-  return hasInitScripts && marker !== undefined && isNamed
-    ? { volume, path: place.slice(volume.length), marker }
-    : null;
+  // The place of a volume that is backed by a device or a file server does not begin with its name.
+  const isInVolume = Type === "volume" && contains(volume, place);
+  const isTemplate = volume.includes("{{");
+  if (!hasInitScripts || marker === undefined || !isInVolume || isTemplate) return null;
+  return { volume, path: place.slice(volume.length), marker };
 }

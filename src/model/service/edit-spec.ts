@@ -153,6 +153,7 @@ export function withOperationalFieldsOf(spec: ServiceSpec, next: ServiceSpec): S
 
 /** Writes the default host name of a stateful service's containers into the spec, unless it has one. */
 export function withHostname(spec: ServiceSpec): ServiceSpec {
+  // `hostname` includes the default, and `container.Hostname` is only what the spec says.
   const { hostname, container } = readService(spec);
   return hostname === (container.Hostname ?? "")
     ? spec
@@ -177,6 +178,7 @@ export function withTargets<S extends ServiceSpec>(
   return ofTasks === undefined ? next : withTask(next, { Networks: resolved(ofTasks) });
 }
 
+/** Sets the networks in the task template, and removes the deprecated list outside it. */
 export function withNetworks(
   { Networks: _old, TaskTemplate, ...spec }: NamedSpec,
   networks: readonly NetworkAttachmentConfig[],
@@ -229,6 +231,7 @@ export function withoutAuth<S extends ServiceSpec>(spec: S): S {
 /** Updates at least this many tasks at a time. */
 export function withParallelism<S extends ServiceSpec>(spec: S, least: number): S {
   const { parallelism } = readService(spec).update;
+  // "All at once" is read as Infinity, and is 0 in a spec.
   const Parallelism = Number.isFinite(parallelism) ? Math.max(parallelism, least) : 0;
   return { ...spec, UpdateConfig: { ...spec.UpdateConfig, Parallelism } };
 }
@@ -263,18 +266,15 @@ export function withSuccessors<S extends ServiceSpec>(
   present: ServiceSpec,
   isGone: (id: string) => boolean,
 ): S {
-  const [old = {}, next = {}] = [spec, present].map(version => version.TaskTemplate?.ContainerSpec);
-  const Secrets = old.Secrets?.map(
-    ref =>
-      (isGone(ref.SecretID ?? "") &&
-        next.Secrets?.find(({ File }) => File?.Name === ref.File?.Name)) ||
-      ref,
-  );
-  const Configs = old.Configs?.map(
-    ref =>
-      (isGone(ref.ConfigID ?? "") &&
-        next.Configs?.find(({ File }) => File?.Name === ref.File?.Name)) ||
-      ref,
-  );
+  const old = spec.TaskTemplate?.ContainerSpec ?? {};
+  const next = present.TaskTemplate?.ContainerSpec ?? {};
+  const Secrets = old.Secrets?.map(ref => {
+    if (!isGone(ref.SecretID ?? "")) return ref;
+    return next.Secrets?.find(({ File }) => File?.Name === ref.File?.Name) ?? ref;
+  });
+  const Configs = old.Configs?.map(ref => {
+    if (!isGone(ref.ConfigID ?? "")) return ref;
+    return next.Configs?.find(({ File }) => File?.Name === ref.File?.Name) ?? ref;
+  });
   return withContainer(spec, { ...(Secrets && { Secrets }), ...(Configs && { Configs }) });
 }

@@ -24,6 +24,7 @@ export interface EdgeRoute extends HostRoute, HostGuard {
 
 const NONE: readonly EdgeRoute[] = [];
 const OWN_ROUTES = new WeakMap<ServiceSpec, readonly EdgeRoute[]>();
+/** The refusal of a Traefik route with an allow-list or redirect, until the cluster enables those rules. */
 const NEW_RULES =
   "its middlewares count after you run swarmd update --foreign-labels again, on upgraded managers";
 
@@ -54,8 +55,12 @@ export class HostRoutes {
     this.#usesTraefik ??= whyNoTraefik(this.#view) === null;
     if (!this.#usesTraefik) return NONE;
     return traefikRoutes.map(({ hasRules, ...route }) => {
-      const isTooNew = hasRules === true && !understands(this.#view, TRAEFIK_RULES);
-      return { ...route, ...hostGuard, refusal: route.refusal || (isTooNew ? NEW_RULES : "") };
+      const hasDisabledRules = hasRules === true && !understands(this.#view, TRAEFIK_RULES);
+      return {
+        ...route,
+        ...hostGuard,
+        refusal: route.refusal || (hasDisabledRules ? NEW_RULES : ""),
+      };
     });
   }
 
@@ -125,14 +130,17 @@ export function usesIngressIn(view: StateView, spec: ServiceSpec): boolean {
   return readService(spec).usesIngress || new HostRoutes(view).served(spec).length > 0;
 }
 
+function isLoopback(address: string): boolean {
+  return address.startsWith("127.") || address === "::1";
+}
+
 /** A warning if visitors can bypass the service's password or allow-list by a published port. Else null. */
 export function publishedBypass(spec: ServiceSpec): string | null {
   const { hostGuard, traefikRoutes, ports: all, publishAddresses } = readService(spec);
   const ports = all.filter(({ PublishedPort = 0 }) => {
-    const places = addressesAt(publishAddresses, PublishedPort);
-    return (
-      places.length === 0 || !places.every(place => place.startsWith("127.") || place === "::1")
-    );
+    // A port without addresses answers at every address of the host.
+    const addresses = addressesAt(publishAddresses, PublishedPort);
+    return addresses.length === 0 || !addresses.every(isLoopback);
   });
   if (ports.length === 0 || ![hostGuard, ...traefikRoutes].some(isGuarded)) return null;
   const list = [...new Set(ports.map(({ TargetPort }) => TargetPort))].join(", ");

@@ -30,10 +30,12 @@ export function isOnAllHosts(path: string): boolean {
 /** The paths of its host whose content a service would not find on another one. */
 export function tiedPaths(spec: ServiceSpec): readonly string[] {
   const { mounts, isGlobal } = readService(spec);
-  return (isGlobal ? [] : mounts)
+  if (isGlobal) return [];
+  return mounts
     .flatMap(({ Type, Source = "", VolumeOptions }) => {
       const { o = "", device = "" } = VolumeOptions?.DriverConfig?.Options ?? {};
       if (Type === "bind") return [Source];
+      // A volume with the mount option `bind` is a host path too.
       return /\br?bind\b/.test(o) ? [device] : [];
     })
     .filter(path => !isOnAllHosts(path) && !path.endsWith(".sock"));
@@ -44,7 +46,8 @@ function namedHost(spec: ServiceSpec | undefined): string | null {
   const hosts = (readService(spec).placement.constraints ?? [])
     .filter(({ key, operator }) => key === HOST_KEY && operator === "==")
     .map(({ value }) => value);
-  return new Set(hosts.map(host => host.toLowerCase())).size > 1 ? null : (hosts.at(-1) ?? null);
+  const hasSeveral = new Set(hosts.map(host => host.toLowerCase())).size > 1;
+  return hasSeveral ? null : (hosts.at(-1) ?? null);
 }
 
 /** The only host on which a service of a compose project can run. Null for other services. */
@@ -74,7 +77,8 @@ export function onNewestHosts(
     const hasPaths = readService(spec).isCompose && tiedPaths(spec).length > 0;
     if (!hasPaths && namedHost(spec) === null) return spec;
     const keys = keysOf(spec);
-    const [newest = spec] = versions.flatMap(byKey => keys.flatMap(key => byKey.get(key) ?? []));
+    const matches = versions.flatMap(byKey => keys.map(key => byKey.get(key)));
+    const newest = matches.find(match => match !== undefined) ?? spec;
     const newestHost = tiedHost(newest);
     const hasMoved = newestHost !== null && newestHost !== namedHost(spec);
     return hasMoved ? withConstraintsOf(spec, newest) : spec;
@@ -86,7 +90,8 @@ export function keptHostNotes(
   earlier: ServiceSpec | undefined,
   restored: NamedSpec,
 ): readonly string[] {
-  const [old, host] = [namedHost(earlier), tiedHost(restored)];
+  const old = namedHost(earlier);
+  const host = tiedHost(restored);
   if (old === null || host === null || old === host) return [];
   return [
     `${restored.Name} stays on ${host}, because ${old} lacks what was written since the move. ` +

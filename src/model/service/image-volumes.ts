@@ -37,8 +37,9 @@ export function imageVolumesOf(labels: Labels): ImageVolumes {
  */
 export function mayHaveUnkeptVolumes(spec: ServiceSpec | undefined): boolean {
   const { isCompose, mode, data, image, labels } = readService(spec);
-  const wasImageRead =
-    IMAGE_VOLUMES_LABEL in labels || (image.includes("@") && image !== labels[IMAGE_NOTE]);
+  // A digest that the compose file (`IMAGE_NOTE`) does not have shows that the image was looked up.
+  const hasAddedDigest = image.includes("@") && image !== labels[IMAGE_NOTE];
+  const wasImageRead = IMAGE_VOLUMES_LABEL in labels || hasAddedDigest;
   return isCompose && mode === "replicated" && data !== "disposable" && !wasImageRead;
 }
 
@@ -57,10 +58,9 @@ export function withKeptImageVolumes<S extends ServiceSpec>(earlier: S, present:
   );
   if (kept.length === 0) return earlier;
   const { UpdateConfig = {}, RollbackConfig = {} } = present;
-  return [IMAGE_VOLUMES_LABEL, DATA_LABEL].reduce(
-    (spec, key) => withLabel(spec, key, labels[key]),
-    { ...withMounts(earlier, [...own, ...kept]), UpdateConfig, RollbackConfig },
-  );
+  const mounted = { ...withMounts(earlier, [...own, ...kept]), UpdateConfig, RollbackConfig };
+  const labelled = withLabel(mounted, IMAGE_VOLUMES_LABEL, labels[IMAGE_VOLUMES_LABEL]);
+  return withLabel(labelled, DATA_LABEL, labels[DATA_LABEL]);
 }
 
 /** Whether this is the random name that the Engine gives an anonymous volume. */

@@ -88,6 +88,7 @@ export function tasksOfReplica(
 export function containerHolder(view: StateView, replica: Replica): Task | null {
   const spec = specOfTask(view, replica)?.spec;
   if (!keepsContainers(spec)) return null;
+  // The tasks, up to this version, whose container may have files: it ran, began to start, or was adopted.
   const started = tasksOfReplica(view, replica).filter(
     task =>
       task.specVersion <= replica.specVersion &&
@@ -95,7 +96,9 @@ export function containerHolder(view: StateView, replica: Replica): Task | null 
   );
   const at = started.findLastIndex(task => sameContainers(specOfTask(view, task)?.spec, spec));
   const holder = started[at];
+  // No task has a matching container, or it is being removed with its task.
   if (holder === undefined || holder.desiredState === "remove") return null;
+  // The cluster has given up the task on a lost node, or knows no container of it.
   if (holder.status.state === "orphaned" || holder.status.containerId === "") return null;
   return started.slice(at + 1).some(later => hasReplaced(later, holder)) ? null : holder;
 }
@@ -105,8 +108,11 @@ export function containerHolder(view: StateView, replica: Replica): Task | null 
  * update it has not, because `holder` has outlived it.
  */
 function hasReplaced(later: Task, holder: Task): boolean {
+  // The holder still runs, and is meant to.
   if (isWanted(holder.desiredState) && !isTerminal(holder.status.state)) return false;
+  // The later task has not ended, and the holder is on its way out.
   if (!isTerminal(later.status.state)) return true;
+  // The later task has ended. It has replaced the holder only if the holder ended no later.
   return isTerminal(holder.status.state) && later.endedAtMs >= holder.endedAtMs;
 }
 
@@ -116,6 +122,7 @@ export function holdsKeptContainer(view: StateView, task: Task): boolean {
   if (service === undefined || service.pendingDelete || !keepsContainers(service.spec))
     return false;
   const { serviceId, slot, nodeId } = task;
+  // While a new version waits to start, tasks still run the version in `startWait.runs` (0: none).
   const versions = new Set([service.specVersion, service.startWait?.runs || service.specVersion]);
   return [...versions].some(
     specVersion => containerHolder(view, { serviceId, slot, nodeId, specVersion })?.id === task.id,
@@ -139,6 +146,7 @@ const REPLACED_PER_REPLICA_MAX = 5;
 
 /** Whether the task's container was replaced after failed starts, and still stays for its files. */
 export function isReplacedAndKept(view: StateView, task: Task): boolean {
+  // Such a container stays only until the project's next release.
   const { replacedInRelease } = task;
   if (replacedInRelease === undefined || replacedInRelease !== lastReleaseOf(view, task))
     return false;

@@ -9,7 +9,10 @@ import { hasCheck } from "./start-order.ts";
  * on. A declared port alone is not enough, because the program may not use it.
  */
 
-/** Whether new tasks must listen before they count as running. Other services behave as in swarm mode. */
+/**
+ * Whether new tasks must listen before they count as running. Other services behave as in swarm mode.
+ * `main` is set only for a companion (a sidecar), which shares the network of that main service.
+ */
 export function awaitsListening({ isCompose, hostRoutes, isJob, main }: ServiceSettings): boolean {
   return (isCompose || hostRoutes.length > 0) && !isJob && main === null;
 }
@@ -23,13 +26,15 @@ export function reportsListening(service: ServiceSettings): boolean {
 
 /** The ports to which the edge sends requests. */
 export function routedPorts({ hostRoutes, traefikRoutes }: ServiceSettings): readonly number[] {
-  return [...hostRoutes, ...traefikRoutes].flatMap(({ target, redirect }) =>
-    redirect === undefined ? target : [],
-  );
+  return [...hostRoutes, ...traefikRoutes]
+    .filter(({ redirect }) => redirect === undefined)
+    .map(({ target }) => target);
 }
 
 export function declaredTcpPorts(service: ServiceSettings): readonly PortRange[] {
-  const published = service.ports.flatMap(port => (port.Protocol === "tcp" ? port.TargetPort : []));
+  const published = service.ports
+    .filter(port => port.Protocol === "tcp")
+    .map(port => port.TargetPort);
   const single = [...published, ...routedPorts(service)];
   return [...single.map(port => ({ first: port, last: port })), ...service.exposedPorts];
 }

@@ -146,24 +146,29 @@ function expandedNames(
 
 /** A local volume whose name changes with each task, or null. */
 export function perTaskVolume(service: MountSettings): string | null {
-  return firstVolumeWhere(service, { slot: "1", taskId: "a" }, { slot: "1", taskId: "b" }, false);
+  return firstVolumeWhere(
+    service,
+    { slot: "1", taskId: "a" },
+    { slot: "1", taskId: "b" },
+    "differ",
+  );
 }
 
 /** A local volume that has the same name in all slots, or null. */
 export function sharedVolume(service: MountSettings): string | null {
-  return firstVolumeWhere(service, { slot: "1" }, { slot: "2" }, true);
+  return firstVolumeWhere(service, { slot: "1" }, { slot: "2" }, "match");
 }
 
-/** The first local volume whose names at the two places are equal (`same`) or differ. */
+/** The first local volume whose names at the two places match, or differ. Any service id will do. */
 function firstVolumeWhere(
   service: MountSettings,
   a: VolumePlace,
   b: VolumePlace,
-  same: boolean,
+  names: "match" | "differ",
 ): string | null {
   const others = volumeNames(service, "service", b);
-  const at = volumeNames(service, "service", a).findIndex(
-    (name, i) => (name === others[i]) === same,
+  const at = volumeNames(service, "service", a).findIndex((name, i) =>
+    names === "match" ? name === others[i] : name !== others[i],
   );
   return localMounts(service, null)[at]?.Source ?? null;
 }

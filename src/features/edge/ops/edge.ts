@@ -44,8 +44,10 @@ async function retryCertificate(
   if (row === undefined) {
     throw rpcError("not_found", `no certificate was ordered for ${name}: see \`swarmd edge ls\``);
   }
+  // An order time of 0 means now.
   const fields = { orderAtMs: 0 };
   if (row.imported === true) {
+    // Rewrites the whole row without `imported`, so that swarmd manages this certificate from now on.
     const { version: ifVersion, createdAtMs, updatedAtMs, imported, ...kept } = row;
     const ordered = { ...kept, ...fields };
     await ctx.submit([{ op: "update", table: "certificates", ifVersion, row: ordered }]);
@@ -67,6 +69,7 @@ async function importCertificate(
   const id = siteName(name);
   if (id === null) throw new SwarmError("invalid_argument", `'${name}' is not a valid host name`);
   const certificate = readCertificate(certificatePem, "the certificate");
+  // Only checks the rest of the chain: `readCertificate` throws if a part cannot be read.
   for (const pem of splitChain(certificatePem)) {
     readCertificate(pem, "a certificate of the chain");
   }
@@ -74,6 +77,7 @@ async function importCertificate(
   if (!certificate.checkPrivateKey(key)) {
     throw new SwarmError("invalid_argument", "the key does not match the certificate");
   }
+  // A wildcard is checked with an example of a name that it covers.
   if (certificate.checkHost(id.replace("*", "any")) === undefined) {
     const names = certificate.subjectAltName ?? certificate.subject;
     throw new SwarmError("invalid_argument", `the certificate is for ${names}, not for ${id}`);

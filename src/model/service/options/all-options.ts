@@ -95,7 +95,9 @@ export function conflictsOfOptions(values: OptionValues): readonly ConflictKind[
 /** The abilities that a node needs to run a service with these values. */
 export function abilitiesFor(values: OptionValues): readonly NodeAbility<unknown>[] {
   const known: Readonly<Record<string, unknown>> = values;
-  return ENTRIES.flatMap(([name, { ability }]) =>
-    ability?.isNeeded(known[name]) === true ? ability : [],
-  );
+  const needed: NodeAbility<unknown>[] = [];
+  for (const [name, { ability }] of ENTRIES) {
+    if (ability?.isNeeded(known[name]) === true) needed.push(ability);
+  }
+  return needed;
 }

@@ -57,6 +57,7 @@ const CHECK_LABELS: readonly Omit<LabelRow, "allowed">[] = [
 ];
 
 interface OptionRule {
+  /** The default value. */
   readonly usual: number;
   /** The description in the reference. */
   readonly effect: string;
@@ -123,6 +124,7 @@ function isCheckLabel(key: string): boolean {
 
 /** Refuses an unknown label of a check, an invalid value, and an option without its check. */
 function validateCheckLabel(key: string, value: string, labels: Labels): void {
+  // In `swarmd.ready.timeout`, the check is `swarmd.ready` and the option is `timeout`.
   const [, kind = "", option] = LABEL.exec(key) ?? [];
   const base = `swarmd.${kind}`;
   const invalid = (allowed: string): Error =>
@@ -133,12 +135,15 @@ function validateCheckLabel(key: string, value: string, labels: Labels): void {
   }
   if (isOption(option)) {
     if (OPTIONS[option].read(value) === null) throw invalid(OPTIONS[option].allowed);
-  } else if (!HEADER.test(option)) {
+  } else if (HEADER.test(option)) {
+    if (!HEADER_VALUE.test(value)) throw invalid("printable ASCII characters");
+  } else {
     const ends = [...Object.keys(OPTIONS), "headers.NAME"].map(name => `.${name}`);
     throw refusal(`unknown label ${key}: it must be ${base}, alone or with ${ends.join(", ")}`);
-  } else if (!HEADER_VALUE.test(value)) throw invalid("printable ASCII characters");
+  }
   if (labels[base] === undefined) throw refusal(`label ${key} has no effect without ${base}`);
-  if (!isOption(option) && labels[base].startsWith("tcp:")) {
+  const isHeader = !isOption(option);
+  if (isHeader && labels[base].startsWith("tcp:")) {
     throw refusal(`label ${key} has no effect on a TCP check`);
   }
 }
