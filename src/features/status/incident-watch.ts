@@ -29,7 +29,7 @@ const WAITING_MAX = 1_000;
 
 export interface IncidentWatchDeps extends DutyDeps {
   readonly nodeId: string;
-  /** How long the cluster had no leader before this one. */
+  /** How long the cluster had no leader before this one. Infinite if that is not known. */
   readonly leaderlessMs: number;
   readonly managers: () => readonly ManagerHealth[];
   readonly carrier: QuestionCarrier;
@@ -62,10 +62,11 @@ export class IncidentWatch {
       }
     });
     try {
-      for (let [round, index] = [0, 0]; ; round += 1) {
+      let seenIndex = 0;
+      for (let round = 0; ; round += 1) {
         await sleep(clock, ROUND_MS, signal, "routine");
-        const isDue = index !== store.view.index || round % QUIET_ROUNDS === 0;
-        index = store.view.index;
+        const isDue = seenIndex !== store.view.index || round % QUIET_ROUNDS === 0;
+        seenIndex = store.view.index;
         if (isDue) await this.#findProblems(signal).catch(warn);
         this.#noteProblems();
         await this.#send(signal);
@@ -113,6 +114,7 @@ export class IncidentWatch {
 
   async #send(signal: AbortSignal): Promise<void> {
     const { clock, carrier, managers } = this.#deps;
+    // Decoding applies the checks and limits that the receiving managers apply.
     const newRecords = this.#journal
       .take(clock.nowMs())
       .flatMap(incident => decodeIncident(incident) ?? []);

@@ -22,12 +22,14 @@ export function logsCommand(
     Math.round(ms / MS_PER_S),
   );
   const period = `-t --since ${timeText(since)} --until ${timeText(until)}`;
+  // The owner is the name of a service, a volume or a stack. It is empty for the incident of a host.
   const service = view.serviceByName(owner) ?? view.servicesMounting(owner)[0];
   if (service !== undefined) return `swarmd logs ${period} ${service.spec.Name}`;
   const [release] = releasesOf(view, owner);
   if (release !== undefined) return `swarmd compose -p ${release.stack} logs ${period}`;
   // The service was removed, but its logs are kept.
   if (PLAIN_NAME.test(owner)) return `swarmd logs ${period} ${owner}`;
+  // The host is the one whose id is in the topic, or else the one that has recorded the incident.
   const [node] = [...topic.split("/"), by].flatMap(id => view.table("nodes").get(id) ?? []);
   if (node === undefined || owner !== "") return "";
   const name = PLAIN_NAME.test(hostnameOf(node)) ? hostnameOf(node) : node.id;

@@ -55,6 +55,7 @@ export class CertificateOrders {
     return onChanges(duty, this.#deps, signal);
   }
 
+  /** Does the work that is due. Returns the delay until the next step, or null if none is planned. */
   async #step(signal: AbortSignal): Promise<number | null> {
     const { store, clock } = this.#deps;
     const edge = store.view.table("edge").get(EDGE_ID);
@@ -69,6 +70,7 @@ export class CertificateOrders {
     if (due.length > 0) {
       const names = due.slice(0, NAMES_MAX);
       await this.#createRows(names, signal);
+      // Only names that point to the cluster are ordered. The check postpones the others.
       const passed = await passSelfCheck(names, edge.thumbprint, this.#deps, signal);
       // Waits for all orders before the next step, so that no order runs twice.
       await allOf(passed.slice(0, ORDERS_MAX).map(name => this.#obtain(edge, name, signal)));
@@ -263,6 +265,7 @@ export class CertificateOrders {
   }
 }
 
+/** Whether the current authority issued the certificate. A row that names no authority counts as its own. */
 function isIssuedBy({ authority }: Edge, row: SiteCertificate): boolean {
   return row.certificatePem !== "" && !row.imported && (row.authority ?? authority) === authority;
 }

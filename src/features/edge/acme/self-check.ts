@@ -39,7 +39,9 @@ export async function passSelfCheck(
   const passed: string[] = [];
   const postponed: Change[] = [];
   names.forEach((id, i) => {
-    const [row, problem = null] = [rowToCheck(id), problems[i]];
+    // Reads the row again, because it may have changed during the checks.
+    const row = rowToCheck(id);
+    const problem = problems[i] ?? null;
     if (row === undefined || problem === null) passed.push(id);
     else {
       const fields = { problem, orderAtMs: clock.nowMs() + CHECK_RETRY_MS };

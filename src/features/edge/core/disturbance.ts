@@ -18,9 +18,12 @@ export function isDisturbed(view: StateView, service: Service): boolean {
     view.tasksOfService(other.id).some(task => {
       if (isTerminal(task.status.state) || !isWanted(task.desiredState)) return false;
       if (isOnTroubledHost(view, task)) return true;
+      // On a healthy host, neither the service's own tasks nor scheduled runs count.
       if (other.id === service.id || isScheduled(other)) return false;
       // A task that keeps failing, or that waits for its own site check, does not count as a disturbance.
-      if (task.fastFailures || (task.awaitedAnswers?.length && task.status.pid > 0)) return false;
+      const awaitsSiteCheck = Boolean(task.awaitedAnswers?.length) && task.status.pid > 0;
+      if (task.fastFailures || awaitsSiteCheck) return false;
+      // The task is still starting, or it is a running job, such as a migration.
       return task.status.state !== "running" || readService(other.spec).isJob;
     }),
   );
@@ -45,6 +48,7 @@ function neighboursOf(view: StateView, { spec }: Service): readonly Service[] {
   return servicesOfStack(view, stackOf(spec.Labels));
 }
 
+/** Whether the host is not connected, or has a fault for which its traffic goes to other hosts. */
 function isOnTroubledHost(view: StateView, { nodeId }: Task): boolean {
   return isSilent(view.table("nodes").get(nodeId)?.status.state) || isUnder(view, nodeId, "divert");
 }

@@ -12,6 +12,7 @@ export const HEALTH_MAP = "health.map";
 export const VOUCHED_UNTIL = "until";
 const FIRST = "first";
 
+/** The lines of the health map: the vouched time, and the chain of destinations that begins at `first`. */
 export function healthLines(
   destinations: readonly Destination[],
   untilS: number,
@@ -30,6 +31,7 @@ export function healthRules(dir: string): readonly string[] {
   return [
     `  http-request set-var(txn.until) str(${VOUCHED_UNTIL}),${lookUp} if { path ${HEALTH_PATH} }`,
     `  http-request set-var(txn.reach) str(${FIRST}),${lookUp} if ${isDue}`,
+    // Prefers the destination after the last one that was reached. At the chain's end, the first one stays.
     `  http-request set-var(txn.reach) var(proc.reached),${lookUp} if ${isDue}`,
   ];
 }

@@ -25,13 +25,15 @@ export class Isolation {
 
   /** Whether all sites have failed since the leader was lost. `reports` is null while there is a leader. */
   failsVisitors(reports: readonly SiteReport[] | null, monoMs: number): boolean {
-    if (reports === null || monoMs - (this.#start?.atMs ?? monoMs) >= RETRY_MS) this.#start = null;
+    const hasExpired = this.#start !== null && monoMs - this.#start.atMs >= RETRY_MS;
+    if (reports === null || hasExpired) this.#start = null;
     if (reports === null) return false;
     this.#start ??= {
       atMs: monoMs,
       totals: new Map(reports.map(({ site, total }) => [site, total])),
     };
     const { totals } = this.#start;
+    // The traffic since the start. For a site without both totals, its recent traffic stands in.
     const since = reports.map(report => {
       const before = totals.get(report.site);
       return before && report.total ? trafficSince(before, report.total) : report;

@@ -29,6 +29,7 @@ export function* changeMap(
   const added = newLines.filter(line => !oldKeys.has(keyOf(line)));
   const payloads = [...inPayloads(added.sort((a, b) => rankOf(b) - rankOf(a)))];
   const isPlain = [...removedLines, ...changed].every(line => PLAIN_LINE.test(line));
+  // Also replaces the map if the additions need several commands, or an edit is unsafe as an argument.
   if (payloads.length > 1 || removedLines.length > editsMax || !isPlain)
     return yield* replaceMap(file, after);
   for (const payload of payloads)
@@ -59,12 +60,14 @@ function difference(
   while (head < shorter && before[head] === after[head]) head += 1;
   while (head + tail < shorter && before.at(-1 - tail) === after.at(-1 - tail)) tail += 1;
   const removedLines = new Set(before.slice(head, before.length - tail));
+  // A line that is on both sides is neither new nor removed: `delete` takes it out, and returns true.
   const newLines = after
     .slice(head, after.length - tail)
     .filter(line => !removedLines.delete(line));
   return { removedLines: [...removedLines], newLines };
 }
 
+/** The commands that fill a new version of the map, and then switch to it in one step. */
 export function* replaceMap(
   file: string,
   lines: readonly string[],

@@ -75,7 +75,9 @@ export function settingLines({
     "no-certificates": noCertificates,
     drained: isDrained,
   };
-  const set = Object.entries(flags).flatMap(([flag, isSet]) => (isSet === true ? flag : []));
+  const set = Object.entries(flags)
+    .filter(([, isSet]) => isSet === true)
+    .map(([flag]) => flag);
   return { flags: setLines(set), trusted: setLines(trusted) };
 }
 
@@ -85,14 +87,17 @@ export function siteLines(
   const wildcards = new Set(sites.filter(({ id }) => isWildcard(id)).map(({ id }) => id));
   // The allow lists by destination, because all routes of a service share one list.
   const lists = new Map<string, readonly string[]>();
-  const [logins, pages, routes]: [string[], string[], string[]] = [[], [], []];
+  const logins: string[] = [];
+  const pages: string[] = [];
+  const routes: string[] = [];
   for (const site of sites) {
     for (const route of site.routes) {
       if (route.allow) lists.set(destinationText(route), route.allow);
       if (route.users) logins.push(...route.users.hashes);
     }
     if (site.page !== undefined) pages.push(`${site.id} ${site.page}\n`);
-    routes.push(...routeLines(site, wildcards.size > 0 && wildcards.has(wildcardOf(site.id))));
+    const isBelowWildcard = wildcards.size > 0 && wildcards.has(wildcardOf(site.id));
+    routes.push(...routeLines(site, isBelowWildcard));
   }
   return {
     allowed: setLines(

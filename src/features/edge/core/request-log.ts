@@ -77,7 +77,11 @@ export const OWN_ANSWER = {
   ],
 } as const;
 
-/** COMPAT(0.2): a proxy that release 0.2 has started writes only the part after the arrow. */
+/**
+ * The groups of a log line: the key of `OWN_ANSWERS`, TLS server name, time, addresses, status, bytes,
+ * duration, termination code (`--` for a normal end), method, host name and path.
+ * COMPAT(0.2): a proxy that release 0.2 has started writes only the part after the arrow.
+ */
 const LINE = /^(?:(\S+) (\S+) > )?(\d+) (\S+) (-?\d+) (\d+) \+?(-?\d+) (..) (\S+) (\S+) (.*)$/;
 /** HAProxy's word for a missing value. */
 const NONE = "-";
@@ -135,9 +139,9 @@ function failureOf(
 }
 
 function readLine(line: string, wanted: string): EdgeRequest | null {
-  const [, own = "", connected, atMs, addresses = "", status, ...rest] = LINE.exec(line) ?? [];
+  const [, own = "", serverName, atMs, addresses = "", status, ...rest] = LINE.exec(line) ?? [];
   const [bytes, durationMs, end = "", method = "", host, path = ""] = rest;
-  if ((host === NONE ? connected : host) !== wanted) return null;
+  if ((host === NONE ? serverName : host) !== wanted) return null;
   return {
     atMs: Number(atMs),
     // The field has the connection's address, then the visitor's if the request was readable. Takes the last.
@@ -154,6 +158,8 @@ function readLine(line: string, wanted: string): EdgeRequest | null {
 
 /** Explains HAProxy's code for the end of a session (chapter 8.5 of its manual). */
 function terminationText(end: string): string {
+  // The first letter tells the side, client or server, in lower case for a timeout. The second tells the
+  // phase: C while connecting, D during the data.
   const [by = "", during = ""] = end;
   if (end === "PR") return "the request was invalid, or its headers were above 15 KB or too many";
   if (by === "C" || by === "c") return "the client disconnected";

@@ -199,7 +199,8 @@ export class RequestRules {
 
   /**
    * Redirects to HTTPS and to a route's redirect name, both in one step. The Host header is echoed only
-   * for names that the proxy serves.
+   * for names that the proxy serves. The ACL `secure` means that the name has a certificate, and `leads`
+   * that the route has a redirect name. `txn.stays` is set for a request that remains on HTTP.
    */
   #redirects(): readonly string[] {
     const secure = `map_str(${this.#map("secure")}) -m found`;

@@ -94,6 +94,7 @@ export function* siteCommands(
     );
   for (const name of BEFORE_CERTIFICATES) yield* change(name);
   for (const [host, pem] of after.certificates) {
+    // A new certificate must also be created first, and added to the list afterwards.
     const present = before.certificates.get(host);
     if (present === pem) continue;
     const file = `${dir}/${certificateFile(host)}`;

@@ -70,6 +70,7 @@ export async function askLatestTraffic(
   return { bySite: joinBySite(reportsOf(all)), hasAllHosts: all.silent.size === 0 };
 }
 
+/** The ids of the ready nodes whose proxies count requests. */
 function countingHosts(view: StateView): readonly string[] {
   return nodesOnEdge(view)
     .filter(({ status, description }) => status.state === "ready" && description?.siteRules)

@@ -60,7 +60,9 @@ export class TrafficWindow {
   /** When the last few clients were seen. */
   readonly #clients = new Map<string, number>();
   #scanners: readonly { readonly client: number; readonly atMs: number }[] = [];
+  /** The last few responses of the program. */
   #responses: readonly Pick<SampledRequest, "client" | "status" | "atMs">[] = [];
+  /** Whether the program has ever answered with a success. */
   #hasServed = false;
   #open = 0;
   #isPilingUp = false;
@@ -74,10 +76,12 @@ export class TrafficWindow {
     this.#isPilingUp = open > this.#open;
     this.#open = open;
     this.#addResponses(sample, atMs);
+    // Adds the failures of this slice, and cuts off those above the limit for one slice.
     const earlier = this.#failures.length;
     for (const [address, own] of groupBy(sample, ({ client }) => client))
       this.#addClient(address, own, atMs, endedAtMs);
     this.#failures.splice(earlier + FAILURES_IN_SLICE_MAX);
+    // Drops old failures and those of scanners. Then keeps the newest of each client, and of the site.
     const counted = this.#failures.filter(
       failure =>
         isRecent(failure) && !this.#scanners.some(({ client }) => client === failure.client),
@@ -119,6 +123,7 @@ export class TrafficWindow {
     const misses = requests.filter(({ status }) => status === 404).length;
     if (misses >= SCANNER_MISSES && 2 * misses > requests.length)
       this.#scanners = [...this.#scanners, { client, atMs }].slice(-SCANNERS_MAX);
+    // Moves the client to the end of the map, so that the first key is the least recently seen.
     this.#clients.delete(address);
     this.#clients.set(address, atMs);
     const [oldest = ""] = this.#clients.keys();

@@ -48,6 +48,7 @@ export class Haproxy {
   readonly #socket: AdminSocket;
   readonly #process: ProxyProcess;
   readonly #files: ProxyFiles;
+  /** Called before and during a reload, to read the old worker's counters before they are lost. */
   readonly #followLoad: () => Promise<void>;
   /** What the running worker serves. Null if that is not known. */
   #loaded: Loaded | null = null;
@@ -98,8 +99,8 @@ export class Haproxy {
     this.#loaded = null;
     const plan = planSites(settings, sites, this.#refused);
     // Sends the commands even before a reload, so that the old process's connections get the new rules.
-    const isChanged = loaded !== null && (await this.#change(loaded.plan, plan));
-    if (!isChanged || loaded.config !== configText(this.#host, settings)) {
+    const isApplied = loaded !== null && (await this.#change(loaded.plan, plan));
+    if (!isApplied || loaded.config !== configText(this.#host, settings)) {
       await this.#load(settings, sites);
       return;
     }
@@ -158,6 +159,7 @@ export class Haproxy {
     });
   }
 
+  /** Changes the running proxy by commands. Returns false if one of them has failed. */
   async #change(before: SitePlan, after: SitePlan): Promise<boolean> {
     try {
       await this.#socket.run(siteCommands(this.#host.dir, before, after));

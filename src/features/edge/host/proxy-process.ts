@@ -22,12 +22,14 @@ export interface ProxyProcessDeps {
 /**
  * Starts, reloads and stops HAProxy: a master with one worker, and old workers that finish their
  * connections. The current worker is identified by the admin socket, because the master's pid file and
- * command line are missing at times during a reload.
+ * command line are missing at times during a reload. SIGUSR1 stops a process gracefully, and SIGUSR2
+ * makes a master reload.
  */
 export class ProxyProcess {
   readonly #dir: string;
   readonly #config: string;
   readonly #deps: ProxyProcessDeps;
+  /** How long the last `check` took, which tells how long HAProxy needs to read its certificates. */
   #checkMs = 0;
 
   constructor(dir: string, deps: ProxyProcessDeps) {
@@ -52,9 +54,13 @@ export class ProxyProcess {
   /** Reloads or starts HAProxy. Calls `follow` until the new worker has taken over, and returns its pid. */
   async load(follow: () => Promise<void>): Promise<number> {
     const { socket, commands, clock } = this.#deps;
-    let [before, parents] = [await socket.workerPid(), await this.#parents()];
+    let before = await socket.workerPid();
+    let parents = await this.#parents();
     // Just after a reload, an old worker may answer and then exit. Ask again, or its master would be stopped.
-    if (!parents.has(before)) [before, parents] = [await socket.workerPid(), await this.#parents()];
+    if (!parents.has(before)) {
+      before = await socket.workerPid();
+      parents = await this.#parents();
+    }
     const master = parents.get(before);
     // COMPAT(0.2): release 0.2 could start a second proxy.
     for (const pid of mastersIn(parents)) if (pid !== master) sendSignal(pid, "SIGUSR1");

@@ -54,6 +54,7 @@ export class EdgeProxy {
   readonly #haproxy: Haproxy;
   readonly #deps: EdgeProxyDeps;
   readonly #sites = new Map<string, Site>();
+  /** Null while this host is not to serve host names. */
   #settings: EdgeSettings | null = null;
   /** Derived from `#sites` on demand; null after a change. */
   #targets: readonly Target[] | null = null;
@@ -70,6 +71,7 @@ export class EdgeProxy {
   readonly #ports: PortCheck;
   readonly #meter: TrafficMeter;
   readonly #isolation = new Isolation();
+  /** Whether all sites fail while this host has no leader. The proxy is then drained. */
   #failsVisitors = false;
   #siteFaults: Readonly<Record<string, SiteFault>> = {};
 
@@ -197,7 +199,8 @@ export class EdgeProxy {
 
   /** Ends the proxy, because the node leaves the cluster. */
   async clear(): Promise<void> {
-    this.apply([{ action: "remove", kind: "edge", id: EDGE_ID }], true);
+    const isComplete = true;
+    this.apply([{ action: "remove", kind: "edge", id: EDGE_ID }], isComplete);
     await this.#syncing;
   }
 
@@ -266,6 +269,7 @@ export class EdgeProxy {
   async #vouch(): Promise<void> {
     const { isConnected, clock, logger } = this.#deps;
     if (this.#settings === null || this.#silentSinceMs !== null) return;
+    // Leaves out ports that refuse connections. All sites of a port share that fault, so the first one tells.
     const served = this.#targetsWithTasks()
       .filter(({ sites: [site = ""] }) => this.#siteFaults[site] !== "port")
       .map(({ address, port }) => ({ address, port }));

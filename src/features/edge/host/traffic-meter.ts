@@ -58,10 +58,12 @@ export class TrafficMeter {
     const { clock } = this.#deps;
     // Includes the requests since the last slice, so that users see their own requests at once.
     const { grown } = this.#counter;
+    // Creates a window for each new site, so that it is reported too.
     for (const site of grown.keys()) this.#windowOf(site);
     const reports = [...this.#windows]
       .map(([site, window]) => {
-        const [report, more] = [window.report(clock.monoMs()), grown.get(site) ?? NO_TRAFFIC];
+        const report = window.report(clock.monoMs());
+        const more = grown.get(site) ?? NO_TRAFFIC;
         return {
           site,
           ...report,
@@ -155,6 +157,7 @@ export class TrafficMeter {
     return this.#updating;
   }
 
+  /** Passes the requests since the last slice to the windows and minutes. `open` counts unfinished ones. */
   async #endSlice(open: ReadonlyMap<string, number>): Promise<void> {
     const { proxy, siteAt, clock } = this.#deps;
     const wasOpen = this.#open;
@@ -173,6 +176,7 @@ export class TrafficMeter {
     );
     for (const [site, { requests, errors }] of grown) {
       const own = bySite.get(site) ?? [];
+      // The counters count a request when it begins, but the log has it only when it has ended.
       const ended = requests + (wasOpen.get(site) ?? 0) - (open.get(site) ?? 0);
       const slice = {
         requests,
@@ -181,6 +185,7 @@ export class TrafficMeter {
         open: open.get(site) ?? 0,
         endedAtMs: clock.nowMs(),
       };
+      // In the history, a visitor who gives up counts as an error after a shorter wait than for releases.
       const unanswered = estimate(own, ended, request => request.isUnanswered === true);
       // Takes only the last `ended` requests: the log may also have uncounted 404s from before the site
       // existed.

@@ -24,6 +24,7 @@ export function checkImport<Args extends { readonly name: string }>(
   if (!suitsPerson(person, name, "deploy")) throw hostOutside(person, args.name);
   const isCovered = ({ host }: HostRoute): boolean => name === host || name === wildcardOf(host);
   const covered = usedRoutes(asked, "deploy").filter(isCovered);
+  // No route uses the name yet, but another project would be allowed to.
   const isContested =
     covered.length === 0 && otherProjects(person).some(other => suits(other, name));
   if (isContested || covered.some(({ isOwn }) => !isOwn)) throw hostInUse(args.name);
@@ -34,9 +35,10 @@ export function checkImport<Args extends { readonly name: string }>(
 export function checkRetry<Args extends { readonly name: string }>(asked: Asked, args: Args): Args {
   const host = hostName(args.name) ?? args.name;
   const atHost = usedRoutes(asked, "deploy").filter(route => route.host === host);
+  // Without a service at the name, the user needs the same right as for an import.
   if (!atHost.some(({ isOwn }) => isOwn)) return checkImport(asked, args);
-  const isStored = asked.view.table("certificates").get(host)?.imported === true;
-  if (isStored && atHost.some(({ isOwn }) => !isOwn)) throw hostInUse(args.name);
+  const isImported = asked.view.table("certificates").get(host)?.imported === true;
+  if (isImported && atHost.some(({ isOwn }) => !isOwn)) throw hostInUse(args.name);
   return args;
 }
 
@@ -47,6 +49,7 @@ export function checkMaintenance<Args extends { readonly name: string }>(
 ): Args {
   const host = siteName(args.name) ?? args.name;
   const atHost = routesAt(usedRoutes(asked, "deploy"), host);
+  // Without a service at the name, the user needs the same right as for an import. The check throws if not.
   if (!atHost.some(({ isOwn }) => isOwn)) checkImport(asked, args);
   if (atHost.some(({ isOwn }) => !isOwn)) throw hostInUse(args.name);
   return args;

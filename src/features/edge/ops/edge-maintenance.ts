@@ -36,6 +36,7 @@ async function setMaintenance(ctx: OperationContext, args: SetMaintenanceArgs): 
     const isServed = routesOfName(ctx.view, id).some(({ host }) => host === id);
     if (present === undefined && !isServed) throw noHostName(name);
     const fields = { isOn, page: args.page ?? present?.page ?? "" };
+    // The row exists only while maintenance is on, or a page is stored.
     const isNeeded = isOn || fields.page !== "";
     if (present === undefined && !isNeeded) return;
     const write: Change =

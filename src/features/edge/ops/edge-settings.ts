@@ -53,7 +53,8 @@ type StartEdgeArgs = Partial<
 
 /**
  * Turns the proxy on, or changes the given settings. A new authority or binding gets a new account.
- * Account settings are tested at once, and nothing changes if the authority refuses them.
+ * Account settings are tested at once, and nothing changes if the authority refuses them. A *binding* ties
+ * the account to a customer of the authority, and `front` describes a proxy in front of the cluster.
  */
 function startEdge(
   ctx: OperationContext,
@@ -67,8 +68,8 @@ function startEdge(
     };
     const settings = { authority, authorityRootPem, email, constraints };
     checkSettings(settings, binding);
-    const before = present?.front ?? NO_FRONT;
-    const front = checkedFront({ ...before, ...givenFront });
+    const frontBefore = present?.front ?? NO_FRONT;
+    const front = checkedFront({ ...frontBefore, ...givenFront });
     if (front.noCertificates && binding !== undefined) {
       throw badRequest("an external account binding cannot be used with --no-certificates");
     }
@@ -79,11 +80,11 @@ function startEdge(
       (binding === undefined || binding.id === present.bindingId);
     const account = keepsAccount ? accountOf(present) : await newAccount(binding);
     // Account settings were given, or certificates may have been off until now.
-    const isChanged =
+    const concernsAccount =
       binding !== undefined ||
-      before.noCertificates ||
+      frontBefore.noCertificates ||
       Object.keys(given).some(key => key !== "constraints");
-    const mustTest = isChanged && !front.noCertificates;
+    const mustTest = concernsAccount && !front.noCertificates;
     const { accountUrl, warning } = mustTest
       ? await openAccount(ctx, settings, account, binding)
       : { accountUrl: account.accountUrl, warning: null };

@@ -39,7 +39,8 @@ export async function unpack(
     // Require a parent directory that this loop has created, so that no path leads through a link.
     const isPlaced =
       path === ROOT ? type !== "symlink" : tree.get(parentOf(path))?.kind === "directory";
-    if (!isPlaced || /\/\.{0,2}$/.test(path) || tree.has(path))
+    const endsWithoutName = /\/\.{0,2}$/.test(path);
+    if (!isPlaced || endsWithoutName || tree.has(path))
       throw invalid(`${path} is not a valid entry`);
     total += bytes;
     if (total > FILES_MAX_BYTES) throw invalid(`it has more than ${FILES_MAX_BYTES / MB} MB`);

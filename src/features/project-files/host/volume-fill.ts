@@ -113,7 +113,7 @@ export async function accessIn({ labels, tree }: Filling, path: string): Promise
 export function previewFill(dir: string, files: Filling): Promise<FillPreview> {
   return Directory.use(dir, async root => {
     const manifest = await manifestFor(root, files);
-    if (manifest.data.includes(""))
+    if (isAllData(manifest))
       return { differences: isSeed(files.labels) ? null : HOLDS_DATA, changes: [] };
     if (manifest.image === versionOf(files))
       return { differences: manifest.differences || null, changes: [] };
@@ -134,7 +134,9 @@ export function fillVolume(dir: string, files: Filling, keep: KeepFiles | null):
     await hideManifest(root);
     for (let plans = 0; ; plans += 1) {
       const manifest = await manifestFor(root, files);
-      if (manifest.data.includes("")) return;
+      // Each pass reads the manifest that the last one saved, and returns if nothing is left to do.
+      if (isAllData(manifest)) return;
+      // A *seed* is only the initial content of a volume. Once it is written, the volume counts as data.
       if (isSeed(files.labels) && manifest.image === versionOf(files))
         return saveManifest(root, { ...manifest, image: SEEDED, data: [""] });
       if (manifest.image === versionOf(files)) return;
@@ -142,6 +144,7 @@ export function fillVolume(dir: string, files: Filling, keep: KeepFiles | null):
         throw new SwarmError("unavailable", "a container keeps changing the project's files");
       }
       const fill = await newFill(root, manifest, files);
+      // `untracked` files are about to be replaced or removed, and git may not have their content.
       if (fill.plan.untracked.length > 0) await keep?.(root, fill.plan.untracked);
       // Record the planned changes first, so that after a crash they are not mistaken for a container's
       // writes.
@@ -151,6 +154,10 @@ export function fillVolume(dir: string, files: Filling, keep: KeepFiles | null):
   });
 }
 
+function isAllData({ data }: FillManifest): boolean {
+  return data.includes("");
+}
+
 /** Identifies a version of the files: the image, plus a hash of the labels that affect a fill. */
 function versionOf({ image, labels }: Filling): string {
   const traits = [ACCESS_LABEL, DATA_PATHS_LABEL].map(key => labels[key] ?? "");
@@ -158,6 +165,7 @@ function versionOf({ image, labels }: Filling): string {
   return traits.some(Boolean) ? `${image} ${hashOf(JSON.stringify(traits))}` : image;
 }
 
+/** The manifest to plan from. Directories that are labeled as code follow the project, even in data. */
 async function manifestFor(root: Directory, { isFile, labels }: Filling): Promise<FillManifest> {
   // Start afresh if the single file is missing. No container can have deleted it, because it is a
   // mount, and none can start without it.
@@ -166,10 +174,12 @@ async function manifestFor(root: Directory, { isFile, labels }: Filling): Promis
   return openedFor(pathsIn(labels, CODE_LABEL), await manifestOf(root));
 }
 
+/** Scans the volume, and plans the changes that bring it to the version of `files`. */
 async function newFill(root: Directory, manifest: FillManifest, files: Filling): Promise<Fill> {
   const { isFile, labels } = files;
   const entries = [...(await files.tree())].sort(([a], [b]) => (a < b ? -1 : 1));
-  // For a directory, the first trait describes the directory itself.
+  // The labels have *traits*, such as owner and mode, for each entry in sorted order. For a directory, the
+  // first ones describe the directory itself.
   const traits = traitsOf(labels, entries.length + (isFile ? 0 : 1));
   const own = isFile ? {} : accessOf(traits[0]?.access);
   const tree = new Map(
@@ -212,6 +222,7 @@ async function carryOut(fill: Fill): Promise<boolean> {
     isComplete &&= isDone === true;
   };
   for (const path of removed) {
+    // Removals stop at the first path that has changed. Writes go on, since each checks its own path.
     if (isComplete) await change(path, (dir, name) => remove(dir, name, scan.stats.get(path)));
   }
   for (const [path, entry] of plan.writes) {
@@ -224,6 +235,7 @@ async function carryOut(fill: Fill): Promise<boolean> {
   return isComplete;
 }
 
+/** Whether the entry is unchanged since the scan. `old` is undefined if there should be no entry. */
 async function isAsScanned(
   dir: Directory,
   name: string,
@@ -256,6 +268,7 @@ interface Write {
   readonly old: BigIntStats | undefined;
 }
 
+/** Writes one entry by renaming a temporary one. Returns false if a container has changed the path. */
 async function write(
   { temporary, files }: Fill,
   { path, entry, old }: Write,

@@ -53,7 +53,10 @@ export async function isEmpty(root: Directory): Promise<boolean> {
   return true;
 }
 
-/** The stored manifest, or a default. Content that came without a manifest counts as data. */
+/**
+ * The stored manifest, or a default. Content that came without a manifest counts as data: the empty path
+ * stands for the whole volume.
+ */
 export async function manifestOf(root: Directory): Promise<FillManifest> {
   const stored = await storedManifest(root);
   return stored ?? ((await isEmpty(root)) ? NO_MANIFEST : { ...NO_MANIFEST, data: [""] });

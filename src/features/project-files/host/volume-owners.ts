@@ -14,7 +14,8 @@ import { OWN_PREFIX, storedManifest } from "./volume-manifest.ts";
  * Decides which user owns the project's files in a volume. Several services with different users may write
  * to one path. The deployment ranks these *writers*, and the files go to the one that ranks highest,
  * whichever starts first (docs/design/project-files.md). `Owners` maps each uid that was given files to
- * the services that run as that uid.
+ * the services that run as that uid. The empty path is the whole volume. A writer without a `service` is a
+ * one-off task, and a *privileged* one can write whoever owns the files.
  */
 
 /**
@@ -51,18 +52,24 @@ export async function claimPath(
   access: Access,
 ): Promise<void> {
   const { uid, service, isPrivileged } = writer;
-  const [before, from] = [await storedOwners(root), await uidAt(root, path)];
+  const before = await storedOwners(root);
+  const from = await uidAt(root, path);
   if (from === null || access.uid !== undefined) return;
-  const takes = !isPrivileged && from !== uid && mayTakeOwnership(writer, from, before);
-  if (takes) await handOver(root, path, { from, writer, access });
+  const takesOver = !isPrivileged && from !== uid && mayTakeOwnership(writer, from, before);
+  if (takesOver) await handOver(root, path, { from, writer, access });
+  // Take the service out of the record, because its uid may have changed. It is added again below.
   const owners = new Map(
     [...before].map(([id, all]) => [id, all.filter(other => other !== service)]),
   );
-  if (takes && path === "" && owners.has(from)) owners.set(from, []);
-  const owns = takes || from === uid || before.get(uid)?.some(name => name === service);
+  // If the whole volume was handed over, the services of the former uid own nothing any more.
+  if (takesOver && path === "" && owners.has(from)) owners.set(from, []);
+  const owns = takesOver || from === uid || before.get(uid)?.some(name => name === service);
   // Record a one-off task's user only after a handover: an entrypoint may have set the existing owner.
-  if (!isPrivileged && (service === null ? takes : owns))
-    owners.set(uid, [...(owners.get(uid) ?? []), ...(service === null ? [] : [service])].sort());
+  const isRecorded = !isPrivileged && (service === null ? takesOver : owns);
+  if (isRecorded) {
+    const added = service === null ? [] : [service];
+    owners.set(uid, [...(owners.get(uid) ?? []), ...added].sort());
+  }
   if (textOf(owners) === textOf(before)) return;
   await saveOwners(root, owners).catch((error: unknown) => {
     // A full disk must not keep a service from starting. Its next start writes the record.
@@ -88,6 +95,7 @@ async function handOver(
   top: string,
   { from, writer, access }: Handover,
 ): Promise<void> {
+  // `sent` has the entries that deployments wrote, and `data` the paths that have since become data.
   const { sent, data } = (await storedManifest(root)) ?? NO_MANIFEST;
   const give = async (dir: Directory, name: string, set: Access): Promise<void> => {
     if ((await dir.stat(name))?.uid === BigInt(from))

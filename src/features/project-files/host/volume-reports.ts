@@ -25,6 +25,7 @@ import { occupiedPaths, scanVolume } from "./volume-scan.ts";
 
 /** The size of a page of a listing, which must fit into a message. */
 const PAGE_BYTES = 400 * KIB;
+const NO_PAGE = { content: [], total: 0 } as const;
 
 /** Answers the managers' read-only requests about the content of volumes that hold project paths. */
 export class VolumeReports {
@@ -40,33 +41,42 @@ export class VolumeReports {
     this.#clock = clock;
   }
 
+  /**
+   * Tells what a volume holds, and lists a page of its paths if the request has an `offset`. The volume's
+   * *manifest* records which files deployments have written, and which paths have become data.
+   */
   async answer(question: PathVolumeQuestion, signal: AbortSignal): Promise<PathVolumeAnswer> {
     const volume = await inspectVolume(this.#engine, question.name, signal);
-    const none = { content: [], total: 0 };
-    if (volume === null) return { ...none, facts: null };
-    const [dir, { Labels }] = [await dataFolderOf(volume), volume];
-    const data: PathVolumeFacts = {
-      path: Labels?.[PATH_LABEL] ?? "",
+    if (volume === null) return { ...NO_PAGE, facts: null };
+    const dir = await dataFolderOf(volume);
+    // A volume is reported as data unless its content shows otherwise.
+    const asData: PathVolumeFacts = {
+      path: volume.Labels?.[PATH_LABEL] ?? "",
       holds: "data",
       data: [],
       knowsCode: true,
     };
-    if (whyNotPlainFolder(volume) !== null) return { ...none, facts: data };
-    const read = async (root: Directory): Promise<PathVolumeAnswer> => {
+    // A volume with another driver or with driver options is not read, because that may hang.
+    if (whyNotPlainFolder(volume) !== null) return { ...NO_PAGE, facts: asData };
+    const wantsListing = question.offset !== undefined;
+    const readContent = async (root: Directory): Promise<PathVolumeAnswer> => {
       const manifest = await storedManifest(root);
       // List a volume that was filled only once, too. If no container has written to it, the path may
       // become read-only.
-      if (manifest?.image === SEEDED && question.offset !== undefined)
-        return { ...(await this.#page(root, { ...manifest, data: [] }, question)), facts: data };
+      if (manifest?.image === SEEDED && wantsListing)
+        return { ...(await this.#page(root, { ...manifest, data: [] }, question)), facts: asData };
+      // Without a manifest, or with the empty path among its data paths, the whole volume is data.
       if (manifest === null || manifest.data.includes(""))
-        return { ...none, facts: (await isEmpty(root)) ? { ...data, holds: "nothing" } : data };
+        return {
+          ...NO_PAGE,
+          facts: (await isEmpty(root)) ? { ...asData, holds: "nothing" } : asData,
+        };
       const holds = (await hasMountedFile(dir, manifest)) ? "file" : "files";
-      const page =
-        question.offset === undefined ? none : await this.#page(root, manifest, question);
-      return { ...page, facts: { ...data, holds, data: manifest.data } };
+      const page = wantsListing ? await this.#page(root, manifest, question) : NO_PAGE;
+      return { ...page, facts: { ...asData, holds, data: manifest.data } };
     };
     const readAll = async (root: Directory): Promise<PathVolumeAnswer> => {
-      const { facts, ...page } = await read(root);
+      const { facts, ...page } = await readContent(root);
       const owners = [...(await storedOwners(root)).values()].flat();
       return {
         ...page,
@@ -76,10 +86,11 @@ export class VolumeReports {
     };
     return Directory.use(dir, readAll).catch((error: unknown) => {
       if (!isOutOfReach(error, dir)) throw error;
-      return { ...none, facts: data };
+      return { ...NO_PAGE, facts: asData };
     });
   }
 
+  /** At most one path that was written recently. It is empty if the volume holds a single file. */
   async recentWrites(
     { name, subpath, withinMs }: QuestionFields<"recent-writes">,
     signal: AbortSignal,
@@ -100,8 +111,8 @@ export class VolumeReports {
     manifest: FillManifest,
     { name, offset = 0 }: PathVolumeQuestion,
   ): Promise<Pick<PathVolumeAnswer, "content" | "total">> {
-    const all =
-      (offset > 0 && this.#listings.get(name)) || (await statesOf(root, manifest, this.#hashes));
+    const cached = offset > 0 ? this.#listings.get(name) : undefined;
+    const all = cached ?? (await statesOf(root, manifest, this.#hashes));
     const content: PathState[] = [];
     let bytes = 0;
     for (const state of all.slice(offset)) {
@@ -124,6 +135,7 @@ export function isOutOfReach(error: unknown, dir: string): boolean {
   return isDenied && (error as NodeJS.ErrnoException).path === dir;
 }
 
+/** For each path, the entry that a deployment has `sent`, and the entry that is there `now`. */
 async function statesOf(
   root: Directory,
   manifest: FillManifest,

@@ -46,12 +46,17 @@ export async function scanVolume(
     for await (const listed of await opendir(dir.path)) {
       const path = prefix + listed.name;
       if (path.startsWith(OWN_PREFIX)) continue;
-      const unread = versionsOf(path).length === 0 ? UNKNOWN : listed.isFile() && assume?.(path);
-      if (unread) tree.set(path, unread);
+      if (versionsOf(path).length === 0) {
+        tree.set(path, UNKNOWN);
+        continue;
+      }
+      const assumed = listed.isFile() ? assume?.(path) : undefined;
+      if (assumed) tree.set(path, assumed);
       else names.push(listed.name);
     }
     const read = async (name: string): Promise<void> => {
-      const [path, found] = [prefix + name, await dir.stat(name)];
+      const path = prefix + name;
+      const found = await dir.stat(name);
       if (found === null) return;
       stats.set(path, found);
       tree.set(path, await entryOf({ dir, name, found }, versionsOf(path), hashes));
@@ -81,8 +86,9 @@ async function entryOf(
   if (found.isSymbolicLink())
     return { ...entry, kind: "link", hash: hashOf(await readlink(dir.at(name))) };
   if (!found.isFile()) return { ...entry, kind: "other" };
-  // A fill knows all versions, so another size proves a difference. The client compares a report with a
-  // version that the node has not seen yet.
+  // A scan before a deployment writes files knows all versions, so another size proves a difference, and
+  // no hash is needed. A scan for a report, which has `hashes`, always needs it: the client compares the
+  // report with a version that the node has not seen yet.
   const hasKnownSize = versions.some(({ bytes }) => bytes === entry.bytes);
   if (!hasKnownSize && hashes === undefined) return { ...entry, kind: "file" };
   const read = (): Promise<string | null> =>

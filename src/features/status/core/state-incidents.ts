@@ -79,6 +79,7 @@ function isRoutineStart(tasks: readonly Task[]): boolean {
 
 type Found = Omit<Occurrence, "detail" | "amount"> & Partial<Occurrence & Period>;
 
+/** The occurrence for a change of a row. Null unless the field that matters in its table has changed. */
 function occurrenceOf(event: RowEvent, view: StateView): Found | null {
   if (event.after === null)
     return event.table === "services" && event.before ? ofRemoval(event.before) : null;
@@ -134,6 +135,7 @@ function ofUpdate(
   { id, spec, previousSpec, specVersion, author }: Service,
   view: StateView,
 ): Found | null {
+  // Skips new services, and changes that no user has made.
   if (previousSpec === null || author?.specVersion !== specVersion) return null;
   const release = releasesOf(view, stackOf(spec.Labels)).at(-1);
   if (release?.state === "deploying") return null;

@@ -21,7 +21,8 @@ export function hostSource(
   let last: readonly number[] | null = null;
   return async () => {
     const [line = ""] = (await readFile("/proc/stat", "latin1")).split("\n", 1);
-    const [before, now] = [last, line.split(/ +/).slice(1).map(Number)];
+    const before = last;
+    const now = line.split(/ +/).slice(1).map(Number);
     last = now;
     const ticks = (places: readonly number[]): number =>
       places.reduce((sum, i) => sum + Math.max(0, (now[i] ?? 0) - (before?.[i] ?? 0)), 0);

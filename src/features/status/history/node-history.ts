@@ -27,7 +27,8 @@ import { HISTORY_MS, stepsOf } from "./core/series.ts";
 import { Unusual } from "./core/unusual.ts";
 
 const FILES = { keptMs: HISTORY_MS, maxFileBytes: 128 * KIB };
-const [FIGURES_BYTES, INCIDENTS_BYTES] = [24 * MIB, 4 * MIB];
+const FIGURES_BYTES = 24 * MIB;
+const INCIDENTS_BYTES = 4 * MIB;
 /** A longer gap in the records is an outage. A restart of the daemon leaves a shorter one. */
 const ABSENCE_MS = 2 * MS_PER_MINUTE;
 
@@ -87,9 +88,9 @@ export class NodeHistory {
 
   async run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
-    this.#noteStart(
-      Math.max(0, ...(await this.#orNothing(() => this.#figures.writeTimes(), signal))),
-    );
+    const writeTimes = await this.#orNothing(() => this.#figures.writeTimes(), signal);
+    this.#noteStart(Math.max(0, ...writeTimes));
+    // Learns the usual values from the last hour. Empty `subjects` and `of` ask for all figures.
     const hour = stepsOf({ sinceMs: clock.nowMs() - MS_PER_HOUR, untilMs: clock.nowMs() });
     const past = async (): Promise<readonly SubjectRows[]> =>
       (await this.#readFigures({ ...hour, subjects: "", of: "" }, signal)).subjects;
@@ -127,7 +128,8 @@ export class NodeHistory {
 
   /** Records a kill for lack of memory. The task may survive it, and then nothing else shows it. */
   noteOomKill(owner: string): void {
-    const [nowMs, detail] = [this.#deps.clock.nowMs(), `on ${this.#options.hostname}`];
+    const nowMs = this.#deps.clock.nowMs();
+    const detail = `on ${this.#options.hostname}`;
     const text = `A process of ${owner} was killed for lack of memory`;
     this.#journal.see(
       { topic: `oom/${owner}`, kind: "task", text, detail, owner, amount: 1 },
@@ -140,6 +142,7 @@ export class NodeHistory {
     await Promise.all([this.#figures.flushed(), this.#incidents.flushed()]);
   }
 
+  /** Runs a reading with a time limit. If it fails, that is logged, and the result is empty. */
   async #orNothing<T>(
     read: (signal: AbortSignal) => Promise<readonly T[]>,
     signal: AbortSignal,
@@ -181,7 +184,9 @@ export class NodeHistory {
   async #readFigures(question: FiguresQuestion, signal: AbortSignal): Promise<FiguresPage> {
     const reader = new PageReader(question);
     const until = new Date(question.untilMs + RUN_MS).toISOString();
-    const [sinceMs, prefix] = [question.sinceMs - RUN_MS, prefixFor(question)];
+    // Starts early, because a line may use subjects that were defined up to `RUN_MS` before it.
+    const sinceMs = question.sinceMs - RUN_MS;
+    const prefix = prefixFor(question);
     for await (const lines of this.#figures.read(sinceMs, () => until, signal, prefix)) {
       if (!lines.every(line => reader.add(line))) break;
     }
@@ -193,11 +198,9 @@ export class NodeHistory {
     signal: AbortSignal,
   ): Promise<IncidentsPage> {
     const records: Incident[] = [];
-    for await (const lines of this.#incidents.read(
-      sinceMs - 2 * REWRITE_MAX_MS,
-      () => null,
-      signal,
-    ))
+    // Reads to the end of the files, because an incident of the period may have been written after it.
+    const noEnd = (): null => null;
+    for await (const lines of this.#incidents.read(sinceMs - 2 * REWRITE_MAX_MS, noEnd, signal))
       records.push(...latestRecords(lines.flatMap(line => decodeIncident(line) ?? [])));
     const all = latestRecords(records).filter(
       incident => incident.atMs <= untilMs && reachMs(incident) >= sinceMs,

@@ -87,6 +87,7 @@ export class Notifier {
     const { store, clock, logger } = this.#deps;
     const table = store.view.table("receivers");
     for (const [name, { createdAtMs }] of this.#deliveries) {
+      // Forgets a receiver that was removed, or replaced by another one of the same name.
       if (table.get(name)?.createdAtMs !== createdAtMs) this.#deliveries.delete(name);
     }
     if (table.size === 0) return null;
@@ -94,7 +95,8 @@ export class Notifier {
     if (isRound) await this.#poll(signal);
     for (const receiver of table.all()) {
       const delivery = this.#deliveryOf(receiver);
-      if (delivery.work !== null || !(isRound || receiver.isTestRequested)) continue;
+      const isDue = isRound || receiver.isTestRequested;
+      if (delivery.work !== null || !isDue) continue;
       delivery.work = this.#serve(receiver, delivery, signal)
         .catch((error: unknown) => {
           if (signal.aborted) return;
@@ -121,6 +123,7 @@ export class Notifier {
     return delivery;
   }
 
+  /** Finds the current problems, and lets the damper decide which have lasted long enough to be sent. */
   async #poll(signal: AbortSignal): Promise<void> {
     const { store, clock, carrier, managers } = this.#deps;
     // The first reading is repeated after one round, because nodes are still connecting to a new leader.
@@ -136,6 +139,7 @@ export class Notifier {
       .table("receivers")
       .unordered()
       .flatMap(receiver => receiver.told);
+    // Problems that were sent and may still exist unlisted, such as the full disk of a host that is down.
     const hidden = told.filter(problem =>
       mayLastUnlisted({ ...facts, view: store.view, listed, traffic: this.#traffic }, problem),
     );
@@ -186,7 +190,9 @@ export class Notifier {
   ): Promise<Partial<Receiver>> {
     const { store, clock, nodeId } = this.#deps;
     const { url, format, isTestRequested } = receiver;
-    if (url === "" || !(isTestRequested || delivery.retries.isDue(clock.monoMs()))) return {};
+    // The URL is empty if the receiver has only a heartbeat.
+    if (url === "") return {};
+    if (!isTestRequested && !delivery.retries.isDue(clock.monoMs())) return {};
     const moment = { damper: this.#damper, nowMs: clock.monoMs() };
     const { told, ...changes } = isTestRequested
       ? { begun: [], ended: [], told: receiver.told }

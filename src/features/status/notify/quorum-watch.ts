@@ -54,6 +54,8 @@ export async function watchQuorum(
     }
   };
 
+  // Sends the difference between the lasting problems and what this manager has sent. Leaves out problems
+  // that the receiver's row already lists.
   const tell = async (receiver: Receiver, lasting: readonly Problem[]): Promise<void> => {
     const delivery = deliveries.get(receiver.id) ?? { retries: new Retries(), told: [] };
     deliveries.set(receiver.id, delivery);

@@ -74,8 +74,9 @@ export class Retries {
   }
 
   record(refusal: Refusal | null, nowMs: number): void {
-    const pauseMs = refusal && Math.max(refusal.retryAfterMs, backoffMs(RETRY, this.#failures));
-    this.#dueMs = nowMs + (pauseMs ?? 0);
+    const pauseMs =
+      refusal === null ? 0 : Math.max(refusal.retryAfterMs, backoffMs(RETRY, this.#failures));
+    this.#dueMs = nowMs + pauseMs;
     this.#failures = refusal === null ? 0 : this.#failures + 1;
   }
 }

@@ -73,10 +73,12 @@ export function conditionProblems(view: StateView, node: Node): readonly Problem
   return causesAmong([...names]).flatMap(name => {
     if (name === "network") return [];
     if (name === "disk-space") return spaceProblem(view, node);
-    if (name !== "engine-stopped")
-      return probeProblem(view, node.id, name, node.description?.failedProbes?.[name] ?? "");
-    // On a drained host, somebody may have stopped the Engine on purpose.
-    return hasStuckTasks || node.spec.Availability !== "drain" ? engineProblem(view, node) : [];
+    if (name === "engine-stopped") {
+      // On a drained host, somebody may have stopped the Engine on purpose.
+      const mayBeIntended = !hasStuckTasks && node.spec.Availability === "drain";
+      return mayBeIntended ? [] : engineProblem(view, node);
+    }
+    return probeProblem(view, node.id, name, node.description?.failedProbes?.[name] ?? "");
   });
 }
 
@@ -88,6 +90,7 @@ export function probeProblem(
 ): Problem {
   const host = nodeHostname(view, id);
   const { text, advice, command } = TEXTS[name](host);
+  // Whether this condition keeps new tasks away from the host, and that effect is in force now.
   const isAvoided = CONDITIONS[name].effects.includes("avoid") && isUnder(view, id, "avoid");
   const effect = isAvoided ? "New tasks go to other hosts, unless they need this one. " : "";
   return {

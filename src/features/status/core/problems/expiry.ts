@@ -41,9 +41,10 @@ export function expiryProblems(
     expiresSoon(notBeforeMs, notAfterMs, CERTIFICATE_WARNING_MS, nowMs),
   );
   const root = expiring.find(({ nodeId }) => nodeId === null);
-  const hosts = expiring.flatMap(({ nodeId }) =>
-    nodeId === null ? [] : nodeHostname(view, nodeId),
-  );
+  const hosts = expiring
+    .map(({ nodeId }) => nodeId)
+    .filter(id => id !== null)
+    .map(id => nodeHostname(view, id));
   const problems = keyProblems(view, nowMs);
   if (root !== undefined) {
     problems.push({

@@ -42,6 +42,7 @@ export function hostProblems(
 ): readonly Problem[] {
   const voters = managers.filter(({ voter }) => voter);
   const away = new Set(voters.filter(({ reachable }) => !reachable).map(({ nodeId }) => nodeId));
+  // Whether the reachable voters are exactly a majority.
   const isAtLimit = voters.length - away.size === Math.floor(voters.length / 2) + 1;
   const affected = ofServices.filter(({ cause }) => cause === "down").map(({ owner }) => owner);
   const problems = [quorumProblem(view, managers), fewManagers(view, voters.length)];
@@ -50,11 +51,13 @@ export function hostProblems(
     const isReady = node.status.state === "ready";
     const conditions = isReady ? conditionProblems(view, node) : [];
     // A manager that is connected through a relay is not reported as absent: `linkProblems` covers it.
-    if (isReady && (!isAway || node.status.detour !== undefined)) {
+    const isRelayed = node.status.detour !== undefined;
+    if (isReady && (!isAway || isRelayed)) {
       const reboot = unfinishedReboot(view, node) ?? neededReboot(view, node);
       problems.push(firewallNote(view, node), ...conditions, reboot);
       continue;
     }
+    // The node or its manager is absent. It gets one problem, which names the most likely cause.
     const effects = [
       !isReady && mayBeLocked(view, node) ? UNLOCK_ADVICE : "",
       isAway && isAtLimit ? "the cluster cannot lose another manager" : "",
@@ -69,10 +72,12 @@ export function hostProblems(
       problems.push({ ...disk, detail: detail.join("; ") });
       continue;
     }
+    // The node is down, but its host is on.
     if (lacksOnlyDaemon(node)) {
       problems.push(missingDaemon(view, node, effects));
       continue;
     }
+    // The whole host may be lost, so advise restoring the volumes that live on it.
     const isOwn = (volume: string): boolean =>
       homesOf(view, volume).some(({ nodeId }) => nodeId === node.id);
     const name = nodeHostname(view, node.id);

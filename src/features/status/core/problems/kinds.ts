@@ -143,12 +143,14 @@ function isListed({ listed }: Observation, start: string): boolean {
   return listed.some(({ key }) => key.startsWith(start));
 }
 
+/** Whether a site's problem is still listed, if only as a note, or its visitors may still get errors. */
 function mayHaveErrors({ view, listed, traffic, nowMs }: Observation, key: KeyParts): boolean {
   const [topic, id = ""] = key;
   if (listed.some(problem => problem.key === key.join("/"))) return true;
   return topic === "errors" && mayStillFail(view, id, traffic, nowMs);
 }
 
+/** Whether the service lacks tasks, or has one on a host that is away. */
 function mayMissTasks(now: Observation, [, id = ""]: KeyParts): boolean {
   const { view, nowMs } = now;
   const service = view.table("services").get(id);
@@ -158,6 +160,7 @@ function mayMissTasks(now: Observation, [, id = ""]: KeyParts): boolean {
   );
 }
 
+/** Whether a failed release has not yet been followed by one that works. */
 function hasNoWorkingSuccessor(now: Observation, [, stack = "", number]: KeyParts): boolean {
   const since = releasesOf(now.view, stack).filter(release => release.number >= Number(number));
   // A release counts as deployed even if its site refuses all visitors.

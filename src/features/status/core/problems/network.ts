@@ -83,6 +83,7 @@ function describeLinks(
       "the cluster needs this connection when its leader changes. A firewall may block it";
     return { text: `Connections to a manager fail between ${name} and ${others}`, detail };
   }
+  // `passingBytes` is the size of the largest packet that arrives, or 0 if none does.
   const mtu = Math.min(...tunnels.map(({ passingBytes }) => passingBytes));
   if (mtu > 0) {
     const detail = `only packets of up to ${mtu} bytes arrive, so large responses hang: ${mtuAdvice(mtu)}`;
@@ -98,10 +99,11 @@ function describeLinks(
 /** Advice for a host whose address may have changed; null if nothing suggests that. */
 function addressAdvice(node: Node | undefined): string | null {
   const { addr, translated } = node?.description?.overlay ?? {};
-  const now = node?.seenFrom?.at(-1);
-  if (now === undefined && !translated) return null;
+  const newAddr = node?.seenFrom?.at(-1);
+  if (newAddr === undefined && !translated) return null;
+  const evidence = newAddr ? `connects from ${newAddr}` : "does not have this address";
   return (
-    `They go to ${addr}, but the host ${now ? `connects from ${now}` : "does not have this address"}. ` +
+    `They go to ${addr}, but the host ${evidence}. ` +
     "If its address has changed, set advertise-addr in /etc/swarmd/swarmd.yaml, and restart swarmd. " +
     "Otherwise a firewall may drop them"
   );

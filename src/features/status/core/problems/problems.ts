@@ -51,6 +51,7 @@ const LEVELS: readonly Problem["level"][] = ["urgent", "warning", "note"];
 /** All that needs attention in the cluster, the most urgent first (docs/operate/notifications.md). */
 export function problemsOf(view: StateView, facts: ProblemFacts): readonly Problem[] {
   const { nowMs, backups, certificates } = facts;
+  // Suggests no restore for a volume whose standby is up, because the standby has newer data.
   const withStandby = withLiveStandby(view);
   // Suggests no restore if only the home's daemon is down: its containers may still write to the volume.
   const mayRun = (name: string): boolean =>

@@ -58,6 +58,7 @@ function failedUpdate({ spec, updateStatus }: Service): Finding | null {
 
 /** Reports that the last scheduled run failed, until a run succeeds or a user suspends the schedule. */
 function failedRun(view: StateView, { id, spec, schedule }: Service): Finding | null {
+  // The runs are listed newest first, and `endedAtMs` is 0 until a run ends.
   const last = schedule?.runs.find(({ endedAtMs }) => endedAtMs > 0);
   if (last?.failed !== true || schedule?.suspended) return null;
   const tasks = view.tasksOfService(id).filter(task => task.jobIteration === last.iteration);

@@ -86,18 +86,16 @@ export function siteProblems(
     const seen = joinTraffic(open.map(site => trafficAt(site, traffic)));
     const ejected = service === undefined ? [] : ejectionProblems(view, service);
     const lockouts = service === undefined ? [] : lockoutProblems(service, open);
-    const errors =
-      service !== undefined && ejected.length === 0 && lockouts.length === 0
-        ? errorProblems(view, service, seen, nowMs)
-        : lockouts;
-    const all = [...faults.flatMap(alike => faultProblem(view, alike)), ...ejected, ...errors].map(
-      (problem): Problem => {
-        const isConsequence =
-          (isExplained || errors.includes(problem)) &&
-          stacksOnDownHosts.has(stackAt(problem.owner));
-        return isConsequence ? { ...problem, cause: "down" } : problem;
-      },
-    );
+    // Server errors are reported only if neither an ejection nor a lockout accounts for them.
+    const checksErrors = service !== undefined && ejected.length === 0 && lockouts.length === 0;
+    const ofVisitors = checksErrors ? errorProblems(view, service, seen, nowMs) : lockouts;
+    const withCause = (problem: Problem): Problem => {
+      const mayBeConsequence = isExplained || ofVisitors.includes(problem);
+      const isConsequence = mayBeConsequence && stacksOnDownHosts.has(stackAt(problem.owner));
+      return isConsequence ? { ...problem, cause: "down" } : problem;
+    };
+    const ofSites = faults.flatMap(alike => faultProblem(view, alike));
+    const all = [...ofSites, ...ejected, ...ofVisitors].map(withCause);
     return isExplained ? all.map(problem => ({ ...problem, level: "note" as const })) : all;
   });
 }
@@ -114,9 +112,9 @@ export function mayStillFail(
     return false;
   if (siteKeys(view, service.spec).length === 0) return false;
   const visitors = remainingErrors(trafficOf(view, service, traffic));
-  return (
-    CONSEQUENCES[nextHealth(undefined, { atMs: nowMs, visitors }).state].receivers !== "resolve"
-  );
+  const { state } = nextHealth(undefined, { atMs: nowMs, visitors });
+  // `resolve` means that the site is well enough to tell receivers that its problem has ended.
+  return CONSEQUENCES[state].receivers !== "resolve";
 }
 
 /**
@@ -132,6 +130,7 @@ function isFromStop(
   const { previousSpec, updatedAtMs } = service;
   if (previousSpec === null || !isStopped(previousSpec)) return false;
   if (nowMs - updatedAtMs >= TRAFFIC_MS) return false;
+  // Errors are expected for `SETTLING_MS` after a start. `ageMs` is how long ago that time ended.
   const ageMs = nowMs - lastStartMs(view, service) - SETTLING_MS;
   return failures.length > 0 && failures.every(({ agoMs }) => agoMs >= ageMs);
 }
@@ -145,6 +144,7 @@ function isBeingReplaced(view: StateView, { serviceId }: SiteView): boolean {
   return wanted.some(task => task.clientWait) && !wanted.some(task => isServing(view, task));
 }
 
+/** One problem for sites with the same fault. Only a note if the site is not expected to work now. */
 function faultProblem(view: StateView, [site, ...others]: readonly SiteView[]): readonly Problem[] {
   if (site === undefined) return [];
   const name = routeKey(site);
@@ -226,6 +226,7 @@ function lockoutProblems(
   ];
 }
 
+/** Reports server errors. `CONSEQUENCES` has the level for the site's health, or null if it is no problem. */
 function errorProblems(
   view: StateView,
   service: Service,
@@ -295,6 +296,7 @@ function releaseToBlame(
   const isSuspect =
     nowMs - release.createdAtMs < SUSPECTED_MS ||
     shareOf(release.traffic ?? NO_TRAFFIC) >= SUSPECTED_SHARE * shareOf(seen);
+  // A stack is disturbed if a troubled host or another starting service may explain the errors.
   if (!isSuspect || isDisturbed(view, service)) return null;
   const ageMs = nowMs - Math.max(release.createdAtMs, lastStartMs(view, service)) - SETTLING_MS;
   const shareBefore = release.sites.errorShares[service.spec.Name] ?? 0;

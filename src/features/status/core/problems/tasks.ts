@@ -33,8 +33,8 @@ export function taskFinding(view: StateView, service: Service, nowMs: number): F
   if (hosts !== null) return withoutHost(view, service, hosts);
   const verdict = verdictOf(view, service, nowMs);
   const failed = failuresOf(view, service).filter(task => nowMs - task.endedAtMs < RECENT_MS);
-  if (verdict.loops.length === 0)
-    return shortage(view, service, verdict) ?? recentFailures(service, failed);
+  const isCrashLooping = verdict.loops.length > 0;
+  if (!isCrashLooping) return shortage(view, service, verdict) ?? recentFailures(service, failed);
   const name = service.spec.Name;
   const reason =
     failed.length > 0 ? lastFailure(failed) : "it exits with code 0 as soon as it starts";
@@ -86,6 +86,7 @@ export function lastFailure(tasks: readonly Task[]): string {
   return err || (exitCode === 0 ? "" : `exit code ${exitCode}`);
 }
 
+/** Reports missing tasks. It is only a note while they may still be starting. */
 function shortage(view: StateView, service: Service, verdict: Verdict): Finding | null {
   const tasks = view.tasksOfService(service.id);
   const name = service.spec.Name;
@@ -100,6 +101,8 @@ function shortage(view: StateView, service: Service, verdict: Verdict): Finding 
   if (missing === 0) return null;
   const reason = notServing.find(({ status }) => status.err !== "")?.status.err ?? "";
   const detail = service.startWait?.reason || reason || lastFailure(sinceLastRuns(tasks));
+  // `isShort` is set once tasks are missing for longer than a start may take. Until then, only a known
+  // reason is worth a note.
   if (!isShort && detail === "") return null;
   const hosts = hostsOf(view, tasks, notServing);
   const cause = causeOf(view, hosts);
@@ -159,7 +162,10 @@ function hostsOf(
   });
 }
 
-/** Why these hosts cause a shortage of tasks. Null unless each of them is down, sick or drained. */
+/**
+ * Why these hosts cause a shortage of tasks. Null unless each of them is down, drained or *sick*, which
+ * means that it cannot start or stop containers.
+ */
 function causeOf(
   view: StateView,
   hosts: readonly (Node | undefined)[],

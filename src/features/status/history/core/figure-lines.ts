@@ -27,23 +27,23 @@ import {
  * then had no requests.
  */
 
-/**
- * The file format of the history's figures. Each minute has one line per kind: `[KIND, MINUTE, RUN,
- * {NUMBER: SUBJECT}, [NUMBER, VALUE…]…]`. A run is up to 30 minutes of lines, and numbers its subjects
- * afresh. So a lost line costs at most the rest of its run, and never mislabels a value.
- */
+/** The longest run. */
 export const RUN_MS = 30 * MS_PER_MINUTE;
 /** A page must fit into a message between nodes, which has at most 512 KB. */
 const PAGE_BYTES = 300_000;
-const [ROW_BYTES, SUBJECT_BYTES] = [32, 50];
+/** Estimates of what a row and a subject add to a page. */
+const ROW_BYTES = 32;
+const SUBJECT_BYTES = 50;
 
 export class LineWriter {
   #runAtMs = Number.NEGATIVE_INFINITY;
   #numbers = new Map<string, number>();
 
   linesOf(atMs: number, all: readonly Measured[]): readonly unknown[] {
-    if (atMs < this.#runAtMs || atMs - this.#runAtMs >= RUN_MS)
-      [this.#runAtMs, this.#numbers] = [atMs, new Map()];
+    if (atMs < this.#runAtMs || atMs - this.#runAtMs >= RUN_MS) {
+      this.#runAtMs = atMs;
+      this.#numbers = new Map();
+    }
     const byKind = groupBy(all, ({ kind }) => (kind === "proxy" ? "site" : kind));
     return [...byKind].map(([kind, own]) => [kind, ...this.#fieldsOf(atMs, own)]);
   }
@@ -74,10 +74,14 @@ export function joinRows(
   rows: readonly Values[],
 ): Values {
   return FIGURES[kind].map(({ [over]: join }, i) => {
-    let [sum, weights, least, most] = [0, 0, Number.POSITIVE_INFINITY, 0];
+    let sum = 0;
+    let weights = 0;
+    let least = Number.POSITIVE_INFINITY;
+    let most = 0;
     for (const row of rows) {
       const value = row[i + 1];
       if (typeof value !== "number") continue;
+      // `traffic` is a mean that is weighted by the number of requests, which is a site's first figure.
       const weight = join === "traffic" ? row[1] || 1 : 1;
       sum += weight * value;
       weights += weight;
@@ -107,6 +111,7 @@ export class PageReader {
   #byNumber = new Map<unknown, Collected | null>();
   #step = 0;
   #bytes = 0;
+  /** Where the next page begins. 0 while this one has room. */
   #nextMs = 0;
 
   constructor(question: FiguresQuestion) {
@@ -150,7 +155,10 @@ export class PageReader {
 
   /** Takes the subjects that a line defines, after forgetting those of an earlier run. */
   #learn(run: unknown, added: unknown): void {
-    if (run !== this.#run) [this.#run, this.#byNumber] = [run, new Map()];
+    if (run !== this.#run) {
+      this.#run = run;
+      this.#byNumber = new Map();
+    }
     for (const [number, value] of Object.entries(fieldsOf(added))) {
       const subject = decodeSubject(value);
       this.#byNumber.set(Number(number), null);
@@ -162,6 +170,7 @@ export class PageReader {
 
   #isWanted({ kind, name, owner }: Subject): boolean {
     const { subjects, of } = this.#question;
+    // An empty `subjects` or `of` matches everything.
     return kind === "proxy" || (["", kind].includes(subjects) && ["", name, owner].includes(of));
   }
 

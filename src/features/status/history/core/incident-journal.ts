@@ -46,6 +46,7 @@ export function identityOf(occurrence: Occurrence): string {
 /** Joins two parts of one incident. `next` does not begin before `first`. */
 export function joinIncidents(first: Incident, next: Incident): Incident {
   const { untilMs, isOpen } = next.untilMs >= first.untilMs ? next : first;
+  // The later part is shown, unless the amount is a peak and the earlier one was higher.
   const shown = isCounted(first) || next.amount >= first.amount ? next : first;
   const amount = isCounted(first) ? first.amount + next.amount : shown.amount;
   // A problem keeps its first text, which is shown beside the start time and must have been true then.
@@ -56,6 +57,7 @@ export function joinIncidents(first: Incident, next: Incident): Incident {
 interface Entry {
   readonly incident: Incident;
   readonly endsAtMs: number;
+  /** The version of the incident that was last written, if any. */
   written: Incident | undefined;
 }
 
@@ -90,7 +92,10 @@ export class IncidentJournal {
       if (nowMs >= endsAtMs) {
         this.#entries.delete(identity);
         records.push({ ...incident, isOpen: false });
-      } else if (written !== incident && nowMs - (written?.untilMs ?? 0) >= rewriteMs(incident)) {
+        continue;
+      }
+      const hasChanged = written !== incident;
+      if (hasChanged && nowMs - (written?.untilMs ?? 0) >= rewriteMs(incident)) {
         entry.written = incident;
         records.push(incident);
       }

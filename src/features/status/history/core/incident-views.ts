@@ -18,6 +18,7 @@ const GAP_MS = 90_000;
  */
 export function latestRecords(records: Iterable<Incident>): readonly Incident[] {
   const latest = new Map<string, Incident>();
+  // The later end wins. With the same end, a closed record wins over an open one.
   const rank = ({ untilMs, isOpen }: Incident): number => 2 * untilMs + Number(!isOpen);
   for (const record of records) {
     const known = latest.get(recordKey(record));
@@ -55,7 +56,9 @@ export function incidentViews(
   }
   return joined.sort(inOrder).map(incident => {
     const { kind, detail, owner, atMs, untilMs, isOpen } = incident;
-    const state = !isOpen ? "ended" : nowMs <= reachMs(incident) ? "lasting" : "unknown";
+    // An open incident without a recent record may have ended unnoticed.
+    const openState = nowMs <= reachMs(incident) ? "lasting" : "unknown";
+    const state = isOpen ? openState : "ended";
     const seen = { ...incident, untilMs: state === "lasting" ? nowMs : untilMs };
     return {
       kind,

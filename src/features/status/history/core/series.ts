@@ -43,7 +43,9 @@ export function seriesOf(
   );
   const parts = hosts.flatMap(subjects => {
     const counted = new Set(
-      subjects.flatMap(({ kind, rows }) => (kind === "proxy" ? rows.map(([step]) => step) : [])),
+      subjects
+        .filter(({ kind }) => kind === "proxy")
+        .flatMap(({ rows }) => rows.map(([step]) => step)),
     );
     return subjects.map(subject => ({ ...subject, counted }));
   });

@@ -105,11 +105,13 @@ export class Unusual {
       // The first memory value counts as usual, because any amount may be normal.
       const usual = known ?? (unit === "MiB" ? value : 0);
       const isUnusual = value >= Math.max(rule.least, rule.factor * usual);
+      // Moves the average towards the value, or starts it with the first value that is not unusual.
       if (known !== undefined)
         usuals[i] = usual + (value - usual) / MINUTES[isUnusual ? "unusual" : "usual"];
       else if (!isUnusual) usuals[i] = value;
       if (!isUnusual) return;
       const text = rule.text(measured.name, figureText(value, unit));
+      // A count, which has no unit, is shown without its usual value.
       const detail = known === undefined || unit === "" ? "" : `usually ${figureText(known, unit)}`;
       found.push({
         topic: `${name}/${key}`,

@@ -32,6 +32,7 @@ export function changesFor(
   lasting: readonly Problem[],
   { damper, nowMs }: { readonly damper: Damper; readonly nowMs: number },
 ): ProblemChanges & Pick<Receiver, "told"> {
+  // The receiver sees what a viewer of its project sees. An empty project stands for the whole cluster.
   const person = { name, rights: [{ role: "view", project } as const] };
   const ended = told.filter(({ key }) => damper.hasEnded(key, nowMs));
   const known = new Map(
@@ -46,11 +47,17 @@ export function changesFor(
   for (const problem of problemsFor(view, person, lasting).filter(needsMessage)) {
     const { key, kind, text, owner } = problem;
     const before = known.get(key);
-    const grade = before ? damper.gradeAfter(before, problem, nowMs) : gradeOf(problem);
-    if (before ? grade > (before.grade ?? grade) : known.size < TOLD_MAX) {
+    if (before === undefined) {
+      if (known.size >= TOLD_MAX) continue;
       begun.push(problem);
-      known.set(key, { key, kind, text, owner, grade });
-    } else if (before) known.set(key, { ...before, grade });
+      known.set(key, { key, kind, text, owner, grade: gradeOf(problem) });
+      continue;
+    }
+    // A known problem is sent again only if its grade, which is its severity, has risen.
+    const grade = damper.gradeAfter(before, problem, nowMs);
+    const isWorse = before.grade !== undefined && grade > before.grade;
+    if (isWorse) begun.push(problem);
+    known.set(key, isWorse ? { key, kind, text, owner, grade } : { ...before, grade });
   }
   return { begun, ended, told: [...known.values()] };
 }
