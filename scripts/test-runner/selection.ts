@@ -44,8 +44,8 @@ const CI_LEVELS = [...SHORT_LEVELS, "integration", "chaos"];
 export const CI_E2E = [
   ...SHORT_E2E,
   ...e2e("services", "overlay", "overlay-publish", "compose", "compose-undo", "bucket"),
-  ...e2e("access", "clients", "companions", "containers", "disks"),
-  ...e2e("overlay-encrypted", "overlay-faults", "recovery", "standby", "stateful", "twin"),
+  ...e2e("access", "clients", "containers", "dependencies", "disks"),
+  ...e2e("overlay-clients", "overlay-encrypted", "recovery", "standby", "stateful", "twin"),
   ...e2e("edge", "judged-releases", "upgrade", "without-daemon"),
   ...e2e("core").map(file => withEngine(file, NEWEST_ENGINE)),
 ].sort();

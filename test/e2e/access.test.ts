@@ -1,97 +1,17 @@
 import t from "tap";
-import { labUnavailable, must, startLab, until, untilRunning } from "../support/e2e.ts";
+import { labUnavailable, startLab } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
-import { arrive, type Laptop, PEOPLE_PORT } from "../support/laptop.ts";
-
-/** Tests what people with each role can do with the real `docker`, in one of two projects. */
+import { PEOPLE_PORT } from "../support/laptop.ts";
+import { testManagers } from "./access/managers.ts";
+import { testRoles } from "./access/roles.ts";
 
 const skip = labUnavailable() ?? false;
 t.setTimeout(NO_TIMEOUT);
 
-/** Runs a command line of this person, and returns its output. */
-async function done(person: Laptop, command: string, input = ""): Promise<string> {
-  const { code, stdout, stderr } = await person.run(["sh", "-c", command], input);
-  if (code === 0) return stdout.trim();
-  throw new Error(`${command}: ${code}: ${stderr}`);
-}
-
-/** Returns the error of a command line that must fail. */
-async function refusal(person: Laptop, command: string): Promise<string> {
-  const { code, stdout, stderr } = await person.run(["sh", "-c", command]);
-  if (code !== 0) return stderr;
-  throw new Error(`${command} was not refused: ${stdout}`);
-}
-
-const stack = (version: number): string => `
-version: "3.8"
-services:
-  web:
-    image: shop/web:${version}
-    environment: { KEY: secret-value }
-    secrets: [key]
-    configs: [{ source: conf, target: /conf }]
-    volumes: ["data:/data"]
-    deploy: { replicas: 2 }
-secrets: { key: { file: ./key } }
-configs: { conf: { file: ./conf } }
-volumes: { data: {} }
-`;
-
-t.test("people with each role use one project", { skip }, async t => {
+t.test("access from other machines", { skip }, async t => {
   const daemonArgs = [`--api-addr=0.0.0.0:${PEOPLE_PORT}`];
-  const lab = await startLab(t, "access", { managers: 1, workers: 1, daemonArgs });
-  const m1 = lab.host("m1");
-  for (const version of [1, 2]) await m1.docker(["tag", "swarmd/web:1", `shop/web:${version}`]);
-  await must(m1, "service", "create", "--name", "blog_web", "swarmd/web:1");
-  const [dev, ci, guest] = await Promise.all([
-    arrive(lab, m1, "dev", ["deploy", "--project", "shop"]),
-    arrive(lab, m1, "ci", ["operate", "--project", "shop"]),
-    arrive(lab, m1, "guest", ["view", "--project", "shop"]),
-  ]);
-  await until("the port", async () => (await dev.run(["docker", "ps"])).code === 0);
-  const deploy = `cd ${dev.home} && docker stack deploy -c - shop`;
-  await done(dev, `cd ${dev.home} && echo k >key && echo c >conf`);
-
-  await t.test("deploy: a stack, and a shell on any host", async t => {
-    await done(dev, deploy, stack(1));
-    await untilRunning(m1, "shop_web", 2);
-    t.equal(await done(dev, "docker service ls --format '{{.Name}}'"), "shop_web");
-    t.match(await done(dev, "docker stack ps shop"), /shop_web\.2 .*Running/);
-    const nodes = await done(dev, "docker service ps shop_web --format '{{.Node}}'");
-    t.same(nodes.split("\n").sort(), ["m1", "w1"]);
-    for (const replica of ["shop_web.1", "shop_web.2"]) {
-      t.equal(await done(dev, `docker exec ${replica} cat /run/secrets/key /conf`), "k\nc");
-      t.equal(await done(dev, `docker cp ${replica}:/bin/busybox - | tar t`), "busybox");
-    }
-    t.match(await done(dev, "docker inspect shop_web"), /KEY=secret-value/);
-    t.match(await done(dev, "swarmd ps"), /shop_web\.1/);
-    t.match(await refusal(dev, "docker exec blog_web.1 true"), /No such container: blog_web\.1/);
-    t.match(await refusal(dev, "docker run shop/web:1"), /only allowed for cluster admins/);
-    const create = "docker service create --name shop_x --mount type=bind,src=/,dst=/host";
-    t.match(await refusal(dev, `${create} shop/web:1`), /host privileges \(mount of \/\)/);
-  });
-
-  await t.test("operate: another version, as a command and as a stack", async t => {
-    await done(ci, "docker service update --image shop/web:2 shop_web");
-    t.match(await done(dev, "docker service ls"), /shop\/web:2/);
-    await done(ci, "docker service rollback shop_web");
-    await done(ci, "docker service scale shop_web=1");
-    await done(ci, deploy, stack(2));
-    await untilRunning(m1, "shop_web", 2);
-    t.match(await done(dev, "docker exec shop_web.1 env"), /KEY=secret-value/);
-    t.match(await refusal(ci, "docker exec shop_web.1 env"), /needs the role deploy/);
-    t.match(await refusal(ci, "docker service rm shop_web"), /needs the role deploy/);
-    t.match(await refusal(ci, "docker service update --env-add A=1 shop_web"), /the role deploy/);
-  });
-
-  await t.test("view: logs, but no values", async t => {
-    t.match(await done(guest, "docker service inspect shop_web"), /KEY=\(hidden\)/);
-    t.match(await done(guest, "docker inspect shop_web.1"), /KEY=\(hidden\)/);
-    await done(guest, "docker service logs shop_web");
-    t.match(await refusal(guest, "docker service logs blog_web"), /blog_web/);
-    t.match(await refusal(guest, "docker service scale shop_web=3"), /needs the role operate/);
-  });
-
-  await done(dev, "docker stack rm shop");
-  t.equal(await done(dev, "docker service ls -q"), "");
+  const lab = await startLab(t, "access", { managers: 3, workers: 1, daemonArgs });
+  await t.test("people with each role use one project", t => testRoles(t, lab));
+  // This part is the last, because it leaves only one manager.
+  await t.test("admins use any manager", t => testManagers(t, lab));
 });

@@ -1,23 +1,18 @@
-import t from "tap";
+import type { Test } from "tap";
+import type { Lab } from "../../lab/lab.ts";
 import {
   census,
   containersOf,
   followersOf,
-  labUnavailable,
   leaderOf,
   must,
-  startLab,
   swarmd,
   tasksOf,
   until,
   untilRunning,
-} from "../support/e2e.ts";
-import { NO_TIMEOUT } from "../support/eventually.ts";
+} from "../../support/e2e.ts";
 
 /** Tests that services of a stack start after their dependencies and end before them. */
-
-const skip = labUnavailable() ?? false;
-t.setTimeout(NO_TIMEOUT);
 
 const shell = (...lines: readonly string[]): string =>
   JSON.stringify(["sh", "-c", lines.join("\n").replaceAll("$", "$$$$")]);
@@ -57,8 +52,7 @@ services:
 volumes: {log: {}}
 `;
 
-t.test("the order of services", { skip }, async t => {
-  const lab = await startLab(t, "order", { managers: 3, workers: 0 });
+export async function testOrder(t: Test, lab: Lab): Promise<void> {
   const leader = await leaderOf(lab);
   const [host = leader] = await followersOf(lab);
   const deploy = async (): Promise<void> => {
@@ -110,4 +104,4 @@ t.test("the order of services", { skip }, async t => {
       .docker(["run", "--rm", "-v", "shop_log:/log", "busybox", "cat", "/log/told"]);
     t.equal(told, "hello\n");
   });
-});
+}

@@ -1,17 +1,13 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import t from "tap";
-import { importProgram, programsUnavailable } from "../lab/programs.ts";
-import { labUnavailable, must, startLab, until, untilRunning } from "../support/e2e.ts";
-import { NO_TIMEOUT } from "../support/eventually.ts";
+import type { Test } from "tap";
+import type { Lab } from "../../lab/lab.ts";
+import { importProgram } from "../../lab/programs.ts";
+import { must, until, untilRunning } from "../../support/e2e.ts";
 
 /** Services start on a host that has never had their image, after Debian's registry has gone. */
 
-const skip = labUnavailable() ?? programsUnavailable() ?? false;
-t.setTimeout(NO_TIMEOUT);
-
-t.test("a failover needs no registry", { skip }, async t => {
-  const lab = await startLab(t, "registry-copies", { managers: 1, workers: 1 });
+export async function testLostRegistry(t: Test, lab: Lab): Promise<void> {
   const [m1, w1] = [lab.host("m1"), lab.host("w1")];
   const [app, idle] = ["127.0.0.1:5000/app:1", "127.0.0.1:5000/idle:1"];
   await importProgram("registry", [m1], ["registry"]);
@@ -22,7 +18,7 @@ t.test("a failover needs no registry", { skip }, async t => {
     await until("the registry takes the image", () => m1.docker(["push", image]));
     await m1.docker(["rmi", image]);
   }
-  const dir = join(lab.dir, "shop");
+  const dir = join(lab.dir, "blog");
   await mkdir(dir);
   await writeFile(
     join(dir, "compose.yaml"),
@@ -50,7 +46,7 @@ t.test("a failover needs no registry", { skip }, async t => {
   await must(m1, "node", "update", "--availability", "drain", "m1");
   await must(m1, "scale", "idle=1");
   for (const [service, image] of [
-    ["shop_app", app],
+    ["blog_app", app],
     ["idle", idle],
   ] as const) {
     const id = await until(`${service} runs on w1`, () =>
@@ -91,6 +87,10 @@ t.test("a failover needs no registry", { skip }, async t => {
   );
   await w1.stop();
   await w1.start();
-  await must(m1, "service", "update", "--force", "shop_app");
-  await untilRunning(m1, "shop_app", 1);
-});
+  await must(m1, "service", "update", "--force", "blog_app");
+  await untilRunning(m1, "blog_app", 1);
+
+  await must(m1, "node", "update", "--availability", "active", "m1");
+  await must(m1, "service", "rm", "other");
+  await must(m1, "compose", "--project-directory", dir, "down", "-v");
+}

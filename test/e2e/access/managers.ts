@@ -1,32 +1,21 @@
 import { spawn } from "node:child_process";
-import t from "tap";
-import {
-  followersOf,
-  labUnavailable,
-  must,
-  startLab,
-  until,
-  untilRunning,
-} from "../support/e2e.ts";
-import { NO_TIMEOUT } from "../support/eventually.ts";
-import { arrive, PEOPLE_PORT } from "../support/laptop.ts";
+import type { Test } from "tap";
+import type { Lab } from "../../lab/lab.ts";
+import { followersOf, must, until, untilRunning } from "../../support/e2e.ts";
+import { arrive } from "../../support/laptop.ts";
 
 /** Tests people on other machines, with the real `docker` and the files of `swarmd access add`. */
 
-const skip = labUnavailable() ?? false;
-t.setTimeout(NO_TIMEOUT);
-
-t.test("people use the cluster from other machines", { skip }, async t => {
-  const daemonArgs = [`--api-addr=0.0.0.0:${PEOPLE_PORT}`];
-  const lab = await startLab(t, "people", { managers: 3, workers: 0, daemonArgs });
+export async function testManagers(t: Test, lab: Lab): Promise<void> {
   const m1 = lab.host("m1");
-  await must(m1, "service", "create", "--name", "web", "--replicas", "3", "swarmd/web:1");
+  const replicas = ["--replicas", "3", "--constraint", "node.role==manager"];
+  await must(m1, "service", "create", "--name", "web", ...replicas, "swarmd/web:1");
   await untilRunning(m1, "web", 3);
   const ada = await arrive(lab, m1, "ada", ["admin"]);
   const bob = await arrive(lab, m1, "bob", ["admin"]);
 
   await t.test("docker and swarmd work as on a manager", async t => {
-    t.equal((await ada.must("docker", "node", "ls", "-q")).split("\n").length, 3);
+    t.equal((await ada.must("docker", "node", "ls", "-q")).split("\n").length, 4);
     t.equal((await ada.must("swarmd", "ps", "-q")).split("\n").length, 3);
     const lines = "a line\n".repeat(50_000);
     for (const replica of ["web.1", "web.2", "web.3"]) {
@@ -74,4 +63,4 @@ t.test("people use the cluster from other machines", { skip }, async t => {
     await until("the port", async () => (await bob.run(bob.dockerAt(left, "ps"))).code === 0);
     t.match(await must(left, "access", "ls"), /^bob +admin/m);
   });
-});
+}

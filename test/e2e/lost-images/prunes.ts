@@ -1,11 +1,9 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import t from "tap";
-import type { LabHost } from "../lab/lab.ts";
-import { programsUnavailable } from "../lab/programs.ts";
-import type { RunResult } from "../lab/run.ts";
-import { labUnavailable, must, startLab, until } from "../support/e2e.ts";
-import { NO_TIMEOUT } from "../support/eventually.ts";
+import type { Test } from "tap";
+import type { Lab, LabHost } from "../../lab/lab.ts";
+import type { RunResult } from "../../lab/run.ts";
+import { must, until } from "../../support/e2e.ts";
 
 /** Deployment scripts with `compose down` and `docker system prune -af`, on a single manager. */
 
@@ -44,11 +42,7 @@ services:
 secrets: {key: {file: motd}}
 `;
 
-const skip = labUnavailable() ?? programsUnavailable() ?? false;
-t.setTimeout(NO_TIMEOUT);
-
-t.test("a project outlasts down and prunes", { skip }, async t => {
-  const lab = await startLab(t, "down-and-prune", { managers: 1, workers: 1 });
+export async function testPrunes(t: Test, lab: Lab): Promise<void> {
   const [m1, w1] = [lab.host("m1"), lab.host("w1")];
   const dir = join(lab.dir, "shop");
   await mkdir(dir);
@@ -185,4 +179,4 @@ t.test("a project outlasts down and prunes", { skip }, async t => {
     await compose("rollback");
     await untilServes("v6");
   });
-});
+}

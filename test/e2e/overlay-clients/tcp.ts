@@ -1,12 +1,9 @@
-import t from "tap";
-import { labUnavailable, must, nodeOf, swarmd, until, untilRunning } from "../support/e2e.ts";
-import { NO_TIMEOUT } from "../support/eventually.ts";
-import { overlayRig } from "../support/overlay-rig.ts";
-import { networkOf, startTcpClients, TCP_ECHO, TCP_PORT } from "../support/tcp-clients.ts";
+import type { Test } from "tap";
+import { must, nodeOf, swarmd, until, untilRunning } from "../../support/e2e.ts";
+import type { OverlayRig } from "../../support/overlay-rig.ts";
+import { networkOf, startTcpClients, TCP_ECHO, TCP_PORT } from "../../support/tcp-clients.ts";
 
 /** Open connections between containers meet firewalls, and a host that dies. */
-
-t.setTimeout(NO_TIMEOUT);
 
 /** Both accept only answers and the documented ports. */
 const FIREWALLS = `
@@ -16,12 +13,11 @@ iptables -P INPUT DROP
 nft 'table inet wall { chain input { type filter hook input priority 0; policy drop; iif lo accept;
   ct state established,related accept; tcp dport 2377 accept; udp dport { 4789, 51820, 51821 } accept; }; }'`;
 
-t.test("open connections", { skip: labUnavailable() ?? false }, async t => {
-  const rig = await overlayRig(t, "faults", { managers: 1, workers: 1 });
+export async function testTcpClients(t: Test, rig: OverlayRig): Promise<void> {
   const { lab, m1 } = rig;
   const w1 = lab.host("w1");
-  await m1.swarmDocker(["network", "create", "-d", "overlay", "--ipv6", "-o", "encrypted", "blue"]);
-  const on = (host: string) => ["--init", "--network=blue", `--constraint=node.hostname==${host}`];
+  await m1.swarmDocker(["network", "create", "-d", "overlay", "--ipv6", "-o", "encrypted", "gray"]);
+  const on = (host: string) => ["--init", "--network=gray", `--constraint=node.hostname==${host}`];
   await rig.create("db", ...on("w1"), "-p", `${TCP_PORT}:${TCP_PORT}`, "busybox", ...TCP_ECHO);
   await rig.create("app", ...on("m1"), "busybox", ...TCP_ECHO);
   for (const name of ["db", "app"]) await untilRunning(m1, name, 1);
@@ -36,7 +32,7 @@ t.test("open connections", { skip: labUnavailable() ?? false }, async t => {
     startTcpClients(await networkOf(m1, app.id), addrs),
     startTcpClients(lab.clientCommand([]), [m1.addr]),
   ];
-  const reverse = startTcpClients(await networkOf(w1, db.id), [await rig.addressOf(app, "blue")]);
+  const reverse = startTcpClients(await networkOf(w1, db.id), [await rig.addressOf(app, "gray")]);
   for (const one of [...clients, reverse]) t.teardown(one.stop);
   const expected: string[] = [];
   const untilAllGet = async (event: string): Promise<void> => {
@@ -86,4 +82,4 @@ t.test("open connections", { skip: labUnavailable() ?? false }, async t => {
   await w1.heal();
   await must(w1, "leave");
   t.notMatch(await w1.exec(["sh", "-c", "iptables -S; nft list ruleset"]), "swg");
-});
+}

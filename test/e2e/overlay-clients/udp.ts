@@ -1,22 +1,23 @@
-import t from "tap";
-import { labUnavailable, must, runningOf, until } from "../support/e2e.ts";
-import { NO_TIMEOUT } from "../support/eventually.ts";
-import { overlayRig } from "../support/overlay-rig.ts";
-import { startUdpClients, UDP_PORT, UDP_SERVER, type UdpClients } from "../support/udp-clients.ts";
+import type { Test } from "tap";
+import { census, must, runningOf, until } from "../../support/e2e.ts";
+import type { OverlayRig } from "../../support/overlay-rig.ts";
+import {
+  startUdpClients,
+  UDP_PORT,
+  UDP_SERVER,
+  type UdpClients,
+} from "../../support/udp-clients.ts";
 
 /**
  * Tests UDP clients that keep their socket while the tasks of a service change. The kernel takes all
  * packets of such a client for one flow, which stays with the server that it once chose.
  */
 
-const skip = labUnavailable() ?? false;
-t.setTimeout(NO_TIMEOUT);
-
 /** Answers that show that a flow stays where it is. */
 const SEVERAL = 5;
 
-t.test("UDP clients that keep their socket", { skip }, async t => {
-  const { lab, m1, one } = await overlayRig(t, "udp", { managers: 1, workers: 1 });
+export async function testUdpClients(t: Test, rig: OverlayRig): Promise<void> {
+  const { lab, m1, one } = rig;
   const w1 = lab.host("w1");
   await m1.swarmDocker(["network", "create", "-d", "overlay", "--ipv6", "blue"]);
   const clients: UdpClients[] = [];
@@ -116,4 +117,7 @@ t.test("UDP clients that keep their socket", { skip }, async t => {
       }
     }
   });
-});
+
+  await must(m1, "service", "rm", "echo", "app");
+  await until("no container is left", async () => (await census(lab.hosts())).length === 0);
+}

@@ -1,24 +1,21 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import t from "tap";
-import type { ApiTask } from "../../cli/types.ts";
-import type { LabHost } from "../lab/lab.ts";
+import type { Test } from "tap";
+import type { ApiTask } from "../../../cli/types.ts";
+import type { Lab, LabHost } from "../../lab/lab.ts";
 import {
   census,
   disturbances,
-  labUnavailable,
   leaderOf,
   must,
   nodeOf,
   runningOf,
   serviceOf,
-  startLab,
   swarmd,
   tasksOf,
   until,
   untilRunning,
-} from "../support/e2e.ts";
-import { NO_TIMEOUT } from "../support/eventually.ts";
+} from "../../support/e2e.ts";
 
 /** Tests companions on real Engines. */
 
@@ -28,15 +25,12 @@ const APP = "swarmd/app:1";
  * The leader's own node is silent until its swarmd runs again. It keeps its tasks for this time.
  */
 const PATIENT_HEARTBEAT = "30s";
-const skip = labUnavailable() ?? false;
-t.setTimeout(NO_TIMEOUT);
 
 function placesOf(tasks: readonly ApiTask[]): string[] {
   return tasks.map(({ Slot, NodeID }) => `${Slot} ${NodeID}`).sort();
 }
 
-t.test("companions", { skip }, async t => {
-  const lab = await startLab(t, "companions", { managers: 3, workers: 1 });
+export async function testCompanions(t: Test, lab: Lab): Promise<void> {
   const [m1, w1] = [lab.host("m1"), lab.host("w1")];
   /** Waits until the companion reaches the program of its main task. */
   const untilAnswered = (host: LabHost, task: string): Promise<boolean> => {
@@ -106,7 +100,7 @@ t.test("companions", { skip }, async t => {
   });
 
   await t.test("a stack with a shared network can be deployed and removed", async () => {
-    const file = join(lab.dir, "shop.yml");
+    const file = join(lab.dir, "blog.yml");
     await writeFile(
       file,
       `services:\n  web: { image: "${WEB}", deploy: { replicas: 2 } }\n` +
@@ -117,10 +111,10 @@ t.test("companions", { skip }, async t => {
       return (await tasksOf(m1, "log")).every(({ Status }) => Status.State === "shutdown");
     });
     await must(m1, "service", "rm", "log");
-    await must(m1, "stack", "deploy", "-c", file, "shop");
-    await untilRunning(m1, "shop_ask", 2);
-    await untilAnswered(m1, "shop_ask.2");
-    await must(m1, "stack", "rm", "shop");
+    await must(m1, "stack", "deploy", "-c", file, "blog");
+    await untilRunning(m1, "blog_ask", 2);
+    await untilAnswered(m1, "blog_ask.2");
+    await must(m1, "stack", "rm", "blog");
     await until("its containers are gone", async () => (await census(lab.hosts())).length === 0);
   });
-});
+}
