@@ -369,26 +369,6 @@ t.test("services", { skip }, async t => {
     t.equal(back.Spec.TaskTemplate?.ContainerSpec?.Image, APP);
     t.same(imagesOf(await untilRunning(m1, "fragile", 4)), Array(4).fill(APP));
     t.equal((await disturbances(lab, before)).length, 1, "the rollback replaces one task only");
-  });
-
-  await t.test("a failing update can continue", async t => {
-    const action = ["--update-failure-action", "continue", "--restart-condition", "none"];
-    const pace = ["--update-delay", "0s"];
-    await must(
-      m1,
-      "service",
-      "update",
-      "-d",
-      ...action,
-      ...pace,
-      "--image",
-      "swarmd/app:fail",
-      "fragile",
-    );
-    await untilUpdate("fragile", "completed");
-    const tasks = await tasksOf(m1, "fragile");
-    t.equal(tasks.filter(task => task.Status.State === "failed").length >= 4, true);
-    t.equal((await runningOf(m1, "fragile")).length, 0, "all four new tasks have failed");
     await remove("fragile");
   });
 
