@@ -56,7 +56,7 @@ export function stoppedServiceNamed(view: StateView, name: string): Service | un
 /** The name that `compose run --name` has given a one-off job. It is stored as the first network alias. */
 export function runNameOf(spec: ServiceSpec | undefined): string | undefined {
   const { oneOff, labels, networks } = readService(spec);
-  return oneOff === null || stackOf(labels) === null ? undefined : networks[0]?.Aliases[0];
+  return oneOff === null || stackOf(labels) === "" ? undefined : networks[0]?.Aliases[0];
 }
 
 export function hasRunName(view: StateView, task: Task, name: string): boolean {

@@ -1,5 +1,6 @@
 import t from "tap";
-import { containerNamesOf } from "../../../../src/model/service/container-names.ts";
+import { containerNamesOf, runNameOf } from "../../../../src/model/service/container-names.ts";
+import { asOneOff } from "../../../../src/model/service/one-off.ts";
 import { ProjectCluster, projectSpec } from "../../../support/project-cluster.ts";
 
 /** Deploys the service `db` of a project. Without a name, the request is that of 0.7. */
@@ -57,4 +58,11 @@ t.test("a user's container keeps its name, which only its own project may take o
 
 t.test("an invalid name is refused", async t => {
   await t.rejects(deploy(new ProjectCluster(), "shop", "a/b"), /not a valid container name/);
+});
+
+t.test("only a one-off job of a project is named by its first alias", async t => {
+  const TaskTemplate = { Networks: [{ Target: "net", Aliases: ["dump"] }] };
+  const { Labels = {} } = projectSpec("db");
+  t.equal(runNameOf(asOneOff({ Labels, TaskTemplate }, false)), "dump");
+  t.equal(runNameOf(asOneOff({ TaskTemplate }, false)), undefined);
 });
