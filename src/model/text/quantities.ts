@@ -55,6 +55,7 @@ export function formatDuration(ns: number): string {
   return `${sign}${hours === 0 ? "" : `${hours}h`}${minutes % 60}m${seconds}`;
 }
 
+/** `ns / unit` as a decimal without trailing zeros. `unit` is a power of ten. */
 function decimal(ns: number, unit: number): string {
   const whole = Math.floor(ns / unit);
   const digits = String(unit).length - 1;
@@ -75,6 +76,7 @@ const GO_FLOAT = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i;
  * Reads "64M", "1.5 GiB" or a plain number in bytes. Units are powers of 1024 (units.RAMInBytes).
  */
 export function parseSize(text: string): number {
+  // The number ends at the last digit, dot or space. The rest is the unit.
   const at = Math.max(...[..."0123456789. "].map(char => text.lastIndexOf(char)));
   if (at < 0) throw badRequest(`invalid size: '${text}'`);
   const number = text.slice(0, text[at] === " " ? at : at + 1);
@@ -106,6 +108,7 @@ export function parseCpus(text: string): number {
   if (whole === "" && fraction === "") {
     throw badRequest(`failed to parse ${text} as a rational number`);
   }
+  // Move the decimal point in the text, because a multiplication of floats would round.
   const shift = NANO_DIGITS + Number(exponent) - fraction.length;
   const digits = whole + fraction;
   const cut = shift < 0 ? digits.slice(shift) : "";

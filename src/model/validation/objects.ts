@@ -146,20 +146,18 @@ function validateIpam({
   if (subnet === null) {
     throw badRequest(`Invalid subnet ${Subnet} : invalid CIDR address: ${Subnet}`);
   }
-  const pool = range === "" ? null : parseCidr(range);
-  if (range !== "" && (pool === null || !networkContains(subnet, pool.base))) {
-    throw refusal(
-      pool === null
-        ? `ipam configuration: invalid range ${range}`
-        : `ipam configuration: subnet ${Subnet} does not contain range ${range}`,
-    );
+  if (range !== "") {
+    const pool = parseCidr(range);
+    if (pool === null) throw refusal(`ipam configuration: invalid range ${range}`);
+    if (!networkContains(subnet, pool.base)) {
+      throw refusal(`ipam configuration: subnet ${Subnet} does not contain range ${range}`);
+    }
   }
-  const address = gateway === "" ? null : parseIp(gateway);
-  if (gateway !== "" && (address === null || !networkContains(subnet, address))) {
-    throw refusal(
-      address === null
-        ? `ipam configuration: invalid gateway ${gateway}`
-        : `ipam configuration: subnet ${Subnet} does not contain gateway ${gateway}`,
-    );
+  if (gateway !== "") {
+    const address = parseIp(gateway);
+    if (address === null) throw refusal(`ipam configuration: invalid gateway ${gateway}`);
+    if (!networkContains(subnet, address)) {
+      throw refusal(`ipam configuration: subnet ${Subnet} does not contain gateway ${gateway}`);
+    }
   }
 }

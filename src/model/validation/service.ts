@@ -123,7 +123,9 @@ function checkCredentialSpec({ Privileges: privileges }: ContainerSpec): void {
     ["config", spec.Config],
     ["file", spec.File],
     ["registry", spec.Registry],
-  ].flatMap(([name, value]) => ((value ?? "") === "" ? [] : [`"${name}"`]));
+  ]
+    .filter(([, value]) => (value ?? "") !== "")
+    .map(([name]) => `"${name}"`);
   const prefix = "invalid CredentialSpec: ";
   if (given.length === 0) {
     throw badRequest(

@@ -28,6 +28,7 @@ export function validateTaskSpec(task: TaskSpec): void {
   validateGenericResources(task.Resources?.Reservations);
   validateMemoryOrder(task.Resources);
   validateRestartPolicy(task.RestartPolicy);
+  // Parsed only because this throws for an invalid constraint.
   parseConstraints(task.Placement?.Constraints ?? []);
   const container = task.ContainerSpec;
   if (container === undefined) throw refusal("TaskSpec: missing runtime");
@@ -40,10 +41,9 @@ function validateAmounts(amounts: ResourceLimits | ResourceReservations | undefi
   const nanoCpus = amounts?.NanoCPUs ?? 0;
   const memory = amounts?.MemoryBytes ?? 0;
   if (nanoCpus !== 0 && !(nanoCpus >= MIN_NANO_CPUS)) {
-    const [cpus, least] = [nanoCpus, MIN_NANO_CPUS].map(value => value / NANO_CPUS_PER_CPU);
-    throw refusal(
-      `invalid cpu value ${goFloat(cpus ?? 0)}: Must be at least ${goFloat(least ?? 0)}`,
-    );
+    const cpus = goFloat(nanoCpus / NANO_CPUS_PER_CPU);
+    const least = goFloat(MIN_NANO_CPUS / NANO_CPUS_PER_CPU);
+    throw refusal(`invalid cpu value ${cpus}: Must be at least ${least}`);
   }
   if (memory !== 0 && !(memory >= MIN_MEMORY_BYTES)) {
     throw refusal(`invalid memory value ${memory}: Must be at least 4MiB`);
@@ -86,6 +86,7 @@ function validateRestartPolicy(policy: RestartPolicy | undefined): void {
 interface Reference {
   readonly id: string;
   readonly name: string;
+  /** Null if the target is not a file. */
   readonly fileName: string | null;
   readonly hasTarget: boolean;
 }

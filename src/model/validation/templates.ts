@@ -39,6 +39,7 @@ export function validateTemplates(spec: ServiceSpec, present?: ServiceSpec): voi
   const { Hostname: hostname = "", Env: env = [], Mounts: mounts = [] } = container;
   withErrorPrefix("expanding hostname failed", () => expandName(hostname, context));
   withErrorPrefix("expanding env failed", () => {
+    // The variables of a compose service are not templates.
     if (readService(spec).isCompose) return;
     for (const entry of env)
       withErrorPrefix(`expanding env ${goQuote(entry)}`, () => expand(entry));
@@ -71,6 +72,7 @@ function checkMount(mount: Mount, context: GoStruct, expand: Expand): void {
   withErrorPrefix(`expanding mount target ${goQuote(target)}`, () => expand(target));
   withErrorPrefix(`expanding mount source ${goQuote(source)}`, () => {
     expand(source);
+    // A source is also expanded as a volume's name, which has lower limits.
     expandName(source, context);
   });
   for (const [key, value] of Object.entries(volume?.Labels ?? {})) {

@@ -79,5 +79,8 @@ export function lastRemoval(view: StateView, name: string, untilMs: number): num
 /** Whether a restore still has to read the local backup copy that the volume's node holds. */
 export function isCopyInUse(view: StateView, name: string): boolean {
   const { step, names = [], backups = [] } = moveOf(view, name) ?? {};
-  return step === undefined && backups[names.indexOf(name)]?.heldAtMs !== undefined;
+  const readsHeldCopy = backups[names.indexOf(name)]?.heldAtMs !== undefined;
+  // The restore records its first step after it has fetched the data.
+  const isFetching = step === undefined;
+  return isFetching && readsHeldCopy;
 }

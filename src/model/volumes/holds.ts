@@ -165,9 +165,9 @@ export function holdOnTask(
   const names = withCompanions(view, { id: task.serviceId, spec }).flatMap(service =>
     neededVolumes(view, service, task.slot, nodeId),
   );
-  return (
-    holdsAgainst(view, names, action).find(hold => (hold.nodeId ?? nodeId) === nodeId) ?? ofProject
-  );
+  const appliesToNode = (hold: Hold): boolean =>
+    hold.nodeId === undefined || hold.nodeId === nodeId;
+  return holdsAgainst(view, names, action).find(appliesToNode) ?? ofProject;
 }
 
 /** The volumes of which the slot must get the right copy. */
@@ -184,6 +184,7 @@ function neededVolumes(
   ]);
   const { isGlobal, data } = readService(service.spec);
   const acceptsAnyCopy = isGlobal || data === "disposable";
+  // A kept volume, whose tasks wait for its data, needs the right copy whichever service mounts it.
   return [...mounted].filter(name => !acceptsAnyCopy || isKept(view, name));
 }
 
@@ -194,7 +195,10 @@ export function togglesHold({ table, before, after }: RowEvent): boolean {
   return table === "standbys" && isAheadOfHome(before) !== isAheadOfHome(after);
 }
 
+/** Whether the standby's copy has newer data than the home, the node whose copy the tasks use. */
 function isAheadOfHome(row: Standby | null): boolean {
+  // `isHomeEmpty` means that the home has lost data that the copy has, and `isHomeOlder` that it still has
+  // older data. If the copy is detached, the difference has a known reason.
   return Boolean(row?.isHomeEmpty && row.isHomeOlder && row.copy && !row.copy.isDetached);
 }
 

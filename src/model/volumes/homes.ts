@@ -102,7 +102,9 @@ export function leaveChanges(
   fields: Pick<Partial<SlotVolume>, "releasedTask" | "lineage" | "lostWrites"> = {},
 ): readonly Change[] {
   const { id, version: ifVersion } = volume;
-  const left = { ...AS_LEFT, ...(readVolume(volume).lineage && { lineage: "" }), ...fields };
+  // With a lineage, the copy would count as left by a move, and a later move could overwrite it.
+  const withoutLineage = readVolume(volume).lineage && { lineage: "" };
+  const left = { ...AS_LEFT, ...withoutLineage, ...fields };
   return [
     ...forgetRuns(view, volume.nodeId, [volume.name]),
     { op: "patch", table: "volumes", id, fields: left, ifVersion },

@@ -15,7 +15,11 @@ import { standbysOf } from "./standbys.ts";
 import { isDormant } from "./superseded.ts";
 import { isKept, isRemote, mountedNames, usersOf } from "./users.ts";
 
-/** Builds the lists of `swarmd volume ls` from the stored records, the tasks, and the reports of nodes. */
+/**
+ * Builds the lists of `swarmd volume ls` from the stored records, the tasks, and the reports of nodes. A
+ * record describes one node's copy of a volume. The copy that tasks use is the *home*; the others are
+ * *left*. A volume is *kept* if its tasks wait for its data, and *plain* if it has no `swarmd.data=keep`.
+ */
 
 /**
  * Whether tasks use this copy, or would. The volume of a stateful replica that was scaled away is not in
@@ -23,14 +27,16 @@ import { isKept, isRemote, mountedNames, usersOf } from "./users.ts";
  */
 export function isInUse(view: StateView, volume: VolumeFields): boolean {
   if (!isHome(volume)) return false;
-  const owner = view.serviceByName(volume.serviceName);
+  const ownService = view.serviceByName(volume.serviceName);
   const isScaledDown = (service: Service): boolean => {
     const { stateful, startedReplicas } = readService(service.spec);
     return stateful && volume.slot > startedReplicas;
   };
-  if (owner && !isScaledDown(owner) && isTie(view, owner, volume.slot, volume)) return true;
+  // The copy still ties a slot of the recorded service to this node, or another service mounts it.
+  if (ownService && !isScaledDown(ownService) && isTie(view, ownService, volume.slot, volume))
+    return true;
   return usersOf(view, volume.name).some(({ service }) => {
-    return service !== owner && !readService(service.spec).isGlobal;
+    return service !== ownService && !readService(service.spec).isGlobal;
   });
 }
 
@@ -68,8 +74,8 @@ export function keptVolumes(view: StateView): readonly VolumeView[] {
   const all = [...view.table("volumes").all()];
   const listed = all.filter(volume => {
     const { state, owner } = readVolume(volume);
-    const isUnlabeled = owner === "plain" && !isInUse(view, volume);
-    return state !== "remote" && !isUnlabeled && isKeptRecord(view, volume);
+    const isUnusedPlain = owner === "plain" && !isInUse(view, volume);
+    return state !== "remote" && !isUnusedPlain && isKeptRecord(view, volume);
   });
   return listed.map(volume => viewOf(view, volume));
 }
@@ -168,6 +174,7 @@ function dataOf(
     .table("nodes")
     .unordered()
     .filter(({ id }) => id !== volume.nodeId);
+  // A service can leave if another node meets its constraints, and no kept volume ties its slot to this node.
   const canLeave = (service: Service): boolean =>
     others.some(readService(service.spec).placement.meets) &&
     !tiesOf(view, service, volume.slot).some(

@@ -35,6 +35,7 @@ export function whyIrreplaceable(view: StateView, nodeId: string, name: string):
  */
 export function adoptLostWrites(view: StateView, failover: Failover): readonly Change[] {
   const { fromId, toId, atMs, dataAtMs, names, keptAs } = failover;
+  // Once the old home has returned, its copies have the names in `keptAs`: `NAME.before-…`.
   return (keptAs ?? names).flatMap((kept): readonly Change[] => {
     const record = recordOn(view, fromId, kept);
     if (record === undefined || isHome(record) || record.lostWrites !== undefined) return [];

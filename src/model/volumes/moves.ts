@@ -54,6 +54,7 @@ export function isRoutine({ kind }: VolumeMove): boolean {
 
 /** Whether the move does no work at present. Its message says what it waits for. */
 export function isWaiting({ phase, step, waitsFor }: VolumeMove): boolean {
+  // "filled": the restore of a project has fetched its data for this node.
   return phase === "copying" && (step === "filled" || Boolean(waitsFor));
 }
 
@@ -117,8 +118,10 @@ export function servicesToResume(view: StateView, move: VolumeMove): readonly Se
   if (move.phase === "copying") return [];
   return interruptedServices(view, move).filter(({ id, spec, pendingDelete }) => {
     if (pendingDelete || !runsContinuously(spec)) return false;
+    // A stopped service runs again only if this move has stopped it.
     if (isStopped(spec)) return move.stopped?.includes(spec.Name);
     const isBack = view.tasksOfService(id).some(task => isServing(view, task));
+    // A "step" does its work once, like a migration, so it is not expected back.
     return readService(spec).replicas !== 0 && !isBack && roleOf(view, { id, spec }) !== "step";
   });
 }

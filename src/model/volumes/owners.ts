@@ -14,9 +14,9 @@ import type { StateView } from "../state/view.ts";
  * label.
  */
 export function claimedVolumes(spec: ServiceSpec): readonly string[] {
-  return readService(spec).mounts.flatMap(({ Source = "", VolumeOptions }) =>
-    stackOf(VolumeOptions?.Labels) === "" ? [] : Source,
-  );
+  return readService(spec)
+    .mounts.filter(({ VolumeOptions }) => stackOf(VolumeOptions?.Labels) !== "")
+    .map(({ Source = "" }) => Source);
 }
 
 /** A service of another stack that claims the volume. */

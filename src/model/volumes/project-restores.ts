@@ -35,8 +35,10 @@ function phaseOf(parts: readonly VolumeMove[]): RestorePhase {
   if (parts.some(({ isTorn }) => isTorn)) return "torn";
   if (parts.some(({ acceptedBy }) => acceptedBy !== undefined)) return "accepted";
   if (isAny("failed")) return "failed";
+  // All moves have ended. `stopped` lists the services that are still to be started.
   if (!parts.some(isUnderWay))
     return parts.some(({ stopped }) => stopped?.length) ? "starting" : "done";
+  // A move records its first step after it has fetched its data.
   if (parts.some(({ step }) => step === undefined)) return "fetching";
   if (parts.every(({ phase }) => phase === "copying")) return "waiting";
   return isAny("copying") || isAny("stopping") ? "stopping" : "replacing";
@@ -71,7 +73,9 @@ export function stopsServices(view: StateView, stack: string): boolean {
 
 /** The services that restores have stopped, and have not started after their failure. */
 export function leftStopped(view: StateView, stack: string): readonly string[] {
-  return restoreMovesOf(view, stack).flatMap(move => (move.isTorn && move.stopped) || []);
+  return restoreMovesOf(view, stack)
+    .filter(({ isTorn }) => isTorn)
+    .flatMap(({ stopped }) => stopped ?? []);
 }
 
 /** The restore that has left the stack's volumes half replaced, if there is one. */

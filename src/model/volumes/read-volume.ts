@@ -52,6 +52,7 @@ export function readVolume(row: VolumeFields): VolumeRecord {
 
 function stateOf({ kind, releasedTask, lineage }: VolumeFields): VolumeState {
   if (kind === "remote") return "remote";
+  // `releasedTask` is null for a home. Any string, even an empty one, means that the copy was left.
   if (releasedTask === null) return "home";
   return lineage ? "moved" : "left";
 }

@@ -9,8 +9,8 @@ import { isKept } from "./users.ts";
 
 /**
  * Updates the records of a node's volumes when the node is removed:
- * - The home of a kept volume stays, so that its tasks keep waiting. So do lost writes that were set
- *   aside.
+ * - The home (the copy in use) of a kept volume stays, so that its tasks keep waiting for the data. So do
+ *   lost writes, the last ones before a failover, if they were set aside under another name.
  * - An old copy of a kept or stateful volume is marked as superseded, in case the host joins again.
  * - All other records are deleted, so stateful replicas start with new volumes.
  */
@@ -22,12 +22,15 @@ export function recordsAfterRemoval(view: StateView, nodeId: string): readonly C
     const { state, owner } = readVolume(row);
     // Lost writes are remembered only if they were set aside. Under the volume's own name, they could
     // not be told from a later copy on a host of that name.
-    const isSetAside = (lostWritesOf(row)?.name ?? name) !== name;
+    const originalName = lostWritesOf(row)?.name ?? name;
+    const isSetAside = originalName !== name;
     const isKeptHome =
       state === "home" && owner !== "stateful" && (owner === "kept" || isKept(view, name));
     const stays = isSetAside || isKeptHome;
     const isOld = state === "left" || state === "moved";
-    if (!stays && isOld && (owner !== "plain" || row.isSuperseded)) return supersede(view, row);
+    // A superseded record has the owner "plain", whatever it was before.
+    const wasKeptOrStateful = owner !== "plain" || row.isSuperseded;
+    if (!stays && isOld && wasKeptOrStateful) return supersede(view, row);
     if (!stays || node === undefined) return { op: "delete", table: "volumes", id };
     return {
       op: "patch",

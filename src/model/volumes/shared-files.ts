@@ -25,6 +25,9 @@ export function withSharedFiles(
     mount => pathOf(mount) !== null && !mount.VolumeOptions?.Subpath,
   );
   const volumes = [...new Map(wholeVolumeMounts.map(mount => [mount.Source, mount])).values()];
+  // The mount with the labels of the deployed one, which name the new files. It keeps its own `outranks`
+  // label, the only one that differs between mounts of a volume. Returns the same object if the files are the
+  // same.
   const renewed = (mount: Mount): Mount => {
     const other = isFilled(mount) ? newest.get(mount.Source) : undefined;
     if (other === undefined || filesOf(other) === filesOf(mount)) return mount;
@@ -61,12 +64,16 @@ function innerMounts(
   present: readonly Mount[],
   volumes: readonly Mount[],
 ): readonly Mount[] {
-  const [path, { Target: top = "", ReadOnly }] = [pathOf(outer), outer];
-  const deeper = present.flatMap(({ Target = "" }) => (Target.length > top.length ? Target : []));
+  const path = pathOf(outer);
+  const { Target: top = "", ReadOnly } = outer;
+  const deeper = present
+    .map(({ Target = "" }) => Target)
+    .filter(target => target.length > top.length);
   return volumes.flatMap(({ ReadOnly: _other, ...inner }) => {
     const innerPath = pathOf(inner) ?? "";
     if (path === null || !innerPath.startsWith(`${path}/`)) return [];
     const Target = joined(top, innerPath.slice(path.length + 1));
+    // Skip a target that a deeper mount of the service already covers, or that may lie outside `outer`.
     if (isInAny(deeper, Target) || Target.split("/").includes("..")) return [];
     const Labels = splitRank(inner.VolumeOptions?.Labels).labels;
     const VolumeOptions = { ...inner.VolumeOptions, Labels };

@@ -85,9 +85,11 @@ export function isTie(
   const { name: serviceName, stateful } = readService(service.spec);
   const isOwn = volume.serviceName === serviceName && volume.slot === slot;
   const isNamed = isIn(namesOfSlot(service, slot), volume.name);
+  if (!isOwn && !isNamed) return false;
   // A stateful replica takes over another stateful replica's volume only after a search of the nodes.
-  if (!isOwn && (!isNamed || (stateful && owner === "stateful"))) return false;
+  if (!isOwn && stateful && owner === "stateful") return false;
   const node = view.table("nodes").get(volume.nodeId);
+  // After the removal of its node, only a kept volume (`swarmd.data=keep`) makes the slot wait.
   if (node === undefined) return owner === "kept" && isNamed;
   return isIn(volumesOn(service, slot, node), volume.name);
 }

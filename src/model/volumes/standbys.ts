@@ -67,7 +67,9 @@ export function imagesToTakeOver(
   names: readonly string[],
 ): ReadonlyMap<string, string> {
   const images = new Map<string, string>();
-  for (const { service } of groupOf(view, names, () => false).users) {
+  // Only the users of these volumes count, so no other volume joins the group.
+  const { users } = groupOf(view, names, () => false);
+  for (const { service } of users) {
     const tasks = view.tasksOfService(service.id).filter(task => isWanted(task.desiredState));
     const specs = [...tasks.flatMap(task => specOfTask(view, task)?.spec ?? []), service.spec];
     for (const spec of specs)
@@ -184,10 +186,13 @@ export function detached({ copy }: Standby): Pick<Standby, "copy"> {
 export function standbysAfter(view: StateView, move: VolumeMove): readonly Change[] {
   return standbysOf(view, move.names).map(row => {
     const disarmed = { isArmed: false, reason: "", triedFor: "" };
+    // The move did not use this standby's copy.
     if (row.id !== move.standbyId || row.copy === null) {
-      // The user has chosen other data than the copy's.
+      // If the home had lost data (`isHomeEmpty`), the user has now chosen other data than the copy's.
       return patchOf("standbys", row, { ...disarmed, ...(row.isHomeEmpty && detached(row)) });
     }
+    // The node with the copy has become the home. After a planned move the two nodes swap roles. After a
+    // failover there is no copy until the next round.
     const { homeId: fromId, names, copy } = row;
     const nodeIds = [...row.nodeIds.filter(id => id !== move.toId), fromId];
     const swapped = { ...disarmed, homeId: move.toId, nodeIds, isHomeEmpty: false };

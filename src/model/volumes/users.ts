@@ -30,7 +30,8 @@ export interface VolumeUser {
 function slotsOf({ spec }: Mounting): readonly number[] {
   const isNumbered = readService(spec).mode === "replicated";
   const length = Math.min(mostSlotsOf(spec), NAMED_SLOTS_MAX);
-  return Array.from({ length }, (_, i) => i + Number(isNumbered));
+  const first = isNumbered ? 1 : 0;
+  return Array.from({ length }, (_, i) => first + i);
 }
 
 /** The volume names that the slot mounts on any node. Drivers of unknown scope count as local. */
@@ -47,9 +48,11 @@ export function mountedNames(service: Mounting): ReadonlyMap<string, number | nu
 
 function readNames(service: Mounting): ReadonlyMap<string, number | null> {
   const settings = readService(service.spec);
-  const [shared, other] = [namesOfSlot(service, 1), namesOfSlot(service, 2)];
+  // A name that two slots have in common does not depend on the slot.
+  const ofFirst = namesOfSlot(service, 1);
+  const ofSecond = namesOfSlot(service, 2);
   const names = new Map<string, number | null>();
-  for (const name of shared) if (isIn(other, name)) names.set(name, null);
+  for (const name of ofFirst) if (isIn(ofSecond, name)) names.set(name, null);
   if (!hasSlotVolumes(settings)) return names;
   for (const slot of slotsOf(service)) {
     for (const name of namesOfSlot(service, slot)) if (!names.has(name)) names.set(name, slot);
@@ -93,9 +96,10 @@ export function isKept(view: StateView, name: string): boolean {
 /** The kept volumes whose data the tasks of this spec can change. Templates are not expanded. */
 export function writableKeptVolumes(view: StateView, spec: Service["spec"]): readonly string[] {
   const settings = readService(spec);
-  return localMounts(settings, []).flatMap(({ Source = "", ReadOnly }) =>
-    !ReadOnly && (settings.data === "keep" || isKept(view, Source)) ? Source : [],
-  );
+  return localMounts(settings, [])
+    .filter(({ ReadOnly }) => !ReadOnly)
+    .map(({ Source = "" }) => Source)
+    .filter(name => settings.data === "keep" || isKept(view, name));
 }
 
 /** The service and those whose tasks run beside its own: its main service and the companions. */
@@ -130,6 +134,7 @@ export function groupOf(
 ): VolumeGroup {
   const names = new Set(start);
   const users = new Map<string, VolumeUser>();
+  // Volumes of removed services. They have no users, so `orphanedWith` finds those that belong together.
   const orphans = new Set<string>();
   // A breadth-first search: the loop also visits the names that it adds.
   for (const name of names) {
@@ -147,6 +152,7 @@ export function groupOf(
         if (!names.has(other) && joins(other)) names.add(other);
     }
   }
+  // The entry for one slot is superfluous if the service also has an entry for all slots.
   const isCovered = ({ service, slot }: VolumeUser): boolean =>
     slot !== null && users.has(`${service.id}.null`);
   return { names: [...names], users: [...users.values()].filter(user => !isCovered(user)) };

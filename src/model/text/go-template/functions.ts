@@ -91,7 +91,9 @@ function itemOf(value: Value, key: Value): Value {
   // Go counts the bytes of a string, not its characters.
   if (typeof value === "string") {
     const bytes = new TextEncoder().encode(value);
-    return (typeof key === "number" ? bytes[key] : undefined) ?? itemOf([], key);
+    const byte = typeof key === "number" ? bytes[key] : undefined;
+    // An empty list throws the right error for any invalid key.
+    return byte ?? itemOf([], key);
   }
   if (isList(value)) {
     if (typeof key !== "number") {
@@ -119,7 +121,9 @@ function sliceOf(value: Value, from: Value, to: Value): Value {
   if (typeof value !== "string" && !isList(value)) {
     throw new FunctionFault(`can't slice item of type ${typeName(value)}`);
   }
-  const [start, end, length] = [Number(from), Number(to), lengthOf(value)];
+  const start = Number(from);
+  const end = Number(to);
+  const length = lengthOf(value);
   if (!(start >= 0 && end <= length)) {
     throw new FunctionFault(`index out of range: ${start >= 0 ? end : start}`);
   }
@@ -136,8 +140,9 @@ function equalsAny([first, ...others]: readonly Value[]): boolean {
 
 /** 0 if the values are equal, else 1. */
 function compare(a: Value, b: Value): number {
-  const [nothingA, nothingB] = [a ?? null, b ?? null];
-  if (nothingA === null || nothingB === null) return nothingA === nothingB ? 0 : 1;
+  const isNilA = a === null || a === undefined;
+  const isNilB = b === null || b === undefined;
+  if (isNilA || isNilB) return isNilA && isNilB ? 0 : 1;
   if (typeof a === "object" || typeof b === "object") {
     throw new FunctionFault(`non-comparable type ${typeName(typeof a === "object" ? a : b)}`);
   }

@@ -34,6 +34,7 @@ export class SyntaxFault extends Error {
 
 const OPEN = "{{";
 const CLOSE = "}}";
+/** `{{- ` removes the white space before an action, and ` -}}` that after it. */
 const TRIM_OPEN = /^-(?=\s)/;
 const TRIM_CLOSE = /\s+-(?=}})/y;
 const COMMENT_END = /\*\/(?:\s+-)?}}/g;
@@ -78,6 +79,7 @@ interface ActionEnd {
   readonly trims: boolean;
 }
 
+/** Appends the tokens of the action (`{{ … }}`) that begins at `open`. A comment has no tokens. */
 function readAction(source: string, open: number, tokens: Token[]): ActionEnd {
   const trimmed = TRIM_OPEN.test(source.slice(open + 2, open + 4));
   let position = open + OPEN.length + (trimmed ? 1 : 0);

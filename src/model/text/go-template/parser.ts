@@ -40,6 +40,7 @@ class Parser {
   #variables: string[] = [ROOT];
   #next = 0;
   #depth = 0;
+  /** How many `range` blocks enclose the next token. */
   #loops = 0;
 
   constructor(source: string, tokens: readonly Token[], hasFunction: (name: string) => boolean) {
@@ -75,6 +76,7 @@ class Parser {
     }
   }
 
+  /** Parses an action after its `{{`. Null for `define`, which only stores a template. */
   #action(): Statement | null {
     const word = this.#peek();
     switch (word.kind === "word" ? word.text : "") {
@@ -123,6 +125,7 @@ class Parser {
   #otherwise(kind: "if" | "with" | "range"): readonly Statement[] {
     this.#skipSpace();
     const word = this.#peek();
+    // `else if` and `else with` begin a nested block that shares the `end` of this one.
     if (word.kind === "word" && word.text === kind && kind !== "range") {
       this.#take();
       return [this.#block(kind)];
@@ -138,11 +141,14 @@ class Parser {
   #define(name: string, context: string): void {
     this.#close(context);
     this.#nested(() => {
-      const [variables, loops] = [this.#variables, this.#loops];
-      [this.#variables, this.#loops] = [[ROOT], 0];
+      const outerVariables = this.#variables;
+      const outerLoops = this.#loops;
+      this.#variables = [ROOT];
+      this.#loops = 0;
       const { statements, end } = this.#statements();
       if (end !== "end") throw this.#fault(`unexpected ${end === "else" ? "{{else}}" : "EOF"}`);
-      [this.#variables, this.#loops] = [variables, loops];
+      this.#variables = outerVariables;
+      this.#loops = outerLoops;
       this.#defined.set(name, statements);
     });
   }
@@ -181,11 +187,8 @@ class Parser {
         throw this.#fault("missing value for command");
       }
       const command = this.#command();
-      if (commands.length > 0 && command.operands[0]?.value.kind !== "function") {
-        if (!isCallable(command)) {
-          const place = commands.length + 1;
-          throw this.#fault(`non executable command in pipeline stage ${place}`);
-        }
+      if (commands.length > 0 && !isCallable(command)) {
+        throw this.#fault(`non executable command in pipeline stage ${commands.length + 1}`);
       }
       commands.push(command);
       this.#skipSpace();
@@ -351,5 +354,5 @@ function isSymbol(token: Token, text: string): boolean {
 
 /** Only functions and fields accept the result of the previous command. */
 function isCallable({ operands: [first] }: Command): boolean {
-  return first !== undefined && first.fields.length > 0;
+  return first !== undefined && (first.value.kind === "function" || first.fields.length > 0);
 }

@@ -51,6 +51,7 @@ export function sprintf(format: string, args: readonly Value[]): string {
 
 function pad({ flags, width, verb }: Directive, text: string): string {
   if (flags.includes("-")) return text.padEnd(width);
+  // The flag `0` pads with zeros after the sign, except for the verbs %s, %q, %v and %T.
   if (!flags.includes("0") || "sqvT".includes(verb)) return text.padStart(width);
   const sign = /^[+-]/.exec(text)?.[0] ?? "";
   return sign + text.slice(sign.length).padStart(width - sign.length, "0");
