@@ -36,6 +36,7 @@ import { samePlace } from "./service-planner.ts";
  */
 export class AffinityEnforcer implements Planner {
   readonly name = "affinity-enforcer";
+  /** The services that declare a hard rule. */
   readonly #labelled = new ServiceIndex(({ spec }) =>
     readService(spec).affinity.some(({ isSoft }) => !isSoft) ? true : null,
   );
@@ -87,6 +88,7 @@ export class AffinityEnforcer implements Planner {
         const why = bond ? `to run ${where} ${bondText(bond)}` : "because its host reboots";
         notes.push({ kind: "task", id, text: `moves ${why}` });
       } else if (!mustLeave && relocation?.nodeId === "" && isWanted(desiredState)) {
+        // The reason is gone. A mark with a node id belongs to a rebalancing, and stays.
         changes.push({ op: "patch", table: "tasks", id, fields: { relocation: null } });
       }
     }
@@ -99,7 +101,10 @@ function keysOfReboot(event: RowEvent, view: StateView): readonly string[] {
     return isRebooting(nodeOf(view, event.after.nodeId)) ? [event.after.serviceId] : [];
   }
   if (event.table !== "nodes" || isRebooting(event.before) === isRebooting(event.after)) return [];
-  return view.tasksOfNode(event.id).flatMap(({ serviceId }) => serviceId || []);
+  return view
+    .tasksOfNode(event.id)
+    .map(({ serviceId }) => serviceId)
+    .filter(id => id !== "");
 }
 
 /** The ids of the service and of all services that a rule connects it with. Empty without such rules. */
@@ -145,6 +150,7 @@ function mustMoveFor(view: StateView, { kind, isSoft, isReverse, other }: Bond):
 /** Returns a test of whether a task on a node breaks the rule. It has state: call it once per task. */
 function violationTest(view: StateView, service: Service, bond: Bond): (node: Node) => boolean {
   const placeOf = placeReader(bond.unit);
+  // A rule that names its own service keeps its replicas apart: the first task in each place stays.
   if (bond.other?.id === service.id) {
     const seen = new Set<string>();
     return node => {

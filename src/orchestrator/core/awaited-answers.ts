@@ -23,9 +23,9 @@ export function answersToAwait(
   // An added replica has no earlier tasks, so use those of slot 1.
   const hasRunBefore = draft.slot(key)?.tasks.some(task => task.runningSinceMs > 0);
   const { tasks = [] } = draft.slot(hasRunBefore ? key : "1") ?? {};
-  const earlierSpecs = tasks.flatMap(
-    task => (task.runningSinceMs > 0 && draft.specOf(task.specVersion)) || [],
-  );
+  const earlierSpecs = tasks
+    .filter(task => task.runningSinceMs > 0)
+    .map(task => draft.specOf(task.specVersion));
   // During an update, search all earlier tasks: the last one may already be new, such as a lost canary.
   const candidates =
     service.updateStatus?.state === "updating" ? earlierSpecs : earlierSpecs.slice(-1);

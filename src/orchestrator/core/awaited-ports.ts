@@ -28,8 +28,8 @@ function showsPorts(task: Task): boolean {
  */
 function servingSlot(draft: ServiceDraft): Slot | undefined {
   const settings = readService(draft.service.spec);
-  if (draft.kind !== "number" || !settings.startsFirst || !awaitsListening(settings))
-    return undefined;
+  const hasNumberedSlots = draft.kind === "number";
+  if (!hasNumberedSlots || !settings.startsFirst || !awaitsListening(settings)) return undefined;
   return draft.slots().find(({ wanted }) => wanted.some(task => isUp(draft.view, task)));
 }
 

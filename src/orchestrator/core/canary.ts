@@ -34,13 +34,17 @@ export function canaryStep(
   if (policy === null) return null;
   const progress = measureCanary(draft, check, policy, slots);
   const { dirty, results } = progress;
+  // `dirty` are the slots that still need the update, and `results` has the first new task of the others.
+  // Without a result, the canary is yet to be started.
   if (results.length === 0) return dirty.length === 0 ? null : { policy, progress };
   // A canary phase continues if the service is scaled down until only the canary is left.
+  // `isOnTrial` is the stored mark of that phase.
   if (dirty.length === 0 && draft.service.updateStatus?.isOnTrial !== true) return null;
   // A new leader does not repeat a canary phase that has passed.
   const { state, isOnTrial = false } = draft.service.updateStatus ?? {};
   const isOver = state === "updating" && !isOnTrial;
   const [first] = results.filter(result => isEvidence(draft.view, result)).sort(bySettling);
+  // With a parallelism of 0, no further slot is updated.
   const waiting = { policy: { ...policy, parallelism: 0 }, progress };
   if (first === undefined) return waiting;
   const observedMs = isOver

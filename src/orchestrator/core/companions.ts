@@ -65,6 +65,7 @@ function mainOf(view: StateView, { spec }: Service): Service | undefined {
   return readService(main.spec).isJob ? undefined : main;
 }
 
+/** Gives each live main task its companion. The key of a slot is the id of its main task. */
 function planPairs(draft: ServiceDraft, main: Service | undefined): void {
   const { view } = draft;
   // A new service that waits for its dependencies has `startWait.runs === 0`, and gets no tasks yet.
@@ -95,10 +96,11 @@ function planPairs(draft: ServiceDraft, main: Service | undefined): void {
  */
 function withModeOf(
   main: Service | undefined,
-  { id, spec, scaledTo: own = null, version: ifVersion }: Service,
+  { id, spec, scaledTo: storedScaledTo = null, version: ifVersion }: Service,
   changes: readonly Change[],
 ): readonly Change[] {
   const Mode = main?.spec.Mode;
+  // The number of replicas that autoscaling has chosen. Null without autoscaling.
   const scaledTo = main !== undefined && activeScale(main.spec) !== null ? replicasOf(main) : null;
   const isServicePatch = (change: Change): boolean =>
     change.op === "patch" && change.table === "services";
@@ -107,11 +109,11 @@ function withModeOf(
   // An automatic rollback in this plan brings back an earlier mode.
   const planned = fields.spec ?? spec;
   const hasMode = Mode === undefined || deepEqual(planned.Mode, Mode);
-  if (hasMode && scaledTo === own) return changes;
+  if (hasMode && scaledTo === storedScaledTo) return changes;
   const next = {
     ...fields,
     ...(!hasMode && { spec: { ...planned, Mode } }),
-    ...(scaledTo !== own && { scaledTo }),
+    ...(scaledTo !== storedScaledTo && { scaledTo }),
   };
   const change: Change = { op: "patch", table: "services", id, fields: next, ifVersion };
   return [...changes.filter(other => !isServicePatch(other)), change];

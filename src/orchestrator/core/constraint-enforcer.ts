@@ -30,7 +30,8 @@ function keysOf(event: RowEvent, view: StateView): readonly string[] {
   // A task may have stayed only because its node met the constraints of the previous spec.
   return view.tasksOfService(event.id).flatMap(task => {
     const node = nodeOf(view, task.nodeId);
-    return node && isBound(task) && !meetsConstraints(view, task, node) ? node.id : [];
+    if (node === undefined || !isBound(task)) return [];
+    return meetsConstraints(view, task, node) ? [] : [node.id];
   });
 }
 

@@ -49,6 +49,7 @@ function planSchedule(view: StateView, key: string, ctx: PlanContext, read: Read
   const times = read(schedule.expression, schedule.timezone);
   const wakeAtMs = nextDue(state, times, ctx.nowMs);
   const dueMs = times.latest(ctx.nowMs);
+  // Nothing was due yet, or the last due time has been handled.
   if (dueMs === null || !isOpen(state, dueMs)) return { ...EMPTY_PLAN, wakeAtMs };
   const failure = currentRun(service) === null ? null : failureOfRun(view, service);
   const isBusy = currentRun(service) !== null && failure === null;
@@ -63,17 +64,10 @@ function planSchedule(view: StateView, key: string, ctx: PlanContext, read: Read
   const end = { failed: true, atMs: ctx.nowMs };
   const before = failure === null ? state : endRun(state, end, schedule.kept);
   const fields = startDueRun(service, before, { ms: dueMs, times }, ctx.nowMs);
-  const notes: Plan["notes"] =
-    failure === null
-      ? []
-      : [
-          {
-            kind: "service",
-            id: service.id,
-            text: `a scheduled run failed: ${taskProblemText(view, failure)}`,
-          },
-        ];
-  return { changes: [patchOf("services", service, fields)], wakeAtMs, notes };
+  const changes = [patchOf("services", service, fields)];
+  if (failure === null) return { changes, wakeAtMs, notes: [] };
+  const text = `a scheduled run failed: ${taskProblemText(view, failure)}`;
+  return { changes, wakeAtMs, notes: [{ kind: "service", id: service.id, text }] };
 }
 
 /** Updates the stored schedule after the cluster starts or stops following another tool's labels. */
@@ -103,6 +97,8 @@ function keysOf({ table, id, before, after }: RowEvent, view: StateView): Iterab
     return deepEqual(before?.foreignLabels, after?.foreignLabels) ? [] : servicesIn(view);
   }
   if (table !== "services") return [];
+  // swarmd follows the labels of the tool swarm-cronjob only while no service runs that tool. So a change of
+  // such a service concerns all schedules.
   const isTool = [before, after].some(row => row !== null && concernsTool(row, "cronjob"));
   const isSame = before?.spec === after?.spec && before?.pendingDelete === after?.pendingDelete;
   return isTool && !isSame ? servicesIn(view) : [id];

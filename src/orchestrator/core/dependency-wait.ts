@@ -76,10 +76,13 @@ function mayHaveEndedToo(task: Task, { status, nodeId, endedAtMs }: Task, nowMs:
 /** Whether the task starts, or is about to get a successor, and nothing has gone wrong so far. */
 function isStartingNormally(view: StateView, task: Task): boolean {
   const { status, nodeId, fastFailures = 0, obstacle } = task;
+  // Earlier tasks have crashed, or a check has failed: `health` is set only then.
   if (fastFailures > 0 || status.health !== undefined) return false;
   if (status.state === "new") return true;
+  // The scheduler has found no obstacle, or the task only waits for a move of its volumes.
   if (status.state === "pending") return status.err === "" || obstacle === "move";
   if (isGone(nodeOf(view, nodeId))) return false;
   if (isTerminal(status.state)) return wasInterrupted(status);
+  // The task is still starting, or its process has just exited and a successor will follow.
   return status.state !== "running" || status.hasExited === true;
 }

@@ -100,6 +100,7 @@ export class ServiceDraft {
   #list: readonly Slot[] | null = null;
   #service: Service;
   #wakeAtMs: number | null = null;
+  /** Undefined until it is first needed. */
   #formerWriter: FormerWriter | null | undefined;
 
   constructor(view: StateView, service: Service, ctx: PlanContext) {
@@ -175,6 +176,7 @@ export class ServiceDraft {
   #isLeftBehind(task: Task, key: string): boolean {
     if (!isUnder(this.view, task.nodeId, "skip")) return false;
     const { spec } = this.#service;
+    // A job must not run twice, and from "ready" on its container may have started.
     if (readService(spec).isJob && compareTaskStates(task.status.state, "ready") >= 0) return false;
     const wanted = this.#slots.get(key)?.wanted ?? [];
     const hasMoved = wanted.some(({ nodeId }) => nodeId !== "" && nodeId !== task.nodeId);
@@ -192,6 +194,7 @@ export class ServiceDraft {
     const current = this.#changed.get(task.id) ?? this.#original(task.id);
     assert(current !== undefined, `task ${task.id} is not of service ${this.#service.id}`);
     if (compareTaskStates(desiredState, current.desiredState) <= 0) return;
+    // A task that this plan has created and now ends is never stored.
     if (isWanted(desiredState) || this.#original(task.id) !== undefined) {
       this.#put({ ...current, desiredState });
     } else this.#drop(current);
@@ -317,7 +320,8 @@ export class ServiceDraft {
    * its main task should stop, although its desired state changes only after that task has ended.
    */
   #hasLeft({ desiredState, mainTaskId = "" }: Task): boolean {
-    if (desiredState === "remove" || this.kind !== "main") return desiredState === "remove";
+    if (desiredState === "remove") return true;
+    if (this.kind !== "main") return false;
     const main = this.view.table("tasks").get(mainTaskId);
     const isMainAlive =
       main !== undefined && isWanted(main.desiredState) && !isTerminal(main.status.state);
@@ -341,16 +345,17 @@ export class ServiceDraft {
     this.#changed.set(task.id, task);
     if (this.#isEarlier(task)) return;
     if (this.#hasLeft(task)) this.#depart(task);
-    this.#reslot(task, task.desiredState !== "remove");
+    this.#reslot(task, { stays: task.desiredState !== "remove" });
   }
 
   /** Removes a task that an earlier stage of this plan has created. */
   #drop(task: Task): void {
     this.#changed.delete(task.id);
-    this.#reslot(task, false);
+    this.#reslot(task, { stays: false });
   }
 
-  #reslot(task: Task, stays: boolean): void {
+  /** Rebuilds the slot of the task, with its new version or without it. */
+  #reslot(task: Task, { stays }: { readonly stays: boolean }): void {
     const key = slotKey(task, this.kind);
     const old = this.#slots.get(key);
     const others = old?.tasks.filter(other => other.id !== task.id) ?? [];

@@ -55,6 +55,7 @@ export function planGlobal(draft: ServiceDraft): ReadonlySet<string> {
   const nodes = draft.view.table("nodes");
   const updatable = new Set<string>();
   const hasHost = nodes.unordered().some(node => fits(node) && keepsTasks(node));
+  // Remember the loss of the last suitable host. The tasks that show it may be deleted with that host.
   if (!hasHost && !draft.service.hadHost && draft.slots().length > 0)
     draft.setService({ hadHost: true });
   for (const slot of draft.slots()) {

@@ -31,9 +31,9 @@ export const gracePlanner: Planner = {
     if (!task?.grace || service === undefined || isDueToStop(view, service, task))
       return EMPTY_PLAN;
     const leftMs = CHANGE_WITHIN_MS - elapsedMs(nowMs, task.grace.sinceMs);
-    return service.specVersion === task.grace.specVersion && leftMs > 0
-      ? { ...EMPTY_PLAN, wakeAtMs: nowMs + leftMs }
-      : { ...EMPTY_PLAN, changes: [patchOf("tasks", task, { grace: null })] };
+    const mayStillChange = service.specVersion === task.grace.specVersion && leftMs > 0;
+    if (mayStillChange) return { ...EMPTY_PLAN, wakeAtMs: nowMs + leftMs };
+    return { ...EMPTY_PLAN, changes: [patchOf("tasks", task, { grace: null })] };
   },
 };
 

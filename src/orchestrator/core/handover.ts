@@ -13,8 +13,9 @@ import { mayRun } from "./nodes.ts";
 import { canaryPolicyOf, updatePolicyOf } from "./policy.ts";
 
 /*
- * A kept volume passes from one service to another by a rename, an edit or a rollback. The lock file of
- * a database does not protect across containers, so the new writer waits until the old one has ended.
+ * A kept volume, one whose tasks wait for its data, passes from one service to another by a rename, an edit
+ * or a rollback. The lock file of a database does not protect across containers, so the new writer waits
+ * until the old one has ended.
  */
 
 export interface FormerWriter {
@@ -57,9 +58,10 @@ export function awaitsItself(view: StateView, service: Service): boolean {
       continue;
     }
     const task = formerWriter(view, other)?.task;
-    const writer =
-      task && isWanted(task.desiredState) && view.table("services").get(task.serviceId);
-    if (!writer || stopsAtOnce(view, writer)) continue;
+    // A task that is already stopping ends without waiting for anything.
+    if (task === undefined || !isWanted(task.desiredState)) continue;
+    const writer = view.table("services").get(task.serviceId);
+    if (writer === undefined || stopsAtOnce(view, writer)) continue;
     if (writer.id === service.id) return true;
     awaited.add(writer);
   }
@@ -70,6 +72,7 @@ export function awaitsItself(view: StateView, service: Service): boolean {
 function stopsAtOnce(view: StateView, service: Service): boolean {
   const { order, parallelism } = canaryPolicyOf(service) ?? updatePolicyOf(service);
   const wanted = view.tasksOfService(service.id).filter(task => isWanted(task.desiredState));
+  // The tasks of a global service have slot 0, and differ by their node.
   const slots = new Set(wanted.map(({ slot, nodeId }) => slot || nodeId));
   return !service.startWait && order !== "start-first" && slots.size <= parallelism;
 }

@@ -24,7 +24,9 @@ const LONGEST_DELAY_MS = 30_000;
 
 /** When the host of the task was lost; null if it was not. */
 function lostAtMs({ status, desiredState, endedAtMs }: Task, node?: Node): number | null {
+  // The host or its Engine has stopped, and the node has reported that since.
   if (wasInterrupted(status)) return endedAtMs;
+  // Otherwise only a task that may have been running on a node that is now down counts.
   if (isTerminal(status.state) || desiredState === "ready" || node?.status.state !== "down") {
     return null;
   }
@@ -56,7 +58,8 @@ export function backoffAfterLoss(view: StateView, task: Task, nowMs: number): Lo
   const node = nodeOf(view, task.nodeId);
   const lostMs = lostAtMs(task, node);
   const { delayMs, maxDelayMs } = taskRestartPolicy(view, task);
-  if (lostMs === null || losses <= LOSSES_WITHOUT_DELAY || maxDelayMs <= delayMs) return null;
+  const allowsBackoff = maxDelayMs > delayMs;
+  if (lostMs === null || losses <= LOSSES_WITHOUT_DELAY || !allowsBackoff) return null;
   const what = `${losses} hosts in a row went down soon after this replica had started there`;
   if (losses >= HOSTS_MAX && node?.status.state === "down") {
     const reason = `${what}: it waits until ${hostnameOf(node) || node.id} returns`;

@@ -38,6 +38,7 @@ export function sharedIdentities(
       tasks.set(id, task);
     }
   }
+  // For each slot in which a task starts: the tasks that may run after the plan.
   const running = new Map<number, TaskPart[]>();
   for (const task of starting) running.set(task.slot, []);
   for (const task of tasks.values()) {

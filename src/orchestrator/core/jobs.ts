@@ -140,6 +140,7 @@ export function planGlobalJob(draft: ServiceDraft): JobOutcome {
   }
   const states = draft.slots().map(slot => stateOf(draft, slot));
   if (states.includes("live")) return "running";
+  // A run that has completed on no node has failed too.
   return states.includes("given-up") || !states.includes("done") ? "failed" : "complete";
 }
 

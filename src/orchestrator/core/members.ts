@@ -34,6 +34,7 @@ export function planMembers(draft: ServiceDraft): ReadonlySet<string> {
     createInSlot(draft, { slot, nodeId: "" }, 0, "running");
     created += 1;
   }
+  // After `compose stop`, the tasks are only shut down, so that their containers stay.
   const end = hasStoppedContainers(draft) ? "shutdown" : "remove";
   for (const task of removableNow(draft.view, extraTasks(draft))) draft.setDesired(task, end);
   const staying = draft.slots().filter(({ slot }) => slot <= replicas);

@@ -17,11 +17,15 @@ import { writableKeptVolumes } from "../../model/volumes/users.ts";
 
 /** Whether a migration may explain why the task is not ready at its deadline. */
 export function mayAwaitMigration(view: StateView, { spec }: Service, task: Task): boolean {
+  // Whether the task must open certain ports or answer certain requests to count as ready.
   const awaitsChecks = task.awaitedPorts !== undefined || task.awaitedAnswers !== undefined;
   if (!isAlive(task)) return false;
+  // The mark means that its health check has failed while data may have been migrating.
   if (task.awaitsMigration) return true;
+  // The task may itself be converting a kept volume, one whose tasks wait for its data.
   if (writableKeptVolumes(view, spec).length > 0)
     return awaitsChecks || readService(spec).isCompose;
+  // Or it may be waiting for another service of its project that does.
   return awaitsChecks && mayBeMigrating(view, stackOf(spec.Labels));
 }
 

@@ -38,7 +38,10 @@ function keysOf({ table }: RowEvent, view: StateView): Iterable<string> {
   if (table === "moves") return allKeys(view);
   const moves = view.table("moves");
   if (moves.size === 0 || (table !== "nodes" && table !== "tasks")) return [];
-  return moves.unordered().flatMap(move => (isUnderWay(move) ? move.id : []));
+  return moves
+    .unordered()
+    .filter(isUnderWay)
+    .map(({ id }) => id);
 }
 
 function planMove(view: StateView, id: string, { nowMs }: PlanContext): Plan {
@@ -79,6 +82,7 @@ function drainAfter(view: StateView, move: VolumeMove, node: Node): readonly Cha
   const batch = [...view.table("moves").all()].filter(({ fromId, createdAtMs }) => {
     return fromId === move.fromId && createdAtMs === move.createdAtMs;
   });
+  // The first move decides for all, so that only one plan has these changes.
   if (batch.some(isUnderWay) || batch[0] !== move) return [];
   const spec = { ...node.spec, Availability: "drain" } as const;
   const drain = patchOf("nodes", node, { spec });

@@ -71,7 +71,7 @@ function planOrphans(view: StateView, nodeId: string, ctx: PlanContext): Plan {
       continue;
     }
     const dueMs = node === undefined ? ctx.nowMs : lostAtMs(task, node) + ORPHAN_AFTER_MS;
-    if (dueMs <= ctx.nowMs) changes.push(orphan(task, node === undefined, ctx.nowMs));
+    if (dueMs <= ctx.nowMs) changes.push(orphan(task, node, ctx.nowMs));
     else wakeAtMs = earliest(wakeAtMs, dueMs);
   }
   return { changes, wakeAtMs, notes: [] };
@@ -83,10 +83,11 @@ function lostAtMs(task: Task, node: Node): number {
     : task.updatedAtMs;
 }
 
-function orphan(task: Task, removed: boolean, nowMs: number): Change {
-  const err = removed
-    ? "its node was removed from the cluster"
-    : "its node has been down for 24 hours";
+function orphan(task: Task, node: Node | undefined, nowMs: number): Change {
+  const err =
+    node === undefined
+      ? "its node was removed from the cluster"
+      : "its node has been down for 24 hours";
   const status = {
     ...task.status,
     state: "orphaned",

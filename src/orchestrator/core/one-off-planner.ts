@@ -37,6 +37,7 @@ export class OneOffPlanner implements Planner {
   plan(view: StateView, id: string, { nowMs }: PlanContext): Plan {
     const service = view.table("services").get(id);
     if (service === undefined || service.pendingDelete) return EMPTY_PLAN;
+    // Null for other services. A job that was never started expires like one that has ended.
     const { oneOff } = readService(service.spec);
     const isRunning = oneOff === "started" && outcomeOfJob(view, service, nowMs) === "running";
     if (oneOff === null || isRunning) return EMPTY_PLAN;

@@ -32,8 +32,10 @@ function changedServices(
   { table, id, before, after }: RowEvent,
   view: StateView,
 ): readonly Service[] {
-  const serviceOf = (serviceId = ""): Service[] =>
-    [view.table("services").get(serviceId) ?? []].flat();
+  const serviceOf = (serviceId = ""): Service[] => {
+    const service = view.table("services").get(serviceId);
+    return service === undefined ? [] : [service];
+  };
   if (table === "services") return before === null ? [] : [before];
   if (table === "tasks")
     return [before, after].some(mayBeAwaited) ? serviceOf(before?.serviceId) : [];

@@ -25,7 +25,9 @@ interface Count {
  */
 export function checkPlan(view: StateView, changes: readonly Change[]): string[] {
   const faults: string[] = [];
+  // The ids of the services in which the plan creates or starts a task.
   const touched = new Set<string>();
+  // The changed tasks as the plan leaves them, with null for deleted ones. `checkChange` fills it.
   const after = new Map<string, TaskPart | null>();
   for (const change of changes) {
     const fault = checkChange(view, change, after);
@@ -148,23 +150,22 @@ function checkService(
   const { mode, main, stateful, startsFirst } = readService(service.spec);
   const replicas = replicasOf(service);
   const faults = [...sharedIdentities(view, service, after)];
-  let before = 0;
-  let total = 0;
+  let slotsBefore = 0;
+  let slotsAfter = 0;
   for (const [slot, count] of counts) {
     // Extra replicas of a stateful service are removed one after another.
     const isLeaving = stateful && Number(slot) > replicas && count.after <= count.before;
     if (isLeaving) continue;
-    before += Math.min(1, count.before);
-    total += Math.min(1, count.after);
+    if (count.before > 0) slotsBefore += 1;
+    if (count.after > 0) slotsAfter += 1;
     const allowed = stateful || startsFirst || count.hasPair ? 2 : 1;
     if (count.after > Math.max(allowed, count.before)) {
       faults.push(`slot ${slot} of service ${serviceId} gets ${count.after} live tasks`);
     }
   }
   const isFixed = mode === "replicated" && !isScheduled(service) && main === null;
-  const limit = isFixed ? replicas : total;
-  if (total > Math.max(before, limit)) {
-    faults.push(`service ${serviceId} gets ${total} live slots, ${limit} are wanted`);
+  if (isFixed && slotsAfter > Math.max(slotsBefore, replicas)) {
+    faults.push(`service ${serviceId} gets ${slotsAfter} live slots, ${replicas} are wanted`);
   }
   return faults;
 }

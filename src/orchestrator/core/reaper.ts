@@ -126,6 +126,7 @@ function expired(
 ): Expired {
   const cluster = [...view.table("cluster").all()][0];
   const { TaskHistoryRetentionLimit: limit } = (cluster?.spec ?? DEFAULT_SWARM_SPEC).Orchestration;
+  // A negative limit keeps all tasks.
   if (limit < 0 || tasks.length <= limit) return NO_HISTORY;
   const kind = slotKindOf(service);
   const slots = historiesOf(service, tasks);
@@ -138,6 +139,7 @@ function expired(
     const needed = [...evidence, slot.tasks.find(isResult), ...withNeededContainers(view, slot)];
     return expiredOf(view, slot, limit, needed);
   });
+  // Failures matter to the scheduler only if it can choose among nodes.
   const hasChoice = kind === "number" && view.table("nodes").size > 1;
   if (old.length === 0 || !hasChoice) return { ids: old, nextMs: null };
   const counted = countedFailures(tasks, { specVersion: service.specVersion, nowMs });
@@ -206,6 +208,7 @@ function unusedSpecs(
   if (service !== undefined) {
     used.add(service.specVersion);
     used.add(service.previousSpecVersion);
+    // The version that keeps running while an update waits for other services.
     used.add(service.startWait?.runs ?? 0);
   }
   return view

@@ -65,6 +65,7 @@ export async function planRebalance(
   pause: () => Promise<void>,
 ): Promise<readonly TaskMove[]> {
   const cluster = new ClusterTracker();
+  // Read the whole cluster at once, without a limit on the work.
   cluster.reset();
   cluster.read(view, Number.POSITIVE_INFINITY);
   const movers = services
@@ -140,6 +141,7 @@ class Mover {
     if (this.#isNeededNear && serviceTasks(from, serviceId) === 1) return false;
     for (const claim of replica.claims) cluster.vacate(replica.nodeId, claim);
     const best = this.#currentSurvey().choose(replica.task.id) ?? from;
+    // Compare the tasks of this service, and on a tie all tasks. The replica itself counts on neither node.
     const gain =
       serviceTasks(from, serviceId) - serviceTasks(best, serviceId) || from.tasks - best.tasks;
     if (gain > 0) replica.nodeId = best.node.id;
@@ -147,6 +149,7 @@ class Mover {
     return gain > 0;
   }
 
+  /** The scheduler's ranking of the nodes for this service, brought up to date with the moves so far. */
   #currentSurvey(): Survey {
     const cluster = this.#cluster;
     const affinity = Affinity.of(this.#view, this.#service, id => cluster.nodesWith(id));
@@ -162,7 +165,11 @@ class Mover {
   moves(): readonly TaskMove[] {
     const moved = this.#replicas.filter(({ task, nodeId }) => nodeId !== task.nodeId);
     const arriving = groupBy(moved, ({ nodeId }) => nodeId);
-    const leaving = moved.filter(({ task }) => arriving.get(task.nodeId)?.pop() === undefined);
+    const leaving: Replica[] = [];
+    for (const replica of moved) {
+      const canceledArrival = arriving.get(replica.task.nodeId)?.pop();
+      if (canceledArrival === undefined) leaving.push(replica);
+    }
     const places = [...arriving.values()].flat();
     return leaving
       .map(({ task }, i) => ({ task, toNodeId: places[i]?.nodeId ?? "" }))

@@ -55,6 +55,7 @@ export function cancelFailedMoves(draft: ServiceDraft): void {
   draft.note("service", draft.service.id, `rebalancing stopped: ${why}`);
 }
 
+/** Whether a rebalancing has marked the task. Other marks leave the node to the scheduler. */
 function hasDestination({ relocation }: Task): boolean {
   return Boolean(relocation?.nodeId);
 }
@@ -70,6 +71,7 @@ function successorsOf({ tasks }: Slot, marked: Task): readonly Task[] {
     .filter(task => task.endedAtMs === 0 || task.version > marked.version);
 }
 
+/** Whether the successor has crashed or missed its deadline. Otherwise wakes the planner at that deadline. */
 function hasFailed(draft: ServiceDraft, task: Task): boolean {
   if (endedByItself(task)) return true;
   if (task.runningSinceMs > 0 || task.desiredState === "shutdown") return false;

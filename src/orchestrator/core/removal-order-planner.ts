@@ -47,6 +47,7 @@ export class RemovalOrderPlanner implements Planner {
     const service = view.table("services").get(key);
     if (service?.isNeeded !== true) return EMPTY_PLAN;
     // Do not wait if a new service has this name, because clients would reach both services.
+    // Services in a cycle of dependencies would wait for each other forever.
     const isReplaced = view.serviceByName(service.spec.Name) !== undefined;
     if (!isReplaced && cycleThrough(view, service) === null) {
       const dependents = servicesAfter(view, service);
@@ -57,6 +58,7 @@ export class RemovalOrderPlanner implements Planner {
         return { ...EMPTY_PLAN, wakeAtMs: service.updatedAtMs + SETTLE_MS };
       }
     }
+    // Without `isNeeded`, the service planner stops the tasks.
     const fields = { isNeeded: false };
     const change: Change = { op: "patch", table: "services", id: key, fields };
     return { ...EMPTY_PLAN, changes: [change] };

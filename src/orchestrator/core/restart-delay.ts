@@ -38,6 +38,7 @@ export function restartDelayMs(view: StateView, task: Task): number {
  */
 function steadyFailures(view: StateView, { slot, serviceId }: Task): number {
   const spec = view.table("services").get(serviceId)?.spec;
+  // Tasks of global services have slot 0, and cannot try another node.
   if (slot === 0 || spec === undefined) return STEADY_FAILURES;
   const others = Math.max(0, view.table("nodes").size - 1);
   const share = Math.ceil(others / Math.max(1, readService(spec).replicas));

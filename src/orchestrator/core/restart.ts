@@ -88,6 +88,7 @@ export function isExhausted(draft: ServiceDraft, slot: Slot): boolean {
   const newest = slot.tasks.at(-1);
   if (newest === undefined || slot.tasks.some(task => isWanted(task.desiredState))) return false;
   const { updateStatus, specVersion, stoppedInVersion = 0 } = draft.service;
+  // Tasks from before a `compose stop` no longer count.
   if (newest.specVersion < stoppedInVersion) return false;
   if (updateStatus?.state === "rollback_started" && newest.specVersion !== specVersion)
     return false;
@@ -110,6 +111,9 @@ function startsAtMs(view: StateView, task: Task, tasks: readonly Task[]): number
   );
 }
 
+/**
+ * Whether the delay has passed. It also ends if the clock was set back to before the creation of the task.
+ */
 function mayStart(task: Task, startsMs: number, nowMs: number): boolean {
   return nowMs >= startsMs || nowMs < task.createdAtMs;
 }
@@ -190,6 +194,7 @@ function isOrderedRestart({ view, service, kind }: ServiceDraft, replica: Replic
  * period, and no task on a down node may be able to come back.
  */
 function isVacant(draft: ServiceDraft, key: string): boolean {
+  // A task that is being relocated must end first, unless the service allows an overlap.
   const isInTheWay = (task: Task): boolean =>
     isAway(draft.view, task) ||
     (Boolean(task.relocation) && task.desiredState !== "ready" && !mayOverlap(draft.service.spec));
@@ -290,9 +295,13 @@ function mustRestartForData(draft: ServiceDraft, task: Task): boolean {
   // A companion ends with its main task.
   if (draft.kind !== "main" && occupiesNode(task)) {
     const move = interruptingMove(draft.view, task);
-    if (move && !(isUp(draft.view, task) && stopsLater(draft.view, draft.service, move)))
-      return true;
+    if (move !== undefined) {
+      // A running task may have to outlast other services that the move stops.
+      const staysForNow = isUp(draft.view, task) && stopsLater(draft.view, draft.service, move);
+      if (!staysForNow) return true;
+    }
     const isWaitingJob = readService(draft.service.spec).isJob && !mayHaveStarted(task);
+    // A hold forbids the use of a volume that may have the wrong data.
     if (holdOnTask(draft.view, task, isWaitingJob ? "start" : "run", task.nodeId)) return true;
   }
   // A desired state never goes back to "ready", so a job that must now wait needs a new task.
@@ -300,6 +309,7 @@ function mustRestartForData(draft: ServiceDraft, task: Task): boolean {
   if (awaitsStart && resumeWait(draft) !== null) return true;
   if (!draft.isStateful) return false;
   const home = homeOf(draft, task.slot);
+  // A stateful task that has not started must be bound to the slot's home, the node with its data.
   if (isUnplaced(task)) return task.nodeId !== (home ?? "");
   return task.desiredState === "ready" && home !== null && task.nodeId !== home;
 }
@@ -323,7 +333,8 @@ function staysForFirstRun(
   { awaitsFirstRun, runningSinceMs, nodeId }: Task,
 ): boolean {
   if (awaitsFirstRun !== true || runningSinceMs > 0) return false;
-  return (nodeOf(view, nodeId)?.spec.Availability ?? "drain") !== "drain";
+  const node = nodeOf(view, nodeId);
+  return node !== undefined && node.spec.Availability !== "drain";
 }
 
 /**
@@ -383,12 +394,14 @@ function dropStandIns(draft: ServiceDraft, key: string): void {
 }
 
 interface RestartCause {
+  /** The task has not ended, but must be replaced. */
   readonly lost: boolean;
   /** The task only follows its data or leaves a sick host, so the restart policy does not apply. */
   readonly isForced: boolean;
   readonly run: RunState;
 }
 
+/** Shuts down a task that has ended or is lost, and creates its successor if it needs one. */
 function planRestart(draft: ServiceDraft, key: string, task: Task, cause: RestartCause): void {
   const slot = draft.slot(key);
   if (slot === undefined) return;

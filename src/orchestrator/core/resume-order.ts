@@ -57,12 +57,14 @@ function mustAwait(draft: ServiceDraft, dependency: FoundDependency, move: Volum
   const { view, service, nowMs } = draft;
   const role = declaredRole(service.spec);
   if (!startsAgain(view, dependency.service, move)) return false;
+  // So far the move stops only slow background workers. Only they, jobs and scheduled jobs wait.
   if (stopsWorkers(move)) return role !== null || stopsSlowly(view, service);
   if (isUnderWay(move)) return stopsTasks(move);
   const isBack = view
     .tasksOfService(dependency.service.id)
     .some(task => isWanted(task.desiredState) && reaches(view, task, dependency.condition));
   if (isBack) return false;
+  // A step would fail without a required dependency, so its wait has no limit.
   if (role === "step" && !dependency.optional) return true;
   const leftMs = WAIT_MAX_MS - elapsedMs(nowMs, move.updatedAtMs);
   if (leftMs > 0) draft.wakeAt(nowMs + leftMs);

@@ -53,6 +53,10 @@ export function measuredTasks(view: StateView, service: Service, nowMs: number):
   return [...new Map(settled.map(task => [task.slot, task])).values()];
 }
 
+/**
+ * The replicas that the most demanding goal needs, limited by the range, the size of a step and the free
+ * room.
+ */
 export function advise(
   view: StateView,
   service: Service,
