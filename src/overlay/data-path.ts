@@ -37,7 +37,7 @@ export interface DataPath extends TaskNetworks {
   hasTasksAt(port: number): boolean;
   /** Null without overlay networks. */
   counts(): DataPathCounts | null;
-  /** Whether this host is sick, so that connections go to tasks on other hosts where possible. */
+  /** Whether the leader has marked this host as sick, so that connections prefer tasks on other hosts. */
   isDiverted(): boolean;
   /**
    * Repairs existing networks, then opens the plugin socket, because the Engine may ask about a running

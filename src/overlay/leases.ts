@@ -131,8 +131,10 @@ export class LocalLeases {
     if (rows === null || this.source === null) return;
     const known = new Set(state.leases.values());
     const unknown = rows.filter(({ taskId }) => !known.has(taskId));
+    // A row without a local record is an orphan, unless a container here has its address.
     const orphanRows = unknown.filter(row => !this.#recover(row, used));
-    if (orphanRows.length < unknown.length) await state.save();
+    const hasRecoveredSome = orphanRows.length < unknown.length;
+    if (hasRecoveredSome) await state.save();
     const rowTaskIds = new Set(rows.map(({ taskId }) => taskId));
     const leasesWithoutRow = [...state.leases].filter(
       ([key, id]) => used.has(key) && !rowTaskIds.has(id),

@@ -423,7 +423,8 @@ export class Overlay implements DataPath {
   async clear(signal: AbortSignal): Promise<void> {
     if (this.problem !== null) return;
     this.#phase = "left";
-    this.#table.apply([], true);
+    const isComplete = true;
+    this.#table.apply([], isComplete);
     for (const { id } of [...this.#state.networks.values()]) {
       await this.#deps.engine.clear(id, signal);
     }
@@ -514,7 +515,8 @@ export class Overlay implements DataPath {
     const isUsed = this.#table.networkIds().some(id => {
       return this.#table.network(id)?.network.encrypted === true && this.#programs.carries(id);
     });
-    if (isUsed || (await this.#meshKeeper.tried())) await this.#pendingMesh;
+    const isUnusedAndFailing = !isUsed && !(await this.#meshKeeper.tried());
+    if (!isUnusedAndFailing) await this.#pendingMesh;
   }
 
   attach(networkRef: string, signal: AbortSignal): Promise<AttachedNetwork> {
@@ -571,6 +573,7 @@ export class Overlay implements DataPath {
     return planHostRules(plans, this.#options.addr);
   }
 
+  /** Null for no rules. "unknown" keeps the rules of an earlier daemon. */
   #guardRules(): GuardRules | null | "unknown" {
     const { nodeId, allowedSources } = this.#options;
     if (this.#phase === "left") return null;
@@ -578,6 +581,7 @@ export class Overlay implements DataPath {
     return planGuard(this.#table, this.#programs.plans(), allowedSources);
   }
 
+  /** Whether this host needs the ingress network, or cannot tell yet. */
   #awaitsIngress(): boolean {
     const isWanted = (id: string): boolean =>
       this.#table.network(id)?.network.ingress === true &&

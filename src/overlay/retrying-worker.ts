@@ -25,7 +25,9 @@ export class RetryingWorker {
   readonly #work: () => Promise<void>;
   readonly #deps: RetryingWorkerDeps;
   #running: Promise<void> = Promise.resolve();
+  /** The next run, if one was requested and has not begun. */
   #waiting: Promise<void> | null = null;
+  /** Resolves at the next failure. */
   #failed = newDeferred<void>();
   #isRunning = false;
   /** Error of the last run; null if it succeeded. */

@@ -129,6 +129,7 @@ export class TaskNetworkAttachments {
     );
   }
 
+  /** Makes a task's networks ready on this node. Returns its container's network and DNS settings. */
   async prepare({ task, spec }: AssignedTask, signal: AbortSignal): Promise<PreparedNetworks> {
     this.#requireOverlay();
     this.#refuseSctp(readService(spec).ports);
@@ -153,6 +154,7 @@ export class TaskNetworkAttachments {
     }
     await this.#saveNameservers(ordered, own);
     await this.#saveBridged(ordered, readService(spec).ports);
+    // A task that is only on the ingress network has no DNS server of swarmd.
     if (nameserver === "") return { endpoints, nameservers: own };
     return {
       endpoints,
@@ -168,6 +170,7 @@ export class TaskNetworkAttachments {
     return this.#deps.table.network(networkId)?.network.internal === true;
   }
 
+  /** Adds the routes and rules that need the running container. */
   async started(assigned: AssignedTask): Promise<void> {
     this.#releaseHostPorts(readService(assigned.spec).ports);
     const endpoints = this.#endpointsOf(assigned.task);
@@ -236,12 +239,15 @@ export class TaskNetworkAttachments {
     for (const { networkId, addresses } of attachments) {
       if (!this.#isIngress(networkId)) continue;
       const key = addressKey(networkId, withoutPrefix(addresses[0] ?? ""));
-      changed = hasHostPorts || this.#deps.state.bridged.delete(key) || changed;
-      if (hasHostPorts) this.#deps.state.bridged.set(key, targets);
+      if (hasHostPorts) {
+        this.#deps.state.bridged.set(key, targets);
+        changed = true;
+      } else if (this.#deps.state.bridged.delete(key)) changed = true;
     }
     if (changed) await this.#deps.state.save();
   }
 
+  /** Waits a while for clients to close their connections to a service's task that must stop. */
   async quiesce({ task }: AssignedTask, signal: AbortSignal): Promise<void> {
     if (task.serviceId === "" || this.#deps.local.facts.problem !== null) return;
     const { clock, logger } = this.#deps;
@@ -362,8 +368,10 @@ export class TaskNetworkAttachments {
     );
     let changed = false;
     for (const key of keys) {
-      if (own.length > 0) this.#deps.state.nameservers.set(key, own);
-      changed = own.length > 0 || this.#deps.state.nameservers.delete(key) || changed;
+      if (own.length > 0) {
+        this.#deps.state.nameservers.set(key, own);
+        changed = true;
+      } else if (this.#deps.state.nameservers.delete(key)) changed = true;
     }
     if (changed) await this.#deps.state.save();
   }

@@ -19,10 +19,12 @@ export function firewalldChanges(
   devices: readonly string[],
   isOpen: boolean,
 ): readonly Command[] {
+  // The output of FIREWALLD_TABLE is empty on a host without firewalld.
   if (table === "") return [];
   const verb = isOpen ? "add" : "remove";
+  const isInZone = (device: string): boolean => table.includes(`"${device}"`);
   return devices
-    .filter(device => table.includes(`"${device}"`) !== isOpen)
+    .filter(device => (isOpen ? !isInZone(device) : isInZone(device)))
     .map(device => ["firewall-cmd", "--zone=trusted", `--${verb}-interface=${device}`]);
 }
 
@@ -31,11 +33,15 @@ export function iptablesChanges(listing: string, isOpen: boolean): readonly Comm
   return Object.entries({ INPUT: "-i", OUTPUT: "-o" }).flatMap(([chain, side]) => {
     const rule = `${chain} ${side} ${MESH_PREFIX}+ -p udp -m udp --dport ${ENCRYPTED_PORT} -j ACCEPT`;
     const mayDrop = listing.includes(`-P ${chain} DROP`) || listing.includes(`-A ${chain} `);
-    if (!mayDrop || listing.includes(`-A ${rule}`) === isOpen) return [];
+    if (!mayDrop) return [];
+    const hasRule = listing.includes(`-A ${rule}`);
+    const isAsWanted = hasRule === isOpen;
+    if (isAsWanted) return [];
     return [["iptables", "-w", isOpen ? "-I" : "-D", ...rule.split(" ")]];
   });
 }
 
+/** An nftables chain that belongs to neither swarmd, firewalld nor iptables. */
 export interface ForeignChain {
   readonly name: readonly [family: string, table: string, chain: string];
   readonly hook: string;
@@ -67,7 +73,9 @@ export function nftChanges(
   if (handle !== undefined) {
     return isOpen ? [] : [["nft", "delete", "rule", ...name, "handle", handle]];
   }
-  if (!isOpen || !/\b(drop|reject|jump|goto)\b/.test(listing)) return [];
+  if (!isOpen) return [];
+  const mayDrop = /\b(drop|reject|jump|goto)\b/.test(listing);
+  if (!mayDrop) return [];
   const device = `${hook === "input" ? "iifname" : "oifname"} "${MESH_PREFIX}*"`;
   return [
     ["nft", "insert", "rule", ...name, `${device} udp dport ${ENCRYPTED_PORT} accept ${COMMENT}`],

@@ -57,12 +57,14 @@ export function selectFlows({ address, port, server, serverPort }: FlowGroup): s
 
 /** Finds stranded flows in a network's namespace: their server is not a current backend. */
 export function strandedIn({ ingress, ports, vips }: NetworkPlan): IsStranded {
+  // In an ordinary network, only flows to a service's virtual address (`vips`) may be translated.
   if (!ingress) {
     return ({ address, server }) => {
       const backends = vips.get(address);
       return backends === undefined ? server !== address : !backends.includes(server);
     };
   }
+  // In the ingress network, flows to published ports arrive at its end of the link to the host (`UPLINK`).
   return ({ address, port, server, serverPort }) => {
     if (address !== UPLINK.innerAddr && address !== UPLINK.innerAddr6) return false;
     const published = ports.get(`udp . ${port}`);
@@ -80,6 +82,7 @@ export function strandedOnHost(rules: HostRules, local: ReadonlySet<string>): Is
   const isPublished = ({ address, port }: FlowGroup): boolean => {
     const at = ports.get(`udp . ${port}`);
     if (at === undefined || (familyOf(address) === "ipv6" && !rules.ipv6)) return false;
+    // `at` lists the addresses and networks where the port answers. Empty means everywhere.
     return at.length === 0 || at.some(place => contains(place, address));
   };
   return flows => {
@@ -107,6 +110,7 @@ function isLocal(address: string, local: ReadonlySet<string>): boolean {
   return local.has(address) || address.startsWith("127.");
 }
 
+/** Whether `place`, a network or a single address, includes the address. */
 function contains(place: string, address: string): boolean {
   const network = parseCidr(place);
   const wanted = parseIp(address);

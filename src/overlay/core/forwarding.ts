@@ -50,7 +50,7 @@ export function forwardChanges(listing: string): readonly (readonly string[])[] 
   const forward = lines.filter(line => line.startsWith(`-A ${FORWARD_CHAIN} `));
   const userChainAt = forward.indexOf(`-A ${FORWARD_CHAIN} -j ${USER_CHAIN}`);
   const changes: (readonly string[])[] = [];
-  // Positions start at 1.
+  // The position right after the jump to the users' chain. Positions start at 1.
   let position = userChainAt + 2;
   for (const rule of ACCEPT_RULES) {
     // COMPAT(0.1): release 0.1 put the accept rules into DOCKER-USER, before the users' rules.
@@ -58,6 +58,7 @@ export function forwardChanges(listing: string): readonly (readonly string[])[] 
       changes.push(["-D", USER_CHAIN, ...rule]);
     }
     const at = forward.indexOf(["-A", FORWARD_CHAIN, ...rule].join(" "));
+    // A rule after that jump stays. One before it is moved, which shifts the later positions.
     if (at > userChainAt) continue;
     if (at >= 0) {
       changes.push(["-D", FORWARD_CHAIN, ...rule]);

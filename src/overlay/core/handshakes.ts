@@ -37,6 +37,7 @@ export function repeatedHandshakes(
     [...line.matchAll(DIRECTION)].flatMap(([, src = "", dst = "", sport, dport], at) => {
       if (!gone.has(src)) return [];
       const direction = { src, dst, sport: Number(sport), dport: Number(dport) };
+      // A line lists the client's direction first, and then that of the replies.
       return [packet(direction, at === 0 ? SYN : SYN_ACK)];
     }),
   );

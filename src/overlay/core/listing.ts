@@ -55,6 +55,10 @@ export function compareRules(
   };
 }
 
+/**
+ * The first difference in the table of one family, or null. The first distributing chain that is seen is
+ * stored in `share`, and all others must equal it except for their number of backends.
+ */
 function compareFamily(
   { elements, chains }: Listing,
   family: IpFamily,
@@ -137,13 +141,16 @@ function normalizeWord(word: string): string {
 
 function parseListing(text: string): Listing {
   const listing: Listing = { fixed: [], elements: new Map(), chains: new Map() };
-  let [family, named, chain] = ["", "", ""];
+  let family = "";
+  let setName = "";
+  // The distributing chain that is being read; empty outside of one.
+  let chain = "";
   let isInElements = false;
   for (const raw of text.split("\n")) {
     const line = raw.trim();
     if (line === "") continue;
     family = TABLE.exec(line)?.[1] ?? family;
-    named = NAMED.exec(line)?.[1] ?? named;
+    setName = NAMED.exec(line)?.[1] ?? setName;
     const begun = BALANCE_CHAIN.exec(line)?.[1];
     if (begun !== undefined) chain = begun;
     else if (chain !== "" && line === "}") chain = "";
@@ -152,7 +159,7 @@ function parseListing(text: string): Listing {
       listing.chains.set(key, `${listing.chains.get(key) ?? ""} ${line} `);
     } else if (isInElements || line.startsWith("elements = {")) {
       isInElements = !line.endsWith("}");
-      takeElements(listing, `${family} ${named}`, line);
+      takeElements(listing, `${family} ${setName}`, line);
     } else listing.fixed.push(line);
   }
   return listing;

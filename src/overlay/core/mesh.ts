@@ -31,7 +31,7 @@ export interface MeshEnd {
   readonly psk: string;
 }
 
-/** A host's public key for a generation. Older releases report a single key, which is generation 1. */
+/** A host's public key for a generation, or "". Older releases report a single key: that of generation 1. */
 function keyOf(host: OverlayHost, generation: number): string {
   if (host.meshKeys === undefined) return generation === 1 ? host.publicKey : "";
   return host.meshKeys.find(key => key.generation === generation)?.publicKey ?? "";

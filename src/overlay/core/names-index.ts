@@ -91,6 +91,7 @@ export class NetworkNames {
     return service === undefined ? null : stackOf(service) || null;
   }
 
+  /** The name for a reverse lookup of a virtual address or a container's address. */
   nameOf(addr: string): string | undefined {
     const owner =
       this.#services.get(KEY.address + addr).at(-1) ??
@@ -155,9 +156,8 @@ export class NetworkNames {
   #tasksOf({ serviceId }: OverlayService): readonly string[] {
     const all = this.#endpoints.get(KEY.service + serviceId);
     const serving = backendsAmong(all);
-    return (serving.length > 0 ? serving : all.filter(endpoint => endpoint.ending)).flatMap(
-      addressesOf,
-    );
+    const chosen = serving.length > 0 ? serving : all.filter(endpoint => endpoint.ending);
+    return chosen.flatMap(addressesOf);
   }
 }
 
@@ -173,6 +173,7 @@ const KEY = {
 
 function serviceKeys(service: OverlayService): readonly string[] {
   const { name, aliases, formerNames = [] } = service;
+  // A removed service has an empty name, and is found only by its former names.
   const names = name === "" ? [] : [name, ...aliases];
   const addrs = name === "" ? [] : vipsOf(service);
   return [

@@ -113,11 +113,13 @@ export function planNetwork(
   const self = table.hosts.get(facts.nodeId);
   if (rows === undefined || self === undefined) return null;
   const locals = facts.joined.get(networkId) ?? NONE;
-  const isUsed = facts.used.has(networkId) || publishes(rows);
+  const isUsed = facts.used.has(networkId) || hasPublishedPorts(rows);
+  // A host has the ingress network only while it is in use, and only if the host can publish ports.
   if (rows.network.ingress && !(isUsed && facts.publishes)) return null;
   const tunnel = tunnelConfig(rows.network, self, facts);
   if (tunnel === null) return null;
   const others = [...table.hosts.values()].filter(host => host.id !== facts.nodeId);
+  // An encrypted network reaches only the hosts that have a key for the mesh.
   const usable = others.filter(host => !rows.network.encrypted || host.publicKey !== "");
   const indexes = new Map(usable.map(host => [host.id, host.index]));
   const has6 = ipv6Problem(rows.network, facts) === null;
@@ -146,6 +148,7 @@ export function planNetwork(
   };
 }
 
+/** One entry for each address in `families`, except IPv6 addresses on the nodes in `ipv4Only`. */
 function endpointAddresses(
   endpoints: Iterable<OverlayEndpoint>,
   families: ReadonlySet<IpFamily>,
@@ -177,10 +180,11 @@ function withoutSickHosts(
   return endpoints.filter(({ nodeId, serviceId }) => !(sick.has(nodeId) && served.has(serviceId)));
 }
 
-function publishes({ services }: NetworkTable): boolean {
+function hasPublishedPorts({ services }: NetworkTable): boolean {
   return [...services.values()].some(({ ports }) => ports.length > 0);
 }
 
+/** Null for an encrypted network while this host has no mesh. */
 function tunnelConfig(
   network: OverlayNetwork,
   self: { readonly index: number; readonly addr: string },
@@ -224,6 +228,7 @@ function tunnelAddrOf(
   return network.encrypted && mesh !== null ? mesh.addrOf(host.index) : host.addr;
 }
 
+/** The host of each remote address. `indexes` has the other hosts that can be reached, by node id. */
 function routesOf(
   endpoints: readonly EndpointAddress[],
   indexes: ReadonlyMap<string, number>,

@@ -81,6 +81,7 @@ export function forwardingLines(channel: ProbeChannel, plan: ProbePlan): readonl
   );
 }
 
+/** The subnet of MESH_PREFIX_BITS around an inner address, which includes those of all hosts. */
 function innerNet(addr: string): string {
   const high = Number(addr.split(".")[2]);
   const mask = 256 - 2 ** (24 - MESH_PREFIX_BITS);
@@ -152,6 +153,7 @@ export class SizeSearch {
     }
     this.#tooLong = Math.min(this.#tooLong, ...this.#sizes);
     const gap = this.#tooLong - this.reached;
+    // The search ends if nothing passes at all, or if the limit is known to the byte.
     if (this.reached === 0 || gap <= 1) {
       this.#sizes = [];
       return;

@@ -202,7 +202,8 @@ export function returnRoutes(
   hosts: readonly number[],
   family: IpFamily,
 ): { readonly add: Batch; readonly remove: Batch } {
-  const [lines, families] = [noLines(), [family]];
+  const lines = noLines();
+  const families = [family];
   for (const index of hosts) addReturnRoute(index, families, lines);
   const nft = `delete table ${tableFamily(family)} ${RETURN_TABLE}\n`;
   return {
@@ -242,6 +243,7 @@ function diffFamilies(
   return { nft, rules, strandsFlows };
 }
 
+/** Compares each set and map of one family with the plan: hosts, local addresses, targets, then slots. */
 function diffRules(now: Rules, plan: NetworkPlan, family: IpFamily): RulesStep {
   const changes = new NftChanges(plan.ingress ? INGRESS_TABLE : VIP_TABLE, family);
   const hosts = new Set(plan.ingress ? plan.peers.keys() : []);
@@ -274,6 +276,7 @@ function diffRules(now: Rules, plan: NetworkPlan, family: IpFamily): RulesStep {
   return { nft: changes.script(), rules, strandsFlows: losesBackends(now, rules, plan.ingress) };
 }
 
+/** Whether UDP flows may lead to a backend, or to a port of one, that the new rules no longer use. */
 function losesBackends(before: Rules, after: Rules, ingress: boolean): boolean {
   return [...before.slots].some(([key, backends]) => {
     if (ingress && !key.startsWith("udp")) return false;
@@ -312,6 +315,7 @@ function targetsOf(
   return new Map(served.map(([key, { target }]) => [key, target]));
 }
 
+/** Changes the backends of one virtual address or published port. Adds a missing chain to `chains`. */
 function changeSlots(
   changes: NftChanges,
   key: string,

@@ -20,6 +20,7 @@ export class RowIndex<Row> {
       this.#rows.set(id, row);
       for (const key of this.#keysOf(row)) addTo(this.#byKey, key, row);
     }
+    // All rows of the table are indexed now, so equal sizes mean that none was removed.
     if (this.#rows.size === table.size) return;
     for (const [id, row] of this.#rows) {
       if (table.has(id)) continue;

@@ -16,10 +16,12 @@ export function nextSlots(
     if (keep.has(backend)) slots[i] = backend;
     else holes.push(i);
   }
+  // New backends fill the holes first.
   for (const hole of holes) {
     const next = fresh.shift();
     if (next !== undefined) slots[hole] = next;
   }
+  // The last backends move into the remaining holes, until only holes at the end are left.
   const open = holes.filter(hole => slots[hole] === undefined);
   while (open.length > 0) {
     const last = lastFilled(slots);

@@ -103,7 +103,7 @@ export class OverlayTable {
     this.#networks.clear();
   }
 
-  /** Returns the network of the change; null if it is unknown. */
+  /** Returns the id of the changed network; null if the change concerns no single network. */
   #applyOne(change: OverlayChange): string | null {
     if (change.action === "remove") return this.#remove(change.kind, change.id);
     switch (change.kind) {
@@ -138,6 +138,7 @@ export class OverlayTable {
       return null;
     }
     if (kind === "network") return this.#networks.delete(id) ? id : null;
+    // The id of a service's or endpoint's row begins with that of its network.
     const networkId = id.split("/")[0] ?? "";
     const rows = this.#networks.get(networkId);
     if (rows === undefined) return null;

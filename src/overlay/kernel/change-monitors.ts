@@ -86,6 +86,7 @@ export class ChangeMonitors {
     const due = new Set([HOST_NAMESPACE, ...others.slice(0, count)]);
     for (const [namespace, monitored] of [...this.#monitored].filter(([name]) => due.has(name))) {
       monitored.reads = Math.max(monitored.reads, 1);
+      // Move the namespace to the end of the queue.
       this.#monitored.delete(namespace);
       this.#monitored.set(namespace, monitored);
     }
@@ -153,7 +154,7 @@ export class ChangeMonitors {
  * deleted.
  */
 function isDynamicNeighbour({ [TYPE_AT]: type = 0, [STATE_AT]: state = 0 }: Uint16Array): boolean {
-  return (
-    NEIGHBOUR_MESSAGES.includes(type) && state !== 0 && (state & (NUD_FAILED | NUD_PERMANENT)) === 0
-  );
+  if (!NEIGHBOUR_MESSAGES.includes(type)) return false;
+  const mayBeOwn = state === 0 || (state & (NUD_FAILED | NUD_PERMANENT)) !== 0;
+  return !mayBeOwn;
 }

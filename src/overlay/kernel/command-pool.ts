@@ -169,6 +169,7 @@ export class NamespaceCommandPool {
     } catch (error) {
       this.#open.delete(key);
       if (program.hasAnswered) throw error;
+      // The program ended before its first answer, so the caller runs the commands itself.
       if (this.#proven.has(tool)) return false;
       this.#unusable.add(tool);
       this.#deps.logger.info("a program is restarted for each change: it does not listen", {
@@ -263,8 +264,8 @@ function errorsIn(output: string, successOutput: string, { hasEnded = false } = 
     lines[at]?.replace(/\d+/g, "") === usual[at]?.replace(/\d+/g, "");
   let start = 0;
   while (start < usual.length && isUsual(start)) start += 1;
-  return lines
-    .slice(start, hasEnded ? undefined : lines.length - (usual.length - start))
-    .join("\n")
-    .trim();
+  // The other usual lines follow the errors, unless the program ended before it printed them.
+  const usualAtEnd = hasEnded ? 0 : usual.length - start;
+  const errors = lines.slice(start, lines.length - usualAtEnd);
+  return errors.join("\n").trim();
 }

@@ -49,7 +49,9 @@ export class ConnectionResets {
       left.clear();
       const isDone = await this.#attempt(networkId, new Set(now.keys()));
       for (const [addr, attempts] of now) {
-        if (!isDone && attempts > 1 && !left.has(addr)) left.set(addr, attempts - 1);
+        // An address that was requested again meanwhile keeps its new number of attempts.
+        if (left.has(addr)) continue;
+        if (!isDone && attempts > 1) left.set(addr, attempts - 1);
       }
       // The delay batches tasks that end meanwhile. `sleep` rejects only when the daemon stops.
       await sleep(clock, PAUSE_MS, signal).catch(() => undefined);

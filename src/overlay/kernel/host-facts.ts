@@ -122,6 +122,7 @@ async function missingWireguard(commands: Commands): Promise<string | null> {
   if (!(await succeeds(commands, ["wg", "--version"]))) {
     return "missing program: wg (wireguard-tools)";
   }
+  // An interrupted probe may have left its device.
   await succeeds(commands, ["ip", "link", "del", PROBE_TUNNEL]);
   const add = ["ip", "link", "add", PROBE_TUNNEL, "type", "wireguard"];
   const inKernel = await succeeds(commands, add);
@@ -199,7 +200,7 @@ async function missingPrograms(commands: Commands): Promise<string | null> {
 /** Creates a namespace, a tunnel and a table with maps, and removes them. */
 async function missingFeatures(commands: Commands): Promise<string | null> {
   const ns = PROBE_NAMESPACE;
-  const steps: readonly (readonly [string, readonly string[], string])[] = [
+  const steps: readonly (readonly [what: string, command: readonly string[], input: string])[] = [
     ["network namespaces", ["ip", "netns", "add", ns], ""],
     [
       "VXLAN",
@@ -209,6 +210,7 @@ async function missingFeatures(commands: Commands): Promise<string | null> {
     ["nftables NAT with maps", inProbe(["nft", "-f", "-"]), vipRules("ipv4")],
   ];
   try {
+    // An interrupted probe may have left its namespace.
     await succeeds(commands, ["ip", "netns", "del", ns]);
     for (const [what, command, input] of steps) {
       try {

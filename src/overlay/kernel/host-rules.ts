@@ -36,6 +36,9 @@ const BRIDGES_DROPPED =
 const LIST_ENGINE_TABLE = ["nft", "list", "table", "ip", "docker-bridges"];
 const DELETE_TABLE6 = ["nft", "delete", "table", "ip6", HOST_TABLE];
 
+/** A restarting Engine has no rules for a moment, so only this many audits in a row count. */
+const AUDITS_BEFORE_WARNING = 2;
+
 const NOTHING_PUBLISHED: HostRules = {
   addr: null,
   subnets: [],
@@ -94,7 +97,7 @@ export class HostRulesKeeper {
   /** Faults of the host that swarmd does not repair. */
   get warnings(): readonly string[] {
     if (this.#dropsBridges) return [BRIDGES_DROPPED];
-    return this.#auditsWithoutEngineRules < 2 ? [] : [NO_ENGINE_RULES];
+    return this.#auditsWithoutEngineRules < AUDITS_BEFORE_WARNING ? [] : [NO_ENGINE_RULES];
   }
 
   /** Resolves when everything requested so far is done or has failed. */
@@ -128,13 +131,15 @@ export class HostRulesKeeper {
   async #sync(): Promise<void> {
     if (this.#isRemoved) return;
     const rules = this.#rules();
+    // While the published ports are unknown, only the rules that protect encryption are replaced.
     const script = rules === null ? guardScript(ENCRYPTED_PORT) : hostTableScript(rules);
     if (script === this.#script) return;
     this.#script = null;
     this.#listed = null;
     await this.#deps.commands.run(["nft", "-f", "-"], script);
     if (rules !== null) {
-      if (this.#hadIpv6 !== false && !rules.ipv6) await this.#quietly(DELETE_TABLE6);
+      const mayHaveTable6 = this.#hadIpv6 !== false;
+      if (mayHaveTable6 && !rules.ipv6) await this.#quietly(DELETE_TABLE6);
       this.#hadIpv6 = rules.ipv6;
     }
     // Read at once, to notice changes before the first audit too.
@@ -177,8 +182,10 @@ export class HostRulesKeeper {
     }
   }
 
+  /** Lets packets of published ports pass iptables and firewalld, and checks the Engine's own rules. */
   async #openForwarding(): Promise<void> {
     const rules = this.#rules();
+    // `addr` is null without an ingress network, and then no port is published.
     if (rules === null || rules.addr === null) return;
     this.#isForwardingOpen = true;
     for (const program of this.#iptablesPrograms()) {
@@ -196,13 +203,13 @@ export class HostRulesKeeper {
     await this.#setFirewalld(true);
   }
 
-  /** Warns if two audits in a row miss the Engine's rules. A restarting Engine has none for a moment. */
+  /** Counts the audits in a row that miss the Engine's rules, and warns once. */
   #watchEngineRules(listing: string): void {
     this.#hasSeenEngineRules ||= hasEngineRules(listing);
     this.#auditsWithoutEngineRules = lacksEngineRules(listing, this.#hasSeenEngineRules)
       ? this.#auditsWithoutEngineRules + 1
       : 0;
-    if (this.#auditsWithoutEngineRules !== 2) return;
+    if (this.#auditsWithoutEngineRules !== AUDITS_BEFORE_WARNING) return;
     this.#deps.logger.warn("the Engine's firewall rules are gone", { what: NO_ENGINE_RULES });
   }
 

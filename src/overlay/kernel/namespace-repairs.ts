@@ -50,6 +50,7 @@ export class NamespaceRepairs {
     const { networkId } = plan;
     const { endpoints } = this.#deps.state;
     const all = [...endpoints.values()].filter(endpoint => endpoint.networkId === networkId);
+    // `sandbox` is the path of the container's network namespace, and empty while it is not connected.
     const joined = all.filter(({ sandbox }) => sandbox !== "");
     if (joined.length === 0) return true;
     const devices = await this.#deps.namespaces.devices(networkId);
@@ -61,10 +62,12 @@ export class NamespaceRepairs {
     let isDone = true;
     for (const endpoint of joined) {
       const { device, sandbox, addr } = endpoint;
-      const isKnown = endpoints.get(endpoint.id) === endpoint;
-      if (devices.has(device) || !isKnown || !(await sandboxExists(sandbox))) continue;
+      if (devices.has(device)) continue;
+      const hasChangedMeanwhile = endpoints.get(endpoint.id) !== endpoint;
+      if (hasChangedMeanwhile || !(await sandboxExists(sandbox))) continue;
       this.#deps.logger.warn("a container had lost its network", { network: networkId, addr });
       const ingress = ingressReplyRouteOf(endpoint, this.#deps);
+      // The ingress network is the container's default route, unless its replies have a route of their own.
       const isDefault = plan.ingress && ingress === null;
       const gateway = isDefault ? subnet?.gateway || null : null;
       const ipv6Route = has6 ? { ...subnet6, isDefault } : null;

@@ -425,11 +425,13 @@ export class Namespaces {
     return this.#commands.run([...enter, ...command], input);
   }
 
+  /** Runs `ip` commands in the pooled program if possible, else in a new process. */
   async #change(networkId: string, lines: readonly string[]): Promise<void> {
     if (lines.length === 0 || (await this.#runPooled(networkId, "ip", lines.join("\n")))) return;
     await this.#batch("ip", networkId, lines);
   }
 
+  /** Like `#change`, for deletions: errors are only logged, because the objects may be gone already. */
   async #changeQuietly(networkId: string, lines: readonly string[]): Promise<void> {
     try {
       if (lines.length === 0 || (await this.#runPooled(networkId, "ip", lines.join("\n")))) return;
@@ -474,6 +476,7 @@ export class Namespaces {
     for (const family of families) {
       const how = OF_FAMILY[family];
       const listed = await this.#ip(networkId, [...how, "rule", "show"]);
+      // A rule is identified by its priority (`pref`), with which each listed line begins.
       const present = new Set(listed.split("\n").map(line => line.split(":")[0]));
       const missing = lines.filter(line => !present.has(/ pref (\d+) /.exec(line)?.[1]));
       if (missing.length === 0) continue;

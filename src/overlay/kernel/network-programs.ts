@@ -200,11 +200,10 @@ export class NetworkPrograms {
         : "its tunnel is gone or down";
     }
     if (!sameTunnel(found.tunnel, program.programmed.tunnel)) return "its tunnel was replaced";
-    const { ipAdd, bridgeAdd, ipDelete } = diffNetwork(
-      { ...withoutGateways(found, program.plan), rules: program.programmed.rules },
-      program.plan,
-      false,
-    ).batch;
+    // `found` has no rules: they are compared below.
+    const present = { ...withoutGateways(found, program.plan), rules: program.programmed.rules };
+    const reloadsRules = false;
+    const { ipAdd, bridgeAdd, ipDelete } = diffNetwork(present, program.plan, reloadsRules).batch;
     if (ipAdd.length + bridgeAdd.length + ipDelete.length > 0) return "routes or neighbours";
     const text = await namespaces.rules(program.plan).catch(emptyIfAbsent);
     if (text === "") return "its rules are gone";
@@ -221,6 +220,7 @@ export class NetworkPrograms {
     }
   }
 
+  /** Makes the namespace match its plan. If its content is unknown, reads it and loads all rules again. */
   async #sync(networkId: string): Promise<void> {
     const { table, facts, clock } = this.#deps;
     const plan = planNetwork(table, networkId, facts());
@@ -243,7 +243,8 @@ export class NetworkPrograms {
       strandsFlows,
       gone,
     } = diffNetwork(programmed, plan, isFromScratch);
-    // In one transaction with the backends, so that no connection is refused in between.
+    // `waits` holds back new connections to tasks that are not ready. It changes in one transaction with
+    // the backends, so that no connection is refused in between.
     const waits = waitScript(known?.plan.waits ?? NO_WAITS, plan, clock.nowMs());
     const batch = { ...routing, nft: routing.nft + waits };
     if (!isEmpty(batch)) {
@@ -350,6 +351,7 @@ function sameTunnel(a: TunnelConfig, b: TunnelConfig): boolean {
   );
 }
 
+/** The gateways are on the same device as the virtual addresses, so reading a namespace finds both. */
 function withoutGateways(found: Programmed, { gateways }: NetworkPlan): Programmed {
   return { ...found, vips: new Set([...found.vips].filter(vip => !gateways.includes(vip))) };
 }

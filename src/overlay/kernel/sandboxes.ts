@@ -36,6 +36,7 @@ export interface IngressReplyRoute {
   readonly udpPorts: readonly number[];
 }
 
+/** `ip -batch` lines that give the device its IPv6 address and routes. */
 function lines6(
   { addr6 }: LocalEnd,
   ipv6Route: Ipv6Route | null,
@@ -55,6 +56,7 @@ function lines6(
 const INGRESS_RULE = 100;
 const UDP_RULE = 101;
 
+/** Commands that route answers from `addr`, with the ingress mark or from `udpPorts` to `gateway`. */
 function answerLines(way: {
   readonly gateway: string;
   readonly addr: string;
@@ -187,7 +189,10 @@ export class Sandboxes {
       readonly addr_info?: readonly { readonly local?: string }[];
     }[];
     return rows.flatMap(({ ifname: device, addr_info: all = [] }) =>
-      all.flatMap(({ local }) => (local === undefined ? [] : { device, addr: local })),
+      all
+        .map(({ local }) => local)
+        .filter(addr => addr !== undefined)
+        .map(addr => ({ device, addr })),
     );
   }
 }

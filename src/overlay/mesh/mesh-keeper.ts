@@ -69,7 +69,8 @@ export class MeshKeeper {
     const { mesh, clock, signal } = this.#deps;
     await mesh.sync();
     this.#timer?.cancel();
-    if (mesh.lagging.length === 0 || this.#quickChecks >= MAX_QUICK || signal.aborted) return;
+    const reachesAllWithNewKeys = mesh.lagging.length === 0;
+    if (reachesAllWithNewKeys || this.#quickChecks >= MAX_QUICK || signal.aborted) return;
     this.#quickChecks += 1;
     this.#timer = clock.setTimer("mesh", QUICK_MS, () => void this.#worker.request());
   }

@@ -43,8 +43,10 @@ export class MeshKeys {
     const old = await new StateFile<Stored>(this.#oldPath).load();
     const stored = (await this.#file?.load()) ?? old;
     if (stored === null) return;
+    // A file without `keys` is an `OldFile`, whose pair counts as the first generation.
     this.#keys = "keys" in stored ? stored.keys : [{ generation: 1, ...stored }];
     if (old === null) return;
+    // Move the keys from the disk to the tmpfs.
     await this.#file?.save(() => ({ keys: this.#keys }));
     await rm(this.#oldPath);
     await syncDir(dirname(this.#oldPath));

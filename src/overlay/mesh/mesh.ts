@@ -102,7 +102,7 @@ export class Mesh {
     return all.slice(0, MESH_LAGGING_MAX);
   }
 
-  /** Whether devices or routes must still change. */
+  /** Whether devices or routes must still change. The leader sets `settled` when a change of keys is over. */
   get isMoving(): boolean {
     return this.#wanted()?.settled === false && this.#devices.size > 0;
   }
@@ -151,7 +151,8 @@ export class Mesh {
   /** The mesh settings from the leader. An older leader sends none, which means generation 1. */
   #wanted(): OverlayMesh | null {
     const wanted = this.#deps.wanted();
-    if (wanted !== null || this.#keys.newest?.generation !== 1) return wanted;
+    if (wanted !== null) return wanted;
+    if (this.#keys.newest?.generation !== 1) return null;
     return this.#deps.isNeeded() ? { id: MESH_ID, ...FIRST_MESH } : null;
   }
 
@@ -197,6 +198,7 @@ export class Mesh {
     this.#facts = null;
     this.#devices.clear();
     this.#routes = new Map();
+    // Generations alternate between two devices, so these numbers cover both.
     for (const generation of [1, 2]) {
       await this.#succeeds(["ip", "link", "del", meshDevice(generation)]);
     }
@@ -271,6 +273,7 @@ export class Mesh {
     // Packets may arrive on one device and be answered on the other (ip-sysctl: loose).
     const key = `/proc/sys/net/ipv4/conf/${device}/rp_filter`;
     await this.#deps.commands.run(["sh", "-e", "-c", `echo 2 >${key}`]);
+    // The device may have lost its routes. Forget them, so that `#chooseRoutes` adds them again.
     this.#routes = new Map([...this.#routes].filter(([, chosen]) => chosen !== generation));
   }
 

@@ -121,6 +121,7 @@ export class DnsServer {
     if (own !== null) return encodeAnswer(query, own, maxBytes);
     if (isLocalReverse(query)) return encodeFailure(query, RCODE.nxDomain);
     const { engine, upstream, logger } = this.#deps;
+    // swarmd has itself asked the Engine for this name, and the Engine has passed the query back.
     if (engine.isReturned(query)) return encodeFailure(query, RCODE.refused);
     if (asker.sandbox !== null) {
       try {

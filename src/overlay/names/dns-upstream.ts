@@ -116,7 +116,8 @@ export class Upstream {
       const timer = this.#deps.clock.setTimer("dns", timeoutMs, () => done(null));
       socket.on("error", () => done(null));
       socket.on("message", answer => {
-        if (answer[0] === message[0] && answer[1] === message[1]) done(answer);
+        const hasSameId = answer[0] === message[0] && answer[1] === message[1];
+        if (hasSameId) done(answer);
       });
       // A connected socket receives only from this server, and reports a closed port at once.
       socket.on("connect", () => socket.send(message));

@@ -57,6 +57,7 @@ export class EngineNames {
     if (this.#asked.size >= MAX_ENTRIES) {
       throw new SwarmError("resource_exhausted", `${MAX_ENTRIES} queries wait for the Engine`);
     }
+    // A new id tells this query apart from the client's own if the Engine forwards it back.
     const id = randomInt(rng, IDS);
     const answer = await this.#exchange({ ...query, id }, withId(message, id), sandbox);
     if (answer !== null && !isFailure(answer)) return withId(answer, query.id);

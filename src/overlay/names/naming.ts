@@ -69,6 +69,7 @@ export class Naming {
     const { state, table } = this.#deps;
     const all = [...state.endpoints.values()];
     const own = all.find(endpoint => endpoint.networkId === networkId && endpoint.addr === addr);
+    // The endpoints of one container share its `sandbox`, which is empty while it is not connected.
     const others =
       own === undefined || own.sandbox === ""
         ? []
@@ -81,9 +82,11 @@ export class Naming {
     const hasExternalNetwork = ids.some(id => table.network(id)?.network.internal === false);
     const key = addressKey(networkId, addr);
     const servers = state.nameservers.get(key) ?? [HOST_SERVERS];
+    // Only standalone containers lease their addresses. Their queries have already passed the Engine.
+    const isStandalone = state.leases.has(key);
     return {
       answer: query => resolve(networks, query, stack),
-      sandbox: state.leases.has(key) ? null : own?.sandbox || null,
+      sandbox: isStandalone ? null : own?.sandbox || null,
       nameservers: hasExternalNetwork ? servers : [],
     };
   }

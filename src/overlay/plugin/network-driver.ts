@@ -133,11 +133,11 @@ async function deleteEndpoint(ports: DriverPorts, request: Request): Promise<obj
 async function join(ports: DriverPorts, request: Request): Promise<object> {
   const { state } = ports;
   const known = state.endpoints.get(text(request, "EndpointID"));
-  const engine = state.networks.get(text(request, "NetworkID"));
-  if (known === undefined || engine === undefined) throw unknownNetwork(request);
+  const engineNetwork = state.networks.get(text(request, "NetworkID"));
+  if (known === undefined || engineNetwork === undefined) throw unknownNetwork(request);
   const network = ports.network(known.networkId);
   const endpoint = { ...known, sandbox: text(request, "SandboxKey") };
-  const bridged = state.bridged.has(addressKey(known.networkId, known.addr));
+  const hasHostPorts = state.bridged.has(addressKey(known.networkId, known.addr));
   await ports.plug(endpoint);
   state.endpoints.set(endpoint.id, endpoint);
   try {
@@ -152,7 +152,7 @@ async function join(ports: DriverPorts, request: Request): Promise<object> {
     // Without a gateway, the Engine connects the container to its bridge. Answers to requests from
     // the ingress network must return through that network. A container that also has host ports
     // uses the bridge and additional rules.
-    ...(engine.ingress && !bridged && defaultRoutes(network?.subnets ?? [], endpoint)),
+    ...(engineNetwork.ingress && !hasHostPorts && defaultRoutes(network?.subnets ?? [], endpoint)),
     ...(endpoint.addr6 !== undefined && { StaticRoutes: routes6(network?.subnets ?? []) }),
   };
 }

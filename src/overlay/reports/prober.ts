@@ -106,8 +106,8 @@ export class Prober {
     const channels = await this.#channels(plan);
     const regularKey = JSON.stringify([plan, channels]);
     const open = await this.#enqueue(async () => {
-      if (this.#open?.regularKey === null)
-        throw new SwarmError("unavailable", "the doctor is probing");
+      const isDoctorProbing = this.#open?.regularKey === null;
+      if (isDoctorProbing) throw new SwarmError("unavailable", "the doctor is probing");
       // Somebody may have removed the namespace, which the socket would keep alive.
       const isThere = existsSync(`${NETNS_DIR}/${DOCTOR_NAMESPACE}`);
       return this.#open?.regularKey === regularKey && isThere
@@ -130,7 +130,7 @@ export class Prober {
 
   /** Removes the tunnels, if there are any. */
   async stop(): Promise<void> {
-    await this.#enqueue(async () => this.#open && this.#end());
+    await this.#enqueue(async () => (this.#open === null ? null : this.#end()));
   }
 
   /** Serializes steps: a manager that has timed out may request the next step while the last still runs. */
@@ -310,6 +310,7 @@ export class Prober {
     });
   }
 
+  /** Finds the largest packet that reaches each target. A round repeats its sizes in case of losses. */
   async #search(
     open: OpenProbe,
     channel: ProbeChannel,

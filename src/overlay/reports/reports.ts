@@ -79,6 +79,7 @@ export class Reports {
     const wanted = planNetwork(table, networkId, facts());
     const now = programs.programmedOf(networkId);
     const own = audits.of(networkId);
+    // The host's own rules serve published ports, so their repairs count for the ingress network.
     const host = wanted?.ingress === true ? audits.of(HOST_SCOPE) : { repairs: 0, findings: [] };
     return {
       problem: this.#problemOf(networkId) ?? "",
@@ -121,6 +122,7 @@ function ofProgrammed(plan: NetworkPlan, now: Programmed): ProgramSummary {
   return {
     hosts: now.peers.size,
     routes: now.routes.size,
+    // `self` has the addresses of local containers, but the ingress network has no such set.
     locals: plan.ingress ? plan.locals.size : ipv4.self.size + ipv6.self.size,
     vips: now.vips.size,
     ports: plan.ingress ? ipv4.slots.size : 0,

@@ -100,9 +100,11 @@ export class StandInLink {
     });
   }
 
+  /** Starts the waiting shell. Returns a function that starts the stand-in and waits until it is ready. */
   #prepareNext(): () => Promise<unknown> {
     const { script, args } = this.#options;
     const command = [process.execPath, ...process.execArgv, script, ...args];
+    // `unprotected`: the shell does not inherit the daemon's protection from the OOM killer.
     const shell = unprotected(() =>
       spawn("sh", ["-c", WAIT_AND_START, script, ...command], {
         stdio: ["pipe", "pipe", "inherit"],

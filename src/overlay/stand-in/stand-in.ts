@@ -70,9 +70,9 @@ export class StandIn {
     await listenOnUnixSocket(server, socketPath);
     this.#deps.onReady();
     this.#deps.logger.info("the daemon is away: a stand-in answers names", { pid: process.pid });
-    const peers = tables.hosts.flatMap(({ id, index }) =>
-      id === this.#options.nodeId ? [] : index,
-    );
+    const peers = tables.hosts
+      .filter(({ id }) => id !== this.#options.nodeId)
+      .map(({ index }) => index);
     const routes = networks.flatMap(({ id }) => {
       const families = new Set([...(joined.get(id) ?? [])].map(familyOf));
       return [...families].map(family => ({ id, ...returnRoutes(peers, family) }));
@@ -122,6 +122,7 @@ export class StandIn {
     }
   }
 
+  /** Whether swarmd is still installed and has its data, but no daemon serves the plugin's socket. */
   async #isNeeded(): Promise<boolean> {
     const { script, dir, pluginSocket } = this.#options;
     return existsSync(script) && existsSync(dir) && !(await isServed(pluginSocket));

@@ -85,6 +85,7 @@ export class DataPathAuditor {
     await this.#check(signal, () => this.#recoverState(signal));
     await this.#check(signal, () => this.auditEndpoints(touched));
     await this.#check(signal, () => leases.audit());
+    // iptables-legacy reports no changes, so its rules are read every time.
     if (isHostTouched || hasOldIptables()) {
       await this.#check(signal, () => host.audit());
       if (this.#deps.table.hasEncrypted)
@@ -105,6 +106,7 @@ export class DataPathAuditor {
     if (!this.#hasStartedStranded) await this.#check(signal, () => this.#startStranded(signal));
   }
 
+  /** Starts, once, the containers that the Engine could not restart at boot, for lack of addresses. */
   async #startStranded(signal: AbortSignal): Promise<void> {
     for (const container of await this.#deps.engine.startStranded(signal)) {
       this.#deps.logger.info("started a container that the Engine could not restart", {
@@ -160,11 +162,12 @@ export class DataPathAuditor {
    */
   async auditEndpoints(networkIds = this.#deps.state.used()): Promise<void> {
     const all = [...this.#deps.state.endpoints.values()];
+    // `sandbox` is the path of the container's network namespace, and empty while it is not connected.
     const joined = all.filter(
       endpoint => endpoint.sandbox !== "" && networkIds.has(endpoint.networkId),
     );
-    const others = new Set(all.filter(({ sandbox }) => sandbox === "").map(({ id }) => id));
-    const unconnected = this.#unconnected.of(others, this.#deps.clock.monoMs());
+    const unconnected = new Set(all.filter(({ sandbox }) => sandbox === "").map(({ id }) => id));
+    const abandoned = this.#unconnected.of(unconnected, this.#deps.clock.monoMs());
     const withoutDevice: LocalEndpoint[] = [];
     for (const networkId of new Set(joined.map(endpoint => endpoint.networkId))) {
       const devices = await this.#deps.namespaces.devices(networkId).catch(() => null);
@@ -181,7 +184,7 @@ export class DataPathAuditor {
     const hasSandbox = await Promise.all(known.map(({ sandbox }) => sandboxExists(sandbox)));
     const gone = [
       ...known.filter((_, i) => hasSandbox[i] === false),
-      ...all.filter(endpoint => unconnected.has(endpoint.id) && this.#isKnown(endpoint)),
+      ...all.filter(endpoint => abandoned.has(endpoint.id) && this.#isKnown(endpoint)),
     ];
     for (const { id, networkId } of gone) {
       this.#deps.state.endpoints.delete(id);
