@@ -87,6 +87,7 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
       if (!isCurrent) return await this.#atLeader(op, args, deadline, warn);
       return await service.run(op, args, this.#origin(deadline.signal, warn));
     } catch (error) {
+      // A long operation that runs out of time while there is a leader must not report a missing leader.
       const isSlow = deadline.expired && declaredTimeoutMs !== undefined && this.#leader() !== null;
       if (isSlow && isSwarmError(error, "deadline_exceeded")) throw error;
       throw this.#explain(error, deadline, signal);
@@ -148,6 +149,7 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
           : progress.isEmpty && isSwarmError(error, "not_leader");
         if (signal.aborted || !mayResume) throw error;
         const nowMs = clock.monoMs();
+        // A stream that lasted this long had a leader, so the wait for the next one starts anew.
         if (nowMs - openedAtMs >= LEADER_WAIT_MS) failingSinceMs = nowMs;
         if (this.#closed || nowMs - failingSinceMs >= LEADER_WAIT_MS) throw error;
       }
@@ -212,6 +214,7 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
     }
   }
 
+  /** Sends the operation to the leader, and again to the next leader as long as that is safe. */
   async #atLeader<K extends NameIn<Ops>>(
     op: K,
     args: ArgsOf<Ops[K]>,
@@ -236,17 +239,17 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
         sent = kind === "write";
         return await this.#send(leader, op, args, this.#origin(deadline.signal, warn));
       } catch (error) {
-        const unknown = isSwarmError(error, "unknown_outcome");
+        const mayHaveRun = isSwarmError(error, "unknown_outcome");
         // This manager's own disk is full, so it will not learn of another leader.
-        if (unknown && this.#leader() === "self" && isDiskFull(error)) throw error;
-        mayHaveWritten ||= sent && (unknown || deadline.expired);
-        const mustGiveUp = this.#closed || (clock.monoMs() >= giveUpAtMs && !unknown);
+        if (mayHaveRun && this.#leader() === "self" && isDiskFull(error)) throw error;
+        mayHaveWritten ||= sent && (mayHaveRun || deadline.expired);
+        const mustGiveUp = this.#closed || (clock.monoMs() >= giveUpAtMs && !mayHaveRun);
         if (mustGiveUp || deadline.signal.aborted || !mayRetry(error, repeatable))
           throw errorForCaller(error);
-        if (unknown) giveUpAtMs = clock.monoMs() + LEADER_WAIT_MS;
+        if (mayHaveRun) giveUpAtMs = clock.monoMs() + LEADER_WAIT_MS;
         // A leader that has stalled learns only afterwards that it was replaced.
         const wasSlow = clock.monoMs() - askedAtMs >= LOST_LEADER_MS;
-        if (unknown || (wasSlow && isSwarmError(error, "not_leader"))) leadersLost += 1;
+        if (mayHaveRun || (wasSlow && isSwarmError(error, "not_leader"))) leadersLost += 1;
         if (leadersLost === LEADERS_LOST_MAX) throw tooManyLeadersLost(mayHaveWritten, error);
       }
       logger.debug("retrying the operation with the next leader", { op });

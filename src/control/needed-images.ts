@@ -17,6 +17,7 @@ export function prepareImages(
 ): Promise<ImageStatus> {
   return fetchImages(ctx.view, needs, async (nodeId, question) => {
     const { answers, silent } = await askAll(askerOf(ctx), [nodeId], question, ctx.signal);
+    // `lack` says why the node lacks the image. An empty one lets the change continue.
     const reason = ifSilent === "refuse" ? `it does not answer (${silent.get(nodeId)})` : "";
     return answers.get(nodeId) ?? { lack: reason };
   });

@@ -52,6 +52,7 @@ export function checkClaims(
   if (shared !== undefined) throw volumeOfAdmins(shared);
 }
 
+/** Whether the claimed name belongs to a project in which the person has at least `minRole`. */
 function mayClaim(
   { view, person }: Asked,
   claim: Claim,

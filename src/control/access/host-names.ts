@@ -28,7 +28,7 @@ export function usedRoutes({ view, person }: Asked, minRole: Role): readonly Use
   });
 }
 
-/** Whether the project is one part of the host name, such as `shop` in `shop.example.com`. */
+/** Whether the project is one part of the host name, such as `shop` in `shop.example.com`. "" suits all. */
 export function suits(project: string, host: string): boolean {
   return project === "" || host.split(".").includes(project.toLowerCase());
 }
@@ -52,7 +52,8 @@ export function checkRoutes(asked: Asked, keys: readonly string[], minRole: Role
     const [host = ""] = key.split("/", 1);
     const atHost = routesAt(used, host);
     const matching = mostSpecific(atHost, key.slice(host.length));
-    const displaced = atHost.filter(route => routeKey(route) === (matching && routeKey(matching)));
+    // The routes that now get the requests which the new route would take.
+    const displaced = matching ? atHost.filter(one => routeKey(one) === routeKey(matching)) : [];
     if (displaced.length > 0 && displaced.every(({ isOwn }) => isOwn)) continue;
     if (!suitsPerson(asked.person, host, minRole)) throw hostOutside(asked.person, key);
     if (atHost.some(({ isOwn }) => !isOwn)) throw hostInUse(host);

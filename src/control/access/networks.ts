@@ -26,6 +26,7 @@ export function checkNetworkAccess(asked: Asked, sent: unknown, present: Service
     const network = findNetwork(view, Target);
     const role = roleOn(person, network.spec.Name);
     if (isAtLeast(role, "deploy")) continue;
+    // Undefined if the service is not on this network yet.
     const presentAliases = aliasesByNetwork.get(network.id);
     if (presentAliases === undefined && !isShared(network)) {
       throw role === null ? unknown("network", Target) : needsRole(person, "deploy", Target);

@@ -66,6 +66,7 @@ function checkSubject(person: Person, role: Role, subject: Subject): void {
   const heldRole = roleOn(person, name);
   if (isAtLeast(roleWith(powers, heldRole), role)) return;
   if (isAtLeast(heldRole, role)) throw needsAdmin(`${noun} ${name} has`, powers);
+  // Name the missing role only to a person who may know that the object exists.
   if (heldRole !== null || isKnown) throw needsRole(person, role, name);
   throw ref === null ? outside(person, `${noun} ${name}`) : unknown(noun, ref);
 }

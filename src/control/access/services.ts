@@ -108,8 +108,8 @@ export function checkReturn(asked: Asked, present: ServiceSpec = {}, earlier?: S
   const { Name: name = "" } = earlier ?? present;
   const role = roleOn(asked.person, name);
   if (!isAtLeast(role, "operate")) throw needsRole(asked.person, "operate", name);
-  if (earlier !== undefined && present.Name !== undefined && needsOnlyOperator(present, earlier))
-    return;
+  const existsThenAndNow = earlier !== undefined && present.Name !== undefined;
+  if (existsThenAndNow && needsOnlyOperator(present, earlier)) return;
   const powers = powersIn(asked.view, present);
   if (powers.length > 0) throw needsAdmin(`service ${name} has`, powers);
   if (earlier !== undefined) checkClaims(asked, earlier, present, "operate");

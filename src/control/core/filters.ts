@@ -72,6 +72,7 @@ export function nodeTest(filters: Filters): Test<Node> {
   const labels = valuesOf(filters, "node.label");
   const roles = oneOf("role", valuesOf(filters, "role"), ["worker", "manager"]);
   const memberships = oneOf("membership", valuesOf(filters, "membership"), ["pending", "accepted"]);
+  // Every node in the state is accepted: swarmd has no pending members.
   return node =>
     hasPrefix(hostnameOf(node), names) &&
     hasPrefix(node.id, ids) &&

@@ -97,9 +97,10 @@ function checkTogether(rules: Rules, service: NamedService): void {
     const together = rules.neededBy(service, unit).set(service.id, service);
     for (const member of together.values()) {
       for (const bond of rules.hard(member, "apart")) {
-        const { id = member.id } = bond.other ?? {};
+        // The rule names a missing service, or only spreads the member's own tasks.
+        if (bond.other === undefined || bond.other.id === member.id) continue;
         const isWithin = unit === "" || unit === bond.unit;
-        if (isWithin && id !== member.id && together.has(id)) throw contradiction(member, bond);
+        if (isWithin && together.has(bond.other.id)) throw contradiction(member, bond);
       }
     }
   }

@@ -28,11 +28,8 @@ function publishedKeys(spec: ServiceSpec): ReadonlySet<string | null> {
  */
 export function checkNewPorts(view: StateView, spec: ServiceSpec, present: ServiceSpec = {}): void {
   const port = edgePortOf(spec);
-  if (
-    view.table("edge").get(EDGE_ID) !== undefined &&
-    port !== null &&
-    edgePortOf(present) === null
-  ) {
+  const isEdgeOn = view.table("edge").get(EDGE_ID) !== undefined;
+  if (isEdgeOn && port !== null && edgePortOf(present) === null) {
     throw rpcError(
       "failed_precondition",
       `port ${port} belongs to the edge: instead of publishing it, give the service a host name ` +
@@ -50,7 +47,7 @@ export function checkNewPorts(view: StateView, spec: ServiceSpec, present: Servi
   const [asked, had] = [publishedKeys(spec), publishedKeys(present)];
   if ([...asked].every(key => had.has(key))) return;
   const taken = clusterPorts(view).find(
-    port => asked.has(publishedKey(port)) && !had.has(publishedKey(port)),
+    used => asked.has(publishedKey(used)) && !had.has(publishedKey(used)),
   );
   if (taken === undefined) return;
   throw rpcError(

@@ -13,6 +13,7 @@ import { findNetwork, visibleServices } from "../lookup.ts";
 /** Refuses missing references. Secrets and configs must match by both id and name, networks by id. */
 export function checkReferences(view: StateView, spec: ServiceSpec): void {
   const service = readService(spec);
+  // An earlier version of a secret or config was renamed, and has its original name in `versionOf`.
   const secrets = service.secrets
     .filter(ref => {
       const row = view.table("secrets").get(ref.SecretID ?? "");
@@ -27,6 +28,7 @@ export function checkReferences(view: StateView, spec: ServiceSpec): void {
     })
     .map(ref => ref.ConfigName ?? "");
   refuseMissing("config", configs);
+  // Called only for its errors.
   for (const { Target } of service.networks) targetId(view, Target);
 }
 
@@ -123,5 +125,7 @@ function liveTaskOn(view: StateView, networkId: string): string | undefined {
 
 /** The service is being removed, so its tasks will end, whatever their desired state. */
 function isOfRemovedService(view: StateView, { serviceId }: Task): boolean {
-  return serviceId !== "" && view.table("services").get(serviceId)?.pendingDelete !== false;
+  if (serviceId === "") return false;
+  const service = view.table("services").get(serviceId);
+  return service === undefined || service.pendingDelete;
 }

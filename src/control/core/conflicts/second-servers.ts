@@ -50,9 +50,9 @@ function isOneDirectory(
 ): boolean {
   const { Type, Source = "" } = mount;
   if (Type === "bind") return false;
-  return (
-    place.startsWith("//") || keepsData({ spec }) || isKept(view, Source) || isRemote(view, Source)
-  );
+  const isOnFileServer = place.startsWith("//");
+  // A kept volume ties all its users to one node. A remote one is mounted from elsewhere.
+  return isOnFileServer || keepsData({ spec }) || isKept(view, Source) || isRemote(view, Source);
 }
 
 function placeText({ place }: DatabaseDirectory): string {
@@ -71,14 +71,17 @@ function conflictsWithinService(
     isOneDirectory(view, spec, directory) || (count > nodes && placement.maxReplicas !== 1);
   const base = { place: placeText(directory), other: null };
   const found: SecondServer[] = [];
-  if (count > 1 && mustShare && !/\.(?:Task|Node)\./.test(directory.place)) {
+  // A template in the name, such as {{.Task.Slot}}, gives each replica or each task its own directory.
+  const isPerReplica = /\.(?:Task|Node)\./.test(directory.place);
+  const isPerTask = /\.Task\.(?:ID|Name)/.test(directory.place);
+  if (count > 1 && mustShare && !isPerReplica) {
     found.push({
       ...base,
       how: "in another replica",
       remedy: "Run one replica. For failover, add the label swarmd.data=standby",
     });
   }
-  if (startsFirst && directory.isCertain && !/\.Task\.(?:ID|Name)/.test(directory.place)) {
+  if (startsFirst && directory.isCertain && !isPerTask) {
     found.push({
       ...base,
       how: "in each update",
@@ -126,6 +129,7 @@ export function secondServers(
       const isSamePlace = overlaps(own.place, theirs.place) || isSameMount(own, theirs);
       // A template such as {{.Service.Name}} gives each service its own directory.
       if (!isSamePlace || own.place.includes(".Service.")) return false;
+      // Without `isCertain`, only the mount's target suggests a server: it may be a backup tool.
       const areServers = (own.isCertain && theirs.isCertain) || areCopies(spec, other.spec);
       if (!areServers || !mayRunBeside(view, spec, other)) return false;
       const suitsOther = readService(other.spec).placement.meets;
@@ -168,6 +172,7 @@ export function checkSecondServers(
 ): void {
   if (databaseDirectories(spec).length === 0) return;
   const all = databaseServices(view);
+  // With more tasks than before, every conflict counts as new.
   const old =
     present === undefined || maxTasks(spec) > maxTasks(present)
       ? []

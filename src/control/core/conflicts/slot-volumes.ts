@@ -33,7 +33,7 @@ function refuseTaken(name: string, owner: string, { Name = "" }: NamedSpec): nev
 
 /**
  * Refuses a stateful service whose local volumes belong to another stateful service, or whose slots would
- * need volumes of two nodes.
+ * need volumes of two nodes. In a *stateful* service, each slot (replica number) has its own volumes.
  */
 export function checkSlotVolumes(view: StateView, spec: NamedSpec, selfId: string): void {
   if (!readService(spec).stateful) return;
@@ -72,7 +72,8 @@ function checkOneNode(view: StateView, spec: NamedSpec, id: string, slot: number
 
 /**
  * Refuses a service that begins to share kept volumes which no single node can serve. Existing mounts are
- * accepted, because clients change the services of a stack one after another.
+ * accepted, because clients change the services of a stack one after another. A *kept* volume ties all its
+ * users to the node with its data, its *home*.
  */
 export function checkSharedVolumes(
   view: StateView,
@@ -92,7 +93,8 @@ export function checkSharedVolumes(
       .map(volume => homesOf(view, volume))
       .filter(all => all.length === 1)
       .flat();
-    const [first, other] = [homes[0], homes.find(({ nodeId }) => nodeId !== homes[0]?.nodeId)];
+    const [first] = homes;
+    const other = homes.find(({ nodeId }) => nodeId !== first?.nodeId);
     if (first !== undefined && other !== undefined) {
       const [here, there] = [hostOfVolume(view, first), hostOfVolume(view, other)];
       throw rpcError(
@@ -107,6 +109,7 @@ export function checkSharedVolumes(
     const fitting = nodes.filter(placement.meets);
     const rival = group.users.find(({ service: { id, spec } }) => {
       const { meets } = readService(spec).placement;
+      // Each of the two has nodes on which it can run, but they have none in common.
       return id !== service.id && fitting.length > 0 && nodes.some(meets) && !fitting.some(meets);
     });
     if (rival === undefined) continue;

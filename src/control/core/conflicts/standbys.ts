@@ -27,18 +27,16 @@ export function checkStandby(
     readService(service.spec).hasStandby &&
     withCompanions(view, service).some(part => mountedNames(part).size > 0);
   const isAdded = counts({ id, spec }) && !counts({ id, spec: present });
-  if (
-    isAdded &&
-    [...visibleServices(view)].filter(service => service.id !== id && counts(service)).length >=
-      STANDBYS_MAX
-  )
+  const isOtherStandby = (service: Mounting): boolean => service.id !== id && counts(service);
+  if (isAdded && [...visibleServices(view)].filter(isOtherStandby).length >= STANDBYS_MAX)
     refuse(`at most ${STANDBYS_MAX} services of a cluster can have it`);
   if (readService(present).hasStandby) return;
   const { placement } = readService(spec);
   for (const node of view.table("nodes").all()) {
     const reason = node.description === null ? null : whyNoStandbySupport(node);
     const isOlder = node.description?.keepsStandbys !== true;
-    if (reason === null || !(isOlder || placement.meets(node))) continue;
+    if (reason === null) continue;
+    if (!isOlder && !placement.meets(node)) continue;
     const remedy = isOlder ? "" : ". Fix that, or keep the service off the node with a constraint";
     refuse(reason + remedy);
   }

@@ -164,6 +164,7 @@ function judgeTunnels(
     if (other.nodeId === host.nodeId || typeof otherAnswers?.probe !== "object") continue;
     if (!probe.plain.some(({ index }) => index === other.index)) continue;
     const reached = reachedBytes(probe.plain, other.index);
+    // An acknowledgement may be lost on the way back, so the receiver's own report counts too.
     const arrived = reached > 0 || (otherAnswers.heard?.plain.includes(host.index) ?? false);
     countProbe(tally, "vxlan", arrived);
     if (!arrived) tally.findings.push(blocked(setup.dataPathPort, host, other));

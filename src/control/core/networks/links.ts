@@ -50,6 +50,7 @@ function mtusInUse(view: StateView): Pick<LinkProbe, "mtus"> {
   const mtus = { plain: 0, sealed: 0 };
   for (const network of networks) {
     const mtu = parseMtu(network.spec.Options?.[MTU_OPTION] ?? "");
+    // A network without its own MTU uses the largest that the hosts allow, so the probes get no limit.
     if (mtu === null) return {};
     const way = isEncrypted(network) ? "sealed" : "plain";
     mtus[way] = Math.max(mtus[way], mtu);
@@ -124,7 +125,9 @@ export function probedLinks(
       for (const { index, reachedBytes } of probe[way] ?? []) {
         const toId = idByIndex.get(index) ?? "";
         const { probe: theirs, heard } = answers.get(toId) ?? {};
-        if (typeof theirs !== "object" || theirs[way] === null || !heard) continue;
+        const hasReceiverListened = typeof theirs === "object" && theirs[way] !== null;
+        if (!hasReceiverListened || !heard) continue;
+        // Without any acknowledgement, only the way back may be broken.
         const works =
           reachedBytes === 0 ? heard[way].includes(ownIndex) : reachedBytes >= tried[way];
         links.push({ fromId, toId, way, passingBytes: reachedBytes, works });

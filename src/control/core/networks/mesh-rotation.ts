@@ -37,6 +37,7 @@ export function meshLaggards(view: StateView, { generation }: MeshState): readon
   // A node without the new key cannot be reached. Blame only that node, and not its peers.
   const prepared = new Set(members.filter(hasNewKey).map(({ id }) => id));
   const late = members.filter(({ id, description }) => {
+    // `lagging` has the peers that the node cannot reach with the new keys. A full list may be cut off.
     const { lagging = [] } = description?.overlay ?? {};
     if (!prepared.has(id) || lagging.length >= MESH_LAGGING_MAX) return true;
     return lagging.some(other => prepared.has(other));

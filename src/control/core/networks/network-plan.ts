@@ -91,6 +91,7 @@ export function createNetworkChanges(
   const plan = planNewNetwork(view, cluster, spec);
   const row = { id, spec, ...plan, ...(cluster.encryptsAll && { isEncryptedByCluster: true }) };
   const create: Change = { op: "create", table: "networks", row };
+  // An id that the user has chosen does not advance the cluster's counter.
   if (askedVni([], spec) !== null) return [create];
   const fields = { lastVni: plan.vni };
   return [create, { op: "patch", table: "cluster", id: cluster.id, fields }];

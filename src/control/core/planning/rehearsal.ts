@@ -130,12 +130,9 @@ class Rehearsal {
   async run(): Promise<void> {
     for (let round = 0; round < ROUNDS_MAX; round += 1) {
       const { changed, wakeAtMs } = await this.#plan();
-      if (
-        (await this.#simulateNodes()) ||
-        changed ||
-        (wakeAtMs !== null && wakeAtMs <= this.#nowMs)
-      )
-        continue;
+      const haveNodesActed = await this.#simulateNodes();
+      const isPlannerDue = wakeAtMs !== null && wakeAtMs <= this.#nowMs;
+      if (haveNodesActed || changed || isPlannerDue) continue;
       // Advance the clock only if an update's delay is the only thing to wait for.
       if (!this.isUpdating() || wakeAtMs === null || this.waiting().length > 0) return;
       this.#nowMs = wakeAtMs;

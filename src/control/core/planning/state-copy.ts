@@ -19,8 +19,8 @@ export async function copyOfState(
   // The view changes during the pauses, so all rows are collected first.
   const tables = names.map(name => [name, [...view.table(name).all()]] as const);
   const tasks = [...view.table("tasks").all()].filter(({ status, desiredState }) => {
-    const isDone = status.state === "complete" && desiredState === "complete";
-    return isDone || !isTerminal(status.state);
+    const isCompletedJob = status.state === "complete" && desiredState === "complete";
+    return isCompletedJob || !isTerminal(status.state);
   });
   for (const [name, rows] of [...tables, ["tasks", tasks] as const]) {
     for (const [i, row] of rows.entries()) {

@@ -10,9 +10,10 @@ import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
 
 /**
- * The spec of a companion in the form for storage: with the mode of its main service, and without
- * the main service's networks, which clients may send. Other specs stay unchanged. Throws
- * invalid_argument if the service cannot be a companion.
+ * A *companion* has one task beside each task of its main service, and shares that task's network. Returns
+ * its spec in the form for storage: with the mode of its main service, and without the main service's
+ * networks, which clients may send. Other specs stay unchanged. Throws invalid_argument if the service
+ * cannot be a companion.
  *
  * @param given - the spec from the client. Only there, the number of replicas may be absent.
  */

@@ -51,10 +51,12 @@ function hasWorked(
     return outcome !== "failed" && !continues;
   }
   const state = service.updateStatus?.state;
+  // An unfinished update counts only if it paused because its tasks exited with 0.
   if (state === "updating" || state === "paused") return isPausedBySuccess(view, service, nowMs);
   const { monitorMs, failureAction } = updatePolicyOf(service);
-  const isProven = state === "completed" ? failureAction !== "continue" : state !== undefined;
-  if (isProven || sameTasks(previous, service.spec)) return true;
+  const isRolledBack = state !== undefined && state !== "completed";
+  const hasPassedUpdate = state === "completed" && failureAction !== "continue";
+  if (isRolledBack || hasPassedUpdate || sameTasks(previous, service.spec)) return true;
   // The status proves nothing: the update ignores failures, was resumed, or has replaced no task. So look
   // for a task of the current spec that has outlasted the monitor period.
   const check = new DirtyCheck(view, service);

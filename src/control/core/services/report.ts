@@ -25,6 +25,7 @@ export function reportOf(view: StateView, service: Service, nowMs: number): Serv
   const { id, spec, updateStatus: update } = service;
   const verdict = verdictOf(view, service, nowMs);
   const { running, missing, loops } = verdict;
+  // While the service waits for dependencies (`startWait`), an update is open if old tasks still serve.
   const hasOpenUpdate = service.startWait ? missing === 0 : update?.completedAtMs === 0;
   const shortage = hostShortageOf(view, service);
   const overdue = overdueUpdateText(service);
@@ -92,6 +93,7 @@ function hasStarted(view: StateView, service: Service): boolean {
   );
 }
 
+/** Whether the scheduler has found no node for the task, for another reason than a move of its volumes. */
 function isUnplaced(task: Task): boolean {
   return isStuck(task) && taskBlocker(task) !== "move";
 }

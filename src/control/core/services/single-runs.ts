@@ -22,7 +22,8 @@ export function isPausedBySuccess(view: StateView, service: Service, nowMs: numb
   const dirtyCheck = new DirtyCheck(view, service);
   const newestTasks = draft
     .slots()
-    .flatMap(slot => (needsTask(draft, slot) ? slot.tasks.slice(-1) : []));
+    .filter(slot => needsTask(draft, slot))
+    .flatMap(slot => slot.tasks.slice(-1));
   const ended = newestTasks.filter(({ status }) => isTerminal(status.state));
   return (
     ended.length > 0 &&

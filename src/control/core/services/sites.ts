@@ -122,6 +122,7 @@ export class Sites {
 
   #refusal(service: Service, route: EdgeRoute): string | null {
     if (route.refusal !== "") return route.refusal;
+    // Only a name that several services use can belong to another one.
     if (this.#view.servicesNaming(route.host).length < 2) return null;
     const owner = this.#routes.ownerOf(routeKey(route));
     return owner === undefined || owner.id === service.id
@@ -138,8 +139,8 @@ export class Sites {
   /** COMPAT(0.2): hosts of release 0.2 do not get routes that have rules. */
   #oldHostsProblem(route: EdgeRoute, isInMaintenance: boolean): string | null {
     const { host, redirect } = route;
-    if (!isGuarded(route) && !isInMaintenance && !isWildcard(host) && redirect === undefined)
-      return null;
+    const hasRules = isGuarded(route) || isInMaintenance || isWildcard(host);
+    if (!hasRules && redirect === undefined) return null;
     this.#oldHosts ??= nodesOnEdge(this.#view)
       .filter(({ description }) => description?.edge !== undefined && !description.siteRules)
       .map(hostnameOf)

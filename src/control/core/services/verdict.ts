@@ -96,6 +96,7 @@ export function verdictOf(
     missing > 0 && nowMs - unlessInFuture(shortSinceMs(draft, notServing), nowMs) >= SHORT_MS;
   const loops = isScheduled(service) ? [] : slots.flatMap(slot => crashLoopOf(draft, slot) ?? []);
   const evidence = { running, wanted, done, notServing, isShort, loops };
+  // The tasks of the current spec in each slot. A "dirty" task is one that an update would replace.
   const present = slots.flatMap(slot => {
     const own = slot.tasks.filter(task => !check.isDirty(task));
     // No update reaches the task of a global service on a paused node.
@@ -202,6 +203,7 @@ function failureOf({ view, service, nowMs }: ServiceDraft): Omit<Judgment, "stat
   if (incomplete !== null)
     return { condition: "exited", reason: failedInitText(view, service.spec, incomplete) };
   const shortage = hostShortageOf(view, service);
+  // The service had hosts, and now none meets its constraints, not even one that is down.
   if (shortage?.isLoss && shortage.away.length === 0)
     return { condition: "no-host", reason: shortage.text };
   const hopeless = hopelessStatus(view, service, nowMs);
@@ -246,6 +248,7 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
       reason: "exited with 0; its restart policy does not start it again",
     };
   const live = tasks.filter(isLive);
+  // `health` is set only while a check fails.
   const unhealthy = live.find(({ status }) => status.health !== undefined);
   if (unhealthy)
     return {
@@ -285,6 +288,7 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
       (ms, task) => Math.max(ms, monitoredSinceMs(draft, task) + update.monitorMs),
       emptyUntilMs,
     );
+  // A release that only restarts the project unchanged (`isRepeated`) needs no monitor period.
   if (nowMs < wakeAtMs && !isRepeated(view, service))
     return { state: "starting", condition: "monitoring", reason, wakeAtMs };
   return { state: done > 0 && up.length === 0 ? "done" : "ready", condition: "working", reason };

@@ -21,6 +21,7 @@ export function handOverOf(view: StateView, nodeId: string): HandOver {
   for (const task of view.tasksOfNode(nodeId)) {
     const service = view.table("services").get(task.serviceId);
     const isLeaving = leavesForReboot(view, task);
+    // Only tasks that must leave for the reboot, or are marked to be replaced elsewhere, matter.
     if (service === undefined || !(isLeaving || task.relocation)) continue;
     const markedMs = task.relocation?.sinceMs ?? rebootBeganMs;
     const others = view.tasksOfService(service.id).filter(other => other.nodeId !== nodeId);
@@ -28,7 +29,8 @@ export function handOverOf(view: StateView, nodeId: string): HandOver {
       other => other.slot === task.slot && other.createdAtMs >= markedMs,
     );
     const replacement = successors.find(({ desiredState }) => isWanted(desiredState));
-    if (replacement !== undefined && isServing(view, replacement) && !isLeaving) continue;
+    const isReplaced = replacement !== undefined && isServing(view, replacement);
+    if (isReplaced && !isLeaving) continue;
     // Ignore a task that was relocated before this reboot began, whatever its successor has done since.
     const hadMoved = successors.some(
       successor => successor.runningSinceMs > 0 && successor.runningSinceMs < rebootBeganMs,

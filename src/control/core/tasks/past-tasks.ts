@@ -58,7 +58,7 @@ function rowsOf(
     specVersion: FIRST_SPEC_VERSION,
     jobIteration: 0,
     slot,
-    nodeId: nodeId && findNode(view, nodeId).id,
+    nodeId: nodeId === "" ? "" : findNode(view, nodeId).id,
     desiredState: wanted,
     startAfterMs: 0,
     ...(stateful && { stateful }),
@@ -71,6 +71,7 @@ function rowsOf(
     endedAtMs: nowMs,
   };
   if (nextId === undefined) return [ended];
+  // `awaitsFirstRun` keeps the successor on the node with its data until it has run there.
   const hasData = !isGlobal && mounts.some(({ Source }) => Source);
   return [ended, { ...first, id: nextId, ...(hasData && { awaitsFirstRun: true }) }];
 }

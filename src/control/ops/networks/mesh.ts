@@ -98,8 +98,8 @@ function checkNodesEncrypt(view: StateView): void {
   for (const node of view.table("nodes").all()) {
     const { overlay, siteRules } = node.description ?? {};
     if (overlay === undefined || overlay.problem !== "") continue;
+    // COMPAT(0.2): release 0.2, which reports no `siteRules`, cannot change a network's encryption.
     if (overlay.publicKey !== "" && siteRules) continue;
-    // COMPAT(0.2): release 0.2 was not made for networks whose encryption changes.
     const fix = siteRules
       ? "install wireguard-tools there (wireguard-go too if the kernel lacks it), and restart swarmd"
       : "upgrade swarmd there";

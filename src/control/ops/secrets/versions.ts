@@ -44,7 +44,8 @@ async function reviseObject(ctx: OperationContext, args: ReviseArgs): Promise<Re
     view
       .table(table)
       .unordered()
-      .flatMap(row => ((row.versionOf ?? row.spec.Name) === spec.Name ? row.id : []));
+      .filter(row => (row.versionOf ?? row.spec.Name) === spec.Name)
+      .map(row => row.id);
   const { noun } = OBJECT_KINDS[table];
   const attempt = async (): Promise<Revised> => {
     const { id, changes } = revise(view, table, { spec, ...(isInline && { isInline }) }, args.id);
@@ -64,6 +65,7 @@ async function reviseObject(ctx: OperationContext, args: ReviseArgs): Promise<Re
       updateServiceChanges(service, update, ctx),
     );
     if (next.length > 0 && spec.Templating !== undefined) {
+      // Evaluate the new template for each service on a copy of the state, before anything is written.
       const dryRun = await dryRunContext(ctx);
       await dryRun.submit(changes);
       for (const { update } of next) checkPayloads(dryRun.view, update.spec);

@@ -115,6 +115,7 @@ async function runCronJob(ctx: OperationContext, args: Ref): Promise<None> {
       const text = `a run of service ${spec.Name} is in progress: wait until it finishes`;
       throw rpcError("failed_precondition", text);
     }
+    // A run that is being retried after a failure ends as failed, and the new run takes its place.
     const end = { failed: true, atMs: ctx.nowMs };
     const before = fails && schedule !== null ? endRun(state, end, schedule.kept) : state;
     return startRun(service, before, ctx.nowMs);

@@ -31,9 +31,11 @@ async function understandLabels(
     const known = FOREIGN_LABELS.join(", ");
     throw rpcError("invalid_argument", `unknown foreign labels '${unknown}': use ${known}`);
   }
-  const [hasCron, hasTraefik] = ["cronjob", "traefik"].map(name => args.foreign.includes(name));
+  const hasCron = args.foreign.includes("cronjob");
+  const hasTraefik = args.foreign.includes("traefik");
   if (hasCron) checkSchedules(ctx.view);
   const { id } = clusterOf(ctx.view);
+  // Traefik's allow-lists and redirects are turned on only if every manager can read that setting.
   const hasRules = hasTraefik && managerWithout(ctx.view, TRAEFIK_RULES_FEATURE) === null;
   const foreignLabels = [...new Set(args.foreign), ...(hasRules ? [TRAEFIK_RULES] : [])].sort();
   await ctx.submit([{ op: "patch", table: "cluster", id, fields: { foreignLabels } }]);

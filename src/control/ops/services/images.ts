@@ -89,7 +89,7 @@ async function volumesOnHosts(
 ): Promise<{ readonly volumes: readonly string[] | null }> {
   const question = { kind: "image-volumes", image } as const;
   const answers = await askNodes(ctx, ctx.view.table("nodes").all(), question);
-  const found = [...answers.values()].flatMap(({ volumes }) => (volumes === null ? [] : [volumes]));
+  const found = [...answers.values()].map(({ volumes }) => volumes).filter(paths => paths !== null);
   return { volumes: found.length === 0 ? null : [...new Set(found.flat())].sort() };
 }
 

@@ -68,6 +68,7 @@ function listServices(
 
 function getService(ctx: OperationContext, args: Ref): Service {
   const service = findService(ctx.view, args.ref);
+  // Show an update that cannot succeed or is overdue as paused: only that ends the wait of Docker's clients.
   const update = hopelessStatus(ctx.view, service, ctx.nowMs) ?? overdueStatus(service);
   return update === null ? service : { ...service, startWait: null, updateStatus: update };
 }
@@ -134,6 +135,7 @@ interface UpdateServiceArgs extends Versioned {
   readonly rollback: string;
 }
 
+/** Stores the sent spec or, for a rollback, the previous one. The sent spec is checked in both cases. */
 async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Promise<Written> {
   const given = readSpec(ctx.view, args, args.ref || null);
   const rollsBack = isRollback(args.rollback);

@@ -49,7 +49,7 @@ function candidates(view: StateView, filter: TaskFilter): Iterable<Task> {
 function matches(view: StateView, filter: TaskFilter, task: Task): boolean {
   if (filter.nodeIds !== null && !filter.nodeIds.includes(task.nodeId)) return false;
   const runtime = task.serviceId === "" ? "attachment" : "container";
-  return filter.test(task, (specOfTask(view, task)?.spec ?? null)?.Labels, runtime);
+  return filter.test(task, specOfTask(view, task)?.spec.Labels, runtime);
 }
 
 /**
