@@ -277,6 +277,7 @@ export class Dispatcher {
     }
   }
 
+  /** Records that the node's daemon restarts, and confirms that with a heartbeat. */
   async #restarts(session: NodeSession): Promise<void> {
     await this.#presence.restarts(session.nodeId);
     session.send(this.#heartbeat());
@@ -304,13 +305,17 @@ export class Dispatcher {
     });
   }
 
+  /** Answers a hello: records the node as ready, replaces its older session, and sends all assignments. */
   async #welcome(session: NodeSession, hello: Hello): Promise<void> {
     const { view } = this.#deps.store;
     const { nodeId } = session;
     const { descriptionJson, addr, process, via } = hello;
-    const before = this.#sessions.get(nodeId)?.process ?? null;
+    // A clone is a host with a copy of the node's data directory. One sign of it is a rival: another
+    // daemon process that has a session as this node.
+    const connectedProcess = this.#sessions.get(nodeId)?.process ?? null;
     // COMPAT(0.1): release 0.1 sends no process id.
-    const hasRival = before !== null && process !== "" && before !== process;
+    const hasRival = connectedProcess !== null && process !== "" && connectedProcess !== process;
+    // `via` is the address of a manager that relays the session, which hides the node's own address.
     const ip = via ? null : canonicalIp(session.remoteIp);
     const arrival = { nodeId, description: decodeDescription(descriptionJson), ip, hasRival };
     // Await only if needed, so that the arrival is normally in the log before the node's next message.
@@ -346,6 +351,7 @@ export class Dispatcher {
     return { body: { $case: "welcome", value: { sessionId: session.id, heartbeatMs, spreadMs } } };
   }
 
+  /** Adapts the time between heartbeats to the number of sessions. */
   #updatePace(): void {
     if (this.isOver || !this.#pace.changedBy(this.#sessions.size)) return;
     this.#presence.paceChanged();
@@ -363,10 +369,11 @@ export class Dispatcher {
     updatesJson: readonly string[],
   ): Promise<void> {
     const tasks = this.#deps.store.view.table("tasks");
-    const own = decodeStatusUpdates(updatesJson).flatMap(update => {
+    const own: TaskStatusUpdate[] = [];
+    for (const update of decodeStatusUpdates(updatesJson)) {
       const task = tasks.get(update.taskId);
-      return task?.nodeId === session.nodeId ? withReason(task, update) : [];
-    });
+      if (task?.nodeId === session.nodeId) own.push(withReason(task, update));
+    }
     await this.#batcher.submit(own);
     session.send({ body: { $case: "statusAck", value: { sequence } } });
   }

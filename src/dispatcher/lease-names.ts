@@ -12,7 +12,8 @@ const INTERVAL_MS = { least: 200, most: 60_000 } as const;
 
 /**
  * Runs on the leader. Polls nodes for the names of their standalone containers, which only the local
- * Engine knows, and stores them in the leases. From there, all nodes of the network learn them.
+ * Engine knows, and stores them in the leases. From there, all nodes of the network learn them. A *lease*
+ * is a task without a service that holds the address of such a container.
  */
 export async function nameLeases(
   deps: DutyDeps & { readonly carrier: QuestionCarrier },
@@ -23,17 +24,18 @@ export async function nameLeases(
   const polls = new Map<string, { readonly dueMs: number; readonly intervalMs: number }>();
   let wake = (): void => undefined;
   const pollSoon = (task: Task | null): void => {
-    if (task?.serviceId !== "" || addrOf(task) === "") return;
+    if (task === null || !isLease(task) || addrOf(task) === "") return;
     polls.set(task.nodeId, {
       dueMs: clock.monoMs() + INTERVAL_MS.least,
       intervalMs: INTERVAL_MS.least,
     });
     wake();
   };
+  /** Polls the nodes that are due. Returns the delay until the next poll; null if no node has a lease. */
   const step = async (): Promise<number | null> => {
     const due = [...polls].filter(([, { dueMs }]) => dueMs <= clock.monoMs());
     const leases = groupBy(
-      due.flatMap(([id]) => store.view.tasksOfNode(id).filter(({ serviceId }) => serviceId === "")),
+      due.flatMap(([id]) => store.view.tasksOfNode(id).filter(isLease)),
       ({ nodeId }) => nodeId,
     );
     for (const [id, poll] of due) {
@@ -47,10 +49,8 @@ export async function nameLeases(
     const { answers } = await askAll(carrier, [...leases.keys()], question, signal);
     for (const [id, { containers }] of answers) {
       const changes = (leases.get(id) ?? []).flatMap(lease => {
-        return aliasChanges(
-          lease,
-          containers.find(({ addr }) => addr === addrOf(lease))?.names ?? [],
-        );
+        const container = containers.find(({ addr }) => addr === addrOf(lease));
+        return aliasChanges(lease, container?.names ?? []);
       });
       if (changes.length > 0) await store.submit(changes, signal);
     }
@@ -68,6 +68,11 @@ export async function nameLeases(
   await onChanges({ tables: [], failure, step, onWake }, deps, signal).finally(stop);
 }
 
+function isLease({ serviceId }: Task): boolean {
+  return serviceId === "";
+}
+
+/** The leased address; empty until it is allocated. */
 function addrOf({ networks }: Task): string {
   return withoutPrefix(networks[0]?.addresses[0] ?? "");
 }

@@ -136,6 +136,7 @@ export class LogBroker {
         if (!part.taskIds.has(sent.taskId)) return false;
         const line = decodeLogLine(nodeId, sent);
         if (isRepeated(subscription, line)) continue;
+        // Await only if the queue is full.
         if (subscription.queue.push(line)) continue;
         if (!(await enqueue(subscription, line))) return false;
         // The node has lost its session meanwhile. It sends the rest again over the next one.
@@ -163,6 +164,7 @@ export class LogBroker {
     }
   }
 
+  /** Requests all lines since the earliest of these tasks' last lines. `isRepeated` drops the overlap. */
   #resume(subscription: Subscription, tasks: readonly Task[]): void {
     const { request, lastNs, resumedNs } = subscription;
     let sinceMs = Number.POSITIVE_INFINITY;
@@ -191,6 +193,7 @@ export class LogBroker {
     }
   }
 
+  /** Ends subscriptions whose services or tasks are over, and requests the logs of followed new tasks. */
   onCommit(commit: Commit): void {
     if (this.#subscriptions.size === 0) return;
     for (const event of commit.events) {
@@ -233,6 +236,7 @@ export class LogBroker {
     return tasks.filter(hasLogs);
   }
 
+  /** Requests the logs of these tasks from their nodes. A node without a session is skipped. */
   #ask(
     subscription: Subscription,
     tasks: readonly Task[],

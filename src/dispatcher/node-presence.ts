@@ -103,6 +103,7 @@ export class NodePresence {
     this.#timer?.cancel();
   }
 
+  /** Starts the heartbeat time-out of a node, unless the node is down already. */
   expect(node: Node): void {
     if (node.status.state === "down") return;
     const nowMs = this.#deps.clock.monoMs();
@@ -145,21 +146,23 @@ export class NodePresence {
     const description = decodeDescription(descriptionJson);
     const node = this.#memberNode(nodeId);
     const status = { state: "ready", message: "", ...route } as const;
-    // A relayed session comes from the relay's address.
+    // `seenFrom` lists addresses that the node has connected from. A session with a `detour` comes from
+    // the address of the manager that relays it.
     const seenFrom = seenFromAfter(node, description, route.detour ? "" : remoteIp);
-    const isSeen = isSameJson(node.seenFrom ?? [], seenFrom);
-    const isKnown =
-      isSeen &&
+    const hasSameAddresses = isSameJson(node.seenFrom ?? [], seenFrom);
+    const isUnchanged =
+      hasSameAddresses &&
       !this.#writes.isPending(nodeId) &&
       isSameJson(node.description, description) &&
       isSameStatus(node.status, status);
     const fields = {
       description,
       status,
-      ...(!isSeen && { seenFrom }),
+      ...(!hasSameAddresses && { seenFrom }),
       ...this.#troubledUntil(node),
     };
-    await this.#writes.submit(nodeId, isKnown ? null : nodePatch(nodeId, fields));
+    await this.#writes.submit(nodeId, isUnchanged ? null : nodePatch(nodeId, fields));
+    // Throws if the node was removed during the write.
     this.#memberNode(nodeId);
   }
 
@@ -256,6 +259,7 @@ export class NodePresence {
     }
   }
 
+  /** Starts to probe the host of a silent node, unless that is in progress. */
   #watchHost(nodeId: string): void {
     const { logger, signal } = this.#deps;
     if (this.#hostsOn.has(nodeId)) return;
@@ -285,6 +289,7 @@ export class NodePresence {
       failures = isOn ? 0 : failures + 1;
       await sleep(clock, HOST_PROBE.everyMs, signal);
     }
+    // The host is off. A pending write may be about to record it as on.
     if (this.#node(nodeId)?.isHostOn || this.#writes.isPending(nodeId))
       await this.#patch(nodeId, { isHostOn: false });
   }

@@ -94,6 +94,7 @@ export class NodeSession {
     this.#connection.send(message);
   }
 
+  /** Sends everything that the node needs: networks, tasks, and the sites of its reverse proxy (`edge`). */
   sendComplete(view: StateView): void {
     const networks = this.#networks.complete(view, this.#tables);
     const edge = this.#ownSites.complete(
@@ -101,7 +102,7 @@ export class NodeSession {
     );
     const changes = [...networks, ...this.#assignments.complete(view, this.#draining), ...edge];
     this.#completeSent = true;
-    this.#sendAssignments(changes, true);
+    this.#sendAssignments(changes, { complete: true });
     this.#networkSequence = this.#sequence;
   }
 
@@ -121,13 +122,17 @@ export class NodeSession {
     const node = view.table("nodes").get(this.nodeId);
     const edge = edgeChanged ? this.#ownSites.incremental(this.#sites.itemsFor(node)) : [];
     if (networks.length + tasks.length + edge.length === 0) return null;
-    this.#sendAssignments([...networks, ...tasks, ...edge], false);
+    this.#sendAssignments([...networks, ...tasks, ...edge], { complete: false });
     if (networks.length === 0) return null;
     this.#networkSequence = this.#sequence;
     return this.#sequence;
   }
 
-  #sendAssignments(changes: readonly AssignmentChange[], complete: boolean): void {
+  /** Each message names the sequence number that it follows and its own, so that the node notices a gap. */
+  #sendAssignments(
+    changes: readonly AssignmentChange[],
+    { complete }: { readonly complete: boolean },
+  ): void {
     const chunks = chunkChanges(
       changes.map(change => this.#encoder.encode(change)),
       MAX_MESSAGE_BYTES,

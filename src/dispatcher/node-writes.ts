@@ -73,7 +73,7 @@ export class NodeWrites {
   }
 
   async #commit(batch: readonly Waiting[]): Promise<void> {
-    const changes = batch.flatMap(({ change }) => change ?? []);
+    const changes = batch.map(({ change }) => change).filter(change => change !== null);
     try {
       await this.#store.submit(changes, this.#signal);
       for (const waiting of batch) {

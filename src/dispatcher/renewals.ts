@@ -50,6 +50,7 @@ export class Renewals {
     const { sessions, needsRenewal, ask, clock } = this.#deps;
     const [cluster] = view.table("cluster").all();
     if (needsRenewal === undefined || !cluster) return;
+    // Nodes are asked only during or after a rotation of the root CA.
     if (!cluster.nextRoot && !cluster.rootGeneration) return;
     const nodes = view.table("nodes");
     const nowMs = clock.monoMs();
@@ -69,6 +70,7 @@ export class Renewals {
     }
     this.#asked = due;
     this.#nextMs = Math.min(...turnEnds);
+    // A node that was asked before, with the same certificate, has kept its entry and is not asked again.
     for (const [nodeId, asked] of due) if (before.get(nodeId) !== asked) ask(nodeId);
   }
 }

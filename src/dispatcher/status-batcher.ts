@@ -60,6 +60,7 @@ export class StatusBatcher {
     }
   }
 
+  /** Whether another transaction may begin: none is in flight, or enough updates wait to fill one. */
   get #hasTurn(): boolean {
     if (this.#inFlight === 0) return true;
     return this.#inFlight < MAX_BATCHES_IN_FLIGHT && this.#pendingUpdates >= MAX_BATCH_UPDATES;
@@ -80,6 +81,7 @@ export class StatusBatcher {
     this.#next();
   }
 
+  /** Takes as many waiting reports as fit into one transaction, and at least one. */
   #take(): Waiting[] {
     let count = 0;
     let updates = 0;

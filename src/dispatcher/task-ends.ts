@@ -63,10 +63,12 @@ export class TaskEnds {
    * sends this to the nodes and calls `sentToAll`.
    */
   observe(before: Task | null, after: Task | null): boolean {
+    // The task is gone, or needs no drain (any more).
     if (after === null || !mustDrain(after)) {
       this.#drains.forget(after?.id ?? before?.id ?? "");
       return false;
     }
+    // No node has sent connections to a new task, and a task is drained only once.
     if (before === null || mustDrain(before)) return false;
     this.#begin(after, UNSENT);
     return true;
@@ -109,6 +111,7 @@ export class TaskEnds {
     this.#timer = clock.setTimer("drains", delayMs, () => this.settle());
   }
 
+  /** Begins a drain that waits for a placeholder session, which never confirms anything. */
   #begin({ id, nodeId }: Task, waitsFor: string): void {
     this.#drains.begin(id, nodeId, this.#deps.clock.monoMs() + DRAIN_TIMEOUT_MS);
     this.#drains.waitFor([id], waitsFor, Number.POSITIVE_INFINITY);

@@ -56,12 +56,12 @@ export class Witnesses {
     if (session === undefined) return;
     const known = this.#triedFor(session);
     const atMs = this.#deps.clock.monoMs();
-    const tried = new Map([...known].filter(([, probe]) => atMs - probe.atMs < TRUST_MS));
-    const needed = tried.size < MAX_TRIED ? WITNESSES - witnessesIn(tried).length : 0;
+    const recent = new Map([...known].filter(([, probe]) => atMs - probe.atMs < TRUST_MS));
+    const needed = recent.size < MAX_TRIED ? WITNESSES - witnessesIn(recent).length : 0;
     // Choose the next nodes in a ring, so that the requests are spread evenly.
     const others = [...sessions.slice(this.#cursor + 1), ...sessions.slice(0, this.#cursor)];
     const asked = others
-      .filter(other => other.nodeId !== this.#deps.self && !tried.has(other))
+      .filter(other => other.nodeId !== this.#deps.self && !recent.has(other))
       .slice(0, needed);
     if (asked.length === 0) return;
     this.#isRecruiting = true;

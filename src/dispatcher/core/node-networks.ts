@@ -11,7 +11,7 @@ import { liveNetworksOf, type NetworkTables, type NetworkUpdate } from "./networ
 export class NodeNetworks {
   readonly #nodeId: string;
   #known = new Set<string>();
-  /** The keys of the mesh that were sent last, as JSON; null if none were. */
+  /** The last sent keys of the mesh, which carries encrypted networks, as JSON; null if none were sent. */
   #mesh: string | null = null;
   /** Whether the node has a network only because interrupted services may return to it. */
   #keepsUnused = false;
@@ -39,6 +39,7 @@ export class NodeNetworks {
     tasksTouched: boolean,
   ): OverlayChange[] {
     const before = this.#known;
+    // A changed network is known but was removed, or exists but is not known to the node.
     const networksChanged = [...update.changes.keys()].some(
       id => before.has(id) !== tables.has(id),
     );
@@ -72,6 +73,7 @@ export class NodeNetworks {
     return [...this.#known].every(id => tables.has(id));
   }
 
+  /** The networks that the node should know: ingress, those of its tasks, and known ones needed soon. */
   #wanted(view: StateView, tables: NetworkTables): Set<string> {
     const wanted = new Set<string>();
     if (tables.ingressId !== null) wanted.add(tables.ingressId);

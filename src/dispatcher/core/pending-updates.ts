@@ -11,7 +11,7 @@ export interface Round {
   readonly network: NetworkUpdate;
   /** Whether a host name or a certificate may have changed. */
   readonly edge: boolean;
-  /** The nodes of these tasks; null for all nodes. */
+  /** The nodes that have changed tasks; null if the round concerns all nodes. */
   readonly nodeIds: readonly string[] | null;
   /** Tasks that must end. Their own nodes learn of it after all other nodes. */
   readonly ending: readonly string[];
@@ -45,6 +45,7 @@ export class PendingNodeUpdates {
   readonly #hosts = new Items();
   readonly #networks = new Map<string, Items>();
   readonly #ending = new Set<string>();
+  /** Whether the keys of encrypted networks may have changed. */
   #mesh = false;
   #edge = false;
 
@@ -80,7 +81,7 @@ export class PendingNodeUpdates {
     this.#mesh ||= mesh;
   }
 
-  /** Returns all changes collected so far. */
+  /** Returns all changes collected so far, without clearing them. */
   take(): Round {
     const tasks = new Map(this.#tasks);
     const changes = new Map<string, readonly OverlayChange[]>();
