@@ -64,7 +64,8 @@ export interface AgentDeps
 /**
  * Runs the tasks of a node as the managers last assigned them, whether or not a manager answers. The
  * session with the leader (session/client.ts) calls `applyAssignments`. The agent saves each task and
- * gives it a `TaskRunner`, which drives its container.
+ * gives it a `TaskRunner`, which drives its container. A task may *adopt* the stopped container of its
+ * predecessor, so several tasks can share one. The first of them is the container's *creator*.
  *
  * A container stops only because of an assignment or a failure of its task. It keeps running while swarmd
  * is stopped, without a session, and while the Engine does not answer.
@@ -83,6 +84,7 @@ export class Agent implements AgentPort {
   readonly #unsaved = new Set<TaskRunner>();
   /** Number of saves of assignments that are in progress. */
   #saving = 0;
+  /** The main tasks and their companions (sidecars), which share a network namespace. */
   readonly #pairs = new TaskPairs(this.#runners);
   readonly #shared = new SharedContainers<TaskRunner>();
   readonly #namer: ContainerNamer;
@@ -257,6 +259,7 @@ export class Agent implements AgentPort {
 
   /** Marks a new task that could not be saved as rejected, so that another node gets its replacement. */
   #rejectUnsaved(runner: TaskRunner, error: unknown): TaskRunner {
+    // A task that has made progress during the save keeps its state.
     if (!isNew(runner.record)) return runner;
     const { assigned, goal, status } = runner.record;
     this.#delete(assigned.task);
@@ -325,7 +328,7 @@ export class Agent implements AgentPort {
     const runsOf = (taskId: string): readonly ContainerRun[] => {
       const runner = this.#runners.get(taskId);
       return (runner === undefined ? [] : this.#shared.sharersOf(runner))
-        .filter(({ logSource }) => typeof logSource === "object")
+        .filter(({ logSource }) => logSource !== "pending" && logSource !== "none")
         .map(({ record }) => ({
           taskId: record.assigned.task.id,
           sinceMs: record.adoption?.atMs ?? 0,
@@ -389,6 +392,7 @@ export class Agent implements AgentPort {
   #add(record: TaskRecord): TaskRunner {
     const { task } = record.assigned;
     const logger = this.#deps.logger.child({ task: task.id, service: task.serviceName });
+    // Null: the container's state is unknown until the runner inspects it.
     const container = isNew(record) ? ABSENT_CONTAINER : null;
     const slots = task.mainTaskId === undefined ? this.#runnerDeps.slots : this.#companionSlots;
     const runner = new TaskRunner(record, container, { ...this.#runnerDeps, logger, slots });
@@ -410,7 +414,8 @@ export class Agent implements AgentPort {
   #startRunner(runner: TaskRunner): void {
     const { task } = runner.record.assigned;
     this.#group?.start(`task ${task.id}`, async signal => {
-      if (await runner.run(signal)) await this.#forget(task);
+      const isGone = await runner.run(signal);
+      if (isGone) await this.#forget(task);
     });
   }
 
@@ -483,6 +488,7 @@ export class Agent implements AgentPort {
   /** Handles a (re)connect to the Engine. Inspects all containers: a listing hides restarts and health. */
   async #onEngineConnected(signal: AbortSignal): Promise<void> {
     this.#description.expire();
+    // Called to refresh the cached description.
     await this.describe();
     await this.#audit.once(signal);
     for (const runner of this.#runners.values()) runner.recheck();

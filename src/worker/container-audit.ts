@@ -20,6 +20,7 @@ export interface ContainerAuditDeps {
   readonly slots: StepSlots;
   /** By task id. */
   readonly runners: ReadonlyMap<string, TaskRunner>;
+  /** Finds the tasks that use a container, by the id of the task that created it. */
   readonly shared: SharedContainers;
   /** Called after each comparison. */
   readonly onCompared: () => void;
@@ -89,8 +90,9 @@ export class ContainerAudit {
   /** Removes files of ended tasks that a killed daemon left behind. */
   async #removeFiles(): Promise<void> {
     const { executor, shared, logger } = this.#deps;
+    const isUnknown = (taskId: string): boolean => shared.usersOf(taskId).length === 0;
     const isWanted = (taskId: string): boolean =>
-      shared.needsFiles(taskId) || (!this.#confirmed && shared.usersOf(taskId).length === 0);
+      shared.needsFiles(taskId) || (!this.#confirmed && isUnknown(taskId));
     try {
       await executor.removeFiles(isWanted);
     } catch (error) {
@@ -101,6 +103,7 @@ export class ContainerAudit {
   /** Removes all containers of this cluster on this node. */
   async removeAll(signal: AbortSignal): Promise<void> {
     const left = await this.#deps.executor.list(signal);
+    // A container that is not named like a task may be a user's, with labels inherited from its image.
     const own = left.filter(({ hasOtherName }) => !hasOtherName);
     await Promise.all(own.map(container => this.#remove(container, signal)));
   }

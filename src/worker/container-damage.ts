@@ -52,17 +52,16 @@ export class ContainerDamage {
   ): Promise<FoundContainer | undefined> {
     const nowMs = this.#clock.monoMs();
     this.#failingSinceMs = isEngineFault(error) ? (this.#failingSinceMs ?? nowMs) : null;
-    if (
-      this.#failingSinceMs === null ||
-      (!mustStop && nowMs - this.#failingSinceMs < DAMAGE_LIMIT_MS)
-    )
-      return undefined;
+    if (this.#failingSinceMs === null) return undefined;
+    if (!mustStop && nowMs - this.#failingSinceMs < DAMAGE_LIMIT_MS) return undefined;
     const all = await this.#executor.list(signal);
+    // The task's label counts only with a task's name: a user's container may inherit it from an image.
     const own = all.find(
       found => found.id === containerId || (found.taskId === taskId && !found.hasOtherName),
     );
+    if (own === undefined) return undefined;
     // A container that has never run, or must stop anyway, needs no further proof.
-    if (own === undefined || own.phase === "created" || mustStop) return own;
+    if (own.phase === "created" || mustStop) return own;
     const others = all.filter(container => container !== own).slice(0, COMPARED_MAX);
     const inspections = await Promise.allSettled(
       others.map(container =>

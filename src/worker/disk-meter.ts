@@ -23,6 +23,7 @@ export async function fullestDisk(paths: readonly string[]): Promise<Disk | null
 export async function readDisk(path: string): Promise<Disk | null> {
   try {
     const { bsize, blocks, bfree, bavail, files, ffree } = await statfs(path);
+    // Blocks that are reserved for root count neither as used nor as free, as in `df`.
     const totalBytes = (blocks - bfree + bavail) * bsize;
     return { totalBytes, freeBytes: bavail * bsize, totalInodes: files, freeInodes: ffree };
   } catch (error) {

@@ -23,6 +23,7 @@ interface EarlyHealthDeps {
  */
 export class EarlyHealth {
   readonly #deps: EarlyHealthDeps;
+  /** The process that is being checked; 0 if none. */
   #pid = 0;
   #checking = new AbortController();
   #passedPid: number | null = null;

@@ -23,6 +23,7 @@ export class EngineOutage {
   readonly #clock: Clock;
   /** Boot time on the monotonic clock, because the wall clock may be corrected after boot. */
   readonly #bootedAtMonoMs: number;
+  /** When swarmd started. */
   readonly #startedAtMs: number;
   #firstAnswerAtMs = Number.POSITIVE_INFINITY;
   /** When the present Engine started, by the monotonic clock. */

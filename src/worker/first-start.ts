@@ -42,7 +42,9 @@ export async function hasFailedInit(
   signal: AbortSignal,
 ): Promise<boolean> {
   const { firstStartAtMs, status } = record;
+  // The task has begun no initialization, or has finished it and opened a port.
   if (firstStartAtMs === undefined || status.listening !== undefined) return false;
+  // The Engine or the host ended the task, or the initialization must long be over.
   if (wasInterrupted(end) || deps.clock.nowMs() - firstStartAtMs > INIT_MAX_MS) return false;
   return (await findDatabase(record, deps, signal)) === "present";
 }

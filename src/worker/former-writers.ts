@@ -9,6 +9,7 @@ import type { Partner } from "./pairs.ts";
  * node knows that their containers still run.
  */
 export class FormerWriters {
+  /** Dropped tasks that may still run. `Partner` is the interface of a task's runner. */
   readonly #running = new Set<Partner>();
   readonly #waiting = new Set<Partner>();
 
@@ -16,11 +17,15 @@ export class FormerWriters {
   observe(task: Partner): void {
     const { goal, status } = task.record;
     const mayRun = compareTaskStates(status.state, "starting") >= 0 && !isTerminal(status.state);
-    if (goal === "gone" && mayRun) this.#running.add(task);
-    else if (this.#running.delete(task)) {
-      for (const waiting of this.#waiting) waiting.poke();
-      this.#waiting.clear();
+    const isDropped = goal === "gone";
+    if (isDropped && mayRun) {
+      this.#running.add(task);
+      return;
     }
+    const wasRunning = this.#running.delete(task);
+    if (!wasRunning) return;
+    for (const waiting of this.#waiting) waiting.poke();
+    this.#waiting.clear();
   }
 
   /** Whether the task must not start yet. It is poked when that may have changed. */

@@ -12,6 +12,7 @@ export const DEFAULT_STOP_GRACE_MS = 10_000;
 /** The Engine is assumed to have sent the stop signal this long after the request. */
 const SIGNALED_AFTER_MS = 1_000;
 
+/** The time between stop signal and SIGKILL. The task's own `grace` overrides that of its spec. */
 export function stopGraceMs(assigned: AssignedTask): number {
   if (assigned.task.grace) return assigned.task.grace.ms;
   const graceNs = readService(assigned.spec).container.StopGracePeriod;
@@ -59,8 +60,10 @@ export class GracefulStop {
   ): Promise<void> {
     const { executor, clock, onSignaled } = this.#deps;
     const graceMs = stopGraceMs(assigned);
+    // If the signal was sent before, the caller has waited for `leftMs`.
+    const hasNoGraceLeft = assigned.task.isGraceOver || signaledAtMs !== undefined;
     // Even after the grace period, stop briefly instead of killing: the first signal may not have arrived.
-    if (assigned.task.isGraceOver || signaledAtMs !== undefined || graceMs <= DEFAULT_STOP_GRACE_MS)
+    if (hasNoGraceLeft || graceMs <= DEFAULT_STOP_GRACE_MS)
       return executor.stop(containerId, Math.min(graceMs, DEFAULT_STOP_GRACE_MS), signal);
     const atMs = clock.nowMs();
     const timer = clock.setTimer("stop signal", SIGNALED_AFTER_MS, () => onSignaled(atMs));

@@ -42,6 +42,7 @@ export interface LocalStore {
 }
 
 const TASK_PREFIX = "task/";
+/** Sorts after all keys of tasks, because "0" follows "/". */
 const TASK_END = "task0";
 const DESCRIPTION_KEY = "description";
 /**
@@ -89,6 +90,7 @@ export class LevelLocalStore implements LocalStore {
     return new LevelLocalStore(db);
   }
 
+  /** Reads from the database, or from a temporary copy if a full disk has kept it from opening. */
   #read<T>(read: (db: ClassicLevel<string, string>) => Promise<T>): Promise<T> {
     if (this.#db.status === "open") return read(this.#db);
     return withLevelCopy(this.#db.location, async dir => {
@@ -147,6 +149,7 @@ export class LevelLocalStore implements LocalStore {
       await this.#db.close();
       await open(this.#db);
     }
+    // This stays set if the write throws.
     this.#mustReopen = true;
     const batch = this.#db.batch();
     for (const [key, value] of rows) {

@@ -42,7 +42,7 @@ export class TaskPairs {
     else others.add(id);
   }
 
-  /** Removes a task that is no longer on this node. */
+  /** Removes a task that is no longer on this node. It may be a main task, a companion or neither. */
   remove({ id, mainTaskId = "" }: Task): void {
     this.#announced.delete(id);
     this.#stoppingMains.delete(id);
@@ -109,9 +109,8 @@ export class TaskPairs {
   }
 
   #companionsOf(mainTaskId: string): readonly Partner[] {
-    return [...(this.#companions.get(mainTaskId) ?? [])].flatMap(id => {
-      const partner = this.#partners.get(id);
-      return partner === undefined ? [] : [partner];
-    });
+    return [...(this.#companions.get(mainTaskId) ?? [])]
+      .map(id => this.#partners.get(id))
+      .filter(partner => partner !== undefined);
   }
 }

@@ -83,6 +83,7 @@ export class SiteGate {
   async #ask(attempt: number, signal: AbortSignal): Promise<void> {
     const answers = await askSites({ ...this.#asked, limitMs: SLOW_ANSWER_MS }, this.#deps, signal);
     if (signal.aborted) return;
+    // The answers are in the order of the checks. If all are good, `at` is -1 and `failed` undefined.
     const at = answers.findIndex(({ status }) => !isAnswer(status));
     const failed = this.#asked.checks[at];
     this.#result =

@@ -86,6 +86,7 @@ export class TaskChecks {
     if (check === undefined) return;
     const { ask, clock, onChange } = this.#deps;
     const startedMs = clock.monoMs();
+    // The reason of a failure; null for a good answer.
     const error = await ask(this.#pid, check, signal).then(() => null, errorMessage);
     if (signal.aborted) return;
     const tookMs = clock.monoMs() - startedMs;
@@ -95,15 +96,16 @@ export class TaskChecks {
       return;
     }
     const before = this.status;
-    const known = dueKinds(this.#checks, this.#tallies);
+    const dueBefore = dueKinds(this.#checks, this.#tallies);
     this.#tallies = { ...this.#tallies, [kind]: tally(this.#tallies[kind], error, check) };
     const due = dueKinds(this.#checks, this.#tallies);
     this.#wasEverReady ||= this.#tallies.ready.isGood === true;
     const isAwaited = kind === "ready" && !this.#wasEverReady;
     const intervalMs = isAwaited ? Math.min(FIRST_INTERVAL_MS, check.intervalMs) : check.intervalMs;
     if (due.includes(kind)) this.#schedule(kind, Math.max(0, intervalMs - tookMs));
+    // When `startup` has passed, `ready` and `live` begin.
     for (const next of due) {
-      if (!known.includes(next)) this.#schedule(next, this.#checks[next]?.delayMs ?? 0);
+      if (!dueBefore.includes(next)) this.#schedule(next, this.#checks[next]?.delayMs ?? 0);
     }
     const { isReady, isLive, why } = this.status;
     if (isReady !== before.isReady || isLive !== before.isLive || why !== before.why) onChange();

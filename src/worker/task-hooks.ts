@@ -24,6 +24,7 @@ interface HookDeps {
 export class TaskHooks {
   readonly #hooks: Hooks;
   readonly #deps: HookDeps;
+  /** A controller while the hook runs. */
   #postStart: AbortController | "due" | "done";
   #isPreStopDue: boolean;
   readonly #preStop = new AbortController();
@@ -70,7 +71,7 @@ export class TaskHooks {
       this.#preStop.abort(new SwarmError("canceled", "the grace period is over"));
   }
 
-  /** Runs `pre_stop`, once. */
+  /** Runs `pre_stop`, once. As in docker compose, it is skipped if an update replaces the task. */
   async beforeStop(
     containerId: string,
     assigned: AssignedTask,

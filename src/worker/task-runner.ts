@@ -87,6 +87,9 @@ const UNHEALTHY_DRAIN_MS = 500;
  * Runs one task. In a loop, it asks core/task-machine.ts for the next step, carries that out through the
  * executor, and waits for a change. Events, assignments and checks only record facts and call `poke`.
  * Steps never overlap, so a task never has two containers.
+ *
+ * A task may *adopt* the stopped container of its predecessor. A *companion* is a task that runs in the
+ * network namespace of a *main task*, like a sidecar.
  */
 export class TaskRunner implements Partner {
   readonly #deps: RunnerDeps;
@@ -215,6 +218,7 @@ export class TaskRunner implements Partner {
     // COMPAT(0.3): a leader of an earlier release has dropped the ports from the status.
     const lacksPorts = known.listening === undefined && Boolean(status.listening?.length);
     if (known.state !== status.state || lacksPorts) this.report();
+    // Clients have begun to wait for this task's ports, so the polling must speed up.
     if (assigned.task.clientWait && !before.task.clientWait) this.#listening.readNow();
     this.#stop.observe(assigned);
     this.#hooks.observe(assigned);
@@ -288,8 +292,10 @@ export class TaskRunner implements Partner {
 
   /** Applies the result of a listing; undefined if the container was not in it. */
   observe(found: FoundContainer | undefined): void {
+    // In these two cases, the listing agrees with what is known.
     if (found === undefined && this.#container?.phase === "absent") return;
     if (found?.phase === this.#container?.phase && found?.id === this.#container?.id) return;
+    // For an ended task, the phase and id are enough, which saves an inspection.
     if (found !== undefined && isTerminal(this.#record.status.state)) {
       this.#container = { ...ABSENT_CONTAINER, phase: found.phase, id: found.id };
       this.poke();
@@ -311,8 +317,10 @@ export class TaskRunner implements Partner {
     const { assigned, goal, status } = this.#record;
     const isServing = status.state === "running" && !status.hasExited && !isEndingGoal(goal);
     if (!isServing || assigned.task.networks.length === 0) return;
+    // While the Engine works, its view is trusted.
     if (!isEngineAway && this.#container?.phase === "running") return;
     const hasEnded = await this.#deps.executor.hasEnded(status.pid, status.containerId);
+    // If the status has changed meanwhile, the result is outdated.
     if (!hasEnded || status !== this.#record.status) return;
     // Drop the cached view, which still says "running" and would undo this report.
     this.invalidate();
@@ -448,8 +456,9 @@ export class TaskRunner implements Partner {
     if (isStopping || isTerminal(status.state)) this.#hooks.abandon();
     else if (container?.phase === "running" && status.pid === 0) this.#hooks.started(container.id);
     // In swarm mode, a task waits for the Engine's first check.
-    if (isStopping || status.state !== "starting" || !readService(assigned.spec).isCompose)
-      this.#health.follow(null);
+    const checksHealthEarly =
+      !isStopping && status.state === "starting" && readService(assigned.spec).isCompose;
+    if (!checksHealthEarly) this.#health.follow(null);
     else if (container !== null) this.#health.follow(container);
     if (isStopping) this.#checks.follow(0);
     else if (container?.phase === "running") {
@@ -485,14 +494,19 @@ export class TaskRunner implements Partner {
 
   #input(awaitsRestart: boolean): MachineInput {
     const { assigned, goal, status, stopReason } = this.#record;
+    // An ended task leaves its container alone if another task is in charge of it.
     const container = this.#deps.shared.hasPassedOn(this)
       ? ABSENT_CONTAINER
       : this.#health.applyTo(this.#container);
+    // A task must not start while a dropped task with the same volume still runs.
+    const isHeldBack = !isEndingGoal(goal) && this.#deps.formerWriters.holds(this);
     return {
-      goal: !isEndingGoal(goal) && this.#deps.formerWriters.holds(this) ? "ready" : goal,
+      goal: isHeldBack ? "ready" : goal,
       status,
       container,
-      addresses: assigned.task.networks.flatMap(({ addresses }) => byFamily(addresses).addr || []),
+      addresses: assigned.task.networks
+        .map(({ addresses }) => byFamily(addresses).addr)
+        .filter(addr => addr !== ""),
       checks: this.#sites.applyTo(this.#ownChecks()),
       isInHook: this.#hooks.isRunning,
       keepsUnhealthy: readService(assigned.spec).isCompose,
@@ -536,14 +550,15 @@ export class TaskRunner implements Partner {
     // that creates or starts a container is never cancelled once it is sent, because its outcome would
     // be unknown.
     const stepSignal = UNCANCELLED_STEPS.has(kind) ? signal : this.#abortOnEnding.signal;
-    let begun = false;
+    let isPastCancelling = false;
     try {
       await this.#deps.slots[kind].use(stepSignal, () => {
-        begun = kind !== "pull";
+        isPastCancelling = kind !== "pull";
         return this.#execute(kind, kind === "pull" ? stepSignal : signal);
       });
     } catch (error) {
-      if (begun || !stepSignal.aborted) this.#failed(kind, error);
+      const wasCancelled = stepSignal.aborted && !isPastCancelling;
+      if (!wasCancelled) this.#failed(kind, error);
       return;
     }
     const durationMs = Math.round(this.#deps.clock.monoMs() - startedMs);
@@ -602,7 +617,9 @@ export class TaskRunner implements Partner {
       },
       kill: () => executor.kill(id, signal).then(this.#forgetContainerState),
       remove: async () => {
-        await executor.remove(id, assigned.task.id, signal, mayHaveUnkeptVolumes(assigned.spec));
+        // Anonymous volumes stay if they may have data that the next container does not get.
+        const keepsVolumes = mayHaveUnkeptVolumes(assigned.spec);
+        await executor.remove(id, assigned.task.id, signal, keepsVolumes);
         this.#container = ABSENT_CONTAINER;
       },
     };
@@ -693,6 +710,7 @@ export class TaskRunner implements Partner {
         this.#pulled = false;
         throw error;
       }
+      // An image that no registry has could not be fetched from the managers.
       if (isSwarmError(error) && error.details["isRequired"] === true) throw error;
       // The image may be on this node. If it is not, `create` fails.
       this.#pullError = errorMessage(error) || null;
@@ -721,8 +739,12 @@ export class TaskRunner implements Partner {
   }
 
   #failed(kind: StepKind, error: unknown): void {
-    const failure: StepFailure = { step: kind, kind: failureKind(kind, error), message: "" };
-    this.#failure = { ...failure, message: errorMessage(error) };
+    const failure: StepFailure = {
+      step: kind,
+      kind: failureKind(kind, error),
+      message: errorMessage(error),
+    };
+    this.#failure = failure;
     this.#isDiskFull ||= isDiskFull(error);
     this.#failingSinceMs ??= this.#deps.clock.monoMs();
     // The failed step may have changed the container, so it is inspected again.

@@ -24,12 +24,14 @@ export function withFailedProbes(agent: AgentPort, deps: ReportingDeps): AgentPo
   const never = new AbortController().signal;
 
   const current = async (): Promise<NodeDescription> => {
+    // While an earlier call hangs, start no further one.
     if (last !== null && overdueCalls > 0) return last;
     const before = last;
     const describing = agent.describe().then(description => {
       last = description;
       return description;
     });
+    // The first description has no substitute, so wait for it without a limit.
     if (before === null) return describing;
     let isDone = false;
     const ended = describing.finally(() => {

@@ -10,9 +10,10 @@ const VISIBLE_GPUS = "NVIDIA_VISIBLE_DEVICES";
  * `NVIDIA-GPU=GPU-45cbf7b3-…`.
  */
 export function assignedGpus(resources: readonly GenericResourceSpec[]): readonly string[] {
-  return resources.flatMap(({ NamedResourceSpec: named }) =>
-    named?.Value !== undefined && GPU_KIND.test(named.Kind ?? "") ? [named.Value] : [],
-  );
+  return resources
+    .filter(({ NamedResourceSpec: named }) => GPU_KIND.test(named?.Kind ?? ""))
+    .map(({ NamedResourceSpec: named }) => named?.Value)
+    .filter(id => id !== undefined);
 }
 
 /** The variable that limits the container to these GPUs. The service's own value has priority. */

@@ -34,11 +34,11 @@ export function tally(
   error: string | null,
   check: Pick<Check, "successes" | "failures">,
 ): Tally {
-  const wasGood = before.error === null;
-  const isGood = error === null;
-  const inRow = wasGood === isGood ? before.inRow + 1 : 1;
-  const isEnough = inRow >= (isGood ? check.successes : check.failures);
-  return { isGood: isEnough ? isGood : before.isGood, inRow, error };
+  const wasSuccess = before.error === null;
+  const isSuccess = error === null;
+  const inRow = wasSuccess === isSuccess ? before.inRow + 1 : 1;
+  const isEnough = inRow >= (isSuccess ? check.successes : check.failures);
+  return { isGood: isEnough ? isSuccess : before.isGood, inRow, error };
 }
 
 export type Tallies = Readonly<Record<CheckKind, Tally>>;

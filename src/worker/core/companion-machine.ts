@@ -49,10 +49,14 @@ export function decideCompanion(
       ? { ...decision, step: { kind: "wait" } }
       : report(input, { err: main.waitsText });
   }
+  // From here on, only a companion that should run and has nothing else to do is of interest.
   if (kind !== "wait" || isEndingGoal(goal)) return decision;
+  // The wait is over, so its reason leaves the status.
   if (isReported && main.phase === "runs") return report(input, { err: "" });
   const { container, failure } = input;
   const hasStarted = container?.phase === "running" || container?.phase === "exited";
-  if (!hasStaleNetwork || main.phase !== "runs" || !hasStarted) return decision;
+  // A restart moves the container into the main task's present network namespace.
+  const mustRestart = hasStaleNetwork && main.phase === "runs" && hasStarted;
+  if (!mustRestart) return decision;
   return { ...decision, step: { kind: "restart", afterBackoff: failure?.step === "restart" } };
 }

@@ -173,6 +173,7 @@ function environment(
   context: GoStruct,
 ): readonly string[] {
   const { isCompose } = readService(work.assigned.spec);
+  // Values from a compose file are literal. Only those of other services are Go templates.
   const own = (container.Env ?? []).map(entry =>
     isCompose ? entry : expandTemplate(entry, context),
   );
@@ -372,7 +373,10 @@ function mainContainerOf({ mainContainerId }: TaskWork): string {
   throw new SwarmError("unavailable", "the main task of this companion does not run");
 }
 
-/** A companion joins its main task's network. Other tasks use their first overlay or a predefined network. */
+/**
+ * A companion (a sidecar) joins its main task's network. Other tasks use their first overlay or a
+ * predefined network.
+ */
 function networkMode(
   work: TaskWork,
   { endpoints }: ContainerNetworks,

@@ -30,29 +30,35 @@ export function planNames(
 ): readonly Rename[] {
   const names = new Map(found.map(({ id, name }) => [id, name]));
   const present = tasks.filter(({ status }) => names.has(status.containerId));
+  // Later entries of a map replace earlier ones, so the strongest claim holds each name.
   const nameHolders = new Map(
     present.toSorted(compareClaims).map(task => [task.assigned.containerName, task]),
   );
-  const renames = present.flatMap(task => {
+  const wanted = present.map(task => {
     const { containerName } = task.assigned;
     const takesContainerName =
       containerName !== undefined && nameHolders.get(containerName) === task;
     const name = takesContainerName ? containerName : taskName(task.assigned.task);
     const { containerId } = task.status;
-    return names.get(containerId) === name ? [] : { containerId, name, takesContainerName };
+    return { containerId, name, takesContainerName };
   });
-  return renames
+  return wanted
+    .filter(({ containerId, name }) => names.get(containerId) !== name)
     .sort((a, b) => Number(a.takesContainerName) - Number(b.takesContainerName))
     .map(({ containerId, name }) => ({ containerId, name }));
 }
 
 /** Sorts tasks by their claim to the `container_name`, the strongest last. */
 function compareClaims(a: NamedTask, b: NamedTask): number {
-  const [left, right] = [a.assigned.task, b.assigned.task];
+  const left = a.assigned.task;
+  const right = b.assigned.task;
   return claimOf(a) - claimOf(b) || right.slot - left.slot || compareByAge(left, right);
 }
 
-/** Ranks a task's claim to the name. In an update, the old container keeps it for as long as it serves. */
+/**
+ * Ranks a task's claim to the name, from weak to strong: ended, without a process, stopping, starting,
+ * running. So in an update, the old container keeps the name for as long as it serves.
+ */
 function claimOf({ goal, status: { state, pid } }: NamedTask): number {
   if (isTerminal(state)) return 0;
   if (pid === 0) return 1;

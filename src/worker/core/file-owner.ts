@@ -17,7 +17,7 @@ export type Owners = ReadonlyMap<number, readonly string[]>;
 export interface Writer extends FileOwner {
   /** Null for a one-off task, which never takes files over from a service. */
   readonly service: string | null;
-  /** The services from which this writer may take the files. */
+  /** The services from which this writer may take the files. Its own stands for its former user. */
   readonly outranks: readonly string[];
   /** The task can write regardless of who owns the files, as root usually can. */
   readonly isPrivileged: boolean;
@@ -32,8 +32,10 @@ export function mayTakeOwnership(
   const services = owners.get(uid);
   if (services !== undefined)
     return services.every(other => other === service || outranks.includes(other));
-  // An unrecorded owner other than root comes from a start script, unless it is the service's former user.
-  return uid === 0 || (owners.size === 0 && outranks.some(other => other === service));
+  if (uid === ROOT_OWNER.uid) return true;
+  // Another unrecorded owner comes from a start script, unless it is the service's former user.
+  const outranksItself = outranks.some(other => other === service);
+  return owners.size === 0 && outranksItself;
 }
 
 const NUMBER = /^\d{1,10}$/;
@@ -49,6 +51,7 @@ export async function ownerOf(
   read: (path: string) => Promise<string>,
 ): Promise<FileOwner> {
   const [user = "", group = ""] = spec.split(":");
+  /** The fields of the row `name:password:id:…` with this name or id. In /etc/passwd, the gid follows. */
   const find = async (path: string, key: string): Promise<readonly string[]> => {
     const rows = (await read(path)).split("\n").map(line => line.trim().split(":"));
     return rows.find(([name, , id]) => (NUMBER.test(key) ? id : name) === key) ?? [];

@@ -37,8 +37,9 @@ export function extraHosts({ assigned }: TaskWork): readonly HostEntry[] {
  */
 export function ownNames({ assigned: { spec, task } }: TaskWork): readonly HostEntry[] {
   const { isCompose, networks } = readService(spec);
+  if (!isCompose) return [];
   const addresses = new Map<string, string>();
-  for (const { Target, Aliases } of isCompose ? networks : []) {
+  for (const { Target, Aliases } of networks) {
     const attachment = task.networks.find(({ networkId }) => networkId === Target);
     const { addr } = byFamily(attachment?.addresses ?? []);
     for (const name of Aliases) if (addr !== "" && !addresses.has(name)) addresses.set(name, addr);
@@ -64,6 +65,7 @@ export function hostsFile(
   const { task, spec } = work.assigned;
   const address = firstAddress(work.assigned);
   const extra = extraHosts(work);
+  // Only compose tasks have a first address. With a single network, the Engine's file is right.
   if (address === null || task.networks.length === 1) return null;
   if (extra.some(entry => entry.address === HOST_GATEWAY)) return null;
   const { ReadOnly, Sysctls = {} } = readService(spec).container;

@@ -85,6 +85,7 @@ export class LogDecoder {
         return;
       }
     }
+    // Without a timestamp, the whole payload is data. Attributes may be empty, or missing with their space.
     const attrsEnd = stamp === null ? -1 : payload.indexOf(SPACE, stampEnd + 1);
     const hasAttrs = attrsEnd >= 0;
     const prefixEnd = hasAttrs ? attrsEnd : stampEnd;
@@ -103,13 +104,15 @@ export class LogDecoder {
     const attrsStart = buffer.indexOf(SPACE) + 1;
     const partEnd = buffer.indexOf(SPACE, attrsStart) + 1 + PART_BYTES;
     const newline = buffer.indexOf(NEWLINE);
+    // 0 while the message is incomplete.
     let length = newline + 1;
     if (newline < 0 || newline >= partEnd) {
-      const next = partEnd + STAMP_BYTES;
-      if (buffer.length <= next) return null;
-      const isStamp =
-        buffer[next] === SPACE && parseTimestampNs(this.#string(buffer, partEnd, next));
-      if (isStamp) length = partEnd;
+      const stampEnd = partEnd + STAMP_BYTES;
+      if (buffer.length <= stampEnd) return null;
+      const stampFollows =
+        buffer[stampEnd] === SPACE &&
+        parseTimestampNs(this.#string(buffer, partEnd, stampEnd)) !== null;
+      if (stampFollows) length = partEnd;
     }
     return length === 0 ? null : { stream: "stdout", payload: buffer.subarray(0, length), length };
   }

@@ -21,11 +21,12 @@ export function planAssignments(
   changes: readonly AssignmentChange[],
   complete: boolean,
 ): readonly TaskAction[] {
+  /** The last change of each task; null for a removal. */
   const wanted = new Map<string, AssignedTask | null>();
   for (const change of changes) {
-    if (change.action === "remove") {
-      if (change.kind === "task") wanted.set(change.id, null);
-    } else if (change.kind === "task") wanted.set(change.item.task.id, change.item);
+    if (change.kind !== "task") continue;
+    if (change.action === "remove") wanted.set(change.id, null);
+    else wanted.set(change.item.task.id, change.item);
   }
   const actions: TaskAction[] = [];
   for (const [taskId, assigned] of wanted) {
@@ -60,6 +61,7 @@ export function planOwnership(
   const orphans: FoundContainer[] = [];
   for (const container of found) {
     const known = idsOf(container.taskId);
+    // A container that is not named like a task may be a user's, unless a task knows its id.
     if (container.hasOtherName && !known.includes(container.id)) continue;
     if (known.length > 0) containers.set(container.taskId, container);
     else orphans.push(container);

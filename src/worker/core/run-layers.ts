@@ -28,6 +28,7 @@ export interface RunLayer {
 
 function withParents(paths: readonly string[]): ReadonlySet<string> {
   const all = new Set(paths);
+  // The loop also visits the paths that it adds.
   for (const path of all) all.add(parentOf(path));
   return all;
 }
@@ -38,12 +39,15 @@ function withParents(paths: readonly string[]): ReadonlySet<string> {
  */
 export function runLayers({ subpath, changes, databases, hasSubpaths }: RunFacts): RunLayer[] {
   const databaseDirs = databases.map(parentOf);
-  const [changedPaths, aboveDatabases] = [withParents(changes), withParents(databaseDirs)];
+  const changedPaths = withParents(changes);
+  const aboveDatabases = withParents(databaseDirs);
+  // An Engine without subpaths cannot mount a database's directory alone, so its parents stay with it.
   const fromVolume = hasSubpaths ? new Set(databaseDirs) : aboveDatabases;
   const isCopy = (path: string): boolean => changedPaths.has(path) && !fromVolume.has(path);
+  const differsFromParent = (path: string): boolean => isCopy(path) !== isCopy(parentOf(path));
   return [...new Set([subpath, ...changedPaths, ...aboveDatabases])]
     .filter(path => isAtOrBelow(subpath, path))
-    .filter(path => path === subpath || isCopy(path) !== isCopy(parentOf(path)))
+    .filter(path => path === subpath || differsFromParent(path))
     .sort()
     .map(path => ({ path, isCopy: isCopy(path) }));
 }

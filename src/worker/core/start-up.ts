@@ -45,9 +45,9 @@ export function awaitedPorts(spec: ServiceSpec, runningMs: number): readonly str
 
 /** The ports that accept clients from outside the container, from the kernel's table of sockets. */
 export function portsInTable(protocol: Protocol, table: string): readonly number[] {
-  return [...table.matchAll(SOCKETS[protocol])].flatMap(([, address = "", port = ""]) =>
-    LOOPBACK.test(address) ? [] : Number.parseInt(port, 16),
-  );
+  return [...table.matchAll(SOCKETS[protocol])]
+    .filter(([, address = ""]) => !LOOPBACK.test(address))
+    .map(([, , port = ""]) => Number.parseInt(port, 16));
 }
 
 /** Who waits for a port of a task to open: clients whose connections are held back, an update, or nobody. */
@@ -67,6 +67,7 @@ export function nextReadingMs(
   if (waiter === "clients" && watchedMs < CLIENT_WAIT_MS) {
     return Math.max(URGENT_READING_MS, (START_UP_READING_MS * watchedMs) / CLIENT_WAIT_MS);
   }
+  // Waiting as long again as the polling has lasted doubles the delay each time.
   const doubledMs = Math.max(FIRST_READING_MS, watchedMs);
   if (waiter !== "nobody") return Math.min(doubledMs, START_UP_READING_MS);
   const service = readService(spec);

@@ -123,12 +123,7 @@ export const DISCONNECTED_TEXT = "the task's container was disconnected from one
 
 /** Returns the next step of a task, for every combination of inputs. */
 export function decide(given: MachineInput): Decision {
-  const isUnready = given.keepsUnhealthy === true && given.container?.health === "unhealthy";
-  const unready = { isReady: false, why: "its health check fails" };
-  const input =
-    isUnready && given.checks.isLive
-      ? { ...given, checks: { ...given.checks, ...unready } }
-      : given;
+  const input = withHealthAsReadiness(given);
   const outage = outageChange(input);
   if (outage !== null) return report(input, outage);
   if (isTerminal(input.status.state)) return { ...NO_CHANGE, step: cleanUp(input) };
@@ -138,12 +133,20 @@ export function decide(given: MachineInput): Decision {
     return { ...discardDamaged(input, container), stopReason: "damaged" };
   }
   const isKnown = container !== null && container.phase !== "removing";
+  // An inspection has succeeded again, so the message that the state is unknown leaves the status.
   if (isKnown && isWaitReason("unknown", status.err)) {
     return report(input, { err: status.state === "running" ? (input.note ?? "") : "" });
   }
   if (isEndingGoal(input.goal)) return end(input);
   const handler = ADVANCE[input.status.state];
   return handler === undefined ? reportState(input, "accepted", "accepted") : handler(input);
+}
+
+/** With `keepsUnhealthy`, turns a failing health check into a failing readiness check. */
+function withHealthAsReadiness(input: MachineInput): MachineInput {
+  const isUnready = input.keepsUnhealthy === true && input.container?.health === "unhealthy";
+  if (!isUnready || !input.checks.isLive) return input;
+  return { ...input, checks: { ...input.checks, isReady: false, why: "its health check fails" } };
 }
 
 const NO_CHANGE: Pick<Decision, "status" | "stopReason"> = { status: null, stopReason: null };
@@ -228,6 +231,7 @@ function discardDamaged(input: MachineInput, { phase }: ContainerView): Decision
   if (phase === "running") {
     return step(hasStopFailed || failure?.step === "remove" ? "remove" : "stop", input);
   }
+  // `damage` is absent if only the saved `stopReason` tells of it.
   if (damage !== undefined && phase !== "absent") return step("remove", input);
   const err = damage === undefined ? DAMAGED_TEXT : `${DAMAGED_TEXT}: ${damage}`;
   return report(
@@ -367,16 +371,16 @@ function run(input: MachineInput): Decision {
   // The pid has changed: somebody restarted the container, and the task continues.
   if (container.pid !== input.status.pid || input.status.hasExited)
     return reportRunning(input, container);
-  const isReported = isUnhealthy(input.status);
+  const isReportedUnhealthy = isUnhealthy(input.status);
   const reason = reasonToStop(input, container);
-  if (!isReported && reason === null) {
+  if (!isReportedUnhealthy && reason === null) {
     const decision = reportReadiness(input);
     return decision === WAIT && container.health === "unsure"
       ? awaitHealth(input, container)
       : decision;
   }
   // Report this first, so that other nodes send no more connections. Stop the container afterwards.
-  if (!isReported && input.stopReason === null) {
+  if (!isReportedUnhealthy && input.stopReason === null) {
     const err = reason === "disconnected" ? DISCONNECTED_TEXT : UNHEALTHY_TEXT;
     return report(input, { err, health: "unhealthy" });
   }

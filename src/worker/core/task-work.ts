@@ -91,6 +91,7 @@ function asInline(file: TaskFile, { isCompose, container, mounts }: ServiceSetti
 interface ReferencedFile extends PayloadFile {
   readonly id: string;
   readonly file: FileTarget;
+  /** The content comes from the compose file itself. */
   readonly isInline: boolean;
 }
 
@@ -100,7 +101,7 @@ function referencedFile(
   { id, spec, isInline }: Secret | Config,
 ): ReferencedFile {
   const name = file.Name ?? "";
-  // The result of a template may include a secret.
+  // A template never counts as inline, because its result may include a secret, which must not be copied.
   return { kind, id, file, name, spec, isInline: isInline === true && !spec.Templating };
 }
 

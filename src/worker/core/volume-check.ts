@@ -37,7 +37,7 @@ export function goneNote(volume: string): string {
   return `volume ${volume} was removed from this node: the replica starts with a new, empty one`;
 }
 
-/** The error for a task that needs the data of a volume that is not on its node. */
+/** The error for a task that must not start without the data of a volume that is not on its node. */
 export function volumeMissing(volume: string): SwarmError {
   return new SwarmError(
     "failed_precondition",

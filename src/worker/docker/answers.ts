@@ -96,6 +96,7 @@ const HEALTH: ReadonlyMap<string, ContainerHealth> = new Map([
 /** The Engine's default. */
 const HEALTH_RETRIES = 3;
 
+/** A paused container is "unhealthy" too. That status is certain only after enough failed checks. */
 function healthOf({ State, Config }: InspectAnswer): ContainerHealth {
   const { Status = "", FailingStreak = Number.POSITIVE_INFINITY } = State.Health ?? {};
   const health = HEALTH.get(Status) ?? "none";
@@ -109,6 +110,7 @@ const STOPPED = [0, 143, 137];
 /** Describes an ended task from its container alone, because the task's record may be long gone. */
 export function endedTask({ Config, State }: InspectAnswer, taskId: string): EndedTask {
   const service = Config.Labels?.[SERVICE_NAME_LABEL] ?? "";
+  // The name of a replica is SERVICE.SLOT.ID.
   const [, slot = 0] = /\.(\d+)\.\w+$/.exec(Config.Labels?.[TASK_NAME_LABEL] ?? "") ?? [];
   const hasFailed =
     !STOPPED.includes(State.ExitCode) || State.OOMKilled || State.Health?.Status === "unhealthy";
@@ -130,9 +132,9 @@ export function containerView(answer: InspectAnswer): ContainerView {
     error: state.Error,
     finishedAtMs: epochMs(state.FinishedAt),
     ports: boundPorts(answer.NetworkSettings.Ports ?? {}),
-    addresses: Object.values(answer.NetworkSettings.Networks ?? {}).flatMap(
-      ({ IPAddress, IPAMConfig }) => IPAddress || IPAMConfig?.IPv4Address || [],
-    ),
+    addresses: Object.values(answer.NetworkSettings.Networks ?? {})
+      .map(({ IPAddress, IPAMConfig }) => IPAddress || IPAMConfig?.IPv4Address || "")
+      .filter(address => address !== ""),
   };
 }
 

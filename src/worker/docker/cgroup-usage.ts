@@ -31,7 +31,9 @@ export async function readCgroupUsage(
     readers.set(key, read);
     return reading;
   } catch {
-    if (readers.delete(key)) return readCgroupUsage(container, root);
+    // A cached reader may be outdated, so try once more without it.
+    const wasCached = readers.delete(key);
+    if (wasCached) return readCgroupUsage(container, root);
     // The container may just have ended. The caller falls back to the Engine.
     return null;
   }

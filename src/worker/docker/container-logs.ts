@@ -45,6 +45,7 @@ async function lastLinesSince(
 ): Promise<bigint | null> {
   const { tail } = options;
   for (let window = tail; ; window *= WINDOW_GROWTH) {
+    // A `tail` of -1 reads the whole log.
     const lines = window > MAX_WINDOW_LINES ? -1 : window;
     const asked = { ...options, stdout: true, stderr: true, follow: false, tail: lines };
     let last: string[] = [];
@@ -53,11 +54,13 @@ async function lastLinesSince(
       seen += 1;
       if (!options[stream]) continue;
       last.push(timestampNs);
+      // Only the last `tail` times are needed. Trimming in batches saves copies.
       if (last.length >= 2 * tail) last = last.slice(-tail);
     }
     const first = last.at(-tail);
     if (first !== undefined) return BigInt(first);
-    if (lines < 0 || seen < lines) return null;
+    const hasReadAll = lines < 0 || seen < lines;
+    if (hasReadAll) return null;
   }
 }
 

@@ -9,7 +9,7 @@ import type { InitDirectory } from "../../model/service/database-servers.ts";
 /** PostgreSQL 18 has its files in `18/docker`, below the directory that users mount. */
 const DEPTH_MAX = 2;
 
-/** Whether the directory has a database. Throws if the volume cannot be read here. */
+/** Whether the directory has a database, which the file `marker` shows. Throws if it cannot be read here. */
 export async function hasDatabase(
   engine: DockerEngine,
   { volume: name, path, marker }: InitDirectory,
@@ -25,7 +25,8 @@ export async function hasDatabase(
 async function hasEntry(dir: string, wanted: string, depth: number): Promise<boolean> {
   const entries = (await orMissing(readdir(dir, { withFileTypes: true }))) ?? [];
   if (entries.some(({ name }) => name === wanted)) return true;
-  for (const entry of depth > 0 ? entries : []) {
+  if (depth === 0) return false;
+  for (const entry of entries) {
     if (entry.isDirectory() && (await hasEntry(join(dir, entry.name), wanted, depth - 1)))
       return true;
   }

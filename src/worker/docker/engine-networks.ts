@@ -118,8 +118,8 @@ export class EngineNetworks {
       if (!found?.State.Error) continue;
       if (!RESTARTING_POLICIES.includes(found.HostConfig.RestartPolicy?.Name ?? "")) continue;
       // A new failure replaces the error that `docker inspect` shows.
-      if (await unlessRefused(container.start().then(() => true)))
-        started.push(found.Name.slice(1));
+      const hasStarted = await unlessRefused(container.start().then(() => true));
+      if (hasStarted) started.push(found.Name.slice(1));
     }
     return started;
   }
@@ -160,8 +160,8 @@ export class EngineNetworks {
     const same = all.find(({ Labels }) => Labels?.[NETWORK_ID_LABEL] === network.id);
     if (same !== undefined) return same.Id;
     // Names are unique in the cluster, so a local network with this name but another id is a leftover.
-    const removed = all.find(({ Name }) => Name === network.name);
-    if (removed !== undefined) await this.#remove(removed.Id, signal);
+    const leftover = all.find(({ Name }) => Name === network.name);
+    if (leftover !== undefined) await this.#remove(leftover.Id, signal);
     try {
       if (!(await this.#isInSwarm(signal)))
         return await this.#create(network, network.name, signal);

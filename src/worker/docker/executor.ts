@@ -238,7 +238,7 @@ export class DockerExecutor implements Executor {
   async list(signal: AbortSignal): Promise<readonly FoundContainer[]> {
     const filters = { label: [`${CLUSTER_LABEL}=${this.#clusterId}`] };
     const items = await this.#engine.docker(signal).listContainers({ all: true, filters });
-    return items.flatMap(item => foundContainer(item) ?? []);
+    return items.map(foundContainer).filter(found => found !== null);
   }
 
   async inspect(ref: ContainerRef, signal: AbortSignal): Promise<ContainerView> {
@@ -279,6 +279,7 @@ export class DockerExecutor implements Executor {
     // Wait for all pulls before throwing: after a failed pull the task continues, and needs the other
     // images.
     await Promise.allSettled([...pulls, ...ofOthers]);
+    // Only the task's own pulls can fail the call. Of several errors, that of the last image is thrown.
     await Promise.all(pulls.reverse());
   }
 
@@ -315,7 +316,8 @@ export class DockerExecutor implements Executor {
     signal: AbortSignal,
   ): Promise<readonly FileMount[]> {
     const { id, adopts } = work.assigned.task;
-    return this.#files.write(adopts?.containerId === containerId ? adopts.creatorId : id, [
+    const creatorId = adopts?.containerId === containerId ? adopts.creatorId : id;
+    return this.#files.write(creatorId, [
       ...work.files,
       ...(await this.#resolverFile(work, prepared, signal)),
       ...this.#hostsFile(work, prepared, containerId),
@@ -349,10 +351,8 @@ export class DockerExecutor implements Executor {
     const { id, standbyVolumes } = work.assigned.task;
     const create = (): Promise<CreatedContainer> => this.#createFor(work, signal);
     const remove = (containerId: string): Promise<void> => this.remove(containerId, id, signal);
-    return (
-      (standbyVolumes && this.#standbys?.create(standbyVolumes, { create, remove }, signal)) ??
-      create()
-    );
+    if (!standbyVolumes || this.#standbys === undefined) return create();
+    return this.#standbys.create(standbyVolumes, { create, remove }, signal);
   }
 
   async #createFor(work: TaskWork, signal: AbortSignal): Promise<CreatedContainer> {
@@ -362,7 +362,8 @@ export class DockerExecutor implements Executor {
     const prepared = await this.#prepare(work, signal);
     try {
       const adoption = await this.#adopt(work, prepared, signal);
-      if ("id" in adoption) return adoption;
+      const isAdopted = "id" in adoption;
+      if (isAdopted) return adoption;
       const { body, notes } = await this.#configure(work, prepared, null, signal);
       const created = await this.#createOrFind(taskName(task), task.id, { body, prepared }, signal);
       const copyNotes = await this.#copyToVolumes(task, signal);
@@ -397,7 +398,7 @@ export class DockerExecutor implements Executor {
     return { notes: [`it has a new container, because ${why}`] };
   }
 
-  /** Writes the files of a container, and returns its configuration. */
+  /** Writes the files of a container, and returns its configuration. `containerId` is null for a new one. */
   async #configure(
     work: TaskWork,
     prepared: PreparedNetworks,
@@ -418,8 +419,7 @@ export class DockerExecutor implements Executor {
       logLimitBytes,
     );
     const volumeNotes = await this.#volumeNotes(asked, task, signal);
-    // This must follow `#volumeNotes`, because it creates missing volumes and would hide a lost kept
-    // volume.
+    // This must follow `#volumeNotes`, because it creates missing volumes and would hide the loss of one.
     const { body = asked, notes = [] } =
       (await this.#projectFiles?.prepare(work, asked, signal)) ?? {};
     return { body, notes: [...volumeNotes, ...notes] };
@@ -450,8 +450,8 @@ export class DockerExecutor implements Executor {
   }
 
   /**
-   * Returns notes about volumes that differ from the service's options, and about known volumes that
-   * are gone. Throws if a kept volume is missing.
+   * Returns notes about volumes that differ from the service's options, and about `knownVolumes` that
+   * are gone. Throws if one of `requiredVolumes` is missing: the task must not start without their data.
    */
   async #volumeNotes(
     { HostConfig }: ContainerCreateBody,
@@ -499,6 +499,7 @@ export class DockerExecutor implements Executor {
       }
       // The container belongs to somebody else, so it stays.
       if (found !== null && labels?.[CLUSTER_LABEL] !== this.#clusterId) throw error;
+      // Another task of this cluster has left a container with this name.
       if (found !== null) await this.#remove(found.Id, signal);
       return this.#create(name, container, signal);
     }
@@ -519,7 +520,8 @@ export class DockerExecutor implements Executor {
   start(containerId: string, work: TaskWork, signal: AbortSignal): Promise<void> {
     const { standbyVolumes } = work.assigned.task;
     const start = (): Promise<void> => this.#start(containerId, work, signal);
-    return (standbyVolumes && this.#standbys?.start(standbyVolumes, start, signal)) ?? start();
+    if (!standbyVolumes || this.#standbys === undefined) return start();
+    return this.#standbys.start(standbyVolumes, start, signal);
   }
 
   async #start(containerId: string, work: TaskWork, signal: AbortSignal): Promise<void> {
@@ -617,10 +619,14 @@ export class DockerExecutor implements Executor {
     await this.#projectFiles?.finish(taskId);
     this.#fullyConnected.delete(containerId);
     if (containerId === "") return;
-    const isUndamaged = await this.#keepLog(containerId, taskId, signal).then(
-      () => true,
-      (error: unknown) => (isEngineFault(error) ? false : Promise.reject(error)),
-    );
+    let isUndamaged = true;
+    try {
+      await this.#keepLog(containerId, taskId, signal);
+    } catch (error) {
+      // A container is damaged if the Engine fails with an internal error to inspect it.
+      if (!isEngineFault(error)) throw error;
+      isUndamaged = false;
+    }
     // Keep the anonymous volumes of a damaged container, because somebody may still want their data.
     await this.#remove(containerId, signal, isUndamaged && !keepsVolumes);
   }
@@ -733,7 +739,9 @@ function containerEvent(
   const { [TASK_LABEL]: taskId, signal, container = "" } = attributes;
   if (action === "disconnect") return { kind: "disconnected", containerId: container };
   if (attributes[CLUSTER_LABEL] !== clusterId) return null;
-  if (taskId === undefined || (action === "kill" && (signal ?? SIGKILL) === SIGKILL)) return null;
+  if (taskId === undefined) return null;
+  // SIGKILL announces no orderly stop, and the event `die` follows it.
+  if (action === "kill" && (signal ?? SIGKILL) === SIGKILL) return null;
   const containerId = actor?.ID ?? "";
   if (action === "kill") return { kind: "stopping", taskId, containerId };
   return { kind: action === "start" ? "started" : "changed", taskId, containerId };

@@ -21,9 +21,10 @@ export async function networksInUse(
 
 /** CIDRs of the destinations in `/proc/net/route`, whose numbers are little-endian. */
 export function parseRouteTable(text: string): readonly string[] {
-  const [, ...lines] = text.trim().split("\n");
+  const [_heading, ...lines] = text.trim().split("\n");
   return lines.flatMap(line => {
     const [, destination = "", , , , , , mask = ""] = line.split("\t");
+    // The prefix length is the number of ones in the mask.
     const bits = Number.parseInt(mask, 16).toString(2).replaceAll("0", "").length;
     const address = [...Buffer.from(destination, "hex")].reverse().join(".");
     return address === "" ? [] : `${address}/${bits}`;

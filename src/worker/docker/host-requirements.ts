@@ -77,12 +77,14 @@ export class HostRequirements {
     const uncheckable = requirements.filter(requirement => !isCheckable(requirement));
     if (uncheckable.length === 0 || !MISSING_DEVICE_ERRORS.some(pattern => pattern.test(text)))
       return;
+    // Blame the devices that the error names, or all of them if it names none.
     const named = uncheckable.filter(requirement =>
       text.includes(requirement.replace(/^GPU /, "")),
     );
     await this.#add(named.length > 0 ? named : uncheckable);
   }
 
+  /** Remembers the requirements as the newest, and drops the oldest beyond the limit. */
   async #add(requirements: readonly string[]): Promise<void> {
     for (const requirement of requirements) {
       this.#missing.delete(requirement);
@@ -95,6 +97,7 @@ export class HostRequirements {
     await this.#onMissing();
   }
 
+  /** Whether the host has a device path or a runtime. A runtime that cannot be checked counts as present. */
   async #has(requirement: string): Promise<boolean> {
     if (!requirement.startsWith("/")) {
       const name = requirement.slice(RUNTIME_REQUIREMENT.length);

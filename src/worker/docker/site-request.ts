@@ -60,6 +60,7 @@ export async function finalAnswer(
     // Retry once after a closed connection. If the request has crashed the program, the retry is refused.
     const reply = first.status === CLOSED ? await send() : first;
     for (const line of reply.headers["set-cookie"] ?? []) {
+      // The leading `name=value`, without the attributes after a semicolon.
       const [pair, name] = /^([\w.!#$%&'*+^`|~-]+)=[ -:<-~]*/.exec(line) ?? [];
       if (pair !== undefined && name !== undefined) cookies.set(name, pair);
     }
@@ -82,7 +83,8 @@ function redirectTarget(
 ): URL | null {
   if (!isRedirect(status) || location === undefined) return null;
   // Node.js reads headers as Latin-1, and browsers read this one as UTF-8.
-  const [target, base] = [Buffer.from(location, "latin1").toString(), `https://${host}${path}`];
+  const target = Buffer.from(location, "latin1").toString();
+  const base = `https://${host}${path}`;
   return URL.canParse(target, base) ? new URL(target, base) : null;
 }
 
@@ -92,14 +94,17 @@ function redirectTarget(
  */
 function shownTarget({ path }: SiteCheck, { protocol, host, pathname }: URL): string {
   const [asked = path] = path.split("?");
-  return `${protocol}//${host}${asked !== "/" && pathname.includes(asked) ? "" : pathname}`;
+  const repeatsPath = asked !== "/" && pathname.includes(asked);
+  return `${protocol}//${host}${repeatsPath ? "" : pathname}`;
 }
 
 /** Whether the proxy would send the request to the same route. */
 function isOnRoute({ site, host, otherPaths = [] }: SiteCheck, url: URL): boolean {
   const isBelow = (above: string): boolean => `${url.pathname}/`.startsWith(`${above}/`);
   const isSameHost = /^https?:$/.test(url.protocol) && url.host === host;
-  const isSameRoute = isBelow(site.replace(/^[^/]*/, "")) && !otherPaths.some(isBelow);
+  // `site` is a host name with an optional path. `otherPaths` belong to other routes of that host.
+  const sitePath = site.replace(/^[^/]*/, "");
+  const isSameRoute = isBelow(sitePath) && !otherPaths.some(isBelow);
   return isSameHost && isSameRoute;
 }
 

@@ -106,6 +106,7 @@ export class KeptLogs {
     const data = Buffer.concat(lines.map(({ json }) => json));
     const times = { fromMs: lines[0]?.atMs, untilMs: lines.at(-1)?.atMs };
     const kept = decodeKeptLog({ ...task, ...times, bytes: data.length });
+    // Skip a log that is invalid, empty or stored already.
     if (kept === null || data.length === 0 || this.#logs.has(kept.taskId)) return;
     const { taskId, hasFailed } = task;
     const isFirstFailure = hasFailed && beginsCrashLoop([...this.#logs.values()], kept);
@@ -176,7 +177,9 @@ async function lastLines(read: ReadTail, signal: AbortSignal): Promise<readonly 
       bytes += json.length;
       while (bytes > LOG_BYTES_MAX) bytes -= lines.shift()?.json.length ?? bytes;
     }
-    if (count < window || lines.length < count) break;
+    const hasReadAll = count < window;
+    const hasReachedLimit = lines.length < count;
+    if (hasReadAll || hasReachedLimit) break;
   }
   return lines;
 }

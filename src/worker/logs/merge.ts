@@ -50,6 +50,7 @@ export async function* mergeSorted<T>(
   sources: readonly Source<T>[],
   inOrder: (a: T, b: T) => boolean,
 ): AsyncGenerator<T, void> {
+  /** The next item of each source that has not ended. */
   const heads: { source: Source<T>; value: T }[] = [];
   const advance = async (source: Source<T>): Promise<void> => {
     const result = await source.next();
@@ -60,8 +61,9 @@ export async function* mergeSorted<T>(
     while (heads.length > 0) {
       let best = 0;
       for (let i = 1; i < heads.length; i += 1) {
-        const [leader, head] = [heads[best], heads[i]];
-        if (leader && head && !inOrder(leader.value, head.value)) best = i;
+        const earliest = heads[best];
+        const head = heads[i];
+        if (earliest && head && !inOrder(earliest.value, head.value)) best = i;
       }
       const [next] = heads.splice(best, 1);
       if (next === undefined) return;

@@ -121,20 +121,25 @@ async function* containerLog(
   const { containerId } = source;
   const runs = deps.runsOf(someId);
   const isAsked = ({ taskId }: ContainerRun): boolean => taskIds.includes(taskId);
-  const [first, last] = [runs.findIndex(isAsked), runs.findLastIndex(isAsked)];
+  const first = runs.findIndex(isAsked);
+  const last = runs.findLastIndex(isAsked);
   // The oldest known task also gets the lines of earlier tasks that have left the history.
   const startMs = first === 0 && !wasPending ? 0 : (runs[first]?.sinceMs ?? 0);
   const part = { ...options, sinceMs: Math.max(options.sinceMs, startMs) };
   const read = (how: LogReadOptions): AsyncIterable<LogRecord> =>
     deps.executor.logs(containerId, how, signal);
   const next = runs[last + 1];
+  /** The task in whose run the line was written, if it was requested. Otherwise the first requested one. */
+  const taskIdOf = (record: LogRecord): string => {
+    const run = runs.length > 1 ? runs.findLast(own => isSinceStartOf(own, record)) : undefined;
+    if (run !== undefined && isAsked(run)) return run.taskId;
+    return runs[first]?.taskId ?? someId;
+  };
   try {
     const { nodeId } = deps;
     for await (const record of next ? recordsBefore(next, part, read) : read(part)) {
       const { stream, timestampNs, data, attrs } = record;
-      const run = runs.length > 1 ? runs.findLast(own => isSinceStartOf(own, record)) : undefined;
-      const { taskId = someId } = run !== undefined && isAsked(run) ? run : (runs[first] ?? {});
-      yield { taskId, nodeId, stream, timestampNs, data, attrs };
+      yield { taskId: taskIdOf(record), nodeId, stream, timestampNs, data, attrs };
     }
   } catch (error) {
     // The container was removed meanwhile, so the log has ended.
@@ -156,8 +161,14 @@ async function* recordsBefore(
   let newest: LogRecord[] = [];
   for await (const record of read({ ...options, follow: false, tail: -1 })) {
     if (isSinceStartOf(next, record)) break;
-    if (tail < 0) yield record;
-    else if (newest.push(record) > 2 * tail) newest = newest.slice(newest.length - tail);
+    // A negative `tail` means all lines.
+    if (tail < 0) {
+      yield record;
+      continue;
+    }
+    newest.push(record);
+    // Trimming in batches saves copies.
+    if (newest.length > 2 * tail) newest = newest.slice(newest.length - tail);
   }
   yield* newest.slice(Math.max(0, newest.length - tail));
 }

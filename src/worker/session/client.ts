@@ -76,7 +76,7 @@ export class SessionClient {
   /** The manager of the previous attempt, which is the first choice as a relay. */
   #previousManager: string | null = null;
   #connectedTo: string | null = null;
-  /** The manager of the last session. */
+  /** The manager of the last session that was open and has ended. */
   #lostManager: string | null = null;
   /** Index of the manager to try first. */
   #first = 0;
@@ -135,9 +135,11 @@ export class SessionClient {
     this.#leaving = null;
   }
 
+  /** Opens one session after another, until the signal aborts or the cluster removes this node. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, rng } = this.#deps;
     const backoff = new Backoff(RECONNECT, rng);
+    // Both count since the last open session: direct connections, and managers that were silent.
     let attempt = 0;
     let timeouts = 0;
     while (!signal.aborted) {
@@ -193,8 +195,9 @@ export class SessionClient {
    */
   #routeAfter(route: Route, { redirectedTo, wasHeard }: SessionEnd): Route | null {
     const { addr, via } = route;
-    const isNew = redirectedTo !== addr || via !== undefined;
-    if (redirectedTo !== null && isNew) return { addr: redirectedTo };
+    // A redirect to the same address counts only if it replaces a relayed session with a direct one.
+    const isOtherRoute = redirectedTo !== addr || via !== undefined;
+    if (redirectedTo !== null && isOtherRoute) return { addr: redirectedTo };
     const { detours, managers } = this.#deps;
     const isLeaderUnreachable = route === this.#leaderHint && via === undefined && !wasHeard;
     if (!isLeaderUnreachable || !detours) return null;

@@ -81,6 +81,7 @@ export class LogPublisher {
   }
 }
 
+/** One message with all lines, or one for each line if the leader has not asked for batches. */
 function chunksOf(
   { id: subscriptionId, inBatches = false }: LogSubscription,
   lines: readonly LogLine[],

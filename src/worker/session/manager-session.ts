@@ -143,7 +143,7 @@ export class ManagerSession {
   /** Announces that the node leaves, then sends a heartbeat, whose reply confirms the announcement. */
   async sayLeaving(): Promise<void> {
     this.#stream?.write({ body: { $case: "leaving", value: {} } });
-    await this.#beatAndWait(false);
+    await this.#beatAndWait({ restarts: false });
   }
 
   /** Resends the cached description with `isStopping`. It does not ask the Engine, which may have stopped. */
@@ -155,10 +155,11 @@ export class ManagerSession {
 
   /** Announces that the daemon ends now and starts again soon. */
   async sayRestarting(): Promise<void> {
-    await this.#beatAndWait(true);
+    await this.#beatAndWait({ restarts: true });
   }
 
-  async #beatAndWait(restarts: boolean): Promise<void> {
+  /** Sends a heartbeat, and waits a moment for the manager's reply. */
+  async #beatAndWait({ restarts }: { readonly restarts: boolean }): Promise<void> {
     this.#answered = newDeferred();
     this.#sayHeartbeat(restarts);
     const waited = sleep(this.#deps.clock, ANSWER_WAIT_MS);
@@ -264,6 +265,7 @@ export class ManagerSession {
     this.#stream?.write({ body: { $case: "heartbeat", value } });
   }
 
+  /** Tells the leader up to which assignments this node's kernel has the routes and rules. */
   #sayProgrammed(sequence: number): void {
     this.#stream?.write({ body: { $case: "programmed", value: { sequence } } });
   }
