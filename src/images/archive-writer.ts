@@ -47,7 +47,9 @@ export class ArchiveWriter extends EventEmitter implements EngineBody {
   pipe(receiver: Writable): void {
     this.#writeAll(receiver).then(
       () => receiver.end(),
-      error => this.#ended.signal.aborted || this.emit("error", error),
+      error => {
+        if (!this.#ended.signal.aborted) this.emit("error", error);
+      },
     );
   }
 
@@ -59,12 +61,14 @@ export class ArchiveWriter extends EventEmitter implements EngineBody {
     for (const { name, sizeBytes, parts } of this.#files) {
       await this.#add(receiver, headerOf(name, sizeBytes));
       for await (const part of parts()) await this.#add(receiver, part);
-      await this.#add(receiver, END.subarray(0, -sizeBytes & (BLOCK_BYTES - 1)));
+      const paddingBytes = (BLOCK_BYTES - (sizeBytes % BLOCK_BYTES)) % BLOCK_BYTES;
+      await this.#add(receiver, END.subarray(0, paddingBytes));
     }
     await this.#add(receiver, END);
     await this.#flush(receiver);
   }
 
+  /** Appends a part to the buffer, and writes the buffer out each time it is full. */
   async #add(receiver: Writable, part: Part): Promise<void> {
     for (let at = 0; at < part.length; ) {
       const place = this.#page.subarray(this.#pageBytes, this.#pageBytes + part.length - at);

@@ -70,8 +70,8 @@ export class ImageArchives {
   async #checkRoom(image: string, found: ImageAnswer, signal: AbortSignal): Promise<void> {
     const disk = await this.#deps.readDisk(this.#dir);
     const bytes = await this.#deps.store.sizeOf(found, signal);
-    if (disk === null || roomFor(isFilesImage(image) ? "inspection" : "spare", disk) > bytes)
-      return;
+    const purpose = isFilesImage(image) ? "inspection" : "spare";
+    if (disk === null || roomFor(purpose, disk) > bytes) return;
     const text = `${this.#dir} has no room for the copy that protects it from a prune`;
     throw new SwarmError("resource_exhausted", text);
   }

@@ -148,7 +148,8 @@ async function blobsOf(content: ContainerdContent, id: string): Promise<Blobs> {
     const type = manifest.manifests === undefined ? "manifest" : "index";
     if (digest === id) mediaType = manifest.mediaType ?? `${OCI}.${type}.v1+json`;
     pending.push(...(manifest.manifests ?? []).map(child => child.digest));
-    const [layers, config] = [manifest.layers ?? [], manifest.config?.digest];
+    const layers = manifest.layers ?? [];
+    const config = manifest.config?.digest;
     for (const layer of layers) await noteIfStored(layer.digest);
     if (config !== undefined && (await noteIfStored(config)))
       variants.push({ layers, config, settings: (await read(config)) as Config });

@@ -63,12 +63,14 @@ export class CheckedArchive extends EventEmitter implements EngineBody {
   }
 }
 
+/** Copies the files under numbers as names, checks the images' names, and appends the new manifest. */
 async function rewrite(
   source: Readable,
   target: Pack,
   checkName: (name: string) => Promise<void>,
   known: KnownLayers,
 ): Promise<void> {
+  /** The new name of each file, by its name in the original. */
   const numbers = new Map<string, string>();
   const links = new Map<string, string>();
   const blobs = known.filter(blob => blob !== null);
@@ -83,13 +85,17 @@ async function rewrite(
     const name = posix.normalize(given);
     // Old Engines save a layer that occurs twice as a link.
     if (type === "symlink") links.set(name, posix.join(posix.dirname(name), linkname ?? ""));
-    if (type !== "file") content.resume();
-    else if (name !== MANIFEST) {
+    if (type !== "file") {
+      content.resume();
+    } else if (name === MANIFEST) {
+      if (size > MANIFEST_MAX_BYTES)
+        throw invalid(`its ${MANIFEST} has more than ${MANIFEST_MAX_BYTES} bytes`);
+      manifest = await text(content);
+    } else {
       numbers.set(name, String(count));
       layout?.observe(String(count), content);
       await pipeline(content, target.entry({ name: String(count), size }));
-    } else if (size <= MANIFEST_MAX_BYTES) manifest = await text(content);
-    else throw invalid(`its ${MANIFEST} has more than ${MANIFEST_MAX_BYTES} bytes`);
+    }
   });
   const numberOf = (path: unknown): string => {
     const name = posix.normalize(String(path));
@@ -105,6 +111,7 @@ async function rewrite(
   target.entry({ name: MANIFEST }, JSON.stringify(items));
 }
 
+/** A placeholder in the manifest for a layer that the archive omits. */
 function knownName(index: number): string {
   return `known-${index}`;
 }
@@ -112,7 +119,7 @@ function knownName(index: number): string {
 function readManifest(
   json: string,
   numberOf: (path: unknown) => string,
-  known: number,
+  knownCount: number,
 ): ManifestItem[] {
   const items: unknown = json === "" ? [] : JSON.parse(json);
   if (!Array.isArray(items) || items.length === 0) throw invalid(`no ${MANIFEST} lists an image`);
@@ -122,7 +129,7 @@ function readManifest(
       throw invalid("an image has no tag");
     }
     const paths: readonly unknown[] = Array.isArray(Layers) ? Layers : [];
-    const layers = paths.map((path, i) => (i < known ? knownName(i) : numberOf(path)));
+    const layers = paths.map((path, i) => (i < knownCount ? knownName(i) : numberOf(path)));
     return { Config: numberOf(Config), RepoTags: tags, Layers: layers };
   });
 }

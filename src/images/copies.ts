@@ -46,14 +46,14 @@ export async function keepCopies(deps: ManagerCopiesDeps, signal: AbortSignal): 
   let checked: Wanted | null = null;
   let dueMs = Number.POSITIVE_INFINITY;
   const step = async (): Promise<number | null> => {
+    // Remember which image each compose service runs, for the time after its removal.
     await deps.images.store.last?.record(
       store.view
         .table("services")
         .unordered()
-        .flatMap(({ spec }) => {
-          const { name: service, image, isCompose, oneOff } = readService(spec);
-          return isCompose && oneOff === null ? { service, image } : [];
-        }),
+        .map(({ spec }) => readService(spec))
+        .filter(({ isCompose, oneOff }) => isCompose && oneOff === null)
+        .map(({ name, image }) => ({ service: name, image })),
     );
     const essential = essentialImages(store.view);
     await copies.follow(essential);
@@ -63,8 +63,8 @@ export async function keepCopies(deps: ManagerCopiesDeps, signal: AbortSignal): 
     if (!deepEqual(wanted, checked) || copies.lacksAny || clock.monoMs() >= dueMs) {
       const isDone = await copies.complete(wanted, signal);
       checked = wanted;
-      dueMs =
-        isDone && needed.length === 0 ? Number.POSITIVE_INFINITY : clock.monoMs() + RECHECK_MS;
+      const hasNothingToCheck = isDone && needed.length === 0;
+      dueMs = hasNothingToCheck ? Number.POSITIVE_INFINITY : clock.monoMs() + RECHECK_MS;
     }
     return Number.isFinite(dueMs) ? dueMs - clock.monoMs() : null;
   };
@@ -132,7 +132,9 @@ class Copies {
     try {
       await taker.take(image, signal, "spare");
     } catch (error) {
-      const holders = isDiskFull(error) ? (await taker.holders(image, signal)).length : 0;
+      if (!isDiskFull(error)) throw error;
+      const holders = (await taker.holders(image, signal)).length;
+      // Give up if no other manager can send the image, or if enough of them have it.
       if (holders === 0 || holders >= MANAGER_COPIES_MIN) throw error;
       await taker.take(image, signal, "need");
     }
@@ -153,14 +155,15 @@ class Copies {
     const failures = new Map<string, unknown>();
     const held = new Set<string>();
     for (const image of needed) {
-      const before = this.#failures.get(image);
+      const lastFailure = this.#failures.get(image);
       const isEssential = this.#essential.has(keyOf(image));
       try {
         // Do not retry after `data_loss`: the same archive would have the same wrong content.
-        if (isEssential && !isSwarmError(before, "data_loss"))
+        if (isEssential && !isSwarmError(lastFailure, "data_loss"))
           await this.#takeEssential(image, signal);
         const found = await images.store.find(image, signal);
-        if (found === null && isEssential) throw before ?? new Error("it was removed at once");
+        if (found === null && isEssential) throw lastFailure ?? new Error("it was removed at once");
+        // `#takeOld` fetches the missing images of older releases afterwards.
         if (found === null) continue;
         await images.store.markUsed(image, found);
         const isHeld = held.has(imageKey(image)) || heldIds.get(image) === found.Id;
@@ -170,7 +173,8 @@ class Copies {
       } catch (error) {
         signal.throwIfAborted();
         failures.set(image, error);
-        if (before !== undefined && errorMessage(before) === errorMessage(error)) continue;
+        if (lastFailure !== undefined && errorMessage(lastFailure) === errorMessage(error))
+          continue;
         logger.warn("no copy of an image on this manager", { image, error: errorMessage(error) });
       }
     }

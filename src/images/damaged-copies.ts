@@ -40,11 +40,13 @@ export class DamagedCopies {
   async remove({ Id, RepoTags }: ImageAnswer, signal: AbortSignal): Promise<boolean> {
     const docker = this.#engine.docker(signal);
     const users = await docker.listContainers({ all: true, filters: { ancestor: [Id] } });
+    // A hold is a container that never starts, and only protects its image from a prune.
     if (!users.every(isHold)) return false;
     try {
       for (const hold of users) await orNull(docker.getContainer(hold.Id).remove({ v: true }));
       await orNull(docker.getImage(Id).remove({ force: true }));
     } catch (error) {
+      // The Engine reports a conflict: something uses the image.
       if (isSwarmError(error, "already_exists")) return false;
       throw error;
     }

@@ -46,8 +46,11 @@ export async function relieveDisks(deps: ReliefDeps, signal: AbortSignal): Promi
       if (clock.monoMs() - atMs >= RELIEF_EVERY_MS) asked.delete(id);
     for (const { id, status, description } of store.view.table("nodes").unordered()) {
       const { disk, roomRequest } = description ?? {};
+      // `roomRequest` is set while an image waits for space.
       const isShort = lacksRoom(disk) || roomRequest !== undefined;
-      if (id !== deps.fullNodeId && !(isShort && status.state === "ready")) continue;
+      const needsRelief = id === deps.fullNodeId || (isShort && status.state === "ready");
+      if (!needsRelief) continue;
+      // Within the interval, a node is asked again only if its report has changed.
       const report = `${disk?.freeBytes} ${roomRequest}`;
       if (busy.has(id) || asked.get(id)?.report === report) continue;
       asked.set(id, { report, atMs: clock.monoMs() });
@@ -81,10 +84,13 @@ async function relieve(
   const names = lists.flatMap(({ images }) => images);
   const kind = "remove-images";
   const { unneeded, old, spare } = surplusOf(store.view, nodeId, names);
-  if (!(await askNode(carrier, nodeId, { kind, unneeded, old }, signal)).needsMore) return;
-  // Remove spares on one node at a time, or two nodes could each rely on the other's copy.
+  const { needsMore } = await askNode(carrier, nodeId, { kind, unneeded, old }, signal);
+  if (!needsMore) return;
+  // A *spare* is an image that the cluster needs, but not on this node. Remove spares on one node at a
+  // time, or two nodes could each rely on the other's copy.
   await turns.take("spares", async () => {
     const proven = await keptElsewhere(deps, nodeId, spare, signal);
+    // Rank again, because the state may have changed meanwhile.
     const now = surplusOf(store.view, nodeId, names);
     const order = { ...now, spare: now.spare.filter(name => proven.has(keyOf(name))) };
     await askNode(carrier, nodeId, { kind, ...order }, signal);

@@ -134,6 +134,8 @@ export class EngineImages {
   /** Whether the image was pulled from the registry of its name, or pushed there. */
   async isInRegistry(found: ImageAnswer, name: string, signal: AbortSignal): Promise<boolean> {
     const { domain, path } = parseImageReference(name);
+    // In the classic store, only a pull or a push gives an image a repo digest. In containerd's store every
+    // named image has one, so containerd's own record of the sources decides.
     const digests = (found.RepoDigests ?? []).filter(known => {
       const other = parseImageReference(known);
       return other.domain === domain && other.path === path;

@@ -77,6 +77,7 @@ export class ImageGiver {
     return store.find(image, signal);
   }
 
+  /** Serves one request for `NEEDED_PATH`, `COPY_PATH` or `IMAGE_PATH`. */
   async #give(
     request: IncomingMessage,
     response: ServerResponse,
@@ -99,7 +100,7 @@ export class ImageGiver {
       const copy = mayHaveCopy(image) ? await store.offerPulled(image, architecture, signal) : null;
       return reply(response, copy === null ? 404 : 200, copy ?? "this manager lacks it");
     }
-    // A copy is authorized by its name, so check that the digest really belongs to that name.
+    // A *copy* of a registry's image is authorized by its name, so check that the digest belongs to it.
     const isGenuine =
       isClusterImage(image) && (!isCopy(image) || (await store.hasNamed(image, signal)));
     const found = isGenuine ? await this.#find(image, nodeId, signal) : null;

@@ -77,6 +77,7 @@ export function idleContainer(
   labels: Labels,
   Mounts: readonly Mount[] = [],
 ): object {
+  /** The keys of a map in the image's configuration, each with an empty value. */
   const emptied = (field: string): Record<string, string> =>
     Object.fromEntries(Object.keys(Config?.[field] ?? {}).map(key => [key, ""]));
   const unmounted = Object.entries(emptied("Volumes")).filter(([path]) =>

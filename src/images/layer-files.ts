@@ -109,6 +109,7 @@ export async function truncatedFile(layer: Layer): Promise<string | null> {
   // Check the Engine's own metadata files first. They are never empty when intact.
   const files: FilePart[] = [{ path: join(dirname(layer.dir), "link"), length: 1 }];
   if (await isShort({ path: layer.split, length: 1 })) return layer.split;
+  /** Checks the collected files at once, and empties the list. */
   const firstShort = async (): Promise<string | null> => {
     const batch = files.splice(0);
     const at = (await Promise.all(batch.map(isShort))).indexOf(true);
@@ -150,6 +151,7 @@ async function layerFile(layer: Layer): Promise<ArchiveFile> {
 /** Yields a layer's archive as bytes and files. Paths are latin1 strings, because names need not be UTF-8. */
 async function* partsOf(layer: Layer): AsyncGenerator<Part, void> {
   const root = await realpath(layer.dir, "latin1");
+  /** The folder of the last file: its name in the layer, and its real path. */
   let present = { name: "", path: "" };
   for await (const line of linesOf(layer)) {
     const length = line.size ?? 0;
@@ -177,7 +179,7 @@ function nameOf({ name = "", name_raw: raw }: SplitLine): string {
 }
 
 function bytesOf({ type, payload }: SplitLine): Buffer {
-  return Buffer.from((type === BYTES && payload) || "", "base64");
+  return Buffer.from(type === BYTES ? (payload ?? "") : "", "base64");
 }
 
 function linesOf({ split }: Layer): AsyncGenerator<SplitLine, void> {

@@ -193,7 +193,8 @@ export class ImageOffers {
   async noteCopies(image: string, signal: AbortSignal): Promise<string | null> {
     const { nodeId, view, taker, clock } = this.#deps;
     const others = [...view.table("members").all()].filter(member => member.nodeId !== nodeId);
-    if (!this.#fresh.delete(image) || others.length === 0) return null;
+    const isFresh = this.#fresh.delete(image);
+    if (!isFresh || others.length === 0) return null;
     const nameOf = (id: string): string => {
       const node = view.table("nodes").get(id);
       return (node && hostnameOf(node)) || id;

@@ -60,17 +60,21 @@ export class PulledImages {
     const usedAtMs = this.#deps.clock.nowMs();
     const before = await this.#file.read();
     const known = before.find(image => image.id === id);
+    // swarmd has not brought this image.
     if (known === undefined && !isNew) return;
     const without = (names: readonly string[]): string[] => names.filter(other => other !== name);
-    const isSaved = !known?.names.includes(name) || usedAtMs - this.#savedAtMs > SAVE_USE_MS;
-    if (isSaved) this.#savedAtMs = usedAtMs;
+    const isNewName = !known?.names.includes(name);
+    const mustSave = isNewName || usedAtMs - this.#savedAtMs > SAVE_USE_MS;
+    if (mustSave) this.#savedAtMs = usedAtMs;
+    // The name leaves all other images, and this image moves to the end of the list.
     void this.#file.change(images => {
       const others = images
         .filter(image => image.id !== id)
         .map(image => ({ ...image, names: without(image.names) }));
       const names = images.find(image => image.id === id)?.names ?? [];
       return [...others, { id, names: [...without(names), name], usedAtMs }];
-    }, isSaved);
+    }, mustSave);
+    // The list has outgrown what one answer to the leader can hold.
     if (isNew && before.length >= IMAGES_PAGE)
       await this.#forgetGone(usedAtMs).catch(error => this.#warn(error));
   }
@@ -117,7 +121,8 @@ export function isBroughtBy(
 ): boolean {
   const tagsIn = (all: readonly string[]): string[] =>
     all.filter(reference => !isPinned(reference)).map(taggedNameOf);
-  const [tags, repositories] = [tagsIn(names), names.map(repositoryOf)];
+  const tags = tagsIn(names);
+  const repositories = names.map(repositoryOf);
   if (!tagsIn(RepoTags ?? []).every(tag => tags.includes(tag))) return false;
   return (
     names.length === 0 ||

@@ -130,6 +130,7 @@ export class ImagePuller {
     return this.#transfers.join(key, wanted.purpose, own => this.#get(wanted, own), signal);
   }
 
+  /** Gets an image of the cluster (one that no registry has) from managers, and pulls any other. */
   async #get(wanted: Wanted, own: AbortSignal): Promise<void> {
     const { image, purpose } = wanted;
     if (isClusterImage(image)) return this.#take(image, purpose, own);
@@ -165,8 +166,8 @@ export class ImagePuller {
   async #refresh(wanted: Wanted, known: ImageAnswer, own: AbortSignal): Promise<void> {
     const { clock, engine } = this.#deps;
     const { image } = wanted;
-    const isWhole = isPinned(image) && !known.isPartial;
-    if (isWhole && known.Architecture === (await engine.architecture(own))) return;
+    const cannotChange = isPinned(image) && !known.isPartial;
+    if (cannotChange && known.Architecture === (await engine.architecture(own))) return;
     const registry = registryOf(image);
     if (clock.monoMs() < (this.#silent.get(registry) ?? 0)) throw noAnswerFrom(registry);
     this.#silent.delete(registry);
@@ -183,13 +184,16 @@ export class ImagePuller {
   async #fetch(wanted: Wanted, signal: AbortSignal): Promise<void> {
     const { taker, logger } = this.#deps;
     const { image, purpose } = wanted;
-    const copies = mayHaveCopy(image) ? taker : undefined;
-    const copy = await copies?.copyOf(image, signal);
+    // Managers keep copies only of images with a digest. This node may have got one earlier.
+    const canUseCopy = mayHaveCopy(image);
+    const copy = canUseCopy ? await taker.copyOf(image, signal) : null;
     if (copy) return this.#take(copy, purpose, signal);
     try {
       await this.#fromRegistry(wanted, signal);
     } catch (error) {
-      if (isDiskFull(error) || !(await copies?.takeCopy(image, signal, purpose))) throw error;
+      if (isDiskFull(error) || !canUseCopy) throw error;
+      const hasCopy = await taker.takeCopy(image, signal, purpose);
+      if (!hasCopy) throw error;
       logger.warn("an image has come from a manager instead of its registry", {
         image,
         error: errorMessage(error),
@@ -214,6 +218,7 @@ export class ImagePuller {
     return this.#deps.taker.copyOf(image, signal);
   }
 
+  /** Gets an image from the managers. `isRequired` tells the task that no local image can stand in. */
   async #take(image: string, purpose: Purpose, signal: AbortSignal): Promise<void> {
     try {
       await this.#deps.taker.take(image, signal, purpose);

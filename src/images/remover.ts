@@ -11,7 +11,7 @@ import type { ImageAnswer } from "./content.ts";
 import type { Surplus } from "./core/ranks.ts";
 import { isHold } from "./holds.ts";
 import { isBroughtBy, type PulledImages } from "./pulled-images.ts";
-import type { ImageReservations } from "./reservations.ts";
+import { type ImageReservations, RESERVED_MS } from "./reservations.ts";
 import type { ImageRoom } from "./room.ts";
 import type { ImageStore } from "./store.ts";
 
@@ -43,7 +43,8 @@ interface Candidate {
 
 /**
  * Removes the images that the leader names (disk-relief.ts), for as long as this node lacks room. It goes
- * through the ranks of `Surplus` in order, and skips images that are in use or have a user's tag.
+ * through the ranks of `Surplus` in order: unneeded images, those of old releases, and spares, which other
+ * nodes have too. It skips images that are in use or have a user's tag.
  */
 export class ImageRemover {
   readonly #deps: ImageRemoverDeps;
@@ -57,7 +58,8 @@ export class ImageRemover {
     "find-images": async ({ images, reserves }, signal) => {
       const found: string[] = [];
       for (const image of images) {
-        await this.#deps.reservations.reserve(image, reserves ? undefined : 0);
+        // Even a reservation of 0 ms protects the image from orders that have already arrived.
+        await this.#deps.reservations.reserve(image, reserves ? RESERVED_MS : 0);
         const { store, archives } = this.#deps;
         if ((await store.has(image, signal)) || (await archives.has(image))) found.push(image);
       }
@@ -71,7 +73,8 @@ export class ImageRemover {
     signal: AbortSignal,
   ): Promise<AnswerTo<"remove-images">> {
     const { room, pulled, reservations, measure, clock, logger } = this.#deps;
-    const [orderedAtMs, wake] = [clock.monoMs(), room.waiting()];
+    const orderedAtMs = clock.monoMs();
+    const wakeTransfers = room.waiting();
     const surplus = { unneeded: [...(await pulled.nameless()), ...unneeded], old, spare };
     const allowed = new Set<string>();
     for (const rank of ["unneeded", "old", "spare"] as const) {
@@ -89,7 +92,9 @@ export class ImageRemover {
     }
     const disk = await measure();
     const needsMore = disk !== null && room.isShort("spare", disk);
-    if (!needsMore || spare !== undefined) wake();
+    // If room is still short, the leader sends a second order, with spares. Transfers wait for that.
+    const isLastOrder = !needsMore || spare !== undefined;
+    if (isLastOrder) wakeTransfers();
     return { needsMore };
   }
 
@@ -106,13 +111,21 @@ export class ImageRemover {
     if (found === null) return pulled.forget(ref);
     if (rank !== "unneeded" && found.Size < disk.totalBytes * NEGLIGIBLE_SHARE) return;
     const record = await pulled.find(found.Id);
+    // swarmd's own tags, which mark images that were received from or offered to the cluster.
     const received = (found.RepoTags ?? []).filter(tag => shortDigestOf(tag) !== "");
     const names = [...received, ...(record?.names ?? [])];
-    if (!names.every(other => allowed.has(other)) || (!record && received.length === 0)) return;
+    // The image is still needed under another name.
+    if (!names.every(other => allowed.has(other))) return;
+    // swarmd has not brought the image.
+    if (!record && received.length === 0) return;
     const pushed = await Promise.all(received.map(image => store.tagsGoingWith(image, signal)));
+    // The image has a user's tag too.
     if (!isBroughtBy([...names, ...pushed.flat()], found)) return;
     if (!(await this.#freeOfContainers(found.Id, rank, signal))) return;
-    for (const tag of received) if (!(await store.release(tag, signal))) return;
+    for (const tag of received) {
+      const isReleased = await store.release(tag, signal);
+      if (!isReleased) return;
+    }
     if (record !== undefined) await pulled.remove(found, signal);
     logger.info("removed an image to free disk space", { image: name, rank });
     await onRemoved(name, signal);
@@ -120,7 +133,8 @@ export class ImageRemover {
 
   /**
    * Removes the holds and ended task containers that pin an image: the task history would otherwise keep
-   * four more images of each service. Returns false if the image is in use.
+   * four more images of each service. A *hold* is a container that only protects its image from a prune.
+   * Returns false if the image is in use.
    */
   async #freeOfContainers(id: string, rank: keyof Surplus, signal: AbortSignal): Promise<boolean> {
     const docker = this.#deps.engine.docker(signal);

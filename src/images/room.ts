@@ -78,7 +78,7 @@ export class ImageRoom {
     this.#deps = deps;
   }
 
-  /** See `NodeDescription.roomRequest`. 0: none. */
+  /** A number for the leader that changes with each transfer that waits for room. 0 if none waits. */
   get request(): number {
     return this.#wants.size > 0 ? this.#requests : 0;
   }
@@ -90,14 +90,19 @@ export class ImageRoom {
     if (disk === null) return work(signal);
     if (isPrecaution(purpose)) return this.#transferIfItFits(transfer, disk, work, signal);
     const needed = sizeBytes === undefined ? 0 : sizeBytes * SPACE_FACTOR + RESERVE_BYTES;
-    const mayFit = disk.freeBytes < needed && needed < disk.totalBytes;
-    const now = (mayFit && (await this.#askFor(purpose, needed, signal))) || disk;
+    const isWorthAsking = disk.freeBytes < needed && needed < disk.totalBytes;
+    const relieved = isWorthAsking ? await this.#askFor(purpose, needed, signal) : null;
+    const now = relieved ?? disk;
     if (now.freeBytes >= needed) return this.#transferWatched(transfer, now, work, signal);
-    const [needs, has] = [needed, now.freeBytes].map(megabytes);
+    const needs = megabytes(needed);
+    const has = megabytes(now.freeBytes);
     throw noRoom(transfer, `it needs ${needs} in ${now.folder}, ${has} are free`);
   }
 
-  /** Whether images of this rank must be removed. A spare is never removed to make room for another spare. */
+  /**
+   * Whether images of this rank must be removed. A *spare* is an image that is only kept for a failover.
+   * While one waits for room, all unneeded images go, but never another spare.
+   */
   isShort(rank: keyof Surplus, disk: Disk): boolean {
     const isUnmet = ({ purpose, freeBytes }: Want): boolean => {
       if (purpose === "spare" && rank === "spare") return false;
@@ -123,22 +128,25 @@ export class ImageRoom {
     signal: AbortSignal,
   ): Promise<T> {
     const { image, purpose, sizeBytes = 0 } = transfer;
-    const [key, nowMs] = [`${purpose} ${image}`, this.#deps.clock.monoMs()];
+    const key = `${purpose} ${image}`;
+    const nowMs = this.#deps.clock.monoMs();
     for (const [other, { untilMs }] of this.#declined)
       if (untilMs <= nowMs) this.#declined.delete(other);
+    // There are at most two rounds, because the second finds the first one's entry in `#declined`.
     for (let disk = first; ; ) {
-      const known = this.#declined.get(key);
+      const declined = this.#declined.get(key);
       const bytes = Math.max(0, roomFor(purpose, disk));
-      const neededBytes = Math.max(sizeBytes * SPACE_FACTOR, (known?.bytes ?? 0) * RETRY_FACTOR);
+      const neededBytes = Math.max(sizeBytes * SPACE_FACTOR, (declined?.bytes ?? 0) * RETRY_FACTOR);
       const isWorthTrying = bytes > neededBytes;
       try {
         if (isWorthTrying) return await this.#transferWatched(transfer, disk, work, signal);
       } catch (error) {
         if (!isDiskFull(error)) throw error;
       }
-      if (isWorthTrying || !known)
+      if (isWorthTrying || !declined)
         this.#declined.set(key, { bytes: isWorthTrying ? bytes : 0, untilMs: nowMs + MS_PER_DAY });
-      if (known || purpose === "history") throw overLimit(transfer, disk);
+      // Ask the leader for room only once, and never for an image of an older release.
+      if (declined || purpose === "history") throw overLimit(transfer, disk);
       const wanted = floorOf(purpose, disk) + disk.totalBytes * SPARE_SHARE;
       disk = (await this.#askFor(purpose, wanted, signal)) ?? disk;
     }
@@ -170,7 +178,8 @@ export class ImageRoom {
     work: Work<T>,
     signal: AbortSignal,
   ): Promise<T> {
-    const [canceler, ended] = [new LinkedController(signal), new AbortController()];
+    const canceler = new LinkedController(signal);
+    const ended = new AbortController();
     this.#running += 1;
     await this.#discarding;
     const stop = (): void => {

@@ -49,6 +49,7 @@ export async function spreadImages(
   const { store, carrier, clock, logger } = deps;
   const asked = new Map<string, { readonly dueMs: number; readonly failures: number }>();
 
+  /** Sends one order. Returns false if the manager is still pulling, so that its next order must wait. */
   const ask = async (key: string, order: ImageOrder): Promise<boolean> => {
     const { lack: reason, isPulling } = await orderImage(carrier, order, signal);
     if (isPulling || signal.aborted) return false;
@@ -66,6 +67,7 @@ export async function spreadImages(
     return true;
   };
 
+  /** Sends the orders that are due. Returns the delay until the next; null if there are no orders. */
   const step = async (): Promise<number | null> => {
     const orders = wantedOrders(store.view);
     // Remember failures for a while: a pull that fills the disk drops its order briefly, and that must

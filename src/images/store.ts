@@ -58,6 +58,10 @@ function offerOf(image: string, found: ImageAnswer): OfferedImage {
   };
 }
 
+function loadedNames(messages: readonly LoadMessage[]): readonly string[] {
+  return messages.map(message => loadedImage(message)).filter(name => typeof name === "string");
+}
+
 /** An image of this node that has the first `count` layers of another one. */
 export interface SharedBase {
   readonly image: string;
@@ -116,6 +120,7 @@ export class ImageStore {
   /** Whether this node has an image of that name that may not be in any registry. */
   async mayOffer(name: string, signal: AbortSignal): Promise<boolean> {
     const found = await this.#images.inspect(name, signal);
+    // In the classic store, a repo digest proves a registry. In containerd's, every named image has one.
     return found !== null && (hasContainerdStore(found) || !found.RepoDigests?.length);
   }
 
@@ -223,7 +228,8 @@ export class ImageStore {
    * too, if it has the user's name or has lost its tag in a prune.
    */
   async findAny(image: string, signal: AbortSignal): Promise<ImageAnswer | null> {
-    const [own, hex] = [nameOnNode(image), contentHexOf(image)];
+    const own = nameOnNode(image);
+    const hex = contentHexOf(image);
     const tagged = await this.#images.withDigest(own, hex, signal);
     if (tagged !== null) return tagged;
     const keptIds = await new ImageHolds(this.#engine).imageIdsFor(image, signal);
@@ -264,12 +270,14 @@ export class ImageStore {
       const found = await this.#images.inspect(Id, signal);
       if (found === null) continue;
       const content = await this.#images.contentOf(found, signal);
+      // containerd's store is asked for the blobs directly. The classic one is searched image by image.
       if (content !== null) return this.#countHeld(content, blobs);
       known = Math.max(known, countShared(layers, found.RootFS.Layers ?? []));
     }
     return known;
   }
 
+  /** How many of the first blobs containerd's store has. */
   async #countHeld(content: ContainerdContent, blobs: readonly string[]): Promise<number> {
     try {
       for (const [i, blob] of blobs.entries()) if ((await content.info(blob)) === null) return i;
@@ -356,7 +364,8 @@ export class ImageStore {
   ): Promise<AnswerTo<"images">> {
     const rest = (await this.held(signal)).filter(name => name > after).sort();
     const held = rest.slice(0, IMAGES_PAGE);
-    const more = rest.length > held.length && { last: held.at(-1) ?? "" };
+    // If there is another page, `last` tells the manager where it begins.
+    const more = rest.length > held.length ? { last: held.at(-1) ?? "" } : {};
     if (keep === undefined) return { images: held, ...more };
     const removed: string[] = [];
     for (const name of held) {
@@ -463,7 +472,7 @@ export class ImageStore {
     skip = 0,
   ): Promise<readonly LoadMessage[]> {
     const messages = await this.#images.load(archive, signal);
-    for (const name of messages.flatMap(message => loadedImage(message) ?? [])) {
+    for (const name of loadedNames(messages)) {
       const found = await this.#images.inspect(name, signal);
       const damage = found && (await this.damaged.damageOf(found, skip));
       if (found === null || damage === null) continue;
@@ -483,7 +492,7 @@ export class ImageStore {
     const before = await this.#images.list(signal);
     const messages = await this.loadAny(archive, signal, skip);
     const loaded: Tag[] = [];
-    for (const name of messages.flatMap(message => loadedImage(message) ?? [])) {
+    for (const name of loadedNames(messages)) {
       const found = await this.#images.inspect(name, signal);
       if (found?.RepoTags?.includes(name)) loaded.push({ name, id: found.Id });
     }

@@ -25,6 +25,7 @@ export interface ImageSweepDeps {
  */
 export async function sweepImages(deps: ImageSweepDeps, signal: AbortSignal): Promise<void> {
   const { store, clock, logger } = deps;
+  /** The images that were unneeded at the last sweep. */
   let idle: ReadonlySet<string> = new Set();
   for (;;) {
     await sleep(clock, SWEEP_MS, signal);

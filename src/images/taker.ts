@@ -77,7 +77,9 @@ export class ImageTaker {
    * search beyond the managers, it also runs the rescue. The image may still be missing afterwards.
    */
   async recover(image: string, isForWorker: boolean, signal: AbortSignal): Promise<void> {
-    if ((await this.#deps.archives?.reload(image, "need", signal)) || !isForWorker) return;
+    const isReloaded = await this.#deps.archives?.reload(image, "need", signal);
+    if (isReloaded || !isForWorker) return;
+    // The worker can get the image from another manager.
     if ((await this.holders(image, signal)).length > 0) return;
     await this.take(image, signal).catch((error: unknown) => {
       if (!isSwarmError(error, "failed_precondition")) throw error;
@@ -153,6 +155,7 @@ export class ImageTaker {
     }
   }
 
+  /** Gets the image from this node's archive, else from a manager, else by `rescue`. */
   async #fetch(image: string, purpose: Purpose, signal: AbortSignal): Promise<void> {
     const { archives, rescue, managers, clock } = this.#deps;
     if (await archives?.reload(image, purpose, signal)) return;
@@ -171,8 +174,8 @@ export class ImageTaker {
         }
       }
       if (isComing) silentSinceMs = clock.monoMs();
-      const isSilent = failures.length > 0 && clock.monoMs() - silentSinceMs < SILENCE_MAX_MS;
-      if (!isComing && !isSilent) {
+      const mayStillAnswer = failures.length > 0 && clock.monoMs() - silentSinceMs < SILENCE_MAX_MS;
+      if (!isComing && !mayStillAnswer) {
         if (await rescue?.(image, purpose, signal)) return;
         const name = givenName(image);
         const text =

@@ -21,6 +21,7 @@ export class ArchiveFilter {
   #headerBytes = 0;
   /** Bytes of the current file that have not arrived yet, including its padding. */
   #restBytes = 0;
+  /** What the current entry is. A `description` is an extended header. */
   #present: "kept" | "left out" | "description" = "kept";
   /** Extended headers whose file has not arrived yet. */
   #descriptions: Buffer[] = [];
@@ -56,6 +57,7 @@ export class ArchiveFilter {
     return kept;
   }
 
+  /** Handles a complete header, and returns the headers that stay. A block of zeros ends the archive. */
   #onHeader(): Buffer[] {
     const header = Buffer.from(this.#header);
     this.#headerBytes = 0;

@@ -33,6 +33,7 @@ export function floorOf(purpose: Purpose, { totalBytes, freeBytes }: Disk): numb
   const margin = Math.min(maxBytes, Math.max(minBytes, totalBytes * share));
   if (purpose === "inspection")
     return Math.min(RESERVE_BYTES + margin, freeBytes * INSPECTION_LEAVES_SHARE);
+  // A precaution must keep the disk below `RELIEF_PERCENT`, the usage above which images are removed.
   const gap = purpose === "history" ? HISTORY_GAP_SHARE : 0;
   return totalBytes * (1 - RELIEF_PERCENT / 100 + gap) + margin;
 }

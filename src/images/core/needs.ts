@@ -37,6 +37,7 @@ export interface ImageNeed {
 /** Maximum number of candidate nodes that are asked for an image. */
 const ASKED_MAX = 3;
 
+/** The images that a move of volumes needs on its target node. */
 export function needsOfMove(view: StateView, move: MoveScope): readonly ImageNeed[] {
   const newestAuth = imagesToTakeOver(view, move.names);
   const leaving = interruptedTasks(view, move).filter(({ nodeId }) => nodeId !== move.toId);
@@ -45,23 +46,17 @@ export function needsOfMove(view: StateView, move: MoveScope): readonly ImageNee
     .map(need => ({ ...need, registryAuth: newestAuth.get(need.image) ?? need.registryAuth }));
 }
 
-/** The images that a drain needs. Services with kept volumes are skipped, as they wait or are moved. */
+/** The images that a drain needs. Services whose data ties them to a node wait or are moved instead. */
 export function needsOfDrain(view: StateView, nodeId: string): readonly ImageNeed[] {
   if (!isReady(view, nodeId)) return [];
   return specsToRestart(view, view.tasksOfNode(nodeId)).flatMap(spec => {
     // Use the current spec, because labels and constraints can change without a new task.
     const present = view.serviceByName(spec.Name)?.spec;
-    if (
-      present === undefined ||
-      readService(present).stateful ||
-      homeIdsOf(view, present).length > 0
-    )
-      return [];
-    return needsOn(
-      view,
-      spec,
-      candidatesFor(view, present).filter(id => id !== nodeId),
-    );
+    if (present === undefined) return [];
+    const isTiedToNode = readService(present).stateful || homeIdsOf(view, present).length > 0;
+    if (isTiedToNode) return [];
+    const otherNodes = candidatesFor(view, present).filter(id => id !== nodeId);
+    return needsOn(view, spec, otherNodes);
   });
 }
 
@@ -98,7 +93,9 @@ export function needsOfServiceRollback(
   const service = view.serviceByName(spec.Name);
   if (service === undefined) return [];
   const draft = new ServiceDraft(view, { ...service, spec }, { nowMs, ids: NO_IDS });
-  if (readService(spec).fixedAddresses.length === 0 && !new FreePlaces(draft).limited) return [];
+  const competesWithOldTask =
+    readService(spec).fixedAddresses.length > 0 || new FreePlaces(draft).limited;
+  if (!competesWithOldTask) return [];
   const serving = view.tasksOfService(service.id).filter(task => isServing(view, task));
   return [...new Set(serving.map(({ nodeId }) => nodeId))].flatMap(id => needsOn(view, spec, [id]));
 }
@@ -110,13 +107,16 @@ export function needsOfServiceRollback(
 export function nodesToAsk(view: StateView, { image, nodeIds }: ImageNeed): readonly string[] {
   const architectureOf = (id: string): string | undefined =>
     nodeOf(view, id)?.description?.architecture;
+  // The nodes that may not fetch a manager's copy yet. Only images with a digest have such copies.
   const waiting = nodeIds.filter(id => image.includes("@") && !mayTake(view, image, id));
   const managers = view
     .table("members")
     .unordered()
     .map(({ nodeId }) => nodeId)
     .filter(id => isReady(view, id));
+  // An image that no registry has comes only from managers, so they are asked first.
   if (waiting.length > 0 && isClusterImage(image)) return [...new Set([...managers, ...nodeIds])];
+  // A manager's copy of a registry's image helps only nodes with the same architecture.
   const alike = managers.filter(id => waiting.map(architectureOf).includes(architectureOf(id)));
   return [...new Set([...nodeIds, ...alike])];
 }
@@ -163,6 +163,7 @@ function isReady(view: StateView, nodeId: string): boolean {
   return nodeOf(view, nodeId)?.status.state === "ready";
 }
 
+/** The ready nodes that have the spec's *kept* volumes: those whose data ties their users to a node. */
 function homeIdsOf(view: StateView, spec: NamedSpec): readonly string[] {
   const names = [...mountedNames({ id: "", spec }).keys()].filter(
     name => keepsData({ spec }) || isKept(view, name),

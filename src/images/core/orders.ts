@@ -15,7 +15,7 @@ export interface ImageOrder {
   readonly registryAuth: string;
 }
 
-/** One order for each pinned image of the spec and each ready manager that can run it and has room. */
+/** One order for each of the spec's images with a digest, and each ready manager that fits and has room. */
 export function ordersFor(
   view: StateView,
   spec: ServiceSpec,
@@ -28,12 +28,12 @@ export function ordersFor(
   return view
     .table("members")
     .unordered()
-    .flatMap(({ nodeId }) => {
+    .filter(({ nodeId }) => {
       const { status, description = null } = view.table("nodes").get(nodeId) ?? {};
       const isFull = lacksRoom(description?.disk);
-      if (status?.state !== "ready" || isFull || !fitsAny(description, platforms)) return [];
-      return images.map(image => ({ nodeId, image, registryAuth }));
-    });
+      return status?.state === "ready" && !isFull && fitsAny(description, platforms);
+    })
+    .flatMap(({ nodeId }) => images.map(image => ({ nodeId, image, registryAuth })));
 }
 
 /** Builds the request that makes a node pull an image for a future task. */

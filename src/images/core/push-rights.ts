@@ -12,6 +12,7 @@ import { neededImages } from "./rights.ts";
 /** Why a user who is not an admin may not load an image with this name; null if they may. */
 export function pushRefusal(view: StateView, person: Person, image: string): string | null {
   if (isOfRegistry(image)) return "its name refers to a registry: push it there";
+  // Refuse a digest, and a tag in the form that swarmd gives its own images.
   if (parseImageReference(image).digest !== "" || shortDigestOf(image) !== "") {
     return "it needs a tag of your own";
   }
@@ -27,8 +28,9 @@ export function pushRefusal(view: StateView, person: Person, image: string): str
     imagesOf(readService(spec)).some(used => repositoryOf(used) === repository);
   const isForeign = (spec: ServiceSpec): boolean => {
     const { name, main } = readService(spec);
-    const shared = main === null ? undefined : view.serviceByName(main)?.spec;
-    return !mayDeploy(name) || [spec, shared ?? spec].some(version => powersOf(version).length > 0);
+    // A companion (a sidecar) shares the network of its main service, so that one's privileges count too.
+    const mainSpec = main === null ? undefined : view.serviceByName(main)?.spec;
+    return !mayDeploy(name) || [spec, mainSpec ?? spec].some(hasHostPrivileges);
   };
   const specs = view
     .table("services")
@@ -37,6 +39,10 @@ export function pushRefusal(view: StateView, person: Person, image: string): str
   return specs.some(spec => uses(spec) && isForeign(spec))
     ? "a service of another project, or one with host privileges, uses it: ask an admin"
     : null;
+}
+
+function hasHostPrivileges(spec: ServiceSpec): boolean {
+  return powersOf(spec).length > 0;
 }
 
 /** The images of the cluster whose names the person may push. */

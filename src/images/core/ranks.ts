@@ -38,6 +38,7 @@ export const MANAGER_COPIES_MIN = 2;
 /** A key that is the same for an image in a spec and for the names that it has on nodes. */
 export function keyOf(image: string): string {
   const name = nameOnNode(image);
+  // A manager's copy of a registry's image gets the same key as that image.
   if (isCopy(name)) return neededAs(name);
   return mayHaveCopy(name) ? copyNameOf(name) : shortDigestOf(name) || name;
 }
@@ -83,7 +84,8 @@ function rollbackTargets(releases: readonly Release[]): readonly (Release | unde
 }
 
 function previousImages(view: StateView): readonly string[] {
-  const [services, releases] = [view.table("services"), view.table("releases")];
+  const services = view.table("services");
+  const releases = view.table("releases");
   const stacks = new Set(releases.unordered().map(({ stack }) => stack));
   const targets = [...stacks].flatMap(stack => rollbackTargets(releasesOf(view, stack)));
   return imagesIn([
@@ -106,7 +108,8 @@ export function imagesToArchive(view: StateView): readonly string[] {
   const specs = view
     .table("services")
     .unordered()
-    .flatMap(({ spec, pendingDelete }) => (pendingDelete ? [] : spec));
+    .filter(({ pendingDelete }) => !pendingDelete)
+    .map(({ spec }) => spec);
   const running = new Set(imagesIn(specs.filter(runsContinuously)));
   const scheduled = imagesIn(specs.filter(spec => readService(spec).schedule !== null));
   return [
@@ -123,8 +126,8 @@ function ownImages(view: StateView, nodeId: string): readonly string[] {
     .table("services")
     .unordered()
     .filter(service => [...mountedNames(service).keys()].some(isHere));
-  // Keep the images of kept containers: removing an image removes them, and they may hold the only copy
-  // of a file.
+  // Some stopped containers are kept, for their next start or for their files. Removing their image would
+  // remove them, and they may hold the only copy of a file.
   const kept = view
     .tasksOfNode(nodeId)
     .filter(task => holdsKeptContainer(view, task) || isReplacedAndKept(view, task));
@@ -139,6 +142,7 @@ function ownImages(view: StateView, nodeId: string): readonly string[] {
 
 /** The images that a node may remove, in the order of these fields. */
 export interface Surplus {
+  /** Images that no service, schedule or release names. */
   readonly unneeded: readonly string[];
   /** Images of older releases, the oldest first. */
   readonly old: readonly string[];

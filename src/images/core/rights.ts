@@ -36,6 +36,7 @@ export function isMember(view: StateView, nodeId: string): boolean {
 /** Whether managers may give the image to the node: for its tasks, for data that it gets, or as a manager. */
 export function mayTake(view: StateView, image: string, nodeId: string): boolean {
   if (isMember(view, nodeId)) return true;
+  // Without a digest, a name does not identify an image.
   if (!image.includes("@")) return false;
   const isWantedImage = (own: string): boolean =>
     own === image || (mayHaveCopy(own) && copyNameOf(own) === givenName(image));
@@ -137,10 +138,10 @@ export function chooseDigest(
   if (content === literal) return content;
   const needed = neededImages(view);
   const stored = [content, literal].find(digest => needed.has(`${name}@${digest}`));
-  const isKnown = [...view.table("nodes").all()].every(
+  const allKnowContentDigests = [...view.table("nodes").all()].every(
     ({ status, description }) => status.state === "down" || description?.contentDigests === true,
   );
-  return stored ?? (isKnown ? content : literal);
+  return stored ?? (allKnowContentDigests ? content : literal);
 }
 
 function imagesRunBy(services: readonly Pick<Service, "spec">[], name: string): readonly string[] {
@@ -157,7 +158,7 @@ export function imageInUse(view: StateView, name: string): string | null {
 
 /**
  * The image whose layers a new image of this name may share. Jobs come after other services, because
- * a job has another image after a rollback.
+ * a job has another image after a rollback. Services that `compose down` has removed come last.
  */
 export function baseInUse(view: StateView, name: string): string | null {
   const services = view.table("services").unordered();
