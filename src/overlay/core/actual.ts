@@ -4,7 +4,8 @@ import type { TunnelConfig } from "./plan.ts";
 
 /**
  * Parses the JSON of `ip -j` and `bridge -j` into the terms of a plan. The output may contain other
- * listings too, which are recognised by their fields.
+ * listings too, which are recognised by their fields. Each host has an *index*, a number from which the MAC
+ * address of its tunnel device and its gateway address are derived.
  */
 
 type Row = Readonly<Record<string, unknown>>;

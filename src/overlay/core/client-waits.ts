@@ -25,12 +25,14 @@ interface Destination {
 
 export const NO_WAITS: Waits = { destinations: [], members: [] };
 
+/** The waits of one network on this node. A service or task has `wait` while its clients are held back. */
 export function planWaits({ network, services, endpoints }: NetworkTable, nodeId: string): Waits {
   const replaced = [...services.values()].filter(({ wait }) => wait !== undefined);
   if (replaced.length === 0) return NO_WAITS;
   const vips = new Map(replaced.map(service => [service.serviceId, vipsOf(service)]));
   const tasks = [...endpoints.values()].filter(({ serviceId }) => vips.has(serviceId));
   const atTasks = tasks.flatMap(task => destinationsAt(addressesOf(task), task.wait));
+  // On the ingress network, clients arrive at published ports instead of virtual addresses.
   if (network.ingress) {
     return { destinations: [...replaced.flatMap(publishedDestinations), ...atTasks], members: [] };
   }
@@ -55,6 +57,7 @@ function destinationsAt(addrs: readonly string[], wait?: ClientWait): readonly D
   return addrs.flatMap(addr => wait.ports.map(port => ({ addr, port, untilMs: wait.untilMs })));
 }
 
+/** The published ports that wait, at the addresses through which the host forwards them into the network. */
 function publishedDestinations({ ports, wait }: OverlayService): readonly Destination[] {
   if (wait === undefined) return [];
   const published = ports

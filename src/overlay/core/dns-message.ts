@@ -13,6 +13,7 @@ export const RCODE = {
   refused: 5,
 } as const;
 const RCODE_MASK = 0x0f;
+/** Six 16-bit fields: id, flags, and the counts of questions, answers, authority and additional records. */
 const HEADER_BYTES = 12;
 const MAX_LABEL_BYTES = 63;
 const MAX_NAME_BYTES = 255;
@@ -67,6 +68,7 @@ export function parseQuery(message: Uint8Array): Query | null {
   const flags = view.getUint16(2);
   if ((flags & (FLAG_RESPONSE | OPCODE_MASK)) !== 0 || view.getUint16(4) !== 1) return null;
   const name = readName(message);
+  // The name is followed by its type and class, of two bytes each.
   if (name === null || name.end + 4 > message.length) return null;
   if (view.getUint16(name.end + 2) !== CLASS_IN) return null;
   return {
@@ -97,6 +99,7 @@ function readName(message: Uint8Array): { readonly text: string; readonly end: n
 function ednsBytes(view: DataView, at: number): number {
   const hasOnlyAdditional = view.getUint16(6) + view.getUint16(8) === 0 && view.getUint16(10) > 0;
   if (!hasOnlyAdditional || at + 5 > view.byteLength) return MAX_UDP_BYTES;
+  // An OPT record has an empty name of one byte, its type, and then the size.
   if (view.getUint8(at) !== 0 || view.getUint16(at + 1) !== TYPE.opt) return MAX_UDP_BYTES;
   return Math.min(MAX_EDNS_BYTES, Math.max(MAX_UDP_BYTES, view.getUint16(at + 3)));
 }
