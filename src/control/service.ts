@@ -84,6 +84,7 @@ export class ControlService<Ops extends OperationTable> {
     if (kind === "write" && this.#deps.raft.readOnly) throw this.#deps.raft.readOnly;
     if (kind === "leader" || kind === "write") await this.#catchUp(from.signal);
     const ctx = this.#context(from);
+    // Access rules: they may refuse the call, and hide parts of its result or error from this person.
     const allowed = checkOperation(ctx, access, args);
     try {
       return showResult(ctx, access, await run(ctx, allowed));
@@ -128,6 +129,7 @@ export class ControlService<Ops extends OperationTable> {
     };
   }
 
+  /** Throws unless this manager leads. Once per term, waits until all earlier writes are applied. */
   async #catchUp(signal: AbortSignal): Promise<void> {
     const { role, term } = this.#deps.raft.status();
     if (role !== "leader") throw notLeader();
@@ -136,7 +138,10 @@ export class ControlService<Ops extends OperationTable> {
     this.#caughtUpTerm = term;
   }
 
-  /** Looks up the person for each operation, because a key can be revoked at any time. */
+  /**
+   * Looks up the person for each operation, because a key can be revoked at any time. A request from the
+   * local socket has no key, and so no person.
+   */
   #person(key: string | null, nowMs: number): Person | null {
     if (key === null) return null;
     const person = personOf(this.#deps.store.view.table("access"), key, nowMs);
@@ -194,6 +199,7 @@ export class ControlService<Ops extends OperationTable> {
   }
 }
 
+/** Returns a function for long loops to await. It yields to other work every `MAX_SLICE_MS`. */
 function pauseOf(clock: Clock, signal: AbortSignal): () => Promise<void> {
   let sinceMs = clock.monoMs();
   return async () => {

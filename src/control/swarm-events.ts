@@ -82,6 +82,7 @@ interface EventSource<Row> {
   readonly gone?: (row: Row) => boolean;
 }
 
+/** The event for a change of a row; null if users see no change. A null row does not exist. */
 function describe<Row extends { readonly id: string }>(
   kind: EventSource<Row>,
   before: Row | null,
@@ -133,11 +134,12 @@ function backupEvent(
   const service = usersOf(view, id)[0]?.service.spec.Name;
   const attributes = { name: id, ...(service && { service }) };
   const event = { type: "backup", id, timeMs } as const;
-  const isNewFailure = failure?.atMs !== before.failure?.atMs;
-  const isNewCheck = check?.atMs !== before.check?.atMs;
-  const error = (isNewFailure && failure?.message) || (isNewCheck && check?.problem);
+  const newFailure = failure?.atMs === before.failure?.atMs ? null : failure;
+  const newCheck = check?.atMs === before.check?.atMs ? null : check;
+  const error = newFailure?.message || newCheck?.problem;
   if (error) return { ...event, action: "fail", attributes: { ...attributes, error } };
-  return last?.atMs === before.last?.atMs ? null : { ...event, action: "create", attributes };
+  const isNewBackup = last?.atMs !== before.last?.atMs;
+  return isNewBackup ? { ...event, action: "create", attributes } : null;
 }
 
 /** `name.old` and `name.new` where they differ. */
@@ -184,7 +186,8 @@ function demoted(view: StateView, member: Member | null, timeMs: number): SwarmE
 
 /** The old and new image. A new build with the same name counts as a change. */
 function imageChange(before: Service, after: Service): Attributes {
-  const [old, now] = [readService(before.spec).image, readService(after.spec).image];
+  const old = readService(before.spec).image;
+  const now = readService(after.spec).image;
   return old === now
     ? {}
     : { "image.old": withoutClusterDigests(old), "image.new": withoutClusterDigests(now) };

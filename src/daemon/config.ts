@@ -79,10 +79,13 @@ function tickMs(raw: Raw): number {
 function address(raw: Raw): string {
   const value = text(raw);
   if (value === "" || isIP(value) !== 0) return value;
+  // The forms are `[IPV6]:PORT` and `HOST:PORT`, where HOST is an IPv4 address or an interface.
   const [, v6, host = "", port = ""] = /^(?:\[([^\]]+)\]|([^:[\]]*))(?::(.*))?$/.exec(value) ?? [];
-  const isHost = v6 === undefined ? isIP(host) === 4 || !/^[\d.]+$/.test(host) : isIP(v6) === 6;
+  const isMalformedIPv4 = /^[\d.]+$/.test(host) && isIP(host) !== 4;
+  const isHost = v6 === undefined ? !isMalformedIPv4 : isIP(v6) === 6;
   const isPort = !value.endsWith(":") && (port === "" || isPortNumber(port));
-  if (isHost && isPort && (v6 ?? host + port) !== "") return value;
+  const hasAnyPart = v6 !== undefined || host !== "" || port !== "";
+  if (isHost && isPort && hasAnyPart) return value;
   throw new Error(
     `must be an IP address or network interface, with or without :port, not '${value}'`,
   );
@@ -289,6 +292,7 @@ export async function loadConfig(sources: ConfigSources): Promise<DaemonConfig> 
   return config;
 }
 
+/** The value from the first source that has the setting. If it is invalid, adds that to `faults`. */
 function resolve<T>(
   setting: Setting<T>,
   sources: ConfigSources,

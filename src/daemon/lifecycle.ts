@@ -305,6 +305,7 @@ export class Lifecycle implements NodeLifecycle {
       const allowed = this.#checkEngine(request, signal);
       const host = { advertiseAddr: addresses.advertiseAddr, allowed };
       const identity = await requestJoinCertificate(request, host, signal, this.#deps);
+      // A manager chooses its Raft id later, when its manager part opens.
       const state: NodeState = { format: 1, ...addresses, raftId: 0, raftJoined: false, managers };
       const inTime = await this.#allOrNothing(async () => {
         try {
@@ -332,13 +333,13 @@ export class Lifecycle implements NodeLifecycle {
       if (manager !== null && !force) {
         throw new SwarmError("failed_precondition", removalAdvice(manager.raft));
       }
-      const poolExit = await this.#checkedPoolExit(force, signal);
+      const poolExit = await this.#checkedPoolExit({ force }, signal);
       try {
         await withDeadline(this.#deps.clock, "leaving the cluster", LEAVE_WAIT_MS, signal, limit =>
           running.node.endTasks(limit),
         );
       } catch (error) {
-        // The user has interrupted the command, so the node stays.
+        // The node stays if the leave is not forced, or if the user has interrupted the command.
         if (!force || signal.aborted) throw error;
         this.#deps.logger.warn("leaving by force", { error: errorMessage(error) });
       }
@@ -348,8 +349,9 @@ export class Lifecycle implements NodeLifecycle {
     });
   }
 
+  /** Moves volumes out of the pool on a host that has already left. Returns false if there are none. */
   async finishLeaving(signal: AbortSignal): Promise<boolean> {
-    const poolExit = await this.#checkedPoolExit(true, signal);
+    const poolExit = await this.#checkedPoolExit({ force: true }, signal);
     if (poolExit === null) return false;
     await this.#runExclusively("leave", () => {
       this.#requireNoCluster();
@@ -362,7 +364,10 @@ export class Lifecycle implements NodeLifecycle {
    * Prepares to move this host's volumes out of the pool, the storage that standbys use. Returns null if
    * there is nothing to move, and throws if the host may not leave.
    */
-  #checkedPoolExit(force: boolean, signal: AbortSignal): Promise<PoolExit | null> {
+  #checkedPoolExit(
+    { force }: { readonly force: boolean },
+    signal: AbortSignal,
+  ): Promise<PoolExit | null> {
     const deps = { ...this.#deps, ...this.#localEngine(), ids: new RngIdSource(this.#deps.rng) };
     return PoolExit.prepare({ runDir: join(this.#runDir, "volumes"), force }, deps, signal);
   }
@@ -373,7 +378,7 @@ export class Lifecycle implements NodeLifecycle {
    */
   async #leaveLocked(force: boolean, signal: AbortSignal): Promise<void> {
     if (!force) throw new SwarmError("unavailable", LOCKED_LEAVE);
-    const poolExit = await this.#checkedPoolExit(force, signal);
+    const poolExit = await this.#checkedPoolExit({ force }, signal);
     const node = this.#identity.lockedName;
     const { engineSocket } = this.#config;
     if (node !== null) await removeLeftContainers(node, engineSocket, signal, this.#deps);
@@ -489,6 +494,7 @@ export class Lifecycle implements NodeLifecycle {
       throw new SwarmError("unavailable", "the daemon is stopping: try again when it runs");
   }
 
+  /** Throws if the Engine is in a Docker swarm, unless the request takes that swarm over. */
   async #checkEngine(request: Pick<InitRequest, "fromSwarm">, signal: AbortSignal): Promise<void> {
     if (request.fromSwarm !== undefined) return;
     await refuseEngineInSwarm(this.#config.engineSocket, signal, this.#deps);

@@ -191,6 +191,7 @@ async function serve(
     const credentials = new OwnApiCredentials(shared);
     const deps = { ...shared, commands, probe, requests, events, credentials, ownResources };
     const lifecycle = await Lifecycle.open({ config, runDir }, deps);
+    // Runs after the handler above, and tells the leader about the reloaded generic resources.
     process.on("SIGHUP", () => void reloaded.then(() => lifecycle.describeNow()));
     const counters = (): Readonly<Record<string, number>> => lifecycle.counters();
     const loop = new LoopMonitor({ clock: realClock, logger, counters });

@@ -43,8 +43,11 @@ export class KeyGuard {
       tables: ["cluster"],
       failure: "cannot encrypt the keys on disk",
       level: "error",
-      step: async () =>
-        (await this.#isCurrent(signal)) ? this.#applyUnlockKey().then(() => null) : RETRY_MS,
+      step: async () => {
+        if (!(await this.#isCurrent(signal))) return RETRY_MS;
+        await this.#applyUnlockKey();
+        return null;
+      },
     };
     return onChanges(duty, this.#deps, signal);
   }
@@ -75,9 +78,11 @@ export class KeyGuard {
     const { store, identity, sealer, logger } = this.#deps;
     const [cluster] = store.view.table("cluster").all();
     if (cluster === undefined) return;
+    // For both unlock keys, null means that autolock is off.
     const wanted = cluster.unlockKey ? cluster.unlockKey : null;
     const current = identity.unlockKey;
     if (wanted === current && this.#isKeyFileClean) return;
+    // The DEK (data encryption key) is the log's key. `wrapDek` stores a copy for each unlock key.
     const dek = await loadDek(this.#raftDir, current);
     const hasUnlockKeyChanged = wanted !== current || (await isBetweenKeys(this.#raftDir));
     if (wanted !== current) await wrapDek(this.#raftDir, dek, [current, wanted]);

@@ -80,8 +80,7 @@ function sealerOf(unlockKey: string): AesGcmSealer {
 function unwrap(path: string, wrapped: WrappedDek, unlockKey: string | null): Uint8Array {
   for (const { sealed, key } of wrapped.wraps) {
     const bytes = Buffer.from(key, "base64");
-    if (sealed && unlockKey === null) continue;
-    const dek = sealed ? tryOpen(unlockKey ?? "", bytes) : bytes;
+    const dek = sealed ? tryOpen(unlockKey, bytes) : bytes;
     if (dek === null) continue;
     if (dek.length === 0 || dek.length % DEK_BYTES !== 0) throw damaged(path);
     return dek;
@@ -89,7 +88,9 @@ function unwrap(path: string, wrapped: WrappedDek, unlockKey: string | null): Ui
   throw wrongUnlockKey();
 }
 
-function tryOpen(unlockKey: string, sealed: Uint8Array): Uint8Array | null {
+/** Decrypts a sealed wrap; null without the right unlock key. */
+function tryOpen(unlockKey: string | null, sealed: Uint8Array): Uint8Array | null {
+  if (unlockKey === null) return null;
   try {
     return sealerOf(unlockKey).open(sealed, ASSOCIATED_DATA);
   } catch {

@@ -99,7 +99,9 @@ export class MembershipFiles {
  * cluster or knows about it, so it is safe to discard.
  */
 function isInterruptedInit({ raftId, raftJoined, managers, advertiseAddr }: NodeState): boolean {
-  return raftId !== 0 && !raftJoined && managers.every(addr => addr === advertiseAddr);
+  const isManager = raftId !== 0;
+  const knowsOnlyItself = managers.every(addr => addr === advertiseAddr);
+  return isManager && !raftJoined && knowsOnlyItself;
 }
 
 /** The error for a missing membership file that no interrupted change explains. */

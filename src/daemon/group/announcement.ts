@@ -87,6 +87,7 @@ export async function isRecorded(
     const { stateFeatures = [] } = store.view.table("nodes").get(nodeId) ?? {};
     return addr === request.addr && deepEqual(stateFeatures, request.stateFeatures);
   };
+  // The row appears when the log has been replayed far enough.
   while (member() === undefined) await sleep(clock, ROW_POLL_MS, signal);
   if (!matches()) return false;
   while (!(await tryReadBarrier(raft, signal))) await sleep(clock, READ_RETRY_MS, signal);

@@ -40,9 +40,11 @@ export function groupHandlers(deps: {
     ask: async ({ raftId, commit }) => {
       const { applied, leaderId, lastTerm, lastIndex } = deps.raft.status();
       const known = deps.store.view.table("members").get(String(raftId)) !== undefined;
-      const verdict: GroupVerdict = known ? "member" : applied >= commit ? "retired" : "unknown";
-      const end = known ? { lastTerm, lastIndex } : { lastTerm: 0, lastIndex: 0 };
-      return { verdict, hasLeader: leaderId !== 0, ...end };
+      const hasLeader = leaderId !== 0;
+      if (known) return { verdict: "member", hasLeader, lastTerm, lastIndex };
+      // Only members are told where this manager's log ends.
+      const verdict: GroupVerdict = applied >= commit ? "retired" : "unknown";
+      return { verdict, hasLeader, lastTerm: 0, lastIndex: 0 };
     },
   };
 }

@@ -62,10 +62,13 @@ async function join(
   const member = deps.store.view.table("members").get(String(request.raftId));
   const changesAddress = member !== undefined && member.addr !== request.addr;
   // Accept a new address only once the node's session comes from there: the dispatcher refuses clones.
+  // It recognises them by `machine`, a digest of the hardware, which not every node reports.
   if (changesAddress && node.description?.machine && node.status.addr !== request.addr) {
     throw new SwarmError("unavailable", `node ${nodeId} is not connected from ${request.addr} yet`);
   }
   const { stateFeatures } = request;
+  // Refuses a release that lacks a feature which the state uses. Until `endAdmission`, writes must suit
+  // this release too.
   const endAdmission = deps.gate.admit(nodeId, stateFeatures);
   try {
     const peer = { raftId: request.raftId, nodeId, addr: request.addr };

@@ -94,6 +94,7 @@ export class LeaderDuties {
     const options = { nodeId: this.#nodeId, isColdStart: !Number.isFinite(this.#leaderlessMs) };
     const dispatcher = new Dispatcher(options, { store, clock, ids, logger, needsRenewal });
     group.start("dispatcher", inner => dispatcher.run(inner));
+    // Raft is read-only while this manager's disk refuses writes.
     const fullDisk = raft.readOnly ? { fullNodeId: this.#nodeId } : {};
     group.start("disks", inner =>
       relieveDisks({ store, clock, logger, carrier: dispatcher, ...fullDisk }, inner),
@@ -122,6 +123,7 @@ export class LeaderDuties {
     const heardForMs = (nodeId: string): number => dispatcher.heardForMs(nodeId);
     const loop = new PlannerLoop({}, { ...this.#deps, planners: planners(), onNotes, heardForMs });
     const carrier = this.#deps.carrier?.(dispatcher) ?? dispatcher;
+    // The dependencies of all duties that work on volumes.
     const volumes = { ...options, carrier, store, clock, ids, logger };
     const certificates = new CertificateOrders({ store, clock, logger, selfCheck: checkReachable });
     const notifier = new Notifier({ ...this.#deps, ...options, carrier: dispatcher });

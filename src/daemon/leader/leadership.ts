@@ -13,9 +13,11 @@ export class Leadership {
   readonly #options: { readonly nodeId: string };
   readonly #deps: LeadershipDeps;
   #duties: LeaderDuties | null = null;
+  /** The last Raft term that this manager has won. */
   #term = 0;
   /** When this manager last lost its leader; -Infinity before the first leader, null while it knows one. */
   #leaderlessSinceMs: number | null = Number.NEGATIVE_INFINITY;
+  /** Resolves when the duties of that term have ended. The next term's duties wait for it. */
   #ended: Promise<void> = Promise.resolve();
 
   constructor(options: { readonly nodeId: string }, deps: LeadershipDeps) {
@@ -38,21 +40,21 @@ export class Leadership {
    * returned function stops that, and resolves when the current term's duties have ended.
    */
   start(signal: AbortSignal): () => Promise<void> {
-    let term = new LinkedController();
+    let termWork = new LinkedController();
     const stopListening = this.#deps.raft.onLeadership(event => {
       const nowMs = this.#deps.clock.monoMs();
       const sinceMs = this.#leaderlessSinceMs ?? nowMs;
       this.#leaderlessSinceMs = event.leaderId === 0 ? sinceMs : null;
       if (event.role === "leader" && event.term !== this.#term) {
         this.#term = event.term;
-        term.abort();
-        term = new LinkedController(signal);
-        this.#lead(term.signal, event.term, nowMs - sinceMs);
-      } else if (event.role !== "leader") term.abort();
+        termWork.abort();
+        termWork = new LinkedController(signal);
+        this.#lead(termWork.signal, event.term, nowMs - sinceMs);
+      } else if (event.role !== "leader") termWork.abort();
     });
     return async () => {
       stopListening();
-      term.abort();
+      termWork.abort();
       await this.#ended;
     };
   }

@@ -47,6 +47,7 @@ export class MeshRotation {
     if (cluster === undefined) return null;
     const mesh = meshOf(cluster);
     const { generation } = mesh;
+    // A rotation is in progress. It ends when no node lags behind with the previous keys.
     if (!mesh.settled) {
       if (meshLaggards(store.view, mesh).length > 0) return RECHECK_MS;
       await this.#write(cluster, { ...mesh, settled: true }, signal);

@@ -68,6 +68,10 @@ function needsDoctor(view: StateView, round: number): boolean {
   return round % DOCTOR_EVERY_ROUNDS === 0 || brokenLinks(view).length > 0;
 }
 
+/**
+ * Has nodes probe their links, and records the results, except for links that have not failed often
+ * enough yet. Returns those suspects. `before` has the suspects of the previous round.
+ */
 async function probeRound(
   { store, carrier }: NetworkWatchDeps,
   round: number,

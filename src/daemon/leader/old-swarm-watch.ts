@@ -31,6 +31,7 @@ export function watchOldSwarm(deps: OldSwarmDeps, signal: AbortSignal): Promise<
   const step = async (): Promise<number | null> => {
     const [cluster] = store.view.table("cluster").all();
     const labels = cluster?.spec.Labels ?? {};
+    // "switched" is the phase of a takeover in which swarmd runs the services and the old swarm is kept.
     if (cluster === undefined || phaseOf(labels) !== "switched") return null;
     const currentAlarm = labels[ALARM_LABEL] ?? "";
     const alarm = await alarmOf(deps, labels[SERVICES_LABEL], signal).catch((error: unknown) => {
@@ -48,6 +49,7 @@ export function watchOldSwarm(deps: OldSwarmDeps, signal: AbortSignal): Promise<
   return onChanges({ tables: ["cluster"], failure, step }, deps, signal);
 }
 
+/** "active" if the old swarm has an active node, "deployed" if its services have changed, else empty. */
 async function alarmOf(
   { engine }: OldSwarmDeps,
   fingerprintAtTakeover: string | undefined,
@@ -56,7 +58,6 @@ async function alarmOf(
   const docker = engine.docker(signal, TIMEOUT_MS);
   const nodes: readonly SwarmNode[] = await docker.listNodes();
   if (nodes.some(({ Spec }) => Spec?.Availability === "active")) return "active";
-  return fingerprint(specsById(await docker.listServices())) === fingerprintAtTakeover
-    ? ""
-    : "deployed";
+  const fingerprintNow = fingerprint(specsById(await docker.listServices()));
+  return fingerprintNow === fingerprintAtTakeover ? "" : "deployed";
 }

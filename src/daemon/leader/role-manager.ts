@@ -31,6 +31,7 @@ export class RoleManager {
     const { raft, logger } = this.#deps;
     for (const member of this.#membersToRemove()) {
       logger.info("removing a manager from the Raft group", { node: member.nodeId });
+      // A demoted leader hands over, and its successor removes it.
       if (member.raftId === raft.raftId) await raft.transferLeadership(signal);
       else await raft.removeMember(member.raftId, signal);
     }

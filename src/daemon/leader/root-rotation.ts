@@ -23,9 +23,12 @@ export class CertificateAudit {
   needsRenewal(node: Node, cluster: Cluster): boolean {
     if (node.certificatePem === "") return true;
     const { nextRoot, rootCa, rootGeneration = 0 } = cluster;
+    // The last certificate issued to the node, and the one that the node reports to have on disk.
     const pems = [node.certificatePem, heldCertificate(node)];
     if (pems.some(pem => !this.#isSignedBy(pem, nextRoot ?? rootCa))) return true;
-    return !nextRoot && (node.rootGeneration ?? 0) < rootGeneration;
+    // The generation counts completed rotations. `nextRoot` is set while one is in progress.
+    const predatesLastRotation = (node.rootGeneration ?? 0) < rootGeneration;
+    return !nextRoot && predatesLastRotation;
   }
 
   #isSignedBy(pem: string, root: SigningRoot): boolean {

@@ -61,7 +61,9 @@ export async function newFounding(
   const root =
     (await givenRoot(request.spec, { clock, rng, ids })) ?? (await createRootCa({ nowMs, rng }));
   const { privateKey, keyPem } = await newKeyPair();
-  const [nodeId, clusterId] = [ids.newId(), request.fromSwarm ?? ids.newId()];
+  const nodeId = ids.newId();
+  // A cluster that takes over a Docker swarm keeps that swarm's id.
+  const clusterId = request.fromSwarm ?? ids.newId();
   const name = { nodeId, clusterId, role: "manager" as const };
   const expiryMs = request.spec.CAConfig.NodeCertExpiry / NS_PER_MS;
   const publicKey = createPublicKey(privateKey);

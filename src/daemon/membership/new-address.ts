@@ -30,11 +30,16 @@ export function movedState(
   return deepEqual(moved, state) ? state : moved;
 }
 
+/**
+ * Updates the listen address. `listening`, like `advertised` below, records the origin of the address:
+ * the daemon's setting at that time, and whether the user gave the address instead (`asked`).
+ */
 function followListening(state: NodeState, setting: string, interfaces: Interfaces): NodeState {
   const { listening, listenAddr: present, advertiseAddr } = state;
   // COMPAT(0.1): release 0.1 did not record where the address came from.
   if (listening === undefined) return { ...state, listening: { setting, asked: true } };
   const hasSettingChanged = listening.setting !== setting;
+  // An address that the user gave, or that the setting spells out, does not depend on the interfaces.
   if (!hasSettingChanged && (listening.asked || isIP(hostPart(setting)) !== 0)) return state;
   const resolve = (): string => resolveListenAddr(setting, interfaces);
   const listenAddr = hasSettingChanged ? resolve() : keepOrResolve(present, resolve, interfaces);
@@ -49,6 +54,7 @@ function followAdvertised(state: NodeState, setting: string, interfaces: Interfa
   const addr = currentAdvertiseAddr(state, setting, interfaces);
   if (addr === present) {
     if (advertised?.setting === setting) return state;
+    // Only the setting has changed. Without one, the address is kept as if the user had given it.
     return { ...state, advertised: { setting, asked: setting === "" } };
   }
   // If the node listened only on the old advertised address, it now listens on the new address.
@@ -64,6 +70,7 @@ function followDataPath(state: NodeState, interfaces: Interfaces): NodeState {
   return { ...state, dataPathAddr };
 }
 
+/** Sets the advertised address, also in this node's own entry in the list of managers. */
 function advertise(state: NodeState, addr: string): NodeState {
   const managers = state.managers.map(manager =>
     manager === state.advertiseAddr ? addr : manager,
@@ -88,6 +95,7 @@ function portOf(addr: string): string {
 function currentAdvertiseAddr(state: NodeState, setting: string, interfaces: Interfaces): string {
   const { advertised, advertiseAddr, listenAddr } = state;
   const resolve = (): string => resolveAdvertiseAddr(setting, listenAddr, interfaces);
+  // A new setting applies at once. If the setting was removed, the address stays.
   if (advertised?.setting !== setting) return setting === "" ? advertiseAddr : resolve();
   // Keep an address that the user gave: behind NAT, no interface has it. Replace only a detected address.
   return advertised.asked ? advertiseAddr : keepOrResolve(advertiseAddr, resolve, interfaces);

@@ -130,6 +130,7 @@ async function requestedAddresses(
     advertiseAddr: request.advertiseAddr === "" ? advertiseAddr : request.advertiseAddr,
     dataPathAddr: request.dataPathAddr === "" ? dataPathAddr : request.dataPathAddr,
   });
+  // An address that is kept also keeps the record of how it was chosen.
   return {
     ...addresses,
     ...(asked === "" && listening !== undefined && { listening }),

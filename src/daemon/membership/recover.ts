@@ -167,6 +167,7 @@ export async function checkClusterGone(
   const ask = { identity: { current: () => identity }, clock: deps.clock };
   const members = [...backup.view.table("members").all()];
   const addrs = members.map(member => member.addr);
+  // This node is no member, so it has no id to ask about. Only `hasLeader` matters in the answers.
   const answers = await askAllMembers(addrs, { raftId: 0, commit: 0 }, ask, signal);
   const alive = answers.filter(answer => answer.hasLeader);
   if (alive.length === 0) return;
@@ -184,12 +185,15 @@ interface NewGroupParts {
   readonly clusterId: string;
   readonly nodeId: string;
   readonly state: NodeState;
+  /** The state that the new group starts with, and where its log ended. */
   readonly old: { readonly view: StateView; readonly lastIndex: number; readonly term: number };
+  /** The row to add for this node; null if the old state has one. */
   readonly row: Node | null;
   readonly isRestored?: true;
   readonly access?: BucketAccess | undefined;
 }
 
+/** Writes the log of the new group, and returns the node's state as its only member. */
 async function prepare(parts: NewGroupParts, deps: RecoverDeps): Promise<NodeState> {
   const { dataDir, clusterId, nodeId, state, old, row, isRestored = false, access } = parts;
   const raftId = newRaftId(deps.rng);

@@ -28,12 +28,14 @@ interface HostPort {
   readonly port: number;
 }
 
+/** Parses `HOST`, `HOST:PORT` or `[IPV6]:PORT`. `problem` is the message for any other text. */
 function split(text: string, problem: string): HostPort {
   if (isIP(text) !== 0) return { host: text, port: DEFAULT_CLUSTER_PORT };
   const match = /^(?:\[([^\]]+)\]|([^:]*))(?::(\d{1,5}))?$/.exec(text);
   const host = match?.[1] ?? match?.[2];
   const port = Number(match?.[3] ?? DEFAULT_CLUSTER_PORT);
   if (host === undefined || port < 1 || port > PORT_MAX) {
+    // Docker answers a malformed listen address with another message and status.
     if (problem === BAD_LISTEN) throw badRequestAs500(`could not parse listen address ${text}`);
     throw new SwarmError("invalid_argument", problem);
   }
@@ -80,7 +82,9 @@ export function resolveAdvertiseAddr(
   const listen = split(listenAddr, BAD_LISTEN);
   if (text !== "") {
     const asked = split(text, BAD_ADVERTISE);
-    const port = /:\d+$/.test(text) && isIP(text) === 0 ? asked.port : listen.port;
+    // A bare IPv6 address may also end in `:DIGITS`.
+    const hasPort = /:\d+$/.test(text) && isIP(text) === 0;
+    const port = hasPort ? asked.port : listen.port;
     const host = isIP(asked.host) !== 0 ? asked.host : addressOfInterface(asked.host, interfaces);
     if (host === null) throw noInterface(BAD_ADVERTISE, asked.host, interfaces);
     if (host === "0.0.0.0" || host === "::") {
@@ -173,12 +177,13 @@ export function resolveAddresses(
   const advertiseAddr = resolveAdvertiseAddr(wanted, listenAddr, interfaces);
   const asked = request.advertiseAddr !== "";
   const { dataPathAddr: wantedPath } = request;
+  const isPathAnInterface = wantedPath !== "" && isIP(wantedPath) === 0;
   return {
     listenAddr,
     listening: { setting: config.listenAddr, asked: asksToListen },
     advertiseAddr,
     advertised: { setting: config.advertiseAddr, asked },
     dataPathAddr: resolveDataPathAddr(wantedPath, interfaces),
-    ...(wantedPath !== "" && isIP(wantedPath) === 0 && { dataPathInterface: wantedPath }),
+    ...(isPathAnInterface && { dataPathInterface: wantedPath }),
   };
 }

@@ -98,6 +98,7 @@ export class ClusterNode {
     this.#record = new NodeRecord(options.state, deps.stateFile);
     const { identity, clock, rng, logger } = deps;
     this.#clients = new RpcClients({ own: options.state }, { identity, clock, logger });
+    // Whether this is the latest certificate that the cluster has issued to that node.
     const isLast = (id: string, certificate: X509Certificate): boolean =>
       this.manager?.rights.isLast(id, certificate) ?? false;
     this.#raftClients = new RpcClients(
@@ -277,8 +278,11 @@ export class ClusterNode {
         },
         onRemoved: () => this.#onRemoved(signal),
         images: this.#images,
-        openTunnel: async (...args) =>
-          (await this.#managerSide.whenOpen(args[2])).tunnels.open(...args),
+        openTunnel: async (...args) => {
+          const [, , tunnelSignal] = args;
+          const manager = await this.#managerSide.whenOpen(tunnelSignal);
+          return manager.tunnels.open(...args);
+        },
         commands,
         probe,
         engine,
@@ -317,6 +321,7 @@ export class ClusterNode {
   /** Handles the leader's report of the managers' addresses and of this node's role. */
   #onManagers(addrs: readonly string[], role: NodeRole | null): void {
     if (role !== null) this.#renewer.roleIs(role);
+    // Of the order, only the first address matters, because it is tried first.
     const same =
       addrs.length === this.state.managers.length &&
       addrs[0] === this.state.managers[0] &&

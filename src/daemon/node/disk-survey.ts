@@ -52,7 +52,8 @@ export class DiskSurvey {
   /** Returns the last survey's result. Starts a new survey if `disk` has changed since, or after an hour. */
   holdersOf(disk: Disk | null): readonly DiskHolder[] {
     if (disk === null || !isUnderPressure(disk)) {
-      [this.#holders, this.#surveyed] = [[], null];
+      this.#holders = [];
+      this.#surveyed = null;
       return [];
     }
     const dueMs = this.#nextSurveyAtMs + (disk === this.#surveyed ? MS_PER_HOUR : 0);
@@ -63,6 +64,7 @@ export class DiskSurvey {
   async #survey(disk: Disk): Promise<void> {
     const { engine, onChange, clock, logger } = this.#deps;
     const startMs = clock.monoMs();
+    // No other survey starts until this one has ended.
     this.#nextSurveyAtMs = Number.POSITIVE_INFINITY;
     try {
       this.#holders = holdersIn(
@@ -77,6 +79,7 @@ export class DiskSurvey {
   }
 }
 
+/** Turns the Engine's report into holders. The largest volumes are named, and the rest are summed up. */
 function holdersIn({
   LayersSize = 0,
   Images,
@@ -118,8 +121,10 @@ function holdersIn({
   ].filter(({ bytes }) => bytes > 0);
 }
 
+/** Tells users' volumes from those that swarmd makes for backups, or to keep data that it replaced. */
 function kindOf(volume: EngineVolume): DiskHolder["kind"] {
   if (isShadowCopy(volume)) return "backup-copy";
-  if (volume.Name.endsWith(replacedVolumeOf(""))) return "replaced-files";
+  const replacedFilesSuffix = replacedVolumeOf("");
+  if (volume.Name.endsWith(replacedFilesSuffix)) return "replaced-files";
   return isReplacedName(volume.Name) ? "set-aside" : "volume";
 }

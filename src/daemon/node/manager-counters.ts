@@ -39,7 +39,8 @@ export class ManagerCounters {
   committed({ events }: Commit): void {
     for (const { table, before, after } of events) {
       if (table !== "tasks" || before === null || after === null) continue;
-      if (before.runningSinceMs !== 0 || after.runningSinceMs === 0) continue;
+      const hasJustStarted = before.runningSinceMs === 0 && after.runningSinceMs !== 0;
+      if (!hasJustStarted) continue;
       this.schedulingDelays.observe((after.runningSinceMs - after.createdAtMs) / MS_PER_S);
     }
   }

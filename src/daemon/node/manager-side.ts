@@ -247,11 +247,8 @@ export class ManagerSide {
       const asking = this.#membershipQuery(manager);
       const retiredBy = await this.#retiredWhileAway(asking, signal);
       // Run the manager even if it was removed, because only `run` closes its files.
-      group.start("manager", inner =>
-        manager.run(
-          retiredBy === null ? inner : AbortSignal.abort(new SwarmError("canceled", "no member")),
-        ),
-      );
+      const aborted = (): AbortSignal => AbortSignal.abort(new SwarmError("canceled", "no member"));
+      group.start("manager", inner => manager.run(retiredBy === null ? inner : aborted()));
       if (retiredBy !== null) return retiredBy;
       group.start("admission", async inner => {
         await this.#listen(manager, inner);
@@ -277,8 +274,9 @@ export class ManagerSide {
 
   async #listen(manager: Manager, signal: AbortSignal): Promise<void> {
     await this.#retry("listen on the cluster port", () => manager.listen(), signal);
+    // Wake the callers that wait for the first manager.
     this.#opened.resolve(manager);
-    // Later callers must not get an earlier manager.
+    // The promise may already hold an earlier manager, so later callers get a new one.
     this.#opened = newDeferred();
     this.#opened.resolve(manager);
   }
@@ -331,6 +329,7 @@ export class ManagerSide {
     const renew = async (): Promise<void> => {
       if (this.#deps.identity.current().role === "worker") return;
       await this.#deps.renewAt(retiredBy, signal).catch((error: unknown) => {
+        // A node that was removed from the cluster gets no certificate, so retrying would not help.
         if (!isNodeRemoved(toSwarmError(error))) throw error;
         return this.#untilRole("worker", signal);
       });
@@ -355,6 +354,7 @@ export class ManagerSide {
     }
   }
 
+  /** Opens the log, under a new Raft id if this node has none. `readOnly` is the error for all writes. */
   async #openManager(start: StartMode, readOnly: SwarmError | null = null): Promise<Manager> {
     const { dataDir, socket, raftTickMs: tickMs } = this.#config;
     const runDir = dirname(socket);
@@ -368,8 +368,8 @@ export class ManagerSide {
     await adoptNewGroup(dataDir, raftId);
     const { nodeId, clusterId } = deps.identity.current();
     const self: PeerInfo = { raftId, nodeId, addr };
-    const member = raftJoined ? "restart" : "join";
-    const mode = start === "bootstrap" ? start : member;
+    const usualMode = raftJoined ? "restart" : "join";
+    const mode = start === "bootstrap" ? start : usualMode;
     // Loaded on demand: this is a third of the daemon's code, and workers never need it.
     const { Manager } = await import("./manager.ts");
     return Manager.open(

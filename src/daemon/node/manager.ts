@@ -367,6 +367,7 @@ export class Manager {
   /** Serves until the signal aborts, and then hands leadership over. Rejects if the log fails. */
   async run(signal: AbortSignal): Promise<void> {
     const group = new TaskGroup(signal);
+    // `recheck` checks the rights of open calls again, which depend on the leader and the nodes' roles.
     const stopListening = this.raft.onLeadership(event => {
       this.record.sawLeader(event);
       queueMicrotask(() => this.#server.recheck());

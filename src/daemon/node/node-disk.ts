@@ -29,6 +29,7 @@ export class NodeDisk {
   readonly #survey: DiskSurvey;
   readonly #dataDir: string;
   readonly #deps: NodeDiskDeps;
+  /** The disk usage in the node's description. `steadied` keeps it through small changes. */
   #reported: Disk | null = null;
 
   constructor(dataDir: string, deps: NodeDiskDeps) {
@@ -37,6 +38,7 @@ export class NodeDisk {
     this.#survey = new DiskSurvey(deps);
     const dir = workerDirOf(dataDir);
     const onRemoved = async (name: string, signal: AbortSignal): Promise<void> => {
+      // An image with this tag holds the files of a project, whose unpacked copy can now go too.
       if (name.includes(`:${FILES_TAG}`)) await deps.projectFiles.sweep(signal);
       // Report the exact figure: the leader orders no spare images while the last report is even
       // slightly above the limit.

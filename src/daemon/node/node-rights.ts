@@ -81,8 +81,10 @@ export class NodeRights {
     if (node === undefined && this.#removed.has(nodeId)) return true;
     // Without a leader, trust the caller: it may be the leader, with the entries that made it a manager.
     if (!this.#freshness.hasKnownLeader()) return false;
+    // An unknown node was removed if its certificate is so old that the state would have its row.
     if (node === undefined) return certificate.notBeforeMs + SURELY_RECORDED_MS < this.#stateTimeMs;
     if (effectiveRole(view, nodeId) === "manager" || node.certificatePem === "") return false;
+    // The state says worker. That is stale only if the certificate is newer than the recorded one.
     const { notBeforeMs } = validityOf(new X509Certificate(node.certificatePem));
     return certificate.notBeforeMs <= notBeforeMs;
   }
@@ -99,10 +101,11 @@ export class NodeRights {
   isLast(nodeId: string, certificate: X509Certificate): boolean {
     const { certificatePem = "" } = this.#store.view.table("nodes").get(nodeId) ?? {};
     const predecessor = this.#invalidPredecessors.get(nodeId);
-    return [
-      certificatePem,
-      predecessor && predecessor.untilMs > this.#stateTimeMs ? predecessor.pem : "",
-    ].some(pem => pem !== "" && new X509Certificate(pem).raw.equals(certificate.raw));
+    const isSame = (pem: string): boolean =>
+      pem !== "" && new X509Certificate(pem).raw.equals(certificate.raw);
+    if (isSame(certificatePem)) return true;
+    if (predecessor === undefined) return false;
+    return predecessor.untilMs > this.#stateTimeMs && isSame(predecessor.pem);
   }
 
   #noteRenewal({ id, before, after }: NodeEvent, nowMs: number): void {

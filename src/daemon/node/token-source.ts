@@ -43,6 +43,7 @@ export function tokenSource(deps: TokenSourceDeps): TokenSource {
             const text = `${NO_CROSS_SIGN}: ${errorMessage(error)}`;
             throw new SwarmError("internal", text, { rpc: "Internal" }, error);
           });
+      // The present root must sign the next. Without its key, only the external CA can do that.
       const externalSigner = present.keyPem === "" ? { crossSign } : {};
       const next = await nextRoot(present, given, { clock, rng, ...externalSigner });
       await tryChange(present, next, rootProbeDeps(urlsOf, signal, deps));
@@ -51,6 +52,7 @@ export function tokenSource(deps: TokenSourceDeps): TokenSource {
   };
 }
 
+/** What `tryRoot` and `tryChange` need to test a root: a way to sign a trial certificate with it. */
 function rootProbeDeps(
   urlsOf: AuthorityUrls,
   signal: AbortSignal,

@@ -308,6 +308,7 @@ export class WorkerSide {
     return new NodeHistory({ dir, nodeId, hostname: hostname(), bootedAtMs }, { ...deps, sources });
   }
 
+  /** The figures that the history has measured for the last minute. */
   get lastMinute(): readonly Measured[] {
     return this.#history.last;
   }
@@ -376,6 +377,7 @@ export class WorkerSide {
     return this.#dataPath.counts();
   }
 
+  /** Whether this host is sick, so that connections go to tasks on other hosts where possible. */
   get isDiverted(): boolean {
     return this.#dataPath.isDiverted();
   }

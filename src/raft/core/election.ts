@@ -6,7 +6,10 @@ import { type Message, NO_ID, type RaftId } from "./types.ts";
 /** The kind of election. `transfer` is a vote that the old leader has asked for, without a pre-vote. */
 export type Campaign = "pre-vote" | "vote" | "transfer";
 
-/** Counts a tick of a follower or candidate. Starts an election when the timer has run out. */
+/**
+ * Counts a tick of a follower or candidate. Starts an election when the timer has run out, if this node
+ * is `promotable`: a voter that is not restoring a snapshot.
+ */
 export function tickElection(state: RaftState): void {
   state.electionElapsed += 1;
   if (!state.promotable || !state.electionTimedOut()) return;
@@ -90,10 +93,10 @@ export function acceptsUnknownSender(state: RaftState, sender: RaftId): boolean 
 export function answerVote(state: RaftState, message: Message): void {
   const { from, index, logTerm, term } = message;
   const preVote = message.kind === "pre-vote";
-  const canVote =
-    state.vote === from ||
-    (state.vote === NO_ID && state.leaderId === NO_ID) ||
-    (preVote && term > state.term);
+  const isRepeated = state.vote === from;
+  const isUndecided = state.vote === NO_ID && state.leaderId === NO_ID;
+  const asksAboutLaterTerm = preVote && term > state.term;
+  const canVote = isRepeated || isUndecided || asksAboutLaterTerm;
   const reply = preVote ? "pre-vote-resp" : "vote-resp";
   if (!canVote || !state.log.isUpToDate({ index, term: logTerm })) {
     // A node that cannot be elected has no other way to report its commit index (see `learnCommit`).

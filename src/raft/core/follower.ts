@@ -9,6 +9,7 @@ import { type Message, NO_ID, type SnapshotMeta } from "./types.ts";
 export function handleAppend(state: RaftState, message: Message): void {
   const { from, index, logTerm, entries, commit } = message;
   const { log } = state;
+  // `index` precedes the new entries. Committed entries are known to match, so the leader may skip them.
   if (index < log.committed) {
     state.send("app-resp", from, { index: log.committed });
     return;

@@ -156,7 +156,8 @@ export function afterMembershipChange(state: RaftState): void {
     releaseReads(state);
     broadcastAppend(state);
   } else {
-    for (const [id] of state.tracker.members()) if (id !== state.id) sendAppend(state, id, false);
+    for (const [id] of state.tracker.members())
+      if (id !== state.id) sendAppend(state, id, { evenEmpty: false });
   }
   if (!state.tracker.isVoter(state.transferTarget)) state.transferTarget = NO_ID;
 }
@@ -171,7 +172,7 @@ export function startTransfer(state: RaftState, to: RaftId): void {
   state.transferTarget = to;
   state.note("transfer begun", to);
   if (progress.match === state.log.lastIndex) state.send("timeout-now", to);
-  else sendAppend(state, to, true);
+  else sendAppend(state, to, { evenEmpty: true });
 }
 
 /** Handles a message from a member whose progress is tracked. `ofMember` ignores other senders. */
@@ -199,11 +200,12 @@ function onRejected(state: RaftState, message: Message, progress: Progress): voi
   const hint = logTerm > 0 ? state.log.findConflictByTerm(rejectHint, logTerm).index : rejectHint;
   if (!progress.maybeDecrease(index, hint)) return;
   if (progress.state === "replicate") progress.becomeProbe();
-  sendAppend(state, from, true);
+  sendAppend(state, from, { evenEmpty: true });
 }
 
 function onAccepted(state: RaftState, message: Message, progress: Progress): void {
   const { from, index } = message;
+  // An answer that acknowledges nothing new is stale, unless it confirms the position being probed.
   const probed = progress.state === "probe" && progress.match === index;
   if (!progress.maybeUpdate(index) && !probed) return;
   advanceFlow(state, index, progress);
@@ -211,7 +213,7 @@ function onAccepted(state: RaftState, message: Message, progress: Progress): voi
     releaseReads(state);
     broadcastAppend(state);
   } else if (from !== state.id && progress.canBumpCommit(state.log.committed)) {
-    sendAppend(state, from, true);
+    sendAppend(state, from, { evenEmpty: true });
   }
   if (from === state.id) return;
   sendBurst(state, from);
@@ -220,7 +222,11 @@ function onAccepted(state: RaftState, message: Message, progress: Progress): voi
   }
 }
 
-/** Updates the member's flow control state after it has acknowledged entries up to `index`. */
+/**
+ * Updates the member's flow control state after it has acknowledged entries up to `index`. In "probe" the
+ * leader searches for the end of the member's log, in "replicate" it streams entries, and in "snapshot"
+ * it waits for a snapshot to arrive.
+ */
 function advanceFlow(state: RaftState, index: number, progress: Progress): void {
   if (progress.state === "replicate") {
     progress.inflights.freeUpTo(index);
@@ -239,8 +245,9 @@ const onHeartbeatResponse: MemberHandler = (state, message, progress) => {
   progress.recentlyActive = true;
   progress.resume();
   if (progress.match < state.log.lastIndex || progress.state === "probe") {
-    sendAppend(state, from, true);
+    sendAppend(state, from, { evenEmpty: true });
   }
+  // A heartbeat has a context only if reads wait for a quorum to confirm this leader.
   if (context === "") return;
   state.reads.acknowledge(from, context);
   for (const read of state.reads.takeConfirmed(state.tracker.membership.voters)) {

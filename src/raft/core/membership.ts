@@ -161,6 +161,7 @@ class Draft {
     return { ok: true, membership, fresh: this.#fresh };
   }
 
+  /** Marks an id that is not a member yet as fresh. */
   #learnOf(id: RaftId): void {
     if (this.#known.has(id)) return;
     this.#known.add(id);
@@ -186,6 +187,7 @@ class Draft {
     this.#incoming.delete(id);
     this.#learners.delete(id);
     this.#learnersNext.delete(id);
+    // An outgoing voter stays a member until the joint configuration ends.
     if (this.#outgoing.has(id)) return;
     this.#known.delete(id);
     this.#fresh.delete(id);
@@ -200,6 +202,7 @@ function sorted(ids: ReadonlySet<RaftId>): readonly RaftId[] {
   return [...ids].sort((a, b) => a - b);
 }
 
+/** The number of ids that are in only one of the sets. */
 function differing(a: ReadonlySet<RaftId>, b: ReadonlySet<RaftId>): number {
   const missing = (from: ReadonlySet<RaftId>, to: ReadonlySet<RaftId>): number =>
     [...from].filter(id => !to.has(id)).length;

@@ -13,7 +13,11 @@ const MAX_BURST = 1024;
  * `evenEmpty`, a message without entries is sent too, to carry the commit index. Returns false if
  * nothing was sent.
  */
-export function sendAppend(state: RaftState, to: RaftId, evenEmpty: boolean): boolean {
+export function sendAppend(
+  state: RaftState,
+  to: RaftId,
+  { evenEmpty }: { readonly evenEmpty: boolean },
+): boolean {
   const { log, config } = state;
   const progress = state.tracker.progress(to);
   if (progress === undefined || progress.paused) return false;
@@ -40,7 +44,7 @@ export function sendAppend(state: RaftState, to: RaftId, evenEmpty: boolean): bo
 /** Sends as much as the limits of unacknowledged messages allow. */
 export function sendBurst(state: RaftState, to: RaftId): void {
   for (let sent = 0; sent < MAX_BURST; sent += 1) {
-    if (!sendAppend(state, to, false)) return;
+    if (!sendAppend(state, to, { evenEmpty: false })) return;
   }
 }
 
@@ -56,7 +60,7 @@ function sendSnapshot(state: RaftState, to: RaftId, progress: Progress): boolean
 
 export function broadcastAppend(state: RaftState): void {
   for (const [id] of state.tracker.members()) {
-    if (id !== state.id) sendAppend(state, id, true);
+    if (id !== state.id) sendAppend(state, id, { evenEmpty: true });
   }
 }
 

@@ -23,8 +23,8 @@ const ELECTION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: ELECTION,
-        from: "    state.vote === from ||\n",
-        to: "    state.vote === from || !preVote ||\n",
+        from: "const isRepeated = state.vote === from;",
+        to: "const isRepeated = state.vote === from || !preVote;",
       },
     ],
   },
