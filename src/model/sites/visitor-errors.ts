@@ -112,9 +112,14 @@ function usualShare({ total, requests, errors }: SeenTraffic): number {
   return shareOf({ requests: total.requests - requests, errors: total.errors - errors });
 }
 
-/** The larger of the recent share of errors and the usual one. */
+/**
+ * The share of errors with which a change is compared: the recent one, or the usual one if that is larger.
+ * Errors that have ended excuse no share that is always a problem, or one bad release would hide the next.
+ */
 export function knownShare(traffic: SeenTraffic): number {
-  return Math.max(shareOf(traffic), usualShare(traffic));
+  const share = Math.max(shareOf(traffic), usualShare(traffic));
+  const haveEnded = failuresWithin(traffic, PAUSE_MS).length === 0;
+  return haveEnded ? Math.min(share, SHARE_ALWAYS / RISE_FACTOR) : share;
 }
 
 /** Whether the failures are still going on, and span more time than those of a restart. */

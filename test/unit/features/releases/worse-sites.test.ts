@@ -110,6 +110,17 @@ t.test(
   },
 );
 
+t.test("an outage that has ended does not excuse the errors of the next release", async t => {
+  const world = await shop();
+  visitAll(world, "/search", "/search", "/search");
+  world.programs.set("app:1", () => 500);
+  await world.run(120);
+  world.programs.delete("app:1");
+  await world.run(45);
+  await release(world, "app:search");
+  t.match(world.release, { state: "deployed", sites: { blame: { reason: /most at \/search/ } } });
+});
+
 t.test("errors do not seem to end while the leader's readings are late", async t => {
   for (let phase = 0; phase < 10; phase += 1) {
     const world = await shop();
