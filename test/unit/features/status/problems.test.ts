@@ -425,6 +425,15 @@ t.test("updates, runs and data", async t => {
   t.same(new Cluster().add({ volumeNote, desiredState: "shutdown" }).add().lines(), []);
 });
 
+t.test("a site whose only task has been starting for a minute is a problem", async t => {
+  const cluster = new Cluster().add({ status: aStatus("starting") });
+  const sites = [{ ...SITE, running: 0, problem: "no task is ready" }];
+  t.strictSame(cluster.lines({ sites }), ["note: a.test has a problem: no task is ready"]);
+  t.strictSame(cluster.after(1).lines({ sites }), [
+    "warning: a.test has a problem: no task is ready",
+  ]);
+});
+
 t.test("sites, certificates and keys", async t => {
   const cluster = new Cluster().add();
   t.same(cluster.lines({ sites: [SITE] }), ["urgent: a.test has a problem: 5xx"]);

@@ -10,6 +10,7 @@ import { isStopped } from "../../../../model/service/stopping.ts";
 import { CONSEQUENCES } from "../../../../model/sites/consequences.ts";
 import { nextHealth } from "../../../../model/sites/health.ts";
 import {
+  LASTING_ERRORS_MS,
   SETTLING_MS,
   SUSPECTED_MS,
   SUSPECTED_SHARE,
@@ -94,7 +95,7 @@ export function siteProblems(
       const isConsequence = mayBeConsequence && stacksOnDownHosts.has(stackAt(problem.owner));
       return isConsequence ? { ...problem, cause: "down" } : problem;
     };
-    const ofSites = faults.flatMap(alike => faultProblem(view, alike));
+    const ofSites = faults.flatMap(alike => faultProblem(view, alike, nowMs));
     const all = [...ofSites, ...ejected, ...ofVisitors].map(withCause);
     return isExplained ? all.map(problem => ({ ...problem, level: "note" as const })) : all;
   });
@@ -144,8 +145,24 @@ function isBeingReplaced(view: StateView, { serviceId }: SiteView): boolean {
   return wanted.some(task => task.clientWait) && !wanted.some(task => isServing(view, task));
 }
 
-/** One problem for sites with the same fault. Only a note if the site is not expected to work now. */
-function faultProblem(view: StateView, [site, ...others]: readonly SiteView[]): readonly Problem[] {
+/** Only a note if the site is not expected to work now, unless its start takes longer than usual. */
+function levelOfFault(view: StateView, site: SiteView, nowMs: number): Problem["level"] {
+  if (site.isInMaintenance) return "note";
+  if (site.running > 0) return isBeingReplaced(view, site) ? "note" : "urgent";
+  const tasks = view.tasksOfService(site.serviceId);
+  const starting = tasks.find(({ status }) => status.state === "starting");
+  if (starting === undefined) return "note";
+  // A new task may have waited long while the old one still served.
+  const sinceMs = Math.max(starting.createdAtMs, ...tasks.map(({ endedAtMs }) => endedAtMs));
+  return nowMs - sinceMs >= LASTING_ERRORS_MS ? "warning" : "note";
+}
+
+/** One problem for sites with the same fault. */
+function faultProblem(
+  view: StateView,
+  [site, ...others]: readonly SiteView[],
+  nowMs: number,
+): readonly Problem[] {
   if (site === undefined) return [];
   const name = routeKey(site);
   const more = others.length === 0 ? "has" : `and ${plural(others.length, "other name")} have`;
@@ -153,10 +170,7 @@ function faultProblem(view: StateView, [site, ...others]: readonly SiteView[]): 
     {
       key: `site/${name}`,
       kind: "site",
-      level:
-        site.running === 0 || site.isInMaintenance || isBeingReplaced(view, site)
-          ? "note"
-          : "urgent",
+      level: levelOfFault(view, site, nowMs),
       text: `${name} ${more} a problem`,
       detail: site.problem,
       command: "swarmd edge ls",
