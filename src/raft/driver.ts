@@ -78,6 +78,7 @@ export class RaftDriver implements RaftNode {
   #leadership: LeadershipEvent;
   /** Resolves with the reason to wake up. */
   #wakeup: Deferred<"message" | "other"> | null = null;
+  /** Whether work has arrived during the current pass of the loop, which must then not sleep. */
   #woken = false;
   #hasCheckedOnlyVoter = false;
   #isHandlingReady = false;
@@ -309,8 +310,8 @@ export class RaftDriver implements RaftNode {
     try {
       step();
       // Announce a loss of leadership without waiting for a slow write: it need not be durable.
-      if (this.#ticksStuck > 0 && this.#isHandlingReady && this.#core.status().role === "follower")
-        this.#announceLeadership();
+      const isWriteSlow = this.#ticksStuck > 0 && this.#isHandlingReady;
+      if (isWriteSlow && this.#core.status().role === "follower") this.#announceLeadership();
       this.#wake(reason);
     } catch (error) {
       this.#failed.reject(error);

@@ -4,7 +4,8 @@ import { firstUnknown, managerWithout } from "../model/validation/state-features
 
 /**
  * Keeps the log readable for all managers. On the leader, it refuses changes that a manager could not
- * read, and new managers that could not read the log.
+ * read, and new managers that could not read the log. A feature names content of the state that older
+ * releases cannot read.
  */
 export class FeatureGate {
   readonly #view: StateView;

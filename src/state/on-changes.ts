@@ -89,11 +89,12 @@ function watch(
   { tables, concerns }: Pick<Duty, "tables" | "concerns">,
   listener: () => void,
 ): () => void {
+  const isRelevant = (event: RowEvent): boolean =>
+    tables.includes(event.table) && (concerns?.(event) ?? true);
   const stops = [
     store.onRestore(listener),
     store.onCommit(({ events }) => {
-      if (events.some(event => tables.includes(event.table) && concerns?.(event) !== false))
-        listener();
+      if (events.some(isRelevant)) listener();
     }),
   ];
   return () => {

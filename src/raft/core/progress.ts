@@ -121,7 +121,10 @@ export class Progress {
     this.#sentCommit = commit;
   }
 
-  /** Whether `commit` is higher than what the member has been told. */
+  /**
+   * Whether telling the member about `commit` is of use: it is higher than what the member has been told,
+   * and the member was sent entries beyond that.
+   */
   canBumpCommit(commit: number): boolean {
     return commit > this.#sentCommit && this.#sentCommit < this.next - 1;
   }
@@ -150,6 +153,7 @@ export class Progress {
       this.#boundSentCommit();
       return true;
     }
+    // Only one position is probed at a time, so the rejection of another is outdated.
     if (this.next - 1 !== rejected) return false;
     this.next = Math.max(Math.min(rejected, hint + 1), this.match + 1);
     this.#boundSentCommit();

@@ -84,10 +84,15 @@ export class RaftCore implements RaftCoreApi {
 
   /** Whether a message is malformed, for another node, or from an unknown member. */
   #isForeign({ kind, from, to, term }: Message): boolean {
-    if (TERMLESS_KINDS.has(kind) !== (term === 0)) return true;
+    const needsTerm = !TERMLESS_KINDS.has(kind);
+    const hasTerm = term !== 0;
+    if (needsTerm !== hasTerm) return true;
     if (LOCAL_KINDS.has(kind)) return false;
-    if (to !== this.id || from === this.id || from === NO_ID) return true;
-    if (this.#state.tracker.progress(from) !== undefined) return false;
+    const isFromPeer = from !== this.id && from !== NO_ID;
+    if (to !== this.id || !isFromPeer) return true;
+    const isFromMember = this.#state.tracker.progress(from) !== undefined;
+    if (isFromMember) return false;
+    // An answer from an unknown sender never counts, but a request may.
     return RESPONSE_KINDS.has(kind) || !acceptsUnknownSender(this.#state, from);
   }
 

@@ -73,6 +73,7 @@ export function broadcastHeartbeat(state: RaftState): void {
   const context = state.reads.startRound(state.id);
   for (const [id, progress] of state.tracker.members()) {
     if (id === state.id) continue;
+    // A member must not commit entries that it may not have.
     const commit = Math.min(progress.match, state.log.committed);
     const isUpToDate = progress.recentlyActive && progress.hasAll(state.log.lastIndex);
     const noAnswer = isUpToDate && context === "" && state.config.answerAllHeartbeats !== true;
@@ -109,6 +110,7 @@ export function maybeCommit(state: RaftState): boolean {
   const before = log.committed;
   if (!Number.isFinite(index) || index <= before || log.term(index) !== term) return false;
   log.commitTo(index);
+  // Only this leader's own proposals were counted as uncommitted.
   const own = log
     .slice(before + 1, index, Number.POSITIVE_INFINITY)
     .filter(entry => entry.term === term);

@@ -58,7 +58,7 @@ export class Tracker {
   /**
    * Changes the membership. Remaining members keep their progress. A new member is first probed at the
    * end of the leader's log, and counts as active until the next quorum check, because it has had no
-   * chance to answer.
+   * chance to answer. The members in `fresh` count as new even if they were members before.
    */
   switchTo(membership: Membership, fresh: ReadonlySet<RaftId>, lastIndex: number): void {
     this.#membership = membership;

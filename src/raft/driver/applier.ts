@@ -151,6 +151,7 @@ export class Applier {
     return conf;
   }
 
+  /** The node id and address of a changed member: from the change, else from the state, else empty. */
   #peerOf(change: ConfChange, raftId: number): PeerInfo {
     const decoded = decodePeer(change.context);
     if (decoded?.raftId === raftId) return decoded;

@@ -38,6 +38,7 @@ export class Attendance {
     if (raftId === core.id) return true;
     if (!transport.reachable(raftId) || cannotWrite?.(raftId)) return false;
     const heardAtMs = this.#heardAtMs.get(raftId);
+    // Silence counts only on the leader, and only for a member that it has heard from in this term.
     if (leadership().role !== "leader" || heardAtMs === undefined) return true;
     return clock.monoMs() - heardAtMs < SILENT_ELECTIONS * electionMs(options);
   }

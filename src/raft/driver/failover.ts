@@ -20,6 +20,7 @@ const MAX_TRIES = 5;
 export class Failover {
   readonly #context: DriverContext;
   #timer: Timer | null = null;
+  /** How often a lost connection has started an election, for metrics. */
   started = 0;
 
   constructor(context: DriverContext) {
@@ -42,7 +43,7 @@ export class Failover {
     this.#timer = null;
   }
 
-  /** The position of this member among the remaining voters. */
+  /** The position of this member among the voters without `lost`. With `NO_ID`, among all voters. */
   #rank(lost: RaftId): number {
     const { id, conf } = this.#context.core.status();
     const voters = conf.voters.filter(voter => voter !== lost).sort((a, b) => a - b);

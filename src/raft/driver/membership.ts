@@ -51,6 +51,7 @@ export class Membership {
   async remove(raftId: RaftId, signal: AbortSignal): Promise<void> {
     this.#requireLeader();
     if (raftId === this.#context.core.id) {
+      // A leader does not remove itself. It hands over, and the caller asks the new leader.
       this.#checkRemoval(raftId);
       await this.#deps.handover.transfer(signal);
       throw notLeader(this.#context);
@@ -93,9 +94,11 @@ export class Membership {
     return known ?? { raftId, nodeId: "", addr: "" };
   }
 
+  /** Adds a new member as a learner, or updates the address of an existing member. */
   async #add(peer: PeerInfo, signal: AbortSignal): Promise<void> {
     this.#requireLeader();
     const members = this.#context.stateMachine.members();
+    // A Raft id and a node belong together, so a member that shares only one of the two is a conflict.
     const clash = members.find(
       member => (member.raftId === peer.raftId) !== (member.nodeId === peer.nodeId),
     );
@@ -213,6 +216,7 @@ function hasCaughtUp(peer: ProgressStatus, lastIndex: number): boolean {
   );
 }
 
+/** Waits until a proposed change is applied. If the caller gives up first, the outcome is unknown. */
 async function settledWithin(applied: Promise<unknown>, signal: AbortSignal): Promise<void> {
   try {
     await withSignal(applied, signal);

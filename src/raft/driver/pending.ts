@@ -50,6 +50,7 @@ export class PendingEntries {
 
   /** Like `wait`, for callers with a callback. */
   track(index: number, term: number, waiter: EntryWaiter): void {
+    // An earlier waiter at this index is from an earlier term, and its entry was replaced in this log.
     this.#pending.get(index)?.waiter.reject(unknownOutcome("leadership changed"));
     this.#pending.set(index, { term, waiter });
   }
@@ -60,7 +61,7 @@ export class PendingEntries {
     this.#pending.delete(index);
     if (pending.term === term) pending.waiter.resolve(result);
     else pending.waiter.reject(notWritten());
-    this.#removed();
+    this.#resolveIfDrained();
   }
 
   /**
@@ -73,7 +74,7 @@ export class PendingEntries {
       this.#pending.delete(at);
       waiter.reject(unknownOutcome("the managers continued without this one"));
     }
-    this.#removed();
+    this.#resolveIfDrained();
   }
 
   /** Called when this member stops leading in `term`. Its waiters are rejected after `GRACE_MS`. */
@@ -99,7 +100,7 @@ export class PendingEntries {
     const all = [...this.#pending.values()];
     this.#pending.clear();
     for (const { waiter } of all) waiter.reject(error);
-    this.#removed();
+    this.#resolveIfDrained();
   }
 
   #rejectUpTo(term: number): void {
@@ -108,10 +109,10 @@ export class PendingEntries {
       this.#pending.delete(index);
       pending.waiter.reject(unknownOutcome("leadership was lost before a quorum confirmed it"));
     }
-    this.#removed();
+    this.#resolveIfDrained();
   }
 
-  #removed(): void {
+  #resolveIfDrained(): void {
     if (this.#pending.size > 0) return;
     this.#drained?.resolve();
     this.#drained = null;

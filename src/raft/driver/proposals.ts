@@ -139,6 +139,7 @@ export class Proposals {
     if (this.#settle(proposal)) proposal.deferred.reject(error);
   }
 
+  /** Ends the bookkeeping of a proposal. Returns false if its caller already has an outcome. */
   #settle(proposal: Proposal): boolean {
     if (proposal.settled) return false;
     proposal.settled = true;

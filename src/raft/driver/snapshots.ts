@@ -119,6 +119,7 @@ export class Snapshots {
     try {
       const snapshot = await this.#snapshotWithReceiver(message);
       log.info("sending a snapshot", { to: message.to, index: snapshot.index });
+      // Each iteration reads the file anew, because a resumed transfer starts from the beginning.
       const chunks = { [Symbol.asyncIterator]: () => iterate(storage.readSnapshot(snapshot)) };
       await transport.sendSnapshot({ ...message, snapshot }, chunks, this.#signal);
       this.sent += 1;

@@ -80,8 +80,11 @@ export class Ticker {
       this.#countUntil(this.#wakeMs);
       const nowMs = this.#clock.monoMs();
       this.#fire(nowMs - this.#wakeMs);
-      const laterMs = this.#wakeMs + tickMs;
-      if (this.#timer !== null) this.#arm(laterMs > nowMs ? laterMs : nowMs + tickMs);
+      // The tick may have called `stop`.
+      if (this.#timer === null) return;
+      const regularMs = this.#wakeMs + tickMs;
+      const isMissed = regularMs <= nowMs;
+      this.#arm(isMissed ? nowMs + tickMs : regularMs);
     });
   }
 

@@ -61,7 +61,7 @@ export class BlockLog {
     if (at < 0) return [];
     const cut = this.#blocks.splice(at);
     assert(cut[0]?.first === first, `a block begins at ${first}`);
-    this.#startChain = at === 0 ? cut[0].previousChain : this.#startChain;
+    if (at === 0) this.#startChain = cut[0].previousChain;
     this.#lastIndex = first - 1;
     return cut;
   }

@@ -55,6 +55,7 @@ export const nodeFiles: Files = {
 async function ensureDir(dir: string): Promise<void> {
   const firstCreated = await mkdir(dir, { recursive: true, mode: DIR_MODE });
   if (firstCreated === undefined) return;
+  // Sync the parent of each new folder, from the deepest up to the one that existed before.
   const top = dirname(firstCreated);
   for (let at = dirname(dir); ; at = dirname(at)) {
     await syncDir(at);

@@ -116,7 +116,8 @@ export async function loadLog(db: LogDb, sealer: Sealer): Promise<LoadedLog | nu
   const snapshot = await readMeta<SnapshotRecord>(db, SNAPSHOT_KEY, "snapshot record");
   const blocks = new BlockLog();
   const after = snapshot?.meta.index ?? 0;
-  blocks.reset((snapshot?.from ?? after + 1) - 1, snapshot?.chain ?? 0);
+  const firstIndex = snapshot?.from ?? after + 1;
+  blocks.reset(firstIndex - 1, snapshot?.chain ?? 0);
   const all = await loadEntries(db, sealer, blocks);
   checkStart(snapshot, all, blocks);
   const entries = all.filter(entry => entry.index > after);
@@ -174,7 +175,9 @@ function checkStart(
   }
   const last = entries.findLast(entry => entry.index <= index);
   const next = entries.find(entry => entry.index > index);
-  if ((last !== undefined && last.term !== term) || (next !== undefined && next.term < term)) {
+  const endsInOtherTerm = last !== undefined && last.term !== term;
+  const continuesInEarlierTerm = next !== undefined && next.term < term;
+  if (endsInOtherTerm || continuesInEarlierTerm) {
     throw damaged(`entry ${index}`, "its term is not that of the snapshot that ends with it");
   }
 }

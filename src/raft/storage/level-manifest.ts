@@ -8,6 +8,7 @@ const BLOCK_BYTES = 32 << 10;
 const PIECE_HEAD_BYTES = 7;
 const LENGTH_AT = 4;
 const TYPE_AT = 6;
+/** The types of piece that end a record: its only piece, or the last of several. */
 const FULL = 1;
 const LAST = 4;
 const MAX_VARINT_BYTES = 8;
@@ -55,14 +56,14 @@ const skipNumber: ReadField = cursor => cursor.varint() !== null;
 
 /** The reader for each field, by tag. A reader returns false if its field is malformed. */
 const FIELDS: ReadonlyMap<number, ReadField> = new Map<number, ReadField>([
-  [1, cursor => cursor.skipBytes()],
-  [2, skipNumber],
-  [3, skipNumber],
-  [4, skipNumber],
-  [5, cursor => cursor.varint() !== null && cursor.skipBytes()],
+  [1, cursor => cursor.skipBytes()], // The comparator's name.
+  [2, skipNumber], // The log's number.
+  [3, skipNumber], // The next file number.
+  [4, skipNumber], // The last sequence number.
+  [5, cursor => cursor.varint() !== null && cursor.skipBytes()], // A level and its compaction key.
   [6, tableDeleted],
   [7, tableAdded],
-  [9, skipNumber],
+  [9, skipNumber], // The previous log's number.
 ]);
 
 function tableDeleted(cursor: Cursor, live: Set<number>): boolean {
@@ -76,6 +77,7 @@ function tableAdded(cursor: Cursor, live: Set<number>): boolean {
   const [level, table, size] = [cursor.varint(), cursor.varint(), cursor.varint()];
   if (level === null || table === null || size === null) return false;
   live.add(table);
+  // The table's smallest and largest key.
   return cursor.skipBytes() && cursor.skipBytes();
 }
 

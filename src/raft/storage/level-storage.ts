@@ -76,7 +76,11 @@ function newLevelDb(dir: string): LogDb {
   });
 }
 
-/** `RaftStorage` with LevelDB for the log, and plain files for snapshots. */
+/**
+ * `RaftStorage` with LevelDB for the log, and plain files for snapshots. Entries are stored in blocks,
+ * whose checksums form a chain. Writes are numbered (`sequence`), and a separate file, the watermark, has
+ * a recent number, which reveals at the next start if LevelDB has lost synced writes.
+ */
 export class LevelRaftStorage implements RaftStorage {
   readonly #options: LevelStorageOptions;
   readonly #sealer: Sealer;
@@ -123,6 +127,7 @@ export class LevelRaftStorage implements RaftStorage {
 
   open(expected: StorageIdentity): Promise<StoredState | null> {
     if (!this.#options.readOnly) return this.#openAt(this.#logDir, expected);
+    // LevelDB writes when it opens, so on a full disk the log is read from a temporary copy.
     return withLevelCopy(this.#logDir, copy =>
       this.#openAt(copy, expected).finally(() => this.close()),
     );
@@ -291,6 +296,7 @@ export class LevelRaftStorage implements RaftStorage {
     operations.push({ type: "put", key: SNAPSHOT_KEY, value: encodeMeta(this.#snapshot) });
   }
 
+  /** Adds the operations that store the batch's entries. Returns the size of the new blocks. */
   async #putEntries(batch: AppendBatch, operations: LogOperation[]): Promise<number> {
     const first = batch.entries[0];
     if (first === undefined) return 0;

@@ -89,6 +89,7 @@ function tableDamage(table: Buffer): string | null {
 function blockAt(table: Buffer, { offset, size }: Handle): Buffer | null {
   const end = offset + size;
   if (end + TRAILER_BYTES > table.length - FOOTER_BYTES) return null;
+  // The checksum covers the type byte too. LevelDB stores it masked: rotated, plus a constant.
   const crc = crc32c(table.subarray(offset, end + 1));
   const masked = (((crc >>> 15) | (crc << 17)) + CRC_MASK_DELTA) >>> 0;
   return masked === table.readUInt32LE(end + 1) ? table.subarray(offset, end) : null;

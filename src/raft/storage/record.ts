@@ -67,6 +67,7 @@ export function encodeBlocks(
   for (let at = 0; at < entries.length; ) {
     let bytes = 0;
     let end = at;
+    // Advance `end` past the entries that fit into one block, which takes at least one.
     for (let entry = entries[at]; entry !== undefined; end += 1, entry = entries[end]) {
       bytes += packedBytes(entry);
       if (end > at && bytes > MAX_BLOCK_BYTES) break;

@@ -45,6 +45,7 @@ export interface GrpcTransportDeps {
 }
 
 interface Move {
+  /** The address that the log still has. */
   readonly from: string;
   readonly to: PeerInfo;
 }
@@ -203,6 +204,7 @@ export class GrpcRaftTransport implements RaftTransport {
     const move = this.#moved.get(peer.raftId);
     if (move === undefined) return peer;
     if (move.from === peer.addr) return move.to;
+    // The address in the log has changed since the move, so the log is right again.
     this.#moved.delete(peer.raftId);
     return peer;
   }

@@ -183,6 +183,7 @@ export class Inbound {
         handler.onMessage(message);
       }
     }
+    // An empty batch is a hello or a ping, and only those are acknowledged.
     if (batch.messages.length === 0) stream.call.write({ batches: stream.batches });
   }
 

@@ -83,6 +83,7 @@ export class PeerSender {
   readonly #queue = new SendQueue();
   readonly #backoff: Backoff;
   #connection: Connection | null = null;
+  /** The next ping while connected, else the next reconnect; after `closeAfterFlush`, the final close. */
   #timer: Timer | null = null;
   #noticeTimer: Timer | null = null;
   #flushing = false;
@@ -249,7 +250,8 @@ export class PeerSender {
       }
       const isHeard = nowMs - connection.lastHeardMs < PING_EVERY_MS;
       const isProven = nowMs - connection.lastAckMs < PROVE_EVERY_MS;
-      if (!connection.blocked && !(isHeard && isProven)) this.#write(connection, []);
+      const needsPing = !isHeard || !isProven;
+      if (needsPing && !connection.blocked) this.#write(connection, []);
       this.#armPing(connection);
     };
     this.#timer?.cancel();

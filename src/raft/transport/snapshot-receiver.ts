@@ -151,6 +151,7 @@ export class SnapshotReceiver {
       this.#crc = crc32c(body.value, this.#crc);
       return;
     }
+    // This is the trailer, with the size and checksum of the whole snapshot.
     if (body.value.bytes !== this.#bytes || body.value.crc32c !== this.#crc) {
       throw new Refusal(status.DATA_LOSS, "the snapshot's checksum is wrong");
     }

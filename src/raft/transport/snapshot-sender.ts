@@ -76,6 +76,7 @@ function isPermanent(error: unknown): boolean {
   return error instanceof Error && "code" in error && PERMANENT_REFUSALS.has(error.code);
 }
 
+/** Asks the receiver how much of this snapshot it has kept from an earlier attempt. */
 function askForPart(client: RaftClient, job: SnapshotJob, clock: Clock): Promise<SnapshotPart> {
   const { clusterId, message } = job;
   const snapshot = message.snapshot === null ? undefined : metaToWire(message.snapshot);

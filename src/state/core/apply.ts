@@ -161,6 +161,7 @@ function applyChange(draft: Draft, change: Change): Refusal | null {
     const refusal = checkVersion(row, `${table} ${id}`, change.ifVersion);
     if (refusal !== null) return refusal;
   }
+  // Without `ifVersion`, a change of a row that is gone is skipped.
   if (row === undefined) return null;
   if (change.op === "update") return draft.write(table, change.row, row);
   if (change.op === "patch") return draft.write(table, row, row, change.fields);

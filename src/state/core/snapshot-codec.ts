@@ -10,7 +10,7 @@ import { StateTables, type StateTablesOptions } from "./tables.ts";
 
 /** Encodes the whole state as a Raft snapshot, and decodes it. The format is lines of JSON; see `lines`. */
 
-/** The format of a state without state features. Every release can read it. */
+/** The format of a state without features, which name content that older releases cannot read. */
 const PLAIN_FORMAT = 1;
 /** The format of a state whose header names its features. Older releases refuse it. */
 const FEATURES_FORMAT = 2;

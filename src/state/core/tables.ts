@@ -99,6 +99,7 @@ export class Index<Row extends RowMeta> implements RowIndex<Row> {
       if (to !== null && after !== undefined) this.#add(to, after.id);
       return;
     }
+    // The key is the same, so only the cached row, if there is one, must be replaced.
     const rows = to === null ? null : (this.#buckets.get(to)?.rows ?? null);
     if (rows !== null && after !== undefined) rows[positionOf(rows, after.id)] = after;
   }
@@ -330,10 +331,13 @@ export class StateTables implements StateView {
   readonly #volumesOfSlot = this.#tables.volumes.addIndex({
     keyOf: row => `${row.serviceName}.${row.slot}`,
   });
+  /** A companion is a service that runs beside a main service. The key is the name of that one. */
   readonly #companions = this.#tables.services.addIndex({
     keyOf: row => (row.pendingDelete ? null : mainNameOf(row.spec.Labels ?? {})),
   });
   readonly #volumesNamed = this.#tables.volumes.addIndex({ keyOf: row => row.name });
+  // Services by the names that they refer to: the services that they start after, the services in their
+  // affinity rules, the volumes that they mount, and the host names in their labels.
   readonly #dependents = new ServiceNamesIndex(({ spec }) => awaitedNames(spec));
   readonly #neighbours = new ServiceNamesIndex(({ spec }) => affinityNames(spec));
   readonly #mounting = new ServiceNamesIndex(unlessMalformed(volumeNamesOf));

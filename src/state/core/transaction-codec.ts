@@ -7,7 +7,10 @@ import { TASK_STATES } from "../../model/state/task-state.ts";
 import { featuresIn, firstUnknown, STATE_FEATURES } from "../../model/validation/state-features.ts";
 import { checkFeatures } from "./check-features.ts";
 
-/** Encodes transactions as entries of the Raft log, and decodes and validates them. */
+/**
+ * Encodes transactions as entries of the Raft log, and decodes and validates them. A state feature names
+ * content of the state that older releases cannot read.
+ */
 
 /** The format of an entry without state features. Every release can read it. */
 const PLAIN_FORMAT = 1;
@@ -118,11 +121,16 @@ function isTaskPart(fields: Record<string, unknown>): boolean {
   return desiredState === undefined || STATES.has(String(desiredState));
 }
 
-function isRow(table: unknown, row: unknown, whole: boolean): boolean {
-  if (!isRecord(row) || (whole && !isName(row["id"]))) return false;
+/** Checks a whole row, as `create` and `update` have it. */
+function isRow(table: unknown, row: unknown): boolean {
+  if (!isRecord(row) || !isName(row["id"])) return false;
   if (table !== "tasks") return true;
-  const complete = row["status"] !== undefined && row["desiredState"] !== undefined;
-  return isTaskPart(row) && (complete || !whole);
+  return isTaskPart(row) && row["status"] !== undefined && row["desiredState"] !== undefined;
+}
+
+/** Checks the fields of a `patch`, all of which are optional. */
+function isPatch(table: unknown, fields: unknown): boolean {
+  return isRecord(fields) && (table !== "tasks" || isTaskPart(fields));
 }
 
 type ChangeCheck = (change: Record<string, unknown>) => boolean;
@@ -136,15 +144,13 @@ function hasOptionalVersion(change: Record<string, unknown>): boolean {
 }
 
 const CHANGE_CHECKS: { readonly [Op in Change["op"]]: ChangeCheck } = {
-  create: change => hasTable(change) && isRow(change["table"], change["row"], true),
+  create: change => hasTable(change) && isRow(change["table"], change["row"]),
   update: change =>
-    hasTable(change) &&
-    isRow(change["table"], change["row"], true) &&
-    isVersion(change["ifVersion"]),
+    hasTable(change) && isRow(change["table"], change["row"]) && isVersion(change["ifVersion"]),
   patch: change =>
     hasTable(change) &&
     isName(change["id"]) &&
-    isRow(change["table"], change["fields"], false) &&
+    isPatch(change["table"], change["fields"]) &&
     hasOptionalVersion(change),
   delete: change => hasTable(change) && isName(change["id"]) && hasOptionalVersion(change),
   taskStatus: change => isName(change["id"]) && isStatus(change["status"]),

@@ -79,10 +79,12 @@ export class Feed {
     try {
       const isOtherCluster = cluster !== "" && cluster !== this.#cluster;
       const missed = since === null || isOtherCluster ? null : this.#commitsAfter(since);
+      // The reader has the state up to this index, so the watch's commits up to it are skipped.
       let index = store.view.index;
       if (missed === null) yield* this.#snapshot();
       else yield this.#readyLine("resumed", since ?? 0) + missed.map(this.#textOf).join("");
       for await (const event of this.#withStatus(watch)) {
+        // A string is a status line. "resync" means that commits were lost, so the reader starts over.
         if (typeof event === "string") yield event;
         else if (event.kind === "resync") {
           index = store.view.index;
@@ -125,6 +127,7 @@ export class Feed {
     const now = this.#deps.store.view.index;
     const [oldest] = this.#recent;
     if (index === now) return [];
+    // The reader is ahead of this manager, or the commit after its index is not kept.
     if (index > now || oldest === undefined || oldest.index > index + 1) return null;
     return this.#recent.filter(commit => commit.index > index);
   }

@@ -57,11 +57,11 @@ type RowOf<T extends RowEvent["table"]> = NonNullable<
  */
 export function changesOf({ events }: Pick<Commit, "events">): FeedChange[] {
   return events.flatMap<FeedChange>(({ table, before, after }) => {
-    const [old, next] = [before, after].map(row =>
-      row === null ? null : objectChange(table, row),
-    );
-    if (next) return old && deepEqual(old.object, next.object) ? [] : [next];
-    return old ? [{ kind: "gone", type: old.type, id: old.object.id }] : [];
+    const old = before === null ? null : objectChange(table, before);
+    const next = after === null ? null : objectChange(table, after);
+    if (old === null) return next === null ? [] : [next];
+    if (next === null) return [{ kind: "gone", type: old.type, id: old.object.id }];
+    return deepEqual(old.object, next.object) ? [] : [next];
   });
 }
 

@@ -201,7 +201,8 @@ export function feedService(service: Service): FeedService | null {
  */
 function servedAt({ spec, endpoint }: Service): readonly string[] {
   const { hostRoutes, traefikRoutes } = readService(spec);
-  const routes = hostRoutes.length > 0 || endpoint.edge === undefined ? hostRoutes : traefikRoutes;
+  const usesTraefikLabels = hostRoutes.length === 0 && endpoint.edge !== undefined;
+  const routes = usesTraefikLabels ? traefikRoutes : hostRoutes;
   return routes.map(routeKey);
 }
 
@@ -210,7 +211,9 @@ function feedUpdate(
   { state, message, startedAtMs, completedAtMs }: UpdateStatus,
 ): FeedUpdate {
   // While a newer update waits for other services, the status still describes the spec that is running.
-  const firstVersion = Math.min(firstVersionOfUpdate(service), service.startWait?.runs || Infinity);
+  // `runs` is the version of that spec, or 0 if none is running.
+  const runningVersion = service.startWait?.runs || Infinity;
+  const firstVersion = Math.min(firstVersionOfUpdate(service), runningVersion);
   return { state, message, startedAtMs, completedAtMs, firstVersion };
 }
 

@@ -17,7 +17,8 @@ export interface ServiceCounts {
 export function serviceCounts({ tables }: Picture): ReadonlyMap<string, ServiceCounts> {
   const counts = new Map([...tables.service.keys()].map(id => [id, new TaskCounts()]));
   for (const task of tables.task.values()) {
-    counts.get(task.serviceId)?.add(counted(task), isSilent(tables.node.get(task.nodeId)?.state));
+    const isNodeSilent = isSilent(tables.node.get(task.nodeId)?.state);
+    counts.get(task.serviceId)?.add(counted(task), isNodeSilent);
   }
   return new Map(
     [...tables.service.values()].map(({ id, mode, replicas }) => {
