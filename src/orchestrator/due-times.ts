@@ -79,6 +79,7 @@ function everyPeriod(expression: string, period: string): DueTimes {
 
 function checkTimezone(timezone: string): void {
   try {
+    // The constructor throws for an unknown time zone.
     new Intl.DateTimeFormat("en", { timeZone: timezone });
   } catch {
     throw refusal(`unknown time zone '${timezone}': use a name such as Europe/Berlin`);

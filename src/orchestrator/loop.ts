@@ -198,6 +198,8 @@ export class PlannerLoop {
           batch = await this.#flush(plannerIndex, batch, signal);
           await this.#stalls.pause(signal);
         }
+        // A plan is submitted alone if other plans depend on its result, or if it has failed before and could
+        // make the whole batch fail.
         const needsOwnBatch =
           planner.keysAreIndependent !== true || this.#queue.hasFailed(plannerIndex, key);
         if (needsOwnBatch) batch = await this.#flush(plannerIndex, batch, signal);
@@ -228,6 +230,7 @@ export class PlannerLoop {
     let current = batch;
     for (const change of plan.changes) {
       if (current.add(key, change)) continue;
+      // The batch is full. Independent changes need not wait until it is committed.
       if (independent) {
         inFlight.push(this.#flush(plannerIndex, current, signal));
         if (inFlight.length >= MAX_BATCHES_IN_FLIGHT) await allOf(inFlight.splice(0));

@@ -38,6 +38,7 @@ export class Watch {
 
   /** The watched time so far: for this node, or for the cluster if `nodeId` is empty. */
   forMs(nodeId: string): number {
+    // Called for its effect: a jump of the clock restarts the watch.
     this.jumps();
     const steadyMs = this.#clock.monoMs() - this.#beganAtMonoMs;
     return Math.floor(nodeId === "" ? steadyMs : Math.min(steadyMs, this.#heardForMs(nodeId)));

@@ -48,6 +48,7 @@ function planService(view: StateView, key: string, ctx: PlanContext): Plan {
   if (service === undefined) return EMPTY_PLAN;
   if (service.pendingDelete) return planRemoval(view, service);
   const { main, mode, isJob } = readService(service.spec);
+  // Companions have their own planner. A stopped service keeps running while its dependents are ending.
   if (main !== null || outlastsStop(view, service)) return EMPTY_PLAN;
   const running = withRunningSpec(view, service);
   const draft = new ServiceDraft(view, running, ctx);
@@ -65,6 +66,10 @@ function planService(view: StateView, key: string, ctx: PlanContext): Plan {
   return draft.finish();
 }
 
+/**
+ * How each mode plans its tasks. The second argument of `planUpdate` limits it to some slots; null means
+ * all.
+ */
 const STAGES: { readonly [Mode in ModeKind]: (draft: ServiceDraft) => void } = {
   replicated: draft => {
     if (draft.isStateful) return planUpdate(draft, planMembers(draft));
@@ -85,6 +90,7 @@ function endRollback(draft: ServiceDraft): void {
 
 /** Deletes the service and its stored specs after its last task. */
 function planRemoval(view: StateView, service: Service): Plan {
+  // Services that depend on this one are still ending (removal-order-planner.ts).
   if (service.isNeeded === true) return EMPTY_PLAN;
   const changes: Change[] = [];
   const tasks = view.tasksOfService(service.id);
@@ -112,6 +118,7 @@ function keysOf(event: RowEvent, view: StateView): Iterable<string> {
       [event.before, event.after].flatMap(row => row?.name ?? []),
     );
   }
+  // A hold, which keeps tasks from a volume that may have the wrong data, has begun or ended.
   if (togglesHold(event))
     return view
       .table("services")
@@ -141,6 +148,7 @@ function usersOfAddedVolumes(
 function keysOfTask(before: Task | null, after: Task | null, view: StateView): Iterable<string> {
   const task = after ?? before;
   if (task === null || task.serviceId === "") return [];
+  // The task can no longer run, so other services that wait for its volumes may start.
   if (before !== null && mayRun(view, before) && (after === null || !mayRun(view, after))) {
     return [...servicesOfTask(task, view), ...servicesAwaitingEndOf(view, task)];
   }

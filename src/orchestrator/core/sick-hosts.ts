@@ -24,6 +24,7 @@ export function mustLeaveSickHost(draft: ServiceDraft, task: Task): boolean {
   const firstUnsafeState = isJob ? "ready" : "running";
   const { state, pid } = task.status;
   if (pid > 0 || oneOff !== null || compareTaskStates(state, firstUnsafeState) >= 0) return false;
+  // Tasks of global services and companions cannot choose another node.
   return draft.kind === "number" && fitsElsewhere(draft);
 }
 

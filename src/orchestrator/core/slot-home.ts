@@ -40,6 +40,8 @@ export function homeOf(draft: ServiceDraft, slot: number): string | null {
   const { view, service } = draft;
   const keptHome = keptHomeOf(draft, slot);
   if (keptHome !== null) return keptHome;
+  // Without a recorded home: the node of a task that may have started, if that node is down or has local
+  // volumes of the slot.
   const holder = draft.allInSlot(String(slot)).find(task => {
     if (!occupiesNode(task) || task.desiredState === "ready") return false;
     const node = nodeOf(view, task.nodeId);
@@ -84,8 +86,8 @@ export function volumesOfNext(
   const node = nodeOf(view, home);
   const wanted = node === undefined ? null : volumesOn({ id: service.id, spec }, slot, node);
   const isProven = before.some(task => {
-    const had = task.nodeId === home ? volumesOfTask(view, task) : [];
-    return wanted?.every(name => isIn(had, name));
+    const mountedAtHome = task.nodeId === home ? volumesOfTask(view, task) : [];
+    return wanted?.every(name => isIn(mountedAtHome, name));
   });
   const seeks = !isProven && mayHaveLocalVolumes(spec);
   const had = seeks ? before.flatMap(task => volumesOfTask(view, task)) : [];
@@ -97,14 +99,18 @@ export function volumesOfNext(
 function mustSeek(draft: ServiceDraft, slot: number, spec: NamedSpec): boolean {
   const { view, service } = draft;
   if (draft.kind !== "number" || !dependsOnData(view, spec)) return false;
+  // A manager of an earlier release could not read the records of homes.
   if (managerWithout(view, HOMES_FEATURE) !== null) return false;
   const parts = withCompanions(view, { id: service.id, spec });
   const names = parts.flatMap(part => namesOfSlot(part, slot));
+  // `mountedNames` has null instead of a slot number for a volume that all replicas mount.
   const isShared = (name: string): boolean => mountedNames(service).get(name) === null;
   const hasOneHome = (name: string): boolean =>
     readService(service.spec).data === "prefer" && !(isSpread(service) && isShared(name));
   const namesWithOneHome = names.filter(name => hasOneHome(name) || isKept(view, name));
   const own = draft.allInSlot(String(slot)).filter(({ serviceId }) => serviceId === service.id);
+  // Without an earlier run on a known node, any such volume may be anywhere. With one, only those that it did
+  // not mount and that have no recorded home.
   const [last] = lastRuns(own);
   if (last === undefined || nodeOf(view, last.nodeId) === undefined)
     return namesWithOneHome.length > 0;

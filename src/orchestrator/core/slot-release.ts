@@ -43,6 +43,10 @@ export function tasksOfSlot(
   return all.filter(task => task.slot === slot).sort(compareByAge);
 }
 
+/**
+ * What ties the slot to its node: kept volumes, whose tasks wait for their data, and tasks that may still
+ * run.
+ */
 export function pinOf(view: StateView, service: Service, slot: number): SlotPin {
   const ties = withCompanions(view, service).flatMap(part => tiesOf(view, part, slot));
   const kept = [...new Set(ties)].filter(({ name }) => keepsData(service) || isKept(view, name));
@@ -50,7 +54,8 @@ export function pinOf(view: StateView, service: Service, slot: number): SlotPin 
   const away = kept.filter(({ nodeId }) => !keepsTasks(nodeOf(view, nodeId)));
   const names = withCompanions(view, service).flatMap(part => namesOfSlot(part, slot));
   const awaited = [...new Set(names)].filter(name => awaitsRestore(view, name));
-  const volumes = away.length + awaited.length > 0 ? away : kept;
+  const isAnyUnreachable = away.length > 0 || awaited.length > 0;
+  const volumes = isAnyUnreachable ? away : kept;
   // A release moves all tasks that mount these volumes, also those of other services.
   const users = volumes.flatMap(({ nodeId, name }) => tasksMounting(view, nodeId, [name]));
   const sharing = users.filter(task => !readService(specOfTask(view, task)?.spec).isGlobal);

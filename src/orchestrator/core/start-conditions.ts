@@ -52,7 +52,9 @@ function reasonsToWait(view: StateView, service: Service, nowMs: number): readon
  * database.
  */
 function dependenciesOfJobs(view: StateView, service: Service): readonly Dependency[] {
-  if (!readService(service.spec).isCompose || service.startWait?.runs !== 0) return [];
+  // `runs` is the spec version that keeps running during the wait, or 0 if there is none.
+  const isStarting = service.startWait?.runs === 0;
+  if (!readService(service.spec).isCompose || !isStarting) return [];
   const found = new Map<string, Dependency>();
   const waiting = new Set([service]);
   for (const other of waiting) {
@@ -68,6 +70,7 @@ function dependenciesOfJobs(view: StateView, service: Service): readonly Depende
   return [...found.values()];
 }
 
+/** Why the service must wait for this one dependency. Null if it need not. */
 function reasonToWait(
   view: StateView,
   { spec, startWait }: Service,
@@ -102,10 +105,11 @@ function hasFailedToStart(view: StateView, service: Service, sinceMs: number): b
   const { isCompose, isJob } = readService(service.spec);
   if (!isCompose || isJob) return false;
   const check = new DirtyCheck(view, service);
-  const hasFailed = ({ status, desiredState, endedAtMs }: Task): boolean =>
-    ["failed", "rejected", "complete"].includes(status.state)
-      ? endedAtMs >= sinceMs
-      : isWanted(desiredState) && status.health !== undefined;
+  const hasFailed = ({ status, desiredState, endedAtMs }: Task): boolean => {
+    if (["failed", "rejected", "complete"].includes(status.state)) return endedAtMs >= sinceMs;
+    // `health` is set only while a check fails.
+    return isWanted(desiredState) && status.health !== undefined;
+  };
   return view.tasksOfService(service.id).some(task => hasFailed(task) && !check.isDirty(task));
 }
 

@@ -45,9 +45,9 @@ export class StartOrderPlanner implements Planner {
     }
     if (event.table !== "tasks") return [];
     const task = event.after ?? event.before;
-    const isNew = event.before === null && this.#waiting.has(task?.serviceId ?? "");
+    const isNewWaitingTask = event.before === null && this.#waiting.has(task?.serviceId ?? "");
     return [
-      ...(isNew ? [task?.serviceId ?? ""] : []),
+      ...(isNewWaitingTask ? [task?.serviceId ?? ""] : []),
       ...this.#servicesAwaiting(view, task?.serviceName ?? ""),
     ];
   }
@@ -68,7 +68,7 @@ export class StartOrderPlanner implements Planner {
       const plan = waitingPlan(view, service, { ...wait, reason: waitReason("settle", {}) }, nowMs);
       return { ...plan, wakeAtMs: wait.sinceMs + SETTLE_MS };
     }
-    // Clear the status of the previous update, because the new update begins now.
+    // If an earlier version runs (`runs` is not 0), its update begins now. So clear the previous status.
     const fields = { startWait: null, ...(wait.runs === 0 ? {} : { updateStatus: null }) };
     return { ...EMPTY_PLAN, changes: [patchOf("services", service, fields)] };
   }

@@ -50,6 +50,7 @@ export function measureProgress(
   slots: readonly Slot[],
 ): Progress {
   return progressOf(draft, check, policy, slots, (slot, judged) => {
+    // `judged` is the first task that this update has created in the slot. Only its failure counts.
     const task = judged ?? startingTask(check, slot);
     if (task === undefined || !replacedDirty(check, slot, task)) return null;
     const result = resultIn(draft, slot, task, policy);
@@ -73,6 +74,9 @@ export function measureCanary(
   });
 }
 
+/**
+ * Splits the slots into dirty ones and the results of the others. `judge` returns null to leave a slot out.
+ */
 function progressOf(
   draft: ServiceDraft,
   check: DirtyCheck,
@@ -148,6 +152,7 @@ function homeOfData(draft: ServiceDraft, { slot }: Task): Node | undefined {
   return nodeOf(draft.view, keptHomeOf(draft, slot));
 }
 
+/** Whether the task waits for the node with its data (its home), or for a move of that data. */
 function awaitsHome(draft: ServiceDraft, task: Task): boolean {
   if (draft.isStateful) return task.nodeId !== "";
   const home = homeOfData(draft, task);

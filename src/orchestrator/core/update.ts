@@ -45,6 +45,9 @@ import { bySettling, measureProgress, type Progress, type SlotResult } from "./u
  * 2. It pauses or rolls back if too many new tasks have failed (`actOnFailures`).
  * 3. It creates new tasks in as many further slots as the parallelism allows (`advance`).
  *
+ * A task is "dirty" if it differs from the present spec, and a slot while it has only such tasks. In a
+ * canary phase, one slot is updated first and the others wait. A "place" is room for one task on a node.
+ *
  * Besides Docker's orders there is "prepare-first": the old task stops once the new one is ready to start.
  */
 
@@ -93,18 +96,15 @@ export function planUpdate(draft: ServiceDraft, updatable: ReadonlySet<string> |
   const step = canary ?? { policy, progress };
   if (actOnFailures(draft, step.policy, step.progress)) return;
   // Count the free places again, because settling the slots may have freed some.
-  advance(
-    draft,
-    { policy: step.policy, free: new FreePlaces(draft) },
-    step.progress,
-    canary !== null,
-  );
+  const context = { policy: step.policy, free: new FreePlaces(draft) };
+  const isCanaryPhase = canary !== null;
+  advance(draft, context, step.progress, isCanaryPhase);
   // A canary phase is shown only if other slots wait for the canary, or if the phase has already begun.
   const isAwaited = (): boolean =>
     draft.service.updateStatus?.isOnTrial === true ||
     measureProgress(draft, check, policy, updatableSlots()).dirty.length > 0;
   const overdue = step.progress.results.find(({ isOverdue }) => isOverdue);
-  showPhase(draft, canary !== null && isAwaited(), overdue?.task);
+  showPhase(draft, isCanaryPhase && isAwaited(), overdue?.task);
 }
 
 /** Records whether the update waits for its canary or for an overdue task, and tells users. */
@@ -161,11 +161,13 @@ function settleSlot(
   const isOld = (task: Task): boolean => check.isDirty(task) || Boolean(task.relocation);
   const clean = wanted.filter(task => !isOld(task));
   const best = clean.find(isRunning) ?? clean.at(-1);
+  // All tasks are old. One of them stays until the update reaches this slot.
   if (best === undefined) {
     const keep = bestOf(wanted);
     for (const task of wanted) if (task !== keep) draft.setDesired(task, "shutdown");
     return;
   }
+  // One old task may stay beside the new one, by the rules of an update or those of a relocation.
   const beside = bestOf(wanted.filter(isOld));
   const stays =
     beside !== undefined &&
@@ -191,6 +193,8 @@ function mayStayBeside(
   if (isPrepared(task) && isDeadlocked(draft)) return false;
   const isOldUseful = draft.isStateful || isRunning(old);
   if (policy.order === "prepare-first" && (isPrepared(task) || !isOldUseful)) return false;
+  // The successor has a node, or does not compete for one. Otherwise the old task stops if only its place
+  // would do.
   if (!free.limited || !isUnplaced(task)) return true;
   const sinceMs = elapsedMs(draft.nowMs, task.createdAtMs);
   const home = task.nodeId || keptHomeOf(draft, task.slot);
@@ -341,7 +345,9 @@ function advance(
   isCanaryPhase: boolean,
 ): void {
   const { policy } = context;
+  // `busy` counts the slots whose new task is starting, or whose delay has not passed.
   let busy = 0;
+  // When the monitor period of the last new task began.
   let lastMs = 0;
   for (const { settledAtMs, watchedFromMs, stuckAtMs } of progress.results) {
     if (settledAtMs === null) {
@@ -358,18 +364,21 @@ function advance(
   }
   // Stateful replicas stop one at a time, so wait for a scale-down. It may also remove the canary.
   const isBlocked = draft.isStateful && isScalingDown(draft);
+  // A task that reuses its container must stop first, so such slots go one at a time.
   const isRestart = progress.dirty.some(slot =>
     wantedOf(slot).some(task => isUp(draft.view, task) && reusesContainer(draft, task)),
   );
   const parallelism = isRestart ? 1 : policy.parallelism;
+  // If no new task can start before all old ones have ended, all slots are replaced at once.
   const limit = progress.dirty.length > 0 && isDeadlocked(draft) ? Infinity : parallelism;
-  const free = isBlocked ? 0 : Math.max(0, limit - busy);
+  const capacity = isBlocked ? 0 : Math.max(0, limit - busy);
   const isDue = (slot: Slot): boolean => !awaitsRecovery(draft, slot);
   const next = draft.isStateful
-    ? nextToUpdate(draft, progress.dirty, free).filter(isDue)
-    : idleFirst(draft.view, progress.dirty.filter(isDue)).slice(0, free);
+    ? nextToUpdate(draft, progress.dirty, capacity).filter(isDue)
+    : idleFirst(draft.view, progress.dirty.filter(isDue)).slice(0, capacity);
   // Broken replicas of a stateful service exceed the parallelism, but not in a canary phase.
-  for (const slot of isCanaryPhase ? next.slice(0, free) : next) replaceSlot(draft, context, slot);
+  for (const slot of isCanaryPhase ? next.slice(0, capacity) : next)
+    replaceSlot(draft, context, slot);
   if (progress.dirty.length === 0 && busy === 0 && !isCanaryPhase)
     finishUpdate(draft, policy, lastMs);
   const isIdle = progress.dirty.length > 0 && next.length === 0 && busy === 0;
@@ -427,10 +436,12 @@ function replaceSlot(draft: ServiceDraft, { policy, free }: UpdateContext, slot:
       .filter(task => mayRunBeside(draft, task) && !reusesContainer(draft, task))
       .filter(task => !isImageCheck || awaitsImage(draft, task)),
   );
+  // `home` is the node that the new task needs, because of its slot or its data. Null if any node will do.
   const tie = slot.nodeId || homeOf(draft, slot.slot) || keptHomeOf(draft, slot.slot);
   const staysWithData = isImageCheck && old && dependsOnData(draft.view, draft.service.spec);
   const home = tie ?? (staysWithData ? old.nodeId : null);
   const lacksRoom = free.limited && old !== undefined && !free.take(home);
+  // The old task stops first if the new one needs its place.
   const mayOverlap = policy.order !== "stop-first" && !(lacksRoom && free.fitsInPlaceOf(old));
   // Keeping the old task must not push its successor to another host, or hold another service's port.
   const staysInPlace = !lacksRoom && (home === old?.nodeId || draft.view.table("nodes").size === 1);

@@ -42,6 +42,9 @@ import { lastContainer } from "./slot-home.ts";
  * "home" while that copy is in use, and "left behind" once the service has used a copy elsewhere. One of the
  * services that mount the volume owns the record. Keys are service ids. If two services write the same
  * record, the version check refuses the second write.
+ *
+ * A volume is "kept" if a service that mounts it keeps its data (`swarmd.data=keep`), so that tasks wait for
+ * that data. Otherwise it is "plain".
  */
 export const volumeRecorder: Planner = {
   name: "volume-records",
@@ -106,6 +109,7 @@ function runsOf(view: StateView, service: Service): Runs {
     if (view.table("nodes").get(task.nodeId) === undefined) continue;
     for (const name of recordedNames(view, service, task)) {
       const known = recordOn(view, task.nodeId, name);
+      // The slot was released from this node after that task, so the task no longer makes it a home.
       if (known !== undefined && readVolume(known).releasedTask === task.id) continue;
       const nodes = runs.get(name) ?? new Map<string, Task>();
       if (!nodes.has(task.nodeId)) runs.set(name, nodes.set(task.nodeId, task));
@@ -123,16 +127,19 @@ function lastContainers(tasks: readonly Task[]): readonly Task[] {
 }
 
 /**
- * The volumes of the task that get a home. Without a label these are only volumes that are certainly
- * local, because a plugin may store its volumes anywhere.
+ * The volumes of the task that get a home. Unless the service keeps its data, these are only volumes that
+ * are certainly local, because a plugin may store its volumes anywhere.
  */
 function recordedNames(view: StateView, service: Service, task: Task): readonly string[] {
   const mounted = volumesOfTask(view, task);
   if (readService(service.spec).stateful) return mounted;
-  const plain = volumesOfSlot(specOfTask(view, task)?.spec ?? {}, task.slot, service.id);
-  return mounted.filter(name => (keepsData(service) || isIn(plain, name)) && !isRemote(view, name));
+  const local = volumesOfSlot(specOfTask(view, task)?.spec ?? {}, task.slot, service.id);
+  return mounted.filter(name => (keepsData(service) || isIn(local, name)) && !isRemote(view, name));
 }
 
+/**
+ * Records a home wherever the service last used a volume, and updates the volume's records on other nodes.
+ */
 function planRecords(view: StateView, id: string): Plan {
   const service = view.table("services").get(id);
   if (service === undefined) return EMPTY_PLAN;
@@ -141,6 +148,7 @@ function planRecords(view: StateView, id: string): Plan {
   if (failedInits.length > 0 || service.pendingDelete)
     return { ...EMPTY_PLAN, changes: failedInits };
   const { stateful, isGlobal, data } = readService(service.spec);
+  // Records of services that are not stateful must wait until all managers can read them.
   const isAllowed = managerWithout(view, HOMES_FEATURE) === null;
   if (!stateful && (!isAllowed || !mayHaveLocalVolumes(service.spec))) return EMPTY_PLAN;
   if (isGlobal || data === "disposable")
@@ -233,13 +241,15 @@ function recordHome(
   if (known === undefined || !isHome(known)) return [putVolume(view, { ...row, ...AS_HOME })];
   const owner = ownerOf(view, known);
   const isOwn = known.serviceName === serviceName;
+  // Another owner of the same or a higher rank keeps the record, except against a stateful service.
   if (!isOwn && owner !== undefined && kind !== "stateful" && rankOf(owner) >= rankOf(service))
     return [];
   // The services of a stack are removed one by one. The last of them must not make a kept volume plain.
-  const isRemoved = view.serviceByName(known.serviceName) === undefined;
-  if (isRemoved && kind === "plain" && readVolume(known).owner !== "plain") return [];
+  const isOwnerRemoved = view.serviceByName(known.serviceName) === undefined;
+  if (isOwnerRemoved && kind === "plain" && readVolume(known).owner !== "plain") return [];
   // Otherwise two services that no longer mount the volume would keep taking its record from each other.
-  if (!isOwn && !isRemoved && kind !== "stateful" && !mountedNames(service).has(name)) return [];
+  if (!isOwn && !isOwnerRemoved && kind !== "stateful" && !mountedNames(service).has(name))
+    return [];
   const isSame =
     known.slot === slot && readVolume(known).owner === kind && known.serviceId === row.serviceId;
   if (isOwn && isSame) return [];
@@ -256,9 +266,11 @@ function isLeftBehindBy(
   runsBy: (user: Service) => Runs,
 ): boolean {
   const owner = ownerOf(view, home);
+  // A service that keeps its data prevails over an owner that does not.
   if (keepsData(service) && (owner === undefined || !keepsData(owner))) return true;
   // Without an owner the home stays, because a removed service may be created again.
   if (owner === undefined || view.table("nodes").get(home.nodeId) === undefined) return false;
+  // Otherwise the owner itself must have moved on, and no live task may still mount this copy.
   const ofOwner = runsBy(owner).get(home.name);
   if (ofOwner === undefined || ofOwner.has(home.nodeId)) return false;
   return !tasksMounting(view, home.nodeId, [home.name]).some(({ desiredState, status }) => {
@@ -269,12 +281,12 @@ function isLeftBehindBy(
 /** Updates the record's kind to match the labels of its owner, even while no task uses the volume. */
 function kindChanges(view: StateView, service: Service, volume: SlotVolume): readonly Change[] {
   const { version, createdAtMs, updatedAtMs, kind, ...row } = volume;
-  const { state, owner } = readVolume(volume);
+  const { state, owner: recordedKind } = readVolume(volume);
   const isOwn = row.serviceName === service.spec.Name && state !== "remote";
-  const isRemoved = view.table("nodes").get(row.nodeId) === undefined;
+  const isNodeRemoved = view.table("nodes").get(row.nodeId) === undefined;
   // Leave such a record plain. Scripts remove kept volumes that were left behind, and this volume may
   // hold the only copy of its data.
-  const isLeftBehind = owner === "plain" && state !== "home";
-  if (!isOwn || isRemoved || isLeftBehind || owner === kindOf(service)) return [];
+  const isLeftBehind = recordedKind === "plain" && state !== "home";
+  if (!isOwn || isNodeRemoved || isLeftBehind || recordedKind === kindOf(service)) return [];
   return [putVolume(view, { ...row, ...ownedBy(kindOf(service)) })];
 }
