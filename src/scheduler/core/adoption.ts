@@ -69,14 +69,17 @@ export function chooseContainer(view: StateView, task: Task, nodeId: string): Co
   const holder = stoppedPredecessorOf(view, task);
   if (holder === null) return { changes: [] };
   const adopts = adoptionAfter(view, holder);
+  // A container can be adopted only on its own node.
   if (adopts.failedStarts < FAILED_STARTS_MAX)
     return { ...(holder.nodeId === nodeId && { adopts }), changes: [] };
   // A container that has never started properly has no files worth keeping.
   if (!adopts.hasWorked) return { changes: [] };
+  // Otherwise the replaced container stays, because it may have files that exist nowhere else.
   const fields = { replacedInRelease: lastReleaseOf(view, holder) };
   return { changes: [{ op: "patch", table: "tasks", id: holder.id, fields }] };
 }
 
+/** The history of the holder's container, as a task that adopts it would record it. */
 function adoptionAfter(view: StateView, holder: Task): Adoption {
   const before = hasAdopted(holder) ? holder.adopts : undefined;
   const hasFailed = hasCrashed(view, holder) && ranBriefly(holder);

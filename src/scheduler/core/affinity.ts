@@ -91,6 +91,7 @@ export class Affinity {
         if (unit !== "") this.#entersNewGroup.push(info => !hasOwn(info));
         continue;
       }
+      // The rule names its own service, so each task that enters a group changes the answers for that group.
       if (unit !== "" && other?.id === serviceId) this.#entersNewGroup.push(lacksOther);
       if (kind === "near" && unit === "" && !isSoft) this.#neededId = other?.id ?? "";
       const accepts = kind === "near" ? hasOther : lacksOther;
@@ -99,6 +100,7 @@ export class Affinity {
     }
   }
 
+  /** A test whether the node, or its group, has a task of the service. Adds what it has read to `key`. */
   #hasTaskOf(serviceId: string, unit: string, census: Census): NodeCheck {
     this.#key += ` ${serviceId}`;
     if (unit === "") return info => serviceTasks(info, serviceId) > 0;

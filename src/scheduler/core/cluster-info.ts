@@ -153,6 +153,7 @@ export class ClusterTracker {
       cost += this.#readNode(view, node, this.#ids.length - 1);
     }
     this.#unreadAfter = null;
+    // Build the index now, so that this plan bears its cost.
     this.levels();
     return cost <= tasksMax * SMALL_READ;
   }
@@ -233,6 +234,7 @@ export class ClusterTracker {
     const info = this.#infos.get(task.nodeId);
     if (info === undefined || this.#stale.has(task.nodeId)) return;
     const demand = this.#demandOf(task, view);
+    // Without the task's spec, or with generic resources, the change cannot be applied: read the node again.
     if (demand === null || task.assignedGeneric.length > 0) this.#stale.add(task.nodeId);
     else apply(info, claimOf(task, demand));
     this.#markChanged(info);

@@ -120,13 +120,13 @@ export class DataNeeds {
     const view = this.#view;
     const projectOf = ({ spec }: Mounting): string =>
       readService(spec).isCompose ? stackOf(spec.Labels) : "";
-    // Replicas with a volume each are meant to spread.
-    const sharedBy = (other: Mounting): readonly string[] =>
-      readService(other.spec).stateful
-        ? []
-        : [...mountedNames(other)].flatMap(([name, slot]) =>
-            slot === null && this.#isKept(name) ? name : [],
-          );
+    // The kept volumes that all replicas mount. Replicas with a volume each are meant to spread.
+    const sharedBy = (other: Mounting): readonly string[] => {
+      if (readService(other.spec).stateful) return [];
+      return [...mountedNames(other)]
+        .filter(([name, slot]) => slot === null && this.#isKept(name))
+        .map(([name]) => name);
+    };
     if (projectOf(service) === "" || sharedBy(service).length === 0) return [];
     this.#projects ??= groupBy(view.table("services").unordered(), projectOf);
     const names = new Set(this.#projects.get(projectOf(service))?.flatMap(sharedBy));
@@ -175,10 +175,12 @@ export class DataNeeds {
       return homesOf(view, name).length > 0 || this.traces.nodesOf(name).size > 0;
     });
     const found = { group, existing };
+    // The empty group is cached under the empty name.
     for (const name of start.length === 0 ? [""] : group.names) this.#groups.set(name, found);
     return found;
   }
 
+  /** Groups the volumes by their recorded homes. A volume without one counts where tasks have mounted it. */
   #homesOf(
     names: readonly string[],
     recorded: (name: string) => readonly SlotVolume[],
@@ -206,7 +208,7 @@ export class DataNeeds {
     const owned = own.map(({ nodeId }) => nodeId);
     if (spread) return [...new Set([...ran, ...owned])];
     const traces = plain.flatMap(name => [...this.traces.nodesOf(name)]);
-    const live = traces.flatMap(([id, isLive]) => (isLive ? id : []));
+    const live = traces.filter(([, isLive]) => isLive).map(([id]) => id);
     const recorded = plain.flatMap(name => homesOf(view, name)).map(({ nodeId }) => nodeId);
     // For a job, prefer the nodes where running services use the data.
     const first = runsContinuously(specOfTask(view, task)?.spec)

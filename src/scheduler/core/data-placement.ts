@@ -50,7 +50,11 @@ export interface DataPlacementDeps {
   readonly besideContainer: (group: TaskGroup, task: Task) => NodeInfo | null;
 }
 
-/** Places tasks with local volumes, for one plan: each goes to its data (docs/design/volumes.md). */
+/**
+ * Places tasks with local volumes, for one plan: each goes to its data (docs/design/volumes.md). A "kept"
+ * volume ties the task to its "home", the node that has the data. A "plain" volume only makes it prefer that
+ * node. A "hold" keeps tasks from a volume that may have the wrong data.
+ */
 export class DataPlacement {
   readonly #deps: DataPlacementDeps;
   readonly #needs: DataNeeds;
@@ -73,11 +77,13 @@ export class DataPlacement {
     const lost = need.kept.find(name => awaitsRestore(view, name));
     if (lost !== undefined) return { wait: waitReason("restore", { volume: lost }) };
     if (need.homes.size > 1) return { wait: splitWait(view, need.homes) };
+    // The only home, or else the node that the task has already. Empty if the task may run anywhere.
     const [home = task.nodeId] = need.homes.keys();
     const place =
       home === "" ? this.#onBestNode(group, task, need) : this.#onNode(home, group, task, need);
     if ("wait" in place) return place;
     const nodeId = place.node.id;
+    // A superseded copy is an outdated one, on a host that was removed and has joined again.
     const old = need.kept
       .map(name => recordOn(view, nodeId, name))
       .find(volume => volume?.isSuperseded);
@@ -96,9 +102,9 @@ export class DataPlacement {
     });
     const known = task.stateful === true ? [] : need.plain.filter(isAtHome);
     const standbyVolumes = this.#standbyVolumes(need);
-    const sources = need.kept.flatMap(name =>
-      isAtHome(name) ? [] : volumeSources(view, spec, name),
-    );
+    const sources = need.kept
+      .filter(name => !isAtHome(name))
+      .flatMap(name => volumeSources(view, spec, name));
     const facts = {
       ...(sources.length > 0 && { volumeSources: sources }),
       ...(standbyVolumes !== undefined && { standbyVolumes }),
@@ -109,6 +115,10 @@ export class DataPlacement {
     return { info: place, facts };
   }
 
+  /**
+   * The volumes that fail over together with the task's. Undefined without a standby, or if they are too
+   * many for one move.
+   */
   #standbyVolumes({ kept: [name] }: DataNeed): readonly string[] | undefined {
     if (name === undefined) return undefined;
     this.#standbys ??= standbyGroups(this.#deps.view);
@@ -158,6 +168,7 @@ export class DataPlacement {
         blocker: "home",
       };
     }
+    // No preferred node takes the task, so choose among all nodes.
     const left = need.isSpread ? [] : [...need.kept, ...need.plain];
     const avoided = avoidingOldCopies(view, wanted, left);
     const choice =
@@ -177,7 +188,8 @@ export class DataPlacement {
     if (service === undefined || group.affinity !== null) return undefined;
     return this.#needs
       .nodesOfProject(service)
-      .flatMap(id => (group.lastResorts.has(id) ? [] : (cluster.get(id) ?? [])))
+      .filter(id => !group.lastResorts.has(id))
+      .flatMap(id => cluster.get(id) ?? [])
       .find(
         info => !isUnderPressure(info.node.description?.disk) && dataRefusal(group, info) === null,
       );
@@ -201,7 +213,8 @@ export class DataPlacement {
    */
   #isCrowded(info: NodeInfo, task: Task, need: DataNeed): boolean {
     if (!need.isSpread) return false;
-    return serviceTasks(info, task.serviceId) > Number(this.#runsOn(info, task));
+    const predecessors = this.#runsOn(info, task) ? 1 : 0;
+    return serviceTasks(info, task.serviceId) > predecessors;
   }
 
   /** Whether the task that this one replaces is still on the node, as in an update with start-first. */
@@ -261,7 +274,8 @@ function avoidingOldCopies(view: StateView, group: TaskGroup, names: readonly st
   const lastResorts = new Map(group.lastResorts);
   for (const copy of copies) {
     const { nodeId } = copy;
-    const rank = Number.MAX_SAFE_INTEGER - Number(readVolume(copy).state !== "moved");
+    const rank =
+      readVolume(copy).state === "moved" ? Number.MAX_SAFE_INTEGER : Number.MAX_SAFE_INTEGER - 1;
     lastResorts.set(nodeId, Math.max(rank, lastResorts.get(nodeId) ?? 0));
   }
   return { ...group, lastResorts };

@@ -68,6 +68,7 @@ export const FILTERS: readonly Filter[] = [
   },
   {
     name: "constraints",
+    // Also applies if the constraints are null: they could not be parsed, and no node meets them.
     applies: demand => demand.constraints?.length !== 0,
     accepts: ({ node }, demand) => demand.meets(node),
     phrase: count => waitReason("constraints", { nodes: nodesText(count) }),

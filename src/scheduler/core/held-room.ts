@@ -24,6 +24,7 @@ export function comingTo(
   nodeId: string,
   { names }: Standby,
 ): readonly ComingTask[] {
+  // Only the users of these volumes count, so no other volume joins the group.
   return groupOf(view, names, () => false).users.flatMap(({ service: { id, spec } }) => {
     const coming = view
       .tasksOfService(id)
@@ -44,8 +45,12 @@ export function failoverTasks(view: StateView): readonly ComingTask[] {
     .unordered()
     .flatMap(row => {
       const home = view.table("nodes").get(row.homeId);
-      if (home !== undefined && home.status.state !== "down" && !isInterrupted(home))
-        return row.failover?.toId === row.homeId ? comingTo(view, row.homeId, row) : [];
+      const isHomeUp = home !== undefined && home.status.state !== "down" && !isInterrupted(home);
+      if (isHomeUp) {
+        const hasTakenOver = row.failover?.toId === row.homeId;
+        return hasTakenOver ? comingTo(view, row.homeId, row) : [];
+      }
+      // An armed standby takes over automatically, on the node with its copy.
       return row.isArmed && row.copy !== null ? comingTo(view, row.copy.nodeId, row) : [];
     });
 }

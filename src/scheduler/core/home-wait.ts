@@ -88,9 +88,10 @@ export function volumeNoteOn(
   const notes = [...need.kept, ...need.plain].flatMap(name => {
     const here = recordOn(view, node.id, name);
     const isAtHome = here !== undefined && isHome(here);
-    const homes = homesOf(view, name).filter(({ nodeId }) => nodeId !== node.id);
-    const own = homes.find(({ nodeId }) => nodeId === lastRun?.nodeId);
-    const home = own ?? (isAtHome || need.isSpread ? undefined : homes[0]);
+    // A home is a node whose copy is in use. `home` is the one whose data the task leaves behind, if any.
+    const otherHomes = homesOf(view, name).filter(({ nodeId }) => nodeId !== node.id);
+    const ofLastRun = otherHomes.find(({ nodeId }) => nodeId === lastRun?.nodeId);
+    const home = ofLastRun ?? (isAtHome || need.isSpread ? undefined : otherHomes[0]);
     const isOld = here !== undefined && !isAtHome;
     if (home === undefined)
       return isOld && !need.isSpread ? `starts with an old copy of volume ${name}` : [];

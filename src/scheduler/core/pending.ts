@@ -61,14 +61,15 @@ export class PendingServices {
   reset(view: StateView): void {
     this.#entries.clear();
     this.#withAffinity.clear();
-    for (const { id, spec } of view.table("services").all()) this.#mark(id, isCompanion(spec));
+    for (const { id, spec } of view.table("services").all())
+      this.#mark(id, { isFirst: isCompanion(spec) });
   }
 
   /** Applies one change. Returns true if something must be planned. */
   observe(event: RowEvent): boolean {
     const mayUnblockAffinity = this.#withAffinity.size > 0 && changesAffinity(event);
     if (mayUnblockAffinity)
-      for (const serviceId of this.#withAffinity) this.#mark(serviceId, false);
+      for (const serviceId of this.#withAffinity) this.#mark(serviceId, { isFirst: false });
     return this.#observe(event) || mayUnblockAffinity;
   }
 
@@ -83,15 +84,17 @@ export class PendingServices {
       return concernsOthers(event.before, event.after) && this.#markAll();
     }
     if (event.table === "volumes" || togglesHold(event)) return this.#markAll();
+    // An armed standby holds room for its failover, which becomes free when it is disarmed.
     if (event.table === "standbys")
       return event.before?.isArmed === true && !event.after?.isArmed && this.#markAll();
+    // Tasks no longer have to wait for a restore of the volume.
     if (event.table === "backups")
       return event.before?.isAwaited === true && !event.after?.isAwaited && this.#markAll();
     if (event.table === "moves")
       return changesInterruption(event.before, event.after) && this.#markAll();
     if (event.table !== "serviceSpecs" || event.after === null) return false;
     const known = this.#entries.has(event.after.serviceId);
-    if (known) this.#mark(event.after.serviceId, isCompanion(event.after.spec));
+    if (known) this.#mark(event.after.serviceId, { isFirst: isCompanion(event.after.spec) });
     return known;
   }
 
@@ -103,7 +106,8 @@ export class PendingServices {
         awaitsScheduler(before) &&
         before.nodeId === after.nodeId &&
         before.desiredState === after.desiredState;
-      if (!isOnlyNewMessage) this.#mark(after.serviceId, after.mainTaskId !== undefined);
+      if (!isOnlyNewMessage)
+        this.#mark(after.serviceId, { isFirst: after.mainTaskId !== undefined });
       return true;
     }
     if (before === null || !occupiesNode(before)) return false;
@@ -113,7 +117,8 @@ export class PendingServices {
     return (released || unwanted) && this.#markAll();
   }
 
-  #mark(serviceId: string, isFirst: boolean): void {
+  /** Marks the service for planning. `isFirst` applies only if it has no entry yet. */
+  #mark(serviceId: string, { isFirst }: Pick<Entry, "isFirst">): void {
     const entry = this.#entries.get(serviceId);
     if (entry !== undefined) entry.dirty = true;
     else {
@@ -122,6 +127,7 @@ export class PendingServices {
     }
   }
 
+  /** Marks all waiting services for planning. Returns whether there are any. */
   #markAll(): boolean {
     for (const entry of this.#entries.values()) entry.dirty = true;
     return this.#entries.size > 0;

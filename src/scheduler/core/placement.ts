@@ -55,6 +55,7 @@ export function placeTasks(
     if (info === null) break;
     placements.push(claimNode(cluster, survey.group, task, info));
     survey.refresh(info.node.id);
+    // This placement changes what the affinity rules allow, so the next plan needs a new survey.
     if (survey.group.affinity?.isOutdatedBy(info)) return { placements, visits, unfinished: true };
   }
   return { placements, visits, unfinished: false };

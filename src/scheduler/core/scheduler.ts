@@ -305,6 +305,7 @@ class Pass {
     return queue.complete;
   }
 
+  /** Places the waiting tasks of one spec version: `bound` ones have a node already, `free` ones do not. */
   #planVersion(serviceId: string, version: VersionQueue, queue: ServiceQueue): void {
     const { specVersion, bound, free } = version;
     const first = bound.first() ?? free.first();
@@ -322,12 +323,13 @@ class Pass {
       reusesContainers
         ? new Set([...tasks].filter(task => !awaitsContainer(this.#view, task)))
         : tasks;
-    if (
+    // These tasks may be tied to the node with their data, or have to wait until that data is usable.
+    const isPlacedByData =
       first.stateful === true ||
       dependsOnData(this.#view, spec) ||
-      holdOnTask(this.#view, first, "start", "") ||
-      delayingRestore(this.#view, spec)
-    ) {
+      holdOnTask(this.#view, first, "start", "") !== undefined ||
+      delayingRestore(this.#view, spec) !== undefined;
+    if (isPlacedByData) {
       this.#planByData(group, spec, [...placeable(bound), ...placeable(free)]);
       return;
     }
@@ -478,6 +480,7 @@ class Pass {
       message,
       err: "",
     };
+    // The task may have waited for the node with its data, so the deadline of an update counts from now.
     const hasWaited = task.stateful === true || facts.requiredVolumes !== undefined;
     const since = hasWaited ? { assignedAtMs: this.#nowMs } : {};
     const hostname = this.#hostnameOf(task, nodeId);

@@ -171,17 +171,23 @@ export class Survey {
   #visit(nodeId: string): void {
     const info = this.#cluster.get(nodeId);
     const known = this.#entries.get(nodeId);
-    if (known !== undefined && (info === undefined || known.info.node !== info.node)) {
+    if (known !== undefined) {
+      if (info !== undefined && known.info.node === info.node) {
+        this.#update(known, info);
+        return;
+      }
+      // The node is gone, or its row has changed and it may belong to another leaf.
       this.#entries.delete(nodeId);
-      known.leaf.changed(known, false, -known.own);
-      if (info !== undefined) this.#add(info);
-    } else if (known !== undefined && info !== undefined) this.#update(known, info);
-    else if (info !== undefined) this.#add(info);
+      const hasRoom = false;
+      known.leaf.changed(known, hasRoom, -known.own);
+    }
+    if (info !== undefined) this.#add(info);
   }
 
   #add(info: NodeInfo): void {
     const { lastResorts, avoided, demand } = this.group;
     const { node } = info;
+    // A full disk has a penalty of 1, and a healthy host of 0.
     const byHealth = avoided.has(node.id) ? SICK_RANK : Number(hasCondition(node, "disk-space"));
     const entry: Entry = {
       nodeId: node.id,

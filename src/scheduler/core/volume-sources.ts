@@ -29,6 +29,7 @@ export function volumeSources(
     )
     .map(service => ({
       own: sourcesIn(service.spec, volume),
+      // A service has more direct and indirect dependencies than any service that it depends on.
       rank: allDependencies(view, service).length,
     }))
     .sort((a, b) => a.rank - b.rank)
