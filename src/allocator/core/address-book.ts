@@ -79,8 +79,8 @@ export class AddressBook implements PlannerCache {
   #apply(event: RowEvent, view: StateView): boolean {
     if (event.table === "services") return this.#observeService(event.before, event.after, view);
     if (event.table === "tasks") return this.#observeTask(event.before, event.after, view);
-    // A change of a network counts as freeing addresses, because something may wait for that network.
     if (event.table !== "networks") return false;
+    // A change of a network counts as freeing addresses, because something may wait for that network.
     this.#pools.delete(event.id);
     this.#reserved = null;
     return true;
@@ -116,6 +116,8 @@ export class AddressBook implements PlannerCache {
     if (network === undefined) return waitReason("noNetwork", { network: networkId });
     const found = this.#poolsOf(view, network)[family].lookUp(address);
     if (found === null) return refusal(view, network, address, null);
+    // The address is available if the service has it already, or if its owner is being removed. But it must
+    // not be reserved for another service.
     const { owner, reservedFor } = found;
     const isOwn = owner !== null && (isVip ? owner : serviceOf(view, owner)) === serviceId;
     const isBusy = owner !== null && !isLeaving(view, owner);
@@ -157,6 +159,7 @@ export class AddressBook implements PlannerCache {
     return this.#releaseExcept(owner, ({ networkId }) => networkIds.has(networkId));
   }
 
+  /** Releases the owner's addresses that fail the test. Returns whether there were any. */
   #releaseExcept(owner: string, isKept: (held: Held) => boolean): boolean {
     const all = [...(this.#owners.get(owner)?.values() ?? [])].flat();
     const gone = all.filter(held => !isKept(held));
@@ -188,10 +191,15 @@ export class AddressBook implements PlannerCache {
     this.#holdService(view, after);
     const kept = new Set(after.endpoint.virtualIps.map(vip => `${vip.networkId} ${vip.addr}`));
     const isKept = (held: Held): boolean => kept.has(`${held.networkId} ${held.cidr}`);
-    return (after.allocated && this.#releaseExcept(id, isKept)) || freed;
+    // Until the service is allocated, a plan may have taken addresses that its row does not show yet.
+    const hasReleased = after.allocated && this.#releaseExcept(id, isKept);
+    return hasReleased || freed;
   }
 
-  /** Reserves the addresses in the service's labels, from its creation to its removal. */
+  /**
+   * Reserves the addresses in the service's labels, from its creation to its removal. Returns whether
+   * the service had any reservations before.
+   */
   #reserveFixed(view: StateView, id: string, service: Service | null): boolean {
     this.#reserved = null;
     let freed = false;
@@ -244,7 +252,8 @@ export class AddressBook implements PlannerCache {
     if (this.#heldOn(owner, held.networkId).some(({ cidr }) => cidr === held.cidr)) return;
     const network = view.table("networks").get(held.networkId);
     const pool = network && this.#poolsOf(view, network)[familyOf(held.cidr)];
-    if (pool?.hold(held.cidr, owner) !== false) this.#record(owner, held);
+    const hasOtherOwner = pool !== undefined && !pool.hold(held.cidr, owner);
+    if (!hasOtherOwner) this.#record(owner, held);
   }
 
   #record(owner: string, held: Held): void {

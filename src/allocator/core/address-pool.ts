@@ -183,19 +183,17 @@ function fullRange(network: IpNetwork): Range {
   return { first: base, last: base + sizeOf(network) - 1n, prefix: prefixBitsOf(network) };
 }
 
+/** The ranges for automatic addresses: each subnet, narrowed to its `IPRange` if it has one. */
 function rangesOf(network: Network, family: IpFamily): readonly Range[] {
   return subnetsOf(network, family).map(subnet => {
     const all = withoutEnds(subnet);
     const asked = ipamConfig(network).flatMap(config => rangeWithin(config, subnet))[0] ?? all;
-    // Math.max does not accept bigints.
-    const [, first = all.first] = [all.first, asked.first].sort(byValue);
-    const [last = all.last] = [all.last, asked.last].sort(byValue);
+    // Math.max and Math.min do not accept bigints.
+    let { first, last } = all;
+    if (asked.first > first) first = asked.first;
+    if (asked.last < last) last = asked.last;
     return { first, last, prefix: all.prefix };
   });
-}
-
-function byValue(a: bigint, b: bigint): number {
-  return a < b ? -1 : 1;
 }
 
 type IpamConfig = ReturnType<typeof ipamConfig>[number];

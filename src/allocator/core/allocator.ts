@@ -135,6 +135,7 @@ class ServiceAllocator implements Planner {
     const { usesVips } = readService(service.spec);
     const ids = usesVips ? wanted.value.map(({ networkId }) => networkId) : [];
     const had = service.endpoint.virtualIps;
+    // Release what an earlier plan has taken on networks that the service neither has nor wants.
     this.#book.keepNetworks(service.id, new Set([...ids, ...had.map(vip => vip.networkId)]));
     const fixed = fixedOf(view, service.spec).filter(({ isVip }) => isVip);
     const value = had.filter(vip => isIn(ids, vip.networkId) && matchesLabels(vip, fixed));
@@ -155,7 +156,7 @@ class ServiceAllocator implements Planner {
   }
 }
 
-/** Whether the present address agrees with the labels. Without a label for it, it may stay. */
+/** Whether the address is the one that a label fixes on its network. Without such a label it may stay. */
 function matchesLabels(vip: VirtualIp, fixed: readonly FixedAddress[]): boolean {
   const rule = fixedOn(fixed, vip.networkId).find(address => address.family === familyOf(vip.addr));
   return rule === undefined || canonicalIp(withoutPrefix(vip.addr)) === rule.address;

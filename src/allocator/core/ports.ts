@@ -81,10 +81,12 @@ export function allocateEdgePorts(view: StateView, service: Service): readonly E
   let next = EDGE_PORT_MIN;
   for (const target of targets) {
     const own = kept.find(port => port.target === target);
-    while (own === undefined && used.has(next)) next += 1;
-    if (next > EDGE_PORT_MAX) return null;
+    if (own === undefined) {
+      while (used.has(next)) next += 1;
+      if (next > EDGE_PORT_MAX) return null;
+      used.add(next);
+    }
     ports.push(own ?? { published: next, target });
-    if (own === undefined) used.add(next);
   }
   return ports;
 }
