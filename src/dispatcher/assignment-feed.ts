@@ -25,6 +25,7 @@ export interface AssignmentFeedDeps {
   readonly sessions: ReadonlyMap<string, NodeSession>;
   readonly tables: NetworkTables;
   readonly sites: EdgeSites;
+  /** Delays the end of a task until the other nodes have stopped sending it connections. */
   readonly ends: TaskEnds;
 }
 
@@ -86,6 +87,7 @@ export class AssignmentFeed {
     this.#pending = new PendingNodeUpdates();
     this.#isSending = true;
     this.#tookMs = 0;
+    // A round without node ids concerns all nodes.
     this.#sendRound(round, round.nodeIds ?? [...this.#deps.sessions.keys()], 0);
   }
 

@@ -77,9 +77,12 @@ async function isClone(node: Node, arrival: Arrival, deps: CloneCheckDeps): Prom
     if (outcome.status === "fulfilled") return true;
   }
   if (!isOtherServer(node, arrival)) return false;
+  // This server was already recognized as a clone.
   if (node.clone?.machine === arrival.description.machine) return true;
   // The leader's own server has been replaced, or the cluster was restored from a backup.
   if (node.id === self || node.status.state === "unknown") return false;
+  // If the node's known address still answers, the original exists. If it does not and the node is down, the
+  // original is gone.
   const question = { kind: "reach", addr: node.status.addr, timeoutMs: REACH_MS } as const;
   const { answers } = await askAll(carrier, [self], question, signal, ANSWER_MS);
   const answer = answers.get(self);
@@ -91,6 +94,10 @@ async function isClone(node: Node, arrival: Arrival, deps: CloneCheckDeps): Prom
   );
 }
 
+/**
+ * Whether the daemon has the node's known address: it connects from it, or has the same overlay address,
+ * working (`problem` is empty) and without NAT.
+ */
 function hasAddress(
   { status, description }: Node,
   { ip, description: { overlay } }: Arrival,

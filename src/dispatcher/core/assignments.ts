@@ -44,7 +44,7 @@ export function concernsNodes(before: Task | null, after: Task | null): boolean 
     before.clientWait === after.clientWait &&
     before.isGraceOver === after.isGraceOver &&
     before.grace === after.grace &&
-    concernsNode(before) === concernsNode(after) &&
+    belongsToAssignments(before) === belongsToAssignments(after) &&
     isTerminal(before.status.state) === isTerminal(after.status.state)
   );
 }
@@ -62,7 +62,7 @@ export function renamedTasks(
 }
 
 /** Whether the task belongs in its node's assignments. Ended tasks do, because their containers hold logs. */
-function concernsNode(task: Task): boolean {
+function belongsToAssignments(task: Task): boolean {
   return compareTaskStates(task.status.state, "assigned") >= 0 && task.status.state !== "orphaned";
 }
 
@@ -124,6 +124,7 @@ export class NodeAssignments {
   readonly #nodeId: string;
   readonly #tasks = new Map<string, SentTask>();
   readonly #dependencyUsers = new Map<string, number>();
+  /** Whether a task must end, but other nodes may still send it connections. */
   #draining: (taskId: string) => boolean = () => false;
 
   constructor(nodeId: string) {
@@ -154,6 +155,10 @@ export class NodeAssignments {
     return this.#diff(view, taskIds);
   }
 
+  /**
+   * The changes for these tasks, in this order: new dependencies, tasks, withdrawn dependencies. Records
+   * them as sent.
+   */
   #diff(view: StateView, taskIds: Iterable<string>): AssignmentChange[] {
     const dependencyUpdates: AssignmentChange[] = [];
     const taskChanges: AssignmentChange[] = [];
@@ -166,7 +171,7 @@ export class NodeAssignments {
         task === undefined ||
         spec === undefined ||
         task.nodeId !== this.#nodeId ||
-        !concernsNode(task)
+        !belongsToAssignments(task)
       ) {
         if (sent === undefined) continue;
         this.#tasks.delete(taskId);

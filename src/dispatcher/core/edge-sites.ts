@@ -82,7 +82,8 @@ export class EdgeSites {
 
   /** Rebuilds `#down`. Returns the host names that were or are down. */
   #readDown(view: StateView): readonly string[] {
-    const [before, routes] = [this.#down, new HostRoutes(view)];
+    const before = this.#down;
+    const routes = new HostRoutes(view);
     const removed = allRemovedByDown(view, ({ isRecent }) => isRecent);
     this.#down = groupBy(
       removed.flatMap(spec => routes.served(spec)),
@@ -101,6 +102,7 @@ export class EdgeSites {
     const takesVisitors = (node: Node): boolean =>
       node.status.state === "ready" &&
       node.spec.Availability !== "drain" &&
+      // `edge` says why the node's proxy does not work, and is empty if it does.
       node.description?.edge === "" &&
       this.#isOnEdge(node) &&
       !sick.has(node.id);
@@ -170,6 +172,7 @@ export class EdgeSites {
   /** The settings and sites for a node. Empty if the node is not on the edge. */
   itemsFor(node: Node | undefined): Items {
     if (node?.description?.edge === undefined || !this.#isOnEdge(node)) return NONE;
+    // The node is too old for redirects and access rules.
     if (node.description.siteRules !== true) {
       this.#variants.old ??= withoutRules(this.#items);
       return this.#variants.old;
@@ -335,7 +338,7 @@ function hasPassword({ spec }: Service): boolean {
 }
 
 function routesOf(item: EdgeSettings | Site | undefined): readonly SiteRoute[] {
-  return item !== undefined && "routes" in item ? item.routes : [];
+  return item !== undefined && !isSettings(item) ? item.routes : [];
 }
 
 function pemOf(certificate: SiteCertificate | undefined): string {

@@ -131,7 +131,7 @@ export class NetworkTables {
     const services: OverlayService[] = [];
     const endpoints: OverlayEndpoint[] = [];
     for (const item of this.#items.get(networkId)?.values() ?? []) {
-      if ("taskId" in item) endpoints.push(item);
+      if (isEndpoint(item)) endpoints.push(item);
       else services.push(item);
     }
     return summarize(services, endpoints);
@@ -166,6 +166,7 @@ export class NetworkTables {
       yield* this.#replace(before, event.after === null ? [] : endpointsOf(event.after, view));
       const task = event.after ?? event.before;
       if (task?.stateful !== true) return;
+      // A stateful task shares its addresses with its successor, which may get its endpoints now.
       const successors = slotMates(task, view.tasksOfService(task.serviceId));
       yield* this.#replace(
         [],
@@ -187,6 +188,7 @@ export class NetworkTables {
     }
   }
 
+  /** Updates the services whose clients begin or cease to wait for a task that is being replaced. */
   *#observeWaits({ events }: Commit, view: StateView): Generator<readonly [string, OverlayChange]> {
     const serviceIds = events.flatMap(({ table, before, after }) =>
       table === "tasks" && changesWait(before, after) ? ((after ?? before)?.serviceId ?? []) : [],
@@ -228,7 +230,7 @@ export class NetworkTables {
   }
 
   #hasEndpoints(id: string): boolean {
-    return [...(this.#items.get(id)?.values() ?? [])].some(item => "taskId" in item);
+    return [...(this.#items.get(id)?.values() ?? [])].some(isEndpoint);
   }
 
   #forget(id: string): void {
@@ -274,6 +276,7 @@ export class NetworkTables {
    * addresses stay.
    */
   #serviceItems(service: Service, view: StateView): OverlayService[] {
+    // A removed service is still needed, and keeps its addresses, while its dependents are ending.
     if (service.pendingDelete && service.isNeeded !== true) return removedItems(service);
     const { endpoint } = service;
     const { name, networks, publishAddresses, usesVips } = readService(service.spec);
@@ -294,6 +297,7 @@ export class NetworkTables {
     return targets.flatMap(({ networkId, aliases }) => {
       const own = vips.get(networkId) ?? [];
       const { addr: vip, addr6: vip6 } = byFamily(own.map(({ addr }) => addr));
+      // The allocator has not given the service its virtual address on this network yet.
       if (vip === "" && usesVips && networkId !== ingress) return [];
       return {
         id: overlayItemId(networkId, service.id),
@@ -332,12 +336,16 @@ function stackField({ spec }: Pick<Service, "spec">): Pick<OverlayService, "stac
   return stack === "" ? {} : { stack };
 }
 
+function isEndpoint(item: OverlayService | OverlayEndpoint): item is OverlayEndpoint {
+  return "taskId" in item;
+}
+
 function kindOf(item: OverlayService | OverlayEndpoint): "service" | "endpoint" {
-  return "taskId" in item ? "endpoint" : "service";
+  return isEndpoint(item) ? "endpoint" : "service";
 }
 
 function update(item: OverlayService | OverlayEndpoint): OverlayChange {
-  return "taskId" in item
+  return isEndpoint(item)
     ? { action: "update", kind: "endpoint", item }
     : { action: "update", kind: "service", item };
 }
@@ -351,6 +359,7 @@ function hostOf(node: Node, diverted: ReadonlySet<string>): OverlayHost | null {
   const overlay = node.description?.overlay;
   if (node.overlayIndex === undefined || overlay === undefined || overlay.addr === "") return null;
   const { addr, publicKey, ipv6, meshKeys, translated } = overlay;
+  // Behind NAT (`translated`), the host's packets may come from other addresses than `addr`.
   const own = translated === true ? overlay.ownAddrs : [];
   return {
     id: node.id,
