@@ -24,7 +24,7 @@ export function refillingFiles<S extends ServiceSpec>(
   if (!runsContinuously(next) || !haveOtherFiles(service.spec, next)) return next;
   const staying = view.tasksOfService(service.id).filter(task => {
     const isAlive = isWanted(task.desiredState) && !isTerminal(task.status.state) && hasRun(task);
-    return isAlive && sameTasks(specOf(view, task), next);
+    return isAlive && sameTasks(specOf(view, task), next, task.slot);
   });
   // Any service may have filled the volume, such as a job with a migration.
   const isOverwritten = ({ nodeId, createdAtMs }: Task): boolean =>

@@ -38,18 +38,21 @@ export function restarted<S extends ServiceSpec>(spec: S): S {
   return withForceUpdate(spec, forceUpdateOf(spec) + (keepsContainers(spec) ? RESTART_STEP : 1));
 }
 
-/** Caches `sameContainers`: planners compare the same specs again and again, and specs never change. */
-const SAME_CONTAINERS = new WeakMap<ServiceSpec, WeakMap<ServiceSpec, boolean>>();
+/** Caches the specs that `sameContainers` compares, so that `sameTasks` can cache its results for them. */
+const WITH_FORCE_UPDATE_OF = new WeakMap<ServiceSpec, WeakMap<ServiceSpec, ServiceSpec>>();
 
-/** Whether a task of one spec can run in the container of a task of the other. */
-export function sameContainers(a: ServiceSpec | undefined, b: ServiceSpec | undefined): boolean {
+/** Whether a task of one spec can run in a container of the other. `slot` is as in `sameTasks`. */
+export function sameContainers(
+  a: ServiceSpec | undefined,
+  b: ServiceSpec | undefined,
+  slot = 1,
+): boolean {
   if (a === undefined || b === undefined || !keepsContainers(a) || !keepsContainers(b))
     return false;
-  const known = remembered(SAME_CONTAINERS, a, () => new WeakMap<ServiceSpec, boolean>());
-  return remembered(known, b, () => {
-    const isRecreated = (forceUpdateOf(a) - forceUpdateOf(b)) % RESTART_STEP !== 0;
-    return !isRecreated && sameTasks(a, withForceUpdateOf(b, a));
-  });
+  if ((forceUpdateOf(a) - forceUpdateOf(b)) % RESTART_STEP !== 0) return false;
+  const known = remembered(WITH_FORCE_UPDATE_OF, a, () => new WeakMap<ServiceSpec, ServiceSpec>());
+  const comparable = remembered(known, b, () => withForceUpdateOf(b, a));
+  return sameTasks(a, comparable, slot);
 }
 
 type TaskWithStatus = Pick<Task, "id" | "adopts" | "status">;
@@ -94,7 +97,9 @@ export function containerHolder(view: StateView, replica: Replica): Task | null 
       task.specVersion <= replica.specVersion &&
       (hasRun(task) || task.status.wasStarting || hasAdopted(task)),
   );
-  const at = started.findLastIndex(task => sameContainers(specOfTask(view, task)?.spec, spec));
+  const at = started.findLastIndex(task =>
+    sameContainers(specOfTask(view, task)?.spec, spec, replica.slot),
+  );
   const holder = started[at];
   // No task has a matching container, or it is being removed with its task.
   if (holder === undefined || holder.desiredState === "remove") return null;

@@ -4,6 +4,8 @@ import { PLACEMENT, SERVICE_SPEC_SHAPE } from "../api/api-shapes.ts";
 import type { Labels, Mount, RestartPolicy, ServiceSpec } from "../api/service-spec.ts";
 import { fieldShape, type Shape } from "../api/shape.ts";
 import { SERVICE_DEFAULTS } from "./defaults.ts";
+import { withMounts } from "./edit-spec.ts";
+import { hasSlotVolumes } from "./local-volumes.ts";
 import { ALL_OPTIONS } from "./options/all-options.ts";
 import { readService } from "./read-service.ts";
 
@@ -44,15 +46,43 @@ export function sameSpec(shape: Shape | undefined, a: unknown, b: unknown): bool
   return true;
 }
 
-/** Caches `sameTasks`: planners compare the same specs again and again, and specs never change. */
-const SAME_TASKS = new WeakMap<ServiceSpec, WeakMap<ServiceSpec, boolean>>();
+/** Caches `sameContainerFields`: planners compare the same specs again and again, and specs never change. */
+const SAME_FIELDS = new WeakMap<ServiceSpec, WeakMap<ServiceSpec, boolean>>();
 
-/** Whether both specs lead to the same containers. The placement of the tasks does not matter. */
-export function sameTasks(a: ServiceSpec, b: ServiceSpec): boolean {
-  const known = remembered(SAME_TASKS, a, () => new WeakMap<ServiceSpec, boolean>());
+function sameContainerFields(a: ServiceSpec, b: ServiceSpec): boolean {
+  const known = remembered(SAME_FIELDS, a, () => new WeakMap<ServiceSpec, boolean>());
   return remembered(known, b, () =>
     sameSpec(SERVICE_SPEC_SHAPE, containerFields(a), containerFields(b)),
   );
+}
+
+/**
+ * Whether both specs lead to the same containers. The placement of the tasks does not matter.
+ *
+ * When a compose service gets a second replica, its anonymous volume `NAME-1` becomes
+ * `NAME-{{.Task.Slot}}`. That changes nothing in slot 1, where a single replica usually runs, so it counts
+ * as mere scaling. To decide whether a certain task may stay, pass its `slot`.
+ */
+export function sameTasks(a: ServiceSpec, b: ServiceSpec, slot = 1): boolean {
+  if (sameContainerFields(a, b)) return true;
+  return slot === 1 && sameContainerFields(inFirstSlot(a), inFirstSlot(b));
+}
+
+/** Caches `inFirstSlot`, whose results are keys of `SAME_FIELDS`. */
+const IN_FIRST_SLOT = new WeakMap<ServiceSpec, ServiceSpec>();
+
+/** The spec of a replicated compose service with the volumes of slot 1. Other specs stay unchanged. */
+function inFirstSlot(spec: ServiceSpec): ServiceSpec {
+  return remembered(IN_FIRST_SLOT, spec, () => {
+    const service = readService(spec);
+    const { isCompose, mode, schedule, mounts } = service;
+    if (!isCompose || mode !== "replicated" || schedule !== null || !hasSlotVolumes(service))
+      return spec;
+    const resolved = mounts.map(mount =>
+      mount.Source ? { ...mount, Source: mount.Source.replace("{{.Task.Slot}}", "1") } : mount,
+    );
+    return withMounts(spec, resolved);
+  });
 }
 
 /** Whether an update from one spec to the other changes nothing. */
@@ -62,7 +92,8 @@ export function sameService(a: ServiceSpec, b: ServiceSpec): boolean {
     return { ...spec, ...(Placement && { TaskTemplate: { Placement } }) };
   };
   return (
-    sameTasks(a, b) && sameSpec(SERVICE_SPEC_SHAPE, nonContainerFields(a), nonContainerFields(b))
+    sameContainerFields(a, b) &&
+    sameSpec(SERVICE_SPEC_SHAPE, nonContainerFields(a), nonContainerFields(b))
   );
 }
 

@@ -17,7 +17,7 @@ type Difference = "none" | "placement" | "task";
 export class DirtyCheck {
   readonly #view: StateView;
   readonly service: Service;
-  readonly #differences = new Map<number, Difference>();
+  readonly #differences = new Map<string, Difference>();
 
   constructor(view: StateView, service: Service) {
     this.#view = view;
@@ -37,9 +37,10 @@ export class DirtyCheck {
   }
 
   #differenceOf(task: Task): Difference {
-    return remembered(this.#differences, task.specVersion, () => {
+    // Only slot 1 can have another result than the rest (`sameTasks`).
+    return remembered(this.#differences, `${task.specVersion} ${task.slot === 1}`, () => {
       const old = specOfTask(this.#view, task);
-      return old === undefined ? "task" : compareSpecs(old.spec, this.service.spec);
+      return old === undefined ? "task" : compareSpecs(old.spec, this.service.spec, task.slot);
     });
   }
 
@@ -49,7 +50,7 @@ export class DirtyCheck {
   }
 }
 
-function compareSpecs(old: ServiceSpec, now: ServiceSpec): Difference {
-  if (!sameTasks(old, now)) return "task";
+function compareSpecs(old: ServiceSpec, now: ServiceSpec, slot: number): Difference {
+  if (!sameTasks(old, now, slot)) return "task";
   return samePlacement(old, now) ? "none" : "placement";
 }

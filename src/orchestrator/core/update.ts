@@ -204,12 +204,12 @@ function mayStayBeside(
 }
 
 /** Whether the successor will reuse the task's container, so that the task must stop first. */
-function reusesContainer(draft: ServiceDraft, { specVersion, nodeId }: Task): boolean {
+function reusesContainer(draft: ServiceDraft, { specVersion, nodeId, slot }: Task): boolean {
   const { spec } = draft.service;
   const node = nodeOf(draft.view, nodeId);
   // COMPAT(0.7): its nodes create a container for each task.
   if (!node?.description?.keepsContainers || !readService(spec).placement.meets(node)) return false;
-  return sameContainers(draft.specOf(specVersion), spec);
+  return sameContainers(draft.specOf(specVersion), spec, slot);
 }
 
 /** Whether no new task can start before all old ones have ended. */

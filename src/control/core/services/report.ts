@@ -123,6 +123,6 @@ function replacedVersionOf(view: StateView, service: Service): number {
   const previous = sameTasks(previousSpec ?? spec, spec) ? 0 : previousSpecVersion;
   return view
     .tasksOfService(id)
-    .filter(task => !sameTasks(specOfTask(view, task)?.spec ?? spec, spec))
+    .filter(task => !sameTasks(specOfTask(view, task)?.spec ?? spec, spec, task.slot))
     .reduce((newest, task) => Math.max(newest, task.specVersion), previous);
 }

@@ -37,7 +37,7 @@ export function hasNewVersion(view: StateView, service: Service): boolean {
   if (tasks.some(isGated) || updateStatus?.state === "updating") return true;
   return (
     updateStatus === null &&
-    tasks.some(task => !sameTasks(specOfTask(view, task)?.spec ?? spec, spec))
+    tasks.some(task => !sameTasks(specOfTask(view, task)?.spec ?? spec, spec, task.slot))
   );
 }
 
