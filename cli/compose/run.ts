@@ -8,9 +8,10 @@ import { withForceUpdateOf } from "../../src/model/service/edit-spec.ts";
 import { inPhase } from "../../src/model/service/one-off.ts";
 import { sameTasks } from "../../src/model/service/spec-equality.ts";
 import { isStopped } from "../../src/model/service/stopping.ts";
+import { runsOlder } from "../../src/model/state/abilities.ts";
 import { attachToJob } from "../container/one-off.ts";
 import type { CliContext } from "../context.ts";
-import { CliError } from "../errors.ts";
+import { CliError, faultText } from "../errors.ts";
 import { afterBackup } from "./backup.ts";
 import {
   type ServiceCommand,
@@ -103,7 +104,11 @@ export async function run(
       query,
       body: { ...body, Services },
     });
-  const plan = await deploy([job], { plan: true });
+  const plan = await deploy([job], { plan: true }).catch((error: unknown) => {
+    // COMPAT(0.7): its leader takes a job in the network of another service for a companion.
+    if (!faultText(error).includes("needs a long-running service")) throw error;
+    throw new CliError(`${service} shares a network namespace, but ${runsOlder("the leader")}`);
+  });
   for (const line of reusedVolumeLines(service, job, plan)) context.warn(line);
   if (plan.wantsBackup)
     await afterBackup(onStderr, name, { isNeeded: false }, backup => deploy([job], { backup }));

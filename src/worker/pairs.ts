@@ -70,9 +70,9 @@ export class TaskPairs {
     return { phase, waitsText: waitsText(main.record.assigned.task) };
   }
 
-  /** The main task of a companion, while it runs. Otherwise undefined. */
-  runningMainOf({ mainTaskId = "" }: Task): Partner | undefined {
-    const main = this.#partners.get(mainTaskId);
+  /** The main task of a companion, or the task that a one-off job joins, while it runs. */
+  runningMainOf({ mainTaskId, joinedTaskId }: Task): Partner | undefined {
+    const main = this.#partners.get(mainTaskId ?? joinedTaskId ?? "");
     return main !== undefined && main.pid > 0 ? main : undefined;
   }
 

@@ -1,10 +1,10 @@
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { asOneOff } from "../../../src/model/service/one-off.ts";
+import { WITH_LABEL } from "../../../src/model/service/options/companion.ts";
 import { containerOption } from "../../../src/model/service/options/container-options.ts";
 import { DATA_LABEL } from "../../../src/model/service/options/data.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { STACK_LABEL } from "../../../src/model/state/stack-names.ts";
-import { composeError } from "../../compose-file/core/errors.ts";
 
 /** The limit for the name of a service. */
 const NAME_CHARS = 63;
@@ -30,14 +30,12 @@ export interface RunSettings {
  * or aliases, so that it gets none of its requests.
  */
 export function oneOffOf(spec: ServiceSpec, run: RunSettings): ServiceSpec {
-  const { name, labels, container, networks, main, data } = readService(spec);
-  if (main !== null)
-    throw composeError(
-      `service ${name} runs only in the network of ${main}: use swarmd compose exec`,
-    );
+  const { name, labels, container, networks, data } = readService(spec);
   const ending = `-run-${run.suffix}`;
   const isKept = (key: string): boolean =>
-    key === STACK_LABEL || containerOption(key.replace(/^swarmd\./, "")) !== undefined;
+    key === STACK_LABEL ||
+    key === WITH_LABEL ||
+    containerOption(key.replace(/^swarmd\./, "")) !== undefined;
   const replaced = new Set(run.env.map(variableName));
   const { entrypoint, command, isAttached } = run;
   const { Hostname: _, ...ofService } = container;

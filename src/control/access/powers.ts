@@ -2,7 +2,7 @@ import type { Person, Role } from "../../model/access/person.ts";
 import { isAtLeast } from "../../model/access/projects.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { powersOf } from "../../model/service/claims.ts";
-import { readService } from "../../model/service/read-service.ts";
+import { networkOwnerOf } from "../../model/service/options/companion.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 
@@ -18,9 +18,9 @@ export interface Asked {
   readonly person: Person;
 }
 
-/** The host privileges of a spec. A companion also has its main service's, whose network it shares. */
+/** The host privileges of a spec. They include those of a service whose network namespace it shares. */
 export function powersIn(view: StateView, spec: ServiceSpec): readonly string[] {
-  const { main } = readService(spec);
+  const main = networkOwnerOf(spec.Labels ?? {});
   const other = main === null ? undefined : view.serviceByName(main);
   return [...powersOf(spec), ...(other === undefined ? [] : powersOf(other.spec))];
 }

@@ -4,6 +4,7 @@ import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { powersOf } from "../../model/service/claims.ts";
 import { imagesOf } from "../../model/service/images.ts";
 import { givenName, shortDigestOf } from "../../model/service/options/cluster-image.ts";
+import { networkOwnerOf } from "../../model/service/options/companion.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { isOfRegistry, parseImageReference, repositoryOf } from "../../model/text/reference.ts";
@@ -27,7 +28,8 @@ export function pushRefusal(view: StateView, person: Person, image: string): str
   const uses = (spec: ServiceSpec): boolean =>
     imagesOf(readService(spec)).some(used => repositoryOf(used) === repository);
   const isForeign = (spec: ServiceSpec): boolean => {
-    const { name, main } = readService(spec);
+    const { name, labels } = readService(spec);
+    const main = networkOwnerOf(labels);
     // A companion (a sidecar) shares the network of its main service, so that one's privileges count too.
     const mainSpec = main === null ? undefined : view.serviceByName(main)?.spec;
     return !mayDeploy(name) || [spec, mainSpec ?? spec].some(hasHostPrivileges);

@@ -45,6 +45,8 @@ const ABILITY_FLAGS = [
   "takesSignals",
   // Runs the hooks post_start and pre_stop.
   "runsHooks",
+  // Runs a one-off job in the network namespace of another task.
+  "joinsTasks",
 ] as const;
 
 export type AbilityFlag = (typeof ABILITY_FLAGS)[number];

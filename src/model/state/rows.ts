@@ -486,6 +486,8 @@ export interface Task extends RowMeta {
   readonly obstacle?: TaskBlocker;
   /** For a companion: its main task (companions.ts). */
   readonly mainTaskId?: string;
+  /** For a one-off job: the task in whose network namespace it runs. Otherwise the two are independent. */
+  readonly joinedTaskId?: string;
   readonly desiredState: DesiredState;
   readonly status: TaskStatus;
   /**

@@ -21,7 +21,7 @@ import {
 import type { StateView } from "../../model/state/view.ts";
 import { type FormerWriter, formerWriter } from "./handover.ts";
 import type { HeldVersions } from "./held-versions.ts";
-import { besideMain } from "./main-task.ts";
+import { besideJoined, besideMain } from "./main-task.ts";
 import { awaitsEnds, isEnding, mayRun } from "./nodes.ts";
 
 /** A stored time may be this far in the future before it counts as set by a clock that was ahead. */
@@ -219,7 +219,7 @@ export class ServiceDraft {
       jobIteration,
       ...(this.isStateful && { stateful: true as const }),
     });
-    const row = besideMain(this.view, first);
+    const row = besideJoined(this.view, besideMain(this.view, first), spec);
     this.#put(row);
     return row;
   }

@@ -1,3 +1,5 @@
+import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { taskToJoin } from "../../model/service/joined-task.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { occupiesNode } from "../../model/state/serving.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -19,4 +21,17 @@ export function besideMain(view: StateView, task: Task): Task {
   const err = nodeId === null ? waitsText(main) : "";
   const status = { ...task.status, state: "pending", message: "pending task scheduling" } as const;
   return { ...task, nodeId: nodeId ?? "", status: { ...status, err } };
+}
+
+/**
+ * Prepares a new task of a one-off job that joins the network of a service: it gets the node of a task of
+ * that service. If none runs, the job fails, because somebody waits for its result.
+ */
+export function besideJoined(view: StateView, task: Task, spec: ServiceSpec): Task {
+  const joined = taskToJoin(view, spec);
+  if (joined === null) return task;
+  if (typeof joined !== "string")
+    return { ...task, nodeId: joined.nodeId, joinedTaskId: joined.id };
+  const status = { ...task.status, state: "rejected", message: "rejected", err: joined } as const;
+  return { ...task, status, desiredState: "shutdown", endedAtMs: task.createdAtMs };
 }

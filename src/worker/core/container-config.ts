@@ -370,19 +370,17 @@ function mapValues(map: Labels, change: (value: string) => string): Labels {
 
 function mainContainerOf({ mainContainerId }: TaskWork): string {
   if (mainContainerId !== undefined) return mainContainerId;
-  throw new SwarmError("unavailable", "the main task of this companion does not run");
+  throw new SwarmError("unavailable", "the task whose network it shares does not run");
 }
 
-/**
- * A companion (a sidecar) joins its main task's network. Other tasks use their first overlay or a
- * predefined network.
- */
+/** A task that shares no network namespace uses its first overlay network, or a predefined one. */
 function networkMode(
   work: TaskWork,
   { endpoints }: ContainerNetworks,
 ): Readonly<Record<string, unknown>> {
-  const { mainTaskId } = work.assigned.task;
-  if (mainTaskId !== undefined) return { NetworkMode: `container:${mainContainerOf(work)}` };
+  const { mainTaskId, joinedTaskId } = work.assigned.task;
+  if ((mainTaskId ?? joinedTaskId) !== undefined)
+    return { NetworkMode: `container:${mainContainerOf(work)}` };
   const first = endpoints[0];
   if (first !== undefined) return { NetworkMode: first.networkId };
   const { networks } = readService(work.assigned.spec);

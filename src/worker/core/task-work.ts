@@ -33,7 +33,7 @@ export interface TaskWork {
    * Base64url JSON for `X-Registry-Auth`. Empty for none, null if a manager has not sent it yet.
    */
   readonly registryAuth: string | null;
-  /** For a companion, the id of its main task's container. Absent while that container is not running. */
+  /** The container whose network namespace the task shares. Absent while that container is not running. */
   readonly mainContainerId?: string;
 }
 

@@ -4,6 +4,7 @@ import type { Mount, NamedSpec, ServiceSpec } from "../../../src/model/api/servi
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import { withNetworks } from "../../../src/model/service/edit-spec.ts";
 import { toolIn } from "../../../src/model/service/foreign-labels.ts";
+import { asOneOff } from "../../../src/model/service/one-off.ts";
 import { serviceSpecDto } from "../../../src/model/service/spec-json.ts";
 import { fillProjects } from "../../support/access-samples.ts";
 import { anId, aSpec, create, never, refused, update } from "../../support/control-calls.ts";
@@ -159,6 +160,7 @@ t.test("services with power over their hosts belong to admins", async t => {
   t.match(found, { containerId: "c0ffee", hidesValues: true });
   const companion = aSpec("shop_spy", { Labels: { "swarmd.with": "shop_agent" } });
   t.match(await refused(create(colleague, companion)), power);
+  t.match(await refused(create(colleague, asOneOff(companion, false))), power);
   t.match(await refused(create(colleague, withMount("shop_x", "/etc"))), power);
   t.match(await refused(create(as(rig, "deploy"), withMount("shop_x", "/etc"))), power);
   t.match(await refused(create(as(rig, "admin shop"), withMount("shop_x", "/etc"))), power);
@@ -203,6 +205,10 @@ t.test("a service cannot name what belongs to another project", async t => {
     [withMount("shop_a", "blog_data", "volume"), /volume blog_data is outside/],
     [withMount("shop_a", "{{.Node.ID}}", "volume"), /volume {{.Node.ID}} is outside/],
     [aSpec("shop_a", { Labels: { "swarmd.with": "blog_web" } }), /service blog_web is outside/],
+    [
+      asOneOff(aSpec("shop_a", { Labels: { "swarmd.with": "blog_web" } }), false),
+      /service blog_web is outside/,
+    ],
     [aSpec("shop_a", { Labels: { "swarmd.after": "blog_web" } }), /blog_web is outside/],
     [aSpec("shop_a", { Labels: { "com.docker.stack.namespace": "blog" } }), /stack blog is/],
     [on("shop_a", "blog_default"), /^404 network blog_default not found/],

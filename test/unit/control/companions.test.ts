@@ -1,5 +1,6 @@
 import t from "tap";
 import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import { asOneOff } from "../../../src/model/service/one-off.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import { featuresIn } from "../../../src/model/validation/state-features.ts";
 import { anId, aSpec, create, never, refused, update } from "../../support/control-calls.ts";
@@ -153,4 +154,9 @@ t.test("managers of the first release cannot read companions", async t => {
   };
   t.same(featuresIn([patch(companion())]), ["companions of services"]);
   t.same(featuresIn([patch(aSpec("app"))]), []);
+  const oneOff = { ...asOneOff(companion(), false), Name: "run" };
+  t.same(featuresIn([patch(oneOff)]), [
+    "compose projects",
+    "one-off jobs in the network of a service",
+  ]);
 });

@@ -68,7 +68,9 @@ t.test("a companion joins the network of its main task's container", async t => 
     Init: true,
     NetworkMode: "container:abc",
   });
-  t.throws(() => containerConfig(work, []), /the main task of this companion does not run/);
+  t.throws(() => containerConfig(work, []), /the task whose network it shares does not run/);
+  const oneOff = { ...aWork({ task: { joinedTaskId: "main1" } }), mainContainerId: "abc" };
+  t.match(containerConfig(oneOff, []).HostConfig, { NetworkMode: "container:abc" });
 });
 
 t.test("options of the process", async t => {

@@ -153,3 +153,17 @@ t.test("a companion is restarted also if the first attempt fails", async t => {
   t.match(node.statuses.get("log2"), { state: "running", err: "" });
   await node.stop();
 });
+
+t.test("a one-off job joins a task, but neither delays its stop nor ends with it", async t => {
+  const node = await startedNode();
+  await node.want(main());
+  await node.reaches("app2", "running");
+  await node.want({ id: "log2", task: { joinedTaskId: "app2" }, container: { Image: "log" } });
+  await node.reaches("log2", "running");
+  t.ok(await isConnected(node));
+  await node.want(main({ desiredState: "shutdown" }));
+  await node.reaches("app2", "shutdown");
+  await elapse(node.clock, 10_000);
+  t.equal(node.statuses.get("log2")?.state, "running");
+  await node.stop();
+});

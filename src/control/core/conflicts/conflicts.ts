@@ -2,6 +2,7 @@ import { deepEqual } from "../../../base/deep-equal.ts";
 import type { NamedSpec, ServiceSpec } from "../../../model/api/service-spec.ts";
 import type { ConflictKind } from "../../../model/service/conflicts.ts";
 import { databaseDirectories } from "../../../model/service/database-servers.ts";
+import { taskToJoin } from "../../../model/service/joined-task.ts";
 import { conflictsOfOptions } from "../../../model/service/options/all-options.ts";
 import { findPortConflict, portConflictMessage } from "../../../model/service/published-ports.ts";
 import { readService } from "../../../model/service/read-service.ts";
@@ -84,11 +85,18 @@ export function locksOf(spec: ServiceSpec): readonly Lock[] {
 export function checkConflicts(view: StateView, proposal: Proposal): void {
   const { spec, present } = proposal;
   checkReferences(view, spec);
+  checkTaskToJoin(view, spec);
   const kinds = new Set<string>(conflictKindsOf(spec));
   for (const [kind, check] of Object.entries(CHECKS)) {
     if (kinds.has(kind)) check(view, proposal);
   }
   checkPayloads(view, spec, present);
+}
+
+/** Refuses a one-off job that cannot join the network of its service, so that `run -d` fails too. */
+function checkTaskToJoin(view: StateView, spec: ServiceSpec): void {
+  const joined = taskToJoin(view, spec);
+  if (typeof joined === "string") throw rpcError("failed_precondition", joined);
 }
 
 /** Refuses ports that one of the other services publishes. */

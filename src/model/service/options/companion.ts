@@ -3,6 +3,7 @@ import { refusal } from "../../api/validate-errors.ts";
 import { isDnsName } from "../../api/validate-names.ts";
 import { scoped, stackOf, unscoped } from "../../state/stack-names.ts";
 import { fieldsFor } from "../../state/state-feature.ts";
+import { RUN_LABEL } from "./one-off.ts";
 import { type CheckedService, labelsWith, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 /**
@@ -12,10 +13,23 @@ import { type CheckedService, labelsWith, OPTION_DEFAULTS, type ServiceOption } 
 export const WITH_LABEL = "swarmd.with";
 
 /**
- * The full name of the main service; null for a service that is not a companion. In a stack the label
- * has the name from the stack's file.
+ * The full name of the main service; null for a service that is not a companion. A one-off job with the
+ * label is not one: it only joins the network of one task (`taskToJoin`).
  */
 export function mainNameOf(labels: Labels): string | null {
+  return labels[RUN_LABEL] === undefined ? networkOwnerOf(labels) : null;
+}
+
+/** The full name of the service whose network a one-off job joins. Null for other services. */
+export function joinedNameOf(labels: Labels): string | null {
+  return labels[RUN_LABEL] === undefined ? null : networkOwnerOf(labels);
+}
+
+/**
+ * The full name of the service whose network namespace a companion or one-off job shares. In a stack the
+ * label has the name from the stack's file.
+ */
+export function networkOwnerOf(labels: Labels): string | null {
   const name = labels[WITH_LABEL];
   const stack = stackOf(labels);
   if (name === undefined || stack === "") return name ?? null;
@@ -46,11 +60,12 @@ const SHARED: readonly {
 
 /** Refuses what a companion cannot have. */
 function refuse(service: CheckedService): void {
-  const { main, name, schedule, isJob } = service;
+  const { labels, name, schedule, isJob } = service;
+  const main = networkOwnerOf(labels);
   if (main === null) return;
   // A foreign schedule comes only from the labels of swarm-cronjob, which the cluster may ignore.
   const hasOwnSchedule = schedule?.isForeign === false;
-  if (hasOwnSchedule || isJob) {
+  if (hasOwnSchedule || (isJob && joinedNameOf(labels) === null)) {
     throw refusal(
       `service ${name} runs as a job, and label ${WITH_LABEL} needs a long-running service`,
     );
@@ -65,7 +80,10 @@ function refuse(service: CheckedService): void {
 
 export const COMPANION: ServiceOption<string | null> = {
   ...OPTION_DEFAULTS,
-  claims: main => (main === null ? [] : [{ kind: "service", name: main }]),
+  claims: (_main, labels) => {
+    const name = networkOwnerOf(labels);
+    return name === null ? [] : [{ kind: "service", name }];
+  },
   conflicts: main => (main === null ? [] : ["start order"]),
   labels: [
     {
@@ -91,6 +109,11 @@ export const COMPANION: ServiceOption<string | null> = {
       // An earlier release would run the tasks on any node, without their main tasks.
       name: "companions of services",
       isIn: change => mainNameOf(fieldsFor("services", change)?.spec?.Labels ?? {}) !== null,
+    },
+    {
+      // An earlier release would take the job for a companion, and run it beside each task.
+      name: "one-off jobs in the network of a service",
+      isIn: change => joinedNameOf(fieldsFor("services", change)?.spec?.Labels ?? {}) !== null,
     },
   ],
 };

@@ -1,0 +1,36 @@
+import type { ServiceSpec } from "../api/service-spec.ts";
+import { runsOlder } from "../state/abilities.ts";
+import type { Task } from "../state/rows.ts";
+import { compareTaskStates, isTerminal, isWanted } from "../state/task-state.ts";
+import type { StateView } from "../state/view.ts";
+import { joinedNameOf } from "./options/companion.ts";
+
+/**
+ * Chooses the task in whose network namespace a one-off job runs: as with docker compose, the first
+ * replica with a started container. Returns the reason if there is none, and null if the spec joins no task.
+ */
+export function taskToJoin(view: StateView, spec: ServiceSpec): Task | string | null {
+  const name = joinedNameOf(spec.Labels ?? {});
+  if (name === null) return null;
+  const nodeOf = ({ nodeId }: Task) => view.table("nodes").get(nodeId);
+  const [task] = view
+    .tasksOfService(view.serviceByName(name)?.id ?? "")
+    .filter(other => hasOwnNamespace(other) && (nodeOf(other)?.status.state ?? "down") !== "down")
+    .sort((a, b) => a.slot - b.slot);
+  if (task === undefined)
+    return `cannot join the network of service ${name}, because it does not run: start it first`;
+  const { description } = nodeOf(task) ?? {};
+  // COMPAT(0.7): its nodes would run the job in a network namespace of its own.
+  return description?.joinsTasks ? task : runsOlder(`the host of service ${name}`);
+}
+
+/** A shared namespace does not count, because access was checked only for the named service. */
+function hasOwnNamespace({
+  desiredState,
+  status: { state },
+  mainTaskId,
+  joinedTaskId,
+}: Task): boolean {
+  const isStarted = compareTaskStates(state, "starting") >= 0 && !isTerminal(state);
+  return isStarted && isWanted(desiredState) && (mainTaskId ?? joinedTaskId) === undefined;
+}
