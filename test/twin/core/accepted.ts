@@ -120,18 +120,6 @@ const RELEASES: readonly Accepted[] = [
         : e.kind === "running" && e.swarmd === e.previous),
   },
   {
-    difference:
-      "If a service with an anonymous volume goes from one replica to several, or back, its first replica restarts once, with its data.",
-    reason: "The service's mount changes from one volume to one for each replica.",
-    covers: e => {
-      const hasSeveral = (index: number): boolean =>
-        Number(e.steps.at(index)?.swarmd[`${e.service} running containers`]) > 1;
-      return (
-        startsMore(e) && hasSeveral(-1) !== hasSeveral(-2) && sourcesOf(e).includes("anonymous")
-      );
-    },
-  },
-  {
     difference: "A network keeps its settings, such as its subnet, until `down`. `up` says so.",
     reason: "To replace a network, all of its services would have to stop.",
     covers: e =>
@@ -347,11 +335,6 @@ const COMMANDS: readonly Accepted[] = [
     reason: "They assume one machine, or swarmd has another command for the purpose.",
     endsHistory: true,
     covers: e => /--service-ports/.test(e.step.command) && isRefusal(e, /swarmd has no `compose /),
-  },
-  {
-    difference: "`run` is refused for a service with `network_mode: service:NAME`. Use `exec`.",
-    reason: "Such a service starts and stops only together with the other one.",
-    covers: e => isRefusal(e, /runs only in the network of/),
   },
   {
     difference: "`start` fails for a named service that is not deployed.",

@@ -1,4 +1,4 @@
-digest: 6d074cb503146e38
+digest: aa91655631777fd0
 steps:
   - command: compose up -d
     changes:
@@ -23,7 +23,23 @@ steps:
       tool.1 kept container: yes
       web started containers: null
       web.1 kept container: yes
-  - command: VERSION=2 compose run --rm tool true
+  - command: VERSION=2 compose run --rm -T tool wget -qO- localhost:8000 | show
     changes:
-      command output text: null
+      command output text: web
       one-off started containers: "1"
+  - command: compose stop && VERSION=2 compose run --rm --no-deps tool true
+    changes:
+      command exit code: "1"
+      command output text: null
+      one-off started containers: null
+      tool running containers: null
+      tool.1 kept container: null
+      tool.1 name web: null
+      tool.1 process user: null
+      tool.1 variable IMAGE: null
+      web running containers: null
+      web.1 kept container: null
+      web.1 name web: null
+      web.1 process user: null
+      web.1 variable IMAGE: null
+      web.1 variable VERSION: null

@@ -106,6 +106,11 @@ export const DATA = [
     UP,
     "compose scale web=2",
     `${UP} --scale web=2`,
+    `${UP} --scale web=1`,
+    `${UP} --scale web=2`,
+    "compose scale web=1",
+    `compose stop && ${UP}`,
+    `compose stop && ${UP} --scale web=2`,
   ),
   history(
     "image-volume",

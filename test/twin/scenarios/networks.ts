@@ -62,7 +62,8 @@ export const NETWORKS = [
     UP,
     `VERSION=2 ${UP}`,
     "compose exec -T web wget -qO- localhost:8001 | show",
-    "VERSION=2 compose run --rm tool true",
+    "VERSION=2 compose run --rm -T tool wget -qO- localhost:8000 | show",
+    "compose stop && VERSION=2 compose run --rm --no-deps tool true",
   ),
   history("shared-namespace-missing", SIDECAR, `${UP} --no-deps tool`),
   history(
