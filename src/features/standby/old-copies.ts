@@ -9,8 +9,8 @@ import { indexOfRound, sentTo } from "../../model/volumes/standbys.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
 import { fenced, mayDestroy, mayDropRounds } from "../volumes/core/guard.ts";
 import { recordReplaced } from "../volumes/core/move-end.ts";
-import { replacedName } from "../volumes/core/replaced-name.ts";
 import type { NodeJobs } from "../volumes/node-jobs.ts";
+import { replacedName } from "../volumes/replaced-name.ts";
 import { type StandbyDeps, standbyRow } from "./lease.ts";
 
 /**

@@ -7,9 +7,9 @@ import type {
 import { patchMove } from "../../orchestrator/core/move-planner.ts";
 import { fenced, mayDestroy, type Permit, type Request } from "./core/guard.ts";
 import { announceCopies, recordReplaced } from "./core/move-end.ts";
-import { freeReplacedName } from "./core/replaced-name.ts";
 import { copyToTarget } from "./move-copy.ts";
 import type { OpenMove, Step } from "./open-move.ts";
+import { freeReplacedName } from "./replaced-name.ts";
 
 /**
  * The steps of a move that *install* the new data: the target swaps each stage, the temporary volume with

@@ -7,7 +7,7 @@ import { DockerEngine } from "../../../src/engine/docker-engine.ts";
 import { newBackup } from "../../../src/features/backups/core/bucket-view.ts";
 import { shadowCopyName } from "../../../src/features/backups/host/shadow-copies.ts";
 import { spaceProblem } from "../../../src/features/status/core/problems/disk-space.ts";
-import { replacedName } from "../../../src/features/volumes/core/replaced-name.ts";
+import { replacedName } from "../../../src/features/volumes/replaced-name.ts";
 import { readNodeDescription } from "../../../src/model/node/node-report.ts";
 import { exactly } from "../../support/exactly.ts";
 import { FakeEngine } from "../../support/fake-engine.ts";

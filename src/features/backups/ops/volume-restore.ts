@@ -21,7 +21,6 @@ import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { resticRepository } from "../../../recovery/repositories.ts";
 import type { Permit } from "../../volumes/core/guard.ts";
 import { MoveTargets, spaceShortage } from "../../volumes/core/move-plan.ts";
-import { freeReplacedName } from "../../volumes/core/replaced-name.ts";
 import { ofVolume, ofVolumeGroup } from "../../volumes/ops/access.ts";
 import { permitOf, withVolumesLocked } from "../../volumes/ops/permits.ts";
 import { checkHostsAreOff } from "../../volumes/ops/silent-hosts.ts";
@@ -33,6 +32,7 @@ import {
 } from "../../volumes/ops/volume-data.ts";
 import { offerOf } from "../../volumes/ops/volume-moves.ts";
 import { answered, readyNodes, reportOf, reportsOf } from "../../volumes/ops/volume-reports.ts";
+import { freeReplacedName } from "../../volumes/replaced-name.ts";
 import { isBackedUp, keptNames } from "../core/policy.ts";
 import { recordOf } from "../core/project-backups.ts";
 import { projectOf } from "../core/projects.ts";

@@ -1,11 +1,11 @@
 import t from "tap";
-import { replacedName } from "../../../../src/features/volumes/core/replaced-name.ts";
 import {
   isSeeking,
   volumeChanges,
   volumeQuestions,
 } from "../../../../src/features/volumes/core/search.ts";
 import type { VolumeAnswer } from "../../../../src/features/volumes/core/search-answers.ts";
+import { replacedName } from "../../../../src/features/volumes/replaced-name.ts";
 import type { Mount, NamedSpec } from "../../../../src/model/api/service-spec.ts";
 import { releaseChanges } from "../../../../src/orchestrator/core/slot-release.ts";
 import { SimCluster } from "../../../support/sim-cluster.ts";

@@ -1,6 +1,6 @@
-import { MS_PER_S } from "../../../base/units.ts";
-import type { StateView } from "../../../model/state/view.ts";
-import { recordOn } from "../../../model/volumes/homes.ts";
+import { MS_PER_S } from "../../base/units.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { recordOn } from "../../model/volumes/homes.ts";
 
 /** Docker's limit for names, less the suffix. */
 const NAME_CHARS = 230;
