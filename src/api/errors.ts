@@ -56,16 +56,13 @@ const RPC_STATUS: Readonly<Record<string, number>> = {
 export function toHttpError(thrown: unknown): HttpError {
   const error = toSwarmError(thrown);
   const { rpc, http, refusal } = error.details;
-  const named = typeof refusal === "string" && { refusal };
+  const refusalField = typeof refusal === "string" ? { refusal } : {};
+  // The digests of images that only the managers store mean nothing to clients.
   const text = withoutClusterDigests(error.message);
   if (typeof rpc === "string") {
-    const message = `rpc error: code = ${rpc} desc = ${text}`;
-    return {
-      status: typeof http === "number" ? http : (RPC_STATUS[rpc] ?? 500),
-      message,
-      ...named,
-    };
+    const status = typeof http === "number" ? http : (RPC_STATUS[rpc] ?? 500);
+    return { status, message: `rpc error: code = ${rpc} desc = ${text}`, ...refusalField };
   }
   const status = typeof http === "number" ? http : HTTP_STATUS[error.code];
-  return { status, message: text, ...named };
+  return { status, message: text, ...refusalField };
 }

@@ -102,7 +102,10 @@ export function ownRoute<
   return { ...traits, handler };
 }
 
-/** Declares a route that runs one operation and answers with its result. */
+/**
+ * Declares a route that runs one operation and answers with its result. The conditional type requires `args`
+ * unless the parameters of the path and the query already fit the operation.
+ */
 type OperationRoute<Ops extends OperationTable> = <
   const Method extends string,
   const Pattern extends string,
@@ -128,14 +131,13 @@ export function operationRoutesOf<Ops extends OperationTable>(): OperationRoute<
     ownRoute({
       ...route,
       access: "operations",
-      answer: (input, exchange) =>
-        exchange
-          .of<Ops>()
-          .run(
-            route.operation,
-            route.args?.(input, exchange) ??
-              ({ ...input.params, ...input.query } as ArgsOf<Ops[typeof route.operation]>),
-          ),
+      answer: (input, exchange) => {
+        const runner = exchange.of<Ops>();
+        const parameters = { ...input.params, ...input.query } as ArgsOf<
+          Ops[typeof route.operation]
+        >;
+        return runner.run(route.operation, route.args?.(input, exchange) ?? parameters);
+      },
     });
 }
 

@@ -252,6 +252,7 @@ export class ApiServer {
     }
   }
 
+  /** Checks the caller's rights. Then another node's Engine, a route or the local Engine answers. */
   async #answer(
     request: http.IncomingMessage,
     response: http.ServerResponse,
@@ -297,7 +298,8 @@ export class ApiServer {
   #fail(request: http.IncomingMessage, response: http.ServerResponse, error: unknown): void {
     const { status, message, refusal } = toHttpError(error);
     const fields = { method: request.method, path: request.url, status, error: message };
-    if (status === 500 && !(error instanceof SwarmError)) {
+    const isUnexpected = status === 500 && !(error instanceof SwarmError);
+    if (isUnexpected) {
       this.#deps.logger.error("request failed", { ...fields, stack: stackOf(error) });
     } else this.#deps.logger.debug("request refused", fields);
     if (response.headersSent) {

@@ -14,11 +14,15 @@ const ALWAYS_GATED = 41;
  * version that this daemon offers, stay, because no client could request them otherwise.
  */
 export function specOfVersion(spec: object, version: ApiVersion, newest: ApiVersion): object {
-  const isTooNew = ({ since = 0 }: Shape): boolean =>
-    !atLeast(version, since) && (since <= ALWAYS_GATED || atLeast(newest, since));
+  // `since` is the minor version of the API that added the field.
+  const isTooNew = ({ since = 0 }: Shape): boolean => {
+    if (atLeast(version, since)) return false;
+    return since <= ALWAYS_GATED || atLeast(newest, since);
+  };
   return withoutFields(SERVICE_SPEC_SHAPE, spec, isTooNew);
 }
 
+/** Copies a value without the fields that are too new, at any depth. Unknown fields stay. */
 function withoutFields(shape: Shape, value: object, isTooNew: (field: Shape) => boolean): object {
   const filterItem = (field: Shape | undefined, item: unknown): unknown =>
     field !== undefined && typeof item === "object" && item !== null
@@ -27,9 +31,9 @@ function withoutFields(shape: Shape, value: object, isTooNew: (field: Shape) => 
   if (Array.isArray(value)) {
     return shape.kind === "list" ? value.map(item => filterItem(shape.item, item)) : value;
   }
-  const kept = Object.entries(value).flatMap(([name, item]) => {
-    const field = fieldShape(shape, name);
-    return field !== undefined && isTooNew(field) ? [] : [[name, filterItem(field, item)] as const];
-  });
+  const kept = Object.entries(value)
+    .map(([name, item]) => ({ name, item, field: fieldShape(shape, name) }))
+    .filter(({ field }) => field === undefined || !isTooNew(field))
+    .map(({ name, item, field }) => [name, filterItem(field, item)]);
   return Object.fromEntries(kept);
 }

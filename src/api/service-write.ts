@@ -22,8 +22,10 @@ interface WriteArgs {
 }
 
 /**
- * Pins and checks the images of a service, calls `write`, and returns the warnings for the client. This
- * runs on the manager that was asked, because only that manager has the client's registry credentials,
+ * Adds the digest to the image of a service, checks that the caller may use its images, calls `write`, and
+ * returns the warnings for the client.
+ *
+ * This runs on the manager that was asked, because only that manager has the client's registry credentials,
  * and perhaps the only copy of the image.
  *
  * @param present - the spec before an update; null for a new service.
@@ -43,6 +45,7 @@ export async function writeService(
   const written = await write({ spec, fallbackName, registryAuth: registryAuth(exchange) });
   const newTasks = present === null ? [] : ingressNote(present, spec);
   const copies = await copiesOf(exchange, spec);
+  // A published port may let visitors bypass the password or the allow-list of a host name.
   const bypass = [publishedBypass(spec)].filter(text => text !== null);
   return [...warnings, ...unused, ...newTasks, ...bypass, ...copies, ...(written.warnings ?? [])];
 }
@@ -61,7 +64,7 @@ function unusedFieldWarnings(spec: object): readonly string[] {
 }
 
 /**
- * For a cluster image, a note on whether another manager has a copy of it now.
+ * For an image that no registry has, a note on whether another manager has a copy of it now.
  *
  * @param accepted - a spec that the cluster has accepted.
  */

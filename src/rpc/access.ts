@@ -32,8 +32,9 @@ export function refusalOf(access: Access | undefined, caller: CallerFacts): Swar
   if (caller.removed) {
     return nodeRemoved(`node ${peer.nodeId} was removed from the swarm`);
   }
-  const needsDates = access !== "known node" && access !== "known manager";
-  if (caller.expired && (needsDates || !caller.isLast)) {
+  // The two "known" rules admit a node's latest certificate whatever its dates, so that it can be renewed.
+  const isExpiryExcused = (access === "known node" || access === "known manager") && caller.isLast;
+  if (caller.expired && !isExpiryExcused) {
     return new SwarmError("unauthenticated", `the certificate of ${peer.nodeId} has expired`);
   }
   if (isForManagers(access) && (peer.role !== "manager" || caller.demoted)) {

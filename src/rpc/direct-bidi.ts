@@ -58,12 +58,14 @@ export function toDirectHandler(
   return call => serve(handler, call, scope);
 }
 
+/** Runs one call. It ends once: by the handler, by an error that the handler throws, or by an abort. */
 function serve(
   handler: DirectBidi<unknown, unknown>,
   call: GrpcDuplex,
   { open, failed }: CallScope,
 ): void {
-  const { context, done } = open(call, true);
+  const isStreaming = true;
+  const { context, done } = open(call, isStreaming);
   let hasEnded = false;
   let listener: DirectListener<unknown> | null = null;
   const fail = (error: unknown): void => {
@@ -104,6 +106,7 @@ function serve(
     listener = opened;
     call.on("data", message => guarded(() => opened.onMessage(message)));
     call.once("end", () => guarded(() => opened.onHalfClose()));
+    // The handler may have ended the call while it was opened, when there was no listener to tell.
     if (hasEnded) opened.onEnd();
   });
 }

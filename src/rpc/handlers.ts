@@ -96,7 +96,8 @@ export function toGrpcHandler(
 }
 
 function stream(answer: Answer, call: AnyCall, scope: CallScope): void {
-  const { context, done } = scope.open(call, true);
+  const isStreaming = true;
+  const { context, done } = scope.open(call, isStreaming);
   const run = async (): Promise<void> => {
     const responses = answer(call, context);
     if (!isAsyncIterable(responses)) {

@@ -51,6 +51,7 @@ class BoundedWatch implements Watch {
   }
 
   #newQueue(): BoundedQueue<WatchEvent> {
+    // The extra place is for the `resync` with which a queue may begin.
     return new BoundedQueue<WatchEvent>({ maxItems: this.#maxCommits + 1 });
   }
 }

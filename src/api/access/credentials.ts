@@ -54,6 +54,7 @@ export class OwnApiCredentials implements ApiCredentialsSource {
     this.#notify();
   }
 
+  /** The certificate and its key. Signs a new one if it is old, or if its root or names have changed. */
   current(): ApiCredentials | null {
     const inputs = this.#inputs();
     if (inputs === null) {
@@ -86,6 +87,7 @@ export class OwnApiCredentials implements ApiCredentialsSource {
     return () => void this.#listeners.delete(listener);
   }
 
+  /** Notifies the listeners if the access of a user has changed, or the certificate must be replaced. */
   #onCommit({ events }: Commit): void {
     const hasAccessChanged = events.some(({ table }) => table === "access");
     const mayDiffer = events.some(({ table }) => NAME_TABLES.has(table));

@@ -30,9 +30,13 @@ export class UserFeedFilter {
   /** Returns the lines to show. `text` must consist of whole lines. */
   select(text: string): string {
     const lines = text.split("\n").filter(line => line !== "");
-    return lines.flatMap(line => this.#filterLine(JSON.parse(line) as FeedLine) ?? []).join("");
+    return lines.map(line => this.#filterLine(JSON.parse(line) as FeedLine) ?? "").join("");
   }
 
+  /**
+   * The text of a line, or null if it is hidden. A `put` line adds or changes an object, `gone` removes
+   * one, and `reset` starts the feed anew.
+   */
   #filterLine(line: FeedLine): string | null {
     if (line.kind === "reset") this.#visibleIds.clear();
     if (line.kind === "gone") {
@@ -46,6 +50,7 @@ export class UserFeedFilter {
         return null;
       }
       this.#visibleIds.add(line.object.id);
+      // A user whose roles are only for projects sees no details of nodes.
       if (line.type === "node" && roleInCluster(this.#person) === null) {
         return this.#textOf({ ...line, object: withNameOnly(line.object) });
       }

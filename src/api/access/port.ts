@@ -162,6 +162,7 @@ export class RemoteUserPort {
     await sleep(this.#deps.clock, CLOSE_DELAY_MS, signal).catch(() => undefined);
   }
 
+  /** Serves a connection with a valid certificate. Returns false if it refuses the connection. */
   #onConnection(socket: TLSSocket): boolean {
     if (socket.getPeerX509Certificate() === undefined) {
       // Anybody can connect without a certificate, so this is not logged.
@@ -227,16 +228,18 @@ export class RemoteUserPort {
     }
   }
 
+  /** Closes the connections of this key that have lost a right. Rejects if the key cannot be checked. */
   async #recheckKey(
     key: string,
     connections: readonly OpenConnection[],
     signal: AbortSignal,
   ): Promise<void> {
+    // On a node that is no longer a manager, nobody has rights.
     const control = this.#deps.manager()?.control.as(key);
     const { rights } = (await control?.call("access.self", {}, signal)) ?? { rights: [] };
-    const keeps = (right: Right): boolean => rights.some(other => deepEqual(other, right));
+    const isStillGranted = (right: Right): boolean => rights.some(other => deepEqual(other, right));
     for (const open of connections) {
-      if (!open.rights.every(keeps)) open.socket.destroy();
+      if (!open.rights.every(isStillGranted)) open.socket.destroy();
       open.rights = rights;
     }
   }
@@ -249,6 +252,7 @@ export class RemoteUserPort {
     if (nowMs - recordedAtMs < USE_STEP_MS) return;
     this.#useRecordedAtMs.set(key, nowMs);
     const { signal } = new AbortController();
+    // `as(null)` calls with the rights of the daemon itself.
     manager()
       ?.control.as(null)
       .call("access.used", { key }, signal)

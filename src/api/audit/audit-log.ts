@@ -53,13 +53,17 @@ export class AuditLog implements AuditStore {
     return this.#files.flushed();
   }
 
-  /** Returns the first requests of the period that match. */
+  /**
+   * Returns the first page of the matching requests. Once the page is full, `joinPages` sets `until` to the
+   * time at which it ends, and files that begin later are not read.
+   */
   async read(filter: RequestFilter, signal: AbortSignal): Promise<RequestPage> {
     const since = new Date(filter.sinceMs).toISOString();
     let page: RequestPage = { requests: [], until: null };
     for await (const values of this.#files.read(filter.sinceMs, () => page.until, signal)) {
       const requests = values
-        .flatMap(value => decodeRequest(value) ?? [])
+        .map(value => decodeRequest(value))
+        .filter(request => request !== null)
         .filter(request => request.time >= since && matchesFilter(request, filter));
       page = joinPages([page, { requests, until: null }]);
     }

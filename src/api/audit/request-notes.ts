@@ -49,6 +49,7 @@ export class RequestNotes {
     const [pathname = "", search = ""] = url.split("?", 2);
     const { path } = splitVersion(pathname, FALLBACK_API_VERSION);
     const client = clientOf(socket);
+    // A refusal is logged for any route, but only remote users can be refused.
     const mayBeRefused = client.person !== undefined;
     if (!mayBeRefused && this.#deps.known.isPlainRead(method, path)) return null;
     const route = this.#deps.known.logged(method, path);
@@ -59,6 +60,7 @@ export class RequestNotes {
     let newObjectName = new URLSearchParams(search).get("name") ?? "";
     let isAnswered = false;
     const write = async (status: number): Promise<void> => {
+      // Without an object in the path, the request may create one, and name it in its query or body.
       const object = route.ref === null ? newObjectName : await lookedUpName;
       const line = { ...client, method, route: route.route, object, status };
       if (!this.#isRepeated(line)) requests.add(line);
@@ -93,11 +95,13 @@ export class RequestNotes {
    * one.
    */
   #isRepeated(line: RequestLine): boolean {
-    if (line.method !== "GET" && line.status < 400) return false;
+    const isAcceptedChange = line.method !== "GET" && line.status < 400;
+    if (isAcceptedChange) return false;
     const nowMs = this.#deps.clock.monoMs();
     const key = JSON.stringify(line);
     const lastMs = this.#lastLoggedAtMs.get(key) ?? Number.NEGATIVE_INFINITY;
     if (nowMs - lastMs < REPEAT_MS) return true;
+    // Move the key to the end of the map, so that the first entry is the oldest.
     this.#lastLoggedAtMs.delete(key);
     this.#lastLoggedAtMs.set(key, nowMs);
     const [oldest] = this.#lastLoggedAtMs.keys();

@@ -22,12 +22,12 @@ function ipamConfig(network: Network): readonly IpamConfig[] {
   const list = askedConfigs(network);
   if (network.subnets.length === 0) return list;
   return network.subnets.map(({ subnet, gateway }) => {
-    const own = list.find(({ Subnet = "" }) => isSameNetwork(Subnet, subnet));
+    const asked = list.find(({ Subnet = "" }) => isSameNetwork(Subnet, subnet));
     return {
       Subnet: subnet,
-      ...optional("IPRange", own?.IPRange),
+      ...optional("IPRange", asked?.IPRange),
       Gateway: gateway,
-      ...optional("AuxiliaryAddresses", orNull(own?.AuxiliaryAddresses)),
+      ...optional("AuxiliaryAddresses", orNull(asked?.AuxiliaryAddresses)),
     };
   });
 }
@@ -43,6 +43,7 @@ function isSameNetwork(asked: string, subnet: string): boolean {
   return network !== null && cidrText(masked(network)) === subnet;
 }
 
+/** The driver's options, with the network's VXLAN id (VNI) once the allocator has chosen it. */
 function options(network: Network): Fields {
   const vni = network.vni > 0 ? { [VNI_OPTION]: String(network.vni) } : {};
   return { ...network.spec.Options, ...vni };

@@ -73,6 +73,7 @@ function descriptionDto(stored: NodeDescription | null): object {
   };
 }
 
+/** Reports a stopped Engine, or else the node's faults such as "Engine hangs", or else its stored message. */
 function statusMessage(node: Node): string {
   if (hasCondition(node, "engine-stopped")) return waitReason("engineLost", {});
   return conditionLabels(node) || node.status.message;

@@ -17,12 +17,16 @@ import type { Service, UpdateStatus } from "../../model/state/rows.ts";
 import { dockerText, updateText } from "../../model/state/update-text.ts";
 import { metaDto, optional, timeText } from "./common.ts";
 
-/** Docker's `Service`. `showsPin` also shows the digest and the platforms of a cluster image. */
+/**
+ * Docker's `Service`. `showsPin` also shows the digest and the platforms of a cluster image: an image that
+ * the managers store, because no registry has it.
+ */
 export function serviceDto(
   view: ServiceView,
   options: { readonly insertDefaults?: boolean; readonly showsPin?: boolean } = {},
 ): object {
   const { service, status } = view;
+  // An update that still waits for the dependencies of the service is shown as running.
   const update = waitingUpdate(service) ?? service.updateStatus;
   // Show the actual replica count, even if the stored spec has another: Docker's clients wait until as
   // many tasks run as the spec says.
@@ -74,13 +78,15 @@ function endpointDto(endpoint: Service["endpoint"]): object {
 }
 
 function updateStatusDto(status: UpdateStatus): object {
+  // Programs compare `Message`, so it has only swarm mode's text. Further details go into `Reason`.
   const message = dockerText(status.message);
+  const hasDetails = message !== status.message;
   return {
     State: status.state,
     ...(status.startedAtMs > 0 ? { StartedAt: timeText(status.startedAtMs) } : {}),
     ...(status.completedAtMs > 0 ? { CompletedAt: timeText(status.completedAtMs) } : {}),
     ...optional("Message", message),
-    ...optional("Reason", message === status.message ? "" : updateText(status.message)),
+    ...optional("Reason", hasDetails ? updateText(status.message) : ""),
   };
 }
 

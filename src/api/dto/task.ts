@@ -46,11 +46,12 @@ function statusDto(status: TaskStatus): object {
   };
 }
 
-/** The field `ContainerStatus`. Absent until the node has reported the container. */
+/** The field `ContainerStatus`. Absent until the task has a container or has reached `starting`. */
 function containerStatusDto(status: TaskStatus): object {
-  const started = status.containerId !== "";
-  const ended = isTerminal(status.state) && status.exitCode !== 0;
-  if (!started && !ended && compareTaskStates(status.state, "starting") < 0) return {};
+  const hasContainer = status.containerId !== "";
+  const hasExitCode = isTerminal(status.state) && status.exitCode !== 0;
+  const isStartingOrLater = compareTaskStates(status.state, "starting") >= 0;
+  if (!(hasContainer || hasExitCode || isStartingOrLater)) return {};
   return {
     ContainerStatus: {
       ContainerID: status.containerId,

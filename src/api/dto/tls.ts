@@ -25,7 +25,8 @@ function remember<V>(cache: Map<string, V>, key: string, make: () => V): V {
 /** The root that the cluster trusts, with its subject and its public key (DER in base64). */
 function tlsInfoDto(rootCertPem: string): TlsInfo | object {
   const info = remember(ROOTS, rootCertPem, () => readRoot(rootCertPem));
-  return info ?? (rootCertPem === "" ? {} : { TrustRoot: rootCertPem });
+  if (info !== null) return info;
+  return rootCertPem === "" ? {} : { TrustRoot: rootCertPem };
 }
 
 function readRoot(rootCertPem: string): TlsInfo | null {
@@ -45,15 +46,16 @@ function readRoot(rootCertPem: string): TlsInfo | null {
 
 /**
  * The root of a node's certificate. If the certificate is not of the present root, the answer has
- * no issuer, and clients show "needs rotation".
+ * no issuer, and clients show "needs rotation". `nextRootCertPem` is empty unless a rotation runs.
  */
 export function tlsInfoOfNode(certificatePem: string, roots: Roots): object {
   const { rootCertPem, nextRootCertPem } = roots;
+  // A node whose certificate is not known is shown with the present root.
   if (certificatePem === "") return tlsInfoDto(rootCertPem);
-  if (nextRootCertPem !== "" && issuedBy(certificatePem, nextRootCertPem)) {
+  if (nextRootCertPem !== "" && isIssuedByCached(certificatePem, nextRootCertPem)) {
     return tlsInfoOfSwarm(roots);
   }
-  return issuedBy(certificatePem, rootCertPem)
+  return isIssuedByCached(certificatePem, rootCertPem)
     ? tlsInfoDto(rootCertPem)
     : { TrustRoot: rootCertPem };
 }
@@ -64,7 +66,7 @@ export function tlsInfoOfSwarm({ rootCertPem, nextRootCertPem }: Roots): object 
   return { ...tlsInfoDto(nextRootCertPem), TrustRoot: rootCertPem };
 }
 
-function issuedBy(certificatePem: string, rootCertPem: string): boolean {
+function isIssuedByCached(certificatePem: string, rootCertPem: string): boolean {
   return remember(ISSUED, `${certificatePem}\n${rootCertPem}`, () =>
     isIssuedBy(certificatePem, rootCertPem),
   );
@@ -75,6 +77,7 @@ function isIssuedBy(certificatePem: string, rootCertPem: string): boolean {
     const certificate = new X509Certificate(certificatePem);
     return certificate.verify(new X509Certificate(rootCertPem).publicKey);
   } catch {
+    // A certificate that cannot be read has no known issuer.
     return false;
   }
 }

@@ -35,6 +35,7 @@ export function containersOfHosts(
     const answer = await askEngine({ createConnection: () => stream }, "GET", url, {
       signal: deadline,
     });
+    // Clients do not see the label and the image tags that swarmd adds for its own use.
     const text = hideOwnMarks(answer.body.toString("utf8"));
     if (answer.status === 200) return containersIn(text);
     throw refusalOf(answer.status, text);
@@ -52,6 +53,7 @@ export function containersOfHosts(
         return { node, containers, problem: null };
       } catch (error) {
         signal.throwIfAborted();
+        // A bad query fails the whole request. Any other failure concerns only this host.
         if (isSwarmError(error, "invalid_argument")) throw error;
         return { node, containers: [], problem: errorMessage(error) };
       }

@@ -73,11 +73,12 @@ export class EngineProxy {
     return new Promise(resolve => {
       response.setMaxListeners(MAX_LISTENERS);
       response.on("close", resolve);
-      this.#attempt({ request, response, body, engine }, true);
+      this.#attempt({ request, response, body, engine }, { mayRepeat: true });
     });
   }
 
-  #attempt(parts: Forwarded, mayRepeat: boolean): void {
+  /** Sends the request once. With `mayRepeat`, a read that fails on a reused connection is sent again. */
+  #attempt(parts: Forwarded, { mayRepeat }: { readonly mayRepeat: boolean }): void {
     const { request, response, body, engine } = parts;
     const upstream = http.request({
       ...engine.via,
@@ -102,12 +103,13 @@ export class EngineProxy {
       if (response.headersSent || response.destroyed) {
         response.destroy();
       } else if (mayRepeat && upstream.reusedSocket && REPEATABLE.has(request.method ?? "")) {
-        this.#attempt(parts, false);
+        this.#attempt(parts, { mayRepeat: false });
       } else {
         this.#logger.warn("engine does not answer", { error: error.message });
         replyDown(response, engine.down(error));
       }
     });
+    // A body that was read already is sent whole, and GET and HEAD have none. Any other is streamed.
     if (body !== undefined || REPEATABLE.has(request.method ?? "")) upstream.end(body);
     else request.pipe(upstream);
   }
@@ -118,6 +120,7 @@ export class EngineProxy {
    * of the client's.
    */
   join(accepted: net.Socket, start: Buffer): Duplex {
+    // `connectInto` and `acceptInto` each copy one direction, to the socket that their callback returns.
     const upstream: net.Socket = connectInto(this.#socketPath, () => client);
     // Sent once the connection exists, before anything else from the client.
     upstream.write(start);
@@ -132,7 +135,8 @@ export class EngineProxy {
     client.on("close", () => closeWritten(upstream));
     upstream.on("close", () => closeWritten(client));
     upstream.on("error", error => {
-      if (upstream.bytesRead === 0 && client.writable) {
+      const canStillRefuse = upstream.bytesRead === 0 && client.writable;
+      if (canStillRefuse) {
         this.#logger.warn("engine does not answer", { error: error.message });
         client.end(rawError(engineDown(this.#socketPath, error)));
       } else close();

@@ -67,6 +67,9 @@ type Found = Pick<TaskContainer, "serviceId" | "nodeId" | "containerId" | "hides
  * Routes requests about the container of a task to the node that runs it, so that `docker exec`, `logs`
  * or `cp` work on any manager. `ApiServer` offers it each request first. It looks the container up in the
  * cluster's state, and reaches that node's Engine through a tunnel.
+ *
+ * A caller's `person` is null for a user of the unix socket. A "limited" user is a remote user who is not
+ * an admin of the whole cluster.
  */
 export class RemoteContainers {
   readonly #deps: RemoteContainersDeps;
@@ -92,6 +95,7 @@ export class RemoteContainers {
       request.url = (destination ?? asked).url;
       return false;
     }
+    // swarmd edits the answers of two requests: the creation of an exec instance, and an inspection.
     const needsEditing =
       destination.action === "exec" ||
       (destination.action === "json" && destination.method === "GET");
@@ -141,6 +145,7 @@ export class RemoteContainers {
     stream.once("data", () => {
       isAnswered = true;
     });
+    // If the tunnel fails before the answer has begun, the client can still be told why.
     joinStreams(socket, stream, () => {
       if (isAnswered) socket.destroy();
       else if (!socket.writableEnded) {
@@ -175,12 +180,12 @@ export class RemoteContainers {
     signal: AbortSignal,
   ): Promise<Duplex> {
     const manager = managerOf(this.#deps);
-    const [control, tunnels] = [manager.control.as(key), manager.tunnels];
+    const control = manager.control.as(key);
     const name = decodeSegment(ref);
     const found = await control.call("task.container", { ref: name, role: "deploy" }, signal);
     if (found === null) throw new SwarmError("not_found", `no task has a container ${name}`);
     const { nodeId, containerId } = found;
-    const stream = await tunnels.open(nodeId, { kind: "port", containerId, port }, signal);
+    const stream = await manager.tunnels.open(nodeId, { kind: "port", containerId, port }, signal);
     socket.write(SWITCHING_PROTOCOLS);
     joinStreams(socket, stream);
     return stream;
@@ -313,6 +318,7 @@ export class RemoteContainers {
     const name = decodeSegment(ref);
     const control = managerOf(this.#deps).control.as(key);
     const isGeneric = isGenericInspect(action, name);
+    // `invalid_argument` means that several tasks match, as for the name of a service.
     const found = await control
       .call("task.container", { ref: name, role }, signal)
       .catch((error: unknown) => {
@@ -390,7 +396,9 @@ export class RemoteContainers {
       }
     };
     const found = await findTask();
+    // No task matches, or `docker inspect` may be asking for a service or a task of that name.
     if (found === null || (isGeneric && !namesContainer(found, name))) return null;
+    // A name from a compose file, such as `shop-db-1`, yields to a standalone container of that name.
     if (found.isComposeName) return (await isUsersContainer(engine, name, signal)) ? null : found;
     // Remote users get the task even here, because their exec ids must work on every manager (`withExecId`).
     const isHere = found.nodeId === lifecycle.state().nodeId;

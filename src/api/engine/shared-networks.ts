@@ -42,6 +42,7 @@ export function asClusterNetwork(local: Fields): Fields {
   if (id === null) return local;
   const labels = fieldsOf(local["Labels"]);
   const name = String(local["Name"]);
+  // The Engine's copy may have a suffix, made from the id, after its name.
   const suffix = qualifiedName("", id);
   return {
     ...local,
@@ -97,7 +98,10 @@ export class SharedNetworks {
     return local === null ? null : String(local["Name"]);
   }
 
-  /** Returns the Engine's id for a network that is given by name or by the beginning of an id. */
+  /**
+   * Translates the id of a cluster network, or an unambiguous beginning of it, to the Engine's id. Names and
+   * all other references are returned unchanged.
+   */
   async engineRef(ref: string, signal: AbortSignal): Promise<string> {
     const all = await this.#read(signal);
     if (ref === "" || all.some(local => local["Name"] === ref)) return ref;

@@ -118,6 +118,7 @@ export class Connection {
     });
   }
 
+  /** Passes on the data of the current request. Between requests, collects a head and routes its request. */
   readonly #onData = (chunk: Buffer): void => {
     if (this.#current !== null) {
       this.#pass(this.#current, chunk);
@@ -145,8 +146,9 @@ export class Connection {
    */
   readonly #onHalfClose = (): void => {
     const response = this.#response;
-    const isLast = response?.shouldKeepAlive === false && this.#current?.ended === true;
-    if (response === null || !isLast || response.headersSent) {
+    const hasSentLastRequest = response?.shouldKeepAlive === false && this.#current?.ended === true;
+    const awaitsAnswer = hasSentLastRequest && !response.headersSent;
+    if (!awaitsAnswer) {
       this.#signalEnd();
       return;
     }
@@ -155,6 +157,7 @@ export class Connection {
     response.once("close", () => timer.cancel());
   };
 
+  /** Tells the server, once, that the client's data has ended. */
   #signalEnd(): void {
     const listeners = this.#serverEndListeners;
     this.#serverEndListeners = [];
@@ -219,6 +222,7 @@ export class Connection {
     socket.on("data", this.#onData).on("end", this.#onHalfClose);
   }
 
+  /** Gives the server the bytes of the current request, and keeps the rest for the next one. */
   #pass(current: Pick<RequestFrame, "take">, chunk: Buffer): void {
     const taken = current.take(chunk);
     if (taken < chunk.length) this.#bufferAhead(chunk.subarray(taken));
@@ -261,9 +265,11 @@ const TOO_SLOW = [
 function classify(bytes: Buffer, joined: readonly RegExp[]): "http" | "http2" | "join" | "wait" {
   const text = bytes.toString("latin1");
   const method = text.slice(0, MAX_METHOD_CHARS);
-  if (!/^[A-Z]*(?: |$)/.test(method) || bytes.length > MAX_HEAD_BYTES) return "http";
+  const mayBeMethod = /^[A-Z]*(?: |$)/.test(method);
+  if (!mayBeMethod || bytes.length > MAX_HEAD_BYTES) return "http";
   if (text.startsWith(HTTP2_PREFACE)) return "http2";
   const lineEnd = text.indexOf(LINE_END);
+  // A line that ends without a carriage return is invalid, so waiting for more would not help.
   if (lineEnd < 0) return text.includes("\n") ? "http" : "wait";
   const line = REQUEST_LINE.exec(text.slice(0, lineEnd));
   if (line === null) return "http";

@@ -48,8 +48,9 @@ function clientGone(): SwarmError {
 }
 
 function tooSlow(): SwarmError {
-  const [whole, next] = [BODY_TIMEOUT_MS / MS_PER_S, BODY_IDLE_TIMEOUT_MS / MS_PER_S];
-  const text = `the request body did not arrive within ${whole} s, or stalled for ${next} s`;
+  const totalS = BODY_TIMEOUT_MS / MS_PER_S;
+  const idleS = BODY_IDLE_TIMEOUT_MS / MS_PER_S;
+  const text = `the request body did not arrive within ${totalS} s, or stalled for ${idleS} s`;
   return new SwarmError("deadline_exceeded", text, { http: 408 });
 }
 
@@ -89,6 +90,7 @@ function dropPrototypeKey(key: string, value: unknown): unknown {
   return key === "__proto__" ? undefined : value;
 }
 
+/** Whether the text may have the key `__proto__`, perhaps escaped. Only then is the slow reviver needed. */
 function mayNamePrototype(text: string): boolean {
   return text.includes("__proto__") || text.includes("\\u");
 }

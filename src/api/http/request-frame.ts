@@ -39,6 +39,7 @@ export class RequestFrame {
   }
 }
 
+/** A body has either one length or is chunked. With any other such headers, its end is unknown. */
 function bodyOf(head: string): Body {
   const headerCount = head.match(BODY_HEADERS)?.length ?? 0;
   if (headerCount === 0) return new FixedLengthBody(0);
@@ -69,6 +70,10 @@ class FixedLengthBody implements Body {
   }
 }
 
+/**
+ * Each chunk begins with a line that has its `size` in hexadecimal, and perhaps an `extension`. After the
+ * chunk of size 0 come the lines of the `trailer`, up to an empty one.
+ */
 type State = "size" | "extension" | "trailer" | "ended" | "broken";
 
 /**
@@ -79,6 +84,7 @@ class ChunkedBody implements Body {
   #digits = "";
   /** Remaining bytes of the current chunk and its line end. */
   #left = 0;
+  /** The length so far of the current line of the trailer. */
   #lineLength = 0;
 
   get ended(): boolean {

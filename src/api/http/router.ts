@@ -28,9 +28,8 @@ export class Router<Handler> {
     for (const { method, pattern, handler } of routes) {
       const segments = pattern.split("/").slice(1);
       const isMultiSegment = segments.some(isMultiSegmentParam);
-      const [table, key] = isMultiSegment
-        ? [this.#multiSegmentRoutes, method]
-        : [this.#routes, `${method} ${segments.length}`];
+      const table = isMultiSegment ? this.#multiSegmentRoutes : this.#routes;
+      const key = isMultiSegment ? method : `${method} ${segments.length}`;
       const list = table.get(key) ?? [];
       list.push({ segments, handler });
       list.sort((a, b) => countParams(a.segments) - countParams(b.segments));
@@ -69,6 +68,7 @@ function joined(pattern: readonly string[], segments: readonly string[]): readon
   return [...segments.slice(0, at), name, ...segments.slice(at + count)];
 }
 
+/** The values of the pattern's parameters. Null if the path does not match. */
 function bind(pattern: readonly string[], segments: readonly string[]): Params | null {
   if (pattern.length !== segments.length) return null;
   const params: Record<string, string> = {};
@@ -79,7 +79,9 @@ function bind(pattern: readonly string[], segments: readonly string[]): Params |
       continue;
     }
     if (given === "") return null;
-    params[expected.slice(1, isMultiSegmentParam(expected) ? -4 : -1)] = decodeSegment(given);
+    const closing = isMultiSegmentParam(expected) ? "...}" : "}";
+    const name = expected.slice(1, -closing.length);
+    params[name] = decodeSegment(given);
   }
   return params;
 }

@@ -32,6 +32,7 @@ export async function findBase(
 ): Promise<BaseAnswer> {
   if (pull !== null && !isReferenceWithDigest(pull))
     throw new SwarmError("invalid_argument", "Pull must be an image with its digest");
+  // Resolving an image of a registry also pulls it to this manager.
   const isPulled = pull !== null && (await resolveImage(exchange, pull)).Found !== null;
   const { deps, limited, signal } = exchange;
   const best = await managerOf(deps).images.bestBase(
@@ -48,11 +49,14 @@ export async function checkBase(exchange: Exchange, base: string): Promise<void>
   if (!isReferenceWithDigest(base) && !IMAGE_ID.test(base))
     throw new SwarmError("invalid_argument", "base must be an image with its digest, or an id");
   const { limited } = exchange;
+  // Admins and users of the socket may use every image.
   if (limited === null) return;
+  // An image that only the managers store: the caller must be allowed to push it under that name.
   if (isClusterImage(base)) {
     await checkPush(exchange, limited, givenName(base));
     return checkDigest(exchange, base);
   }
+  // Any other image: its registry must show it to the caller. `isPinned` excludes a bare id.
   if (isPinned(base) && (await askOnlyRegistry(exchange, base)).status === 200) return;
   const text = `no registry confirms that ${limited.name} may use image ${base}`;
   throw new SwarmError("permission_denied", text);

@@ -58,6 +58,7 @@ export async function pinImage(
   const found = await lookUp(exchange, image);
   if (found === null) return { spec, warnings: pinsAnyImage ? [noDigestText(image)] : [] };
   const withDigest = withRawImage(given, found.image);
+  // Old clients get only the digest of an image in a registry. The other cases also get its platforms.
   if (!isClusterImage(found.image) && !isTypedByUser) return { spec: withDigest, warnings: [] };
   // Send an unchanged image without its digest. It then keeps its stored platforms, so nothing restarts.
   if (found.image === present && isClusterImage(present))

@@ -63,7 +63,10 @@ interface Distribution {
   readonly Platforms?: readonly ImagePlatform[] | null;
 }
 
-/** Finds an image in its registry, with the caller's credentials, or else on this manager. */
+/**
+ * Finds an image in its registry, with the caller's credentials, or else on this manager. `skipsRegistry`
+ * looks only at the images of the hosts, for the pull policy `never`.
+ */
 export async function resolveImage(
   exchange: Exchange,
   image: string,
@@ -73,8 +76,9 @@ export async function resolveImage(
   parseImageReference(image);
   // Only its registry can confirm that a user may have an image from outside their projects.
   const isLocal = skipsRegistry && !isClusterImage(image) && mayOffer(exchange, image);
-  const resolution = await (isLocal ? findOnHosts : find)(exchange, image);
+  const resolution = isLocal ? await findOnHosts(exchange, image) : await find(exchange, image);
   const { Found } = resolution;
+  // An image with a database's volume may be the server, or a tool that is based on its image.
   if (!Found?.Volumes.some(isDatabaseDirectory)) return resolution;
   const IsTool = isToolImage((await inspect(exchange, nameOnNode(Found.Image)))?.Config ?? null);
   return { ...resolution, Found: { ...Found, IsTool } };
@@ -91,6 +95,7 @@ function inspect({ deps, signal }: Exchange, image: string): Promise<ImageAnswer
 async function findOnHosts(exchange: Exchange, image: string): Promise<ImageResolution> {
   const Reason = "the pull policy is never";
   const onManager = await findOnManager(exchange, image, Reason);
+  // Only admins (`limited` is null) may go on to images that were pulled, here or on other hosts.
   if (onManager.Found !== null || exchange.limited !== null) return onManager;
   const name = nameWithTag(image);
   const pulled = name === null ? null : await inspect(exchange, name);
@@ -105,6 +110,7 @@ async function findOnHosts(exchange: Exchange, image: string): Promise<ImageReso
   return Volumes === null ? onManager : { Found: { Image: image, Platforms: [], Volumes }, Reason };
 }
 
+/** Offers this manager's image of that name as a cluster image. `reason` says why no registry provides it. */
 async function findOnManager(
   exchange: Exchange,
   image: string,
@@ -120,21 +126,26 @@ async function findOnManager(
   return Last.length === 0 ? onManager : { ...onManager, Last };
 }
 
-async function find(exchange: Exchange, image: string): Promise<ImageResolution> {
+async function findClusterImage(exchange: Exchange, image: string): Promise<ImageResolution> {
   const { images } = managerOf(exchange.deps);
   const { signal } = exchange;
-  if (isClusterImage(image)) {
-    if (!mayOffer(exchange, givenName(image))) return resolutionOf(null, "");
-    const mayUse = exchange.limited === null || (await images.isGenuine(image, signal));
-    const [offered, used] = await Promise.all([
-      mayUse ? images.offerContent(image, signal) : null,
-      images.inUse(givenName(image), signal),
-    ]);
-    return {
-      ...resolutionOf(offered, ""),
-      ...(used && { InUse: { Image: used.image, Layers: used.layers } }),
-    };
-  }
+  if (!mayOffer(exchange, givenName(image))) return resolutionOf(null, "");
+  // Unless the caller is an admin, the digest must belong to the name, and not to another project's image.
+  const mayUse = exchange.limited === null || (await images.isGenuine(image, signal));
+  const [offered, used] = await Promise.all([
+    mayUse ? images.offerContent(image, signal) : null,
+    images.inUse(givenName(image), signal),
+  ]);
+  return {
+    ...resolutionOf(offered, ""),
+    ...(used && { InUse: { Image: used.image, Layers: used.layers } }),
+  };
+}
+
+async function find(exchange: Exchange, image: string): Promise<ImageResolution> {
+  if (isClusterImage(image)) return findClusterImage(exchange, image);
+  const { images } = managerOf(exchange.deps);
+  const { signal } = exchange;
   const { status, body } = await askOnlyRegistry(exchange, image);
   const answer = parseJson(body.toString("utf8"));
   if (status !== 200) {

@@ -14,7 +14,7 @@ import { askOnlyRegistry, askRegistry, mayOffer } from "./distribution.ts";
 
 /**
  * Checks which images a limited user may run or push. A limited user is a remote user who is not an admin
- * of the whole cluster.
+ * of the whole cluster. A "cluster image" is in no registry: the managers store it.
  */
 
 /**
@@ -41,12 +41,9 @@ export async function checkImages(
     .flatMap(spec => imagesOf(readService(spec)));
   for (const image of imagesOf(readService(normalizeServiceSpec(sent)))) {
     // The leader decides about images that no registry has.
-    if (
-      isClusterImage(image) ||
-      presentRepositories.has(repositoryOf(image)) ||
-      siblingImages.includes(image)
-    )
-      continue;
+    if (isClusterImage(image)) continue;
+    const isInUse = presentRepositories.has(repositoryOf(image)) || siblingImages.includes(image);
+    if (isInUse) continue;
     const { status } = await askRegistry(exchange, image, auth);
     if (status === 200) continue;
     throw new SwarmError(

@@ -95,12 +95,15 @@ async function creationTimesOf(
   });
 }
 
+/** `docker ps` for all hosts. Their Engines apply the filters, except those that need the whole cluster. */
 async function list(exchange: Exchange): Promise<void> {
   const { query } = exchange;
   const { node: named, before, since, "is-task": isTask, ...filters } = filtersParam(query);
   if (isTask !== undefined && !isTask.includes("true")) return exchange.reply(200, []);
+  // 0 stands for no limit. As in Docker, a limit also lists stopped containers.
   const limit = query.get("limit") === "-1" ? 0 : countParam(0)(query, "limit");
   const nodes = await allNodes(exchange);
+  // Without these filters, the bounds are infinite.
   const beforeS = Math.min(...(await creationTimesOf(exchange, nodes, before)));
   const sinceS = Math.max(...(await creationTimesOf(exchange, nodes, since)));
   const isAsked = (node: Node): boolean =>
@@ -121,6 +124,7 @@ async function list(exchange: Exchange): Promise<void> {
 async function info(exchange: Exchange): Promise<void> {
   const nodes = await allNodes(exchange);
   const localInfo = await infoOf(exchange);
+  // The client has already got the Engine's error.
   if (localInfo === null) return;
   const hosts = await containersOfHosts(exchange, nodes, { all: "1" });
   const answering = hosts.filter(({ problem }) => problem === null);

@@ -69,6 +69,7 @@ async function passFiltered(exchange: Exchange, select: (json: string) => string
  */
 async function list(exchange: Exchange): Promise<void> {
   const { request, query, deps, signal, limited } = exchange;
+  // `limited` is a remote user who is not an admin. They see only the tasks of their projects.
   const mustTranslate = /"(?:network|is-task)"/.test(query.get("filters") ?? "");
   if (!mustTranslate && limited === null) return passWithClusterIds(exchange);
   const filters = filtersParam(query);
@@ -153,13 +154,11 @@ async function start(exchange: Exchange): Promise<void> {
     });
     const text = answer.body.toString("utf8");
     const missing = answer.status === 404 ? (NO_NETWORK.exec(text)?.[1] ?? null) : null;
-    if (
-      missing === null ||
-      attached.has(missing) ||
-      (await attachClusterNetwork(exchange, missing)) === null
-    ) {
-      return replyAsEngine(exchange, answer, text);
-    }
+    const mayRetry =
+      missing !== null &&
+      !attached.has(missing) &&
+      (await attachClusterNetwork(exchange, missing)) !== null;
+    if (!mayRetry) return replyAsEngine(exchange, answer, text);
     attached.add(missing);
   }
 }
@@ -175,8 +174,10 @@ async function attachClusterNetwork(
 ): Promise<AttachedNetwork | null> {
   const { deps, signal } = exchange;
   const { lifecycle, networks } = deps;
+  // A network mode may have an argument, as in `container:NAME`.
   if (ref === "" || NOT_SHARED.has(ref.split(":")[0] ?? "")) return null;
-  if (lifecycle.state().nodeId === "" || (await networks.isOwn(ref, signal))) return null;
+  const isInCluster = lifecycle.state().nodeId !== "";
+  if (!isInCluster || (await networks.isOwn(ref, signal))) return null;
   try {
     const id = await clusterId(exchange, ref);
     const worker = deps.worker();
@@ -261,6 +262,7 @@ function deferRefusal(error: unknown): null {
   throw error;
 }
 
+/** The container's DNS options, or else the host's, without `ndots`, which would hide service names. */
 function resolverOptions(host: Fields, hostOptions: readonly string[]): Fields {
   const asked = host["DnsOptions"];
   const options = withoutNdots(Array.isArray(asked) ? asked.map(String) : [], hostOptions);

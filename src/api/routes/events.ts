@@ -43,8 +43,8 @@ async function events(exchange: Exchange): Promise<void> {
     sinceMs: timeParam(exchange.query, "since"),
     untilMs: timeParam(exchange.query, "until"),
   };
-  const past = range.untilMs !== null && range.untilMs <= clock.nowMs();
-  if (past) await replyPast(exchange, feed, filters, range);
+  const hasEnded = range.untilMs !== null && range.untilMs <= clock.nowMs();
+  if (hasEnded) await replyPast(exchange, feed, filters, range);
   else await follow(exchange, feed, filters, range);
 }
 
@@ -109,17 +109,19 @@ function matches(event: SwarmEvent, filters: Filters): boolean {
     return wanted.length === 0 || wanted.some(part => texts.some(text => text.startsWith(part)));
   };
   const { name = "" } = event.attributes;
+  // A filter such as `service=web` or `container=db` excludes the events of all other types.
   const namesNoOtherType = SWARM_TYPES.every(
     type => valuesOf(filters, type).length === 0 || type === event.type,
+  );
+  const namesNoEngineObject = ["container", "image", "volume", "plugin", "daemon"].every(
+    type => valuesOf(filters, type).length === 0,
   );
   return (
     namesNoOtherType &&
     is("type", event.type) &&
     is("event", event.action) &&
     namesObject(name, event.id) &&
-    ["container", "image", "volume", "plugin", "daemon"].every(
-      type => valuesOf(filters, type).length === 0,
-    ) &&
+    namesNoEngineObject &&
     hasLabels(event.attributes, valuesOf(filters, "label"))
   );
 }

@@ -25,8 +25,8 @@ async function distribution(exchange: Exchange): Promise<void> {
 }
 
 /**
- * `docker load`. Limited users may load only images of their projects. `swarmd image push` names its
- * image in the query, so that it can be refused before the whole archive is sent.
+ * `docker load`. Limited users (remote users who are not admins) may load only images of their projects.
+ * `swarmd image push` names its image in the query, so that it can be refused before the archive is sent.
  */
 async function load(exchange: Exchange): Promise<void> {
   const announced = exchange.query.get("image");
@@ -58,7 +58,10 @@ async function loadChecked(exchange: Exchange, known: KnownLayers): Promise<void
   await loadDurably(exchange, archive, known.length);
 }
 
-/** Loads an archive into this manager's Engine, and answers only when the image is on disk. */
+/**
+ * Loads an archive into this manager's Engine, and answers only when the image is on disk. `skip` is the
+ * number of first layers that the client has left out.
+ */
 async function loadDurably(exchange: Exchange, archive: EngineBody, skip: number): Promise<void> {
   const { query, response, deps, signal } = exchange;
   const { images } = managerOf(deps);

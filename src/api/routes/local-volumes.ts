@@ -25,7 +25,10 @@ async function otherHostOf(exchange: Exchange, name: string): Promise<string | n
 
 /** The sources of a container's mounts. Invalid mounts are skipped, because the Engine reports them. */
 function mountSources({ Binds, Mounts }: Fields): readonly string[] {
-  const binds = [Binds].flat().map(bind => typeof bind === "string" && bind.split(":")[0]);
+  const binds = [Binds]
+    .flat()
+    .filter(bind => typeof bind === "string")
+    .map(bind => bind.split(":")[0]);
   const mounts = [Mounts].flat().map(mount => fieldsOf(mount)["Source"]);
   return [...binds, ...mounts].filter(source => typeof source === "string");
 }

@@ -66,6 +66,7 @@ function readOptions(query: URLSearchParams): LogRequest["options"] {
   };
 }
 
+/** The number of last lines to show; -1 for all. */
 function readTail(text: string): number {
   if (text === "" || text === "all") return -1;
   if (/^\d{1,9}$/.test(text)) return Number(text);
@@ -73,7 +74,7 @@ function readTail(text: string): number {
   throw badRequestAs500('tail value must be a positive integer or "all"');
 }
 
-/** Seconds since 1970 with an optional fraction. */
+/** Reads seconds since 1970 with an optional fraction. Returns milliseconds, or 0 if no time is given. */
 function readSince(text: string): number {
   if (text === "" || text === "0") return 0;
   if (/^\d{1,12}(?:\.\d{1,9})?$/.test(text)) return Math.floor(Number(text) * MS_PER_S);
@@ -93,6 +94,7 @@ function logsOf(
   };
 }
 
+/** Streams the selected tasks' log lines in Docker's format, until they end or the client disconnects. */
 async function send(
   exchange: Exchange,
   control: ControlClient,

@@ -25,6 +25,9 @@ import type { ApiRoute } from "../route.ts";
  * The routes of `docker network`. They combine two kinds of networks: the cluster's overlay networks
  * ("shared"), which the managers store, and the local Engine's own networks, such as bridges. The Engine
  * also has a copy of each shared network that this node uses (`engine/shared-networks.ts`).
+ *
+ * `control` is null unless this node is a working manager. A "limited" user is a remote user who is not an
+ * admin of the whole cluster, and never sees the Engine's own networks.
  */
 
 async function list(exchange: Exchange): Promise<void> {
@@ -100,13 +103,10 @@ async function localNetworks(
   };
   const first = await ask(url);
   const raw = exchange.query.get("filters") ?? "";
-  if (
-    !isOnlySource ||
-    first.status !== 200 ||
-    !ENGINE_SPECIFIC_FILTERS.some(name => raw.includes(`"${name}"`))
-  ) {
-    return first;
-  }
+  const hasSpecificFilter = ENGINE_SPECIFIC_FILTERS.some(name => raw.includes(`"${name}"`));
+  // The first request had all filters, so that the Engine reports invalid ones.
+  const mustAskAgain = isOnlySource && first.status === 200 && hasSpecificFilter;
+  if (!mustAskAgain) return first;
   return ask(ENGINE_SPECIFIC_FILTERS.reduce((path, name) => withFilter(path, name, null), url));
 }
 
@@ -186,7 +186,9 @@ async function inspect(exchange: Exchange): Promise<void> {
     return;
   }
   const name = predefinedName(ref);
-  if (scope === "swarm" || scope === "global" || (name !== null && name !== ref)) {
+  const isPredefinedId = name !== null && name !== ref;
+  // The Engine cannot answer for these scopes, nor for the id that the cluster gives a predefined network.
+  if (scope === "swarm" || scope === "global" || isPredefinedId) {
     if (control === null || name === null) {
       throw new SwarmError("not_found", `network ${ref} not found`);
     }
@@ -307,6 +309,7 @@ async function remove(exchange: Exchange): Promise<void> {
   }
   const shared = control === null ? null : await find(control, exchange);
   if (control === null || shared === null) return exchange.passToEngine();
+  // Only a prefix of the id has matched, so a network of the Engine comes first.
   if (!isExact(shared, exchange.param("ref"))) {
     const answer = await engine.request("DELETE", exchange.request.url ?? "", {
       signal: exchange.signal,
@@ -410,13 +413,9 @@ async function pruneOneByOne(
   const deleted: string[] = [];
   for (const local of Array.isArray(list) ? (list as Fields[]) : []) {
     const name = String(local["Name"]);
+    if (name === GATEWAY_BRIDGE || clusterNetworkIdOf(local) !== null) continue;
     // A network that only holds a configuration is never in use, and the Engine keeps it.
-    if (
-      name === GATEWAY_BRIDGE ||
-      clusterNetworkIdOf(local) !== null ||
-      local["ConfigOnly"] === true
-    )
-      continue;
+    if (local["ConfigOnly"] === true) continue;
     if (Date.parse(String(local["Created"])) > untilMs) continue;
     if (isExcluded((local["Labels"] ?? undefined) as LabelMap, filters)) continue;
     const path = await engine.versioned(`/networks/${String(local["Id"])}`);

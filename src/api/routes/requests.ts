@@ -12,6 +12,7 @@ async function ownRequests(
   cause: unknown,
 ): Promise<AuditLogPage> {
   const { deps, person, signal } = exchange;
+  // Only admins get the fallback, because it does not apply the access rules of projects.
   if (!isSwarmError(cause, "unavailable") || isLimited(person)) throw cause;
   const hostOf = (ref: string): Promise<string> =>
     exchange.control().call("object.name", { kind: "nodes", ref }, signal);

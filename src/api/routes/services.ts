@@ -18,7 +18,9 @@ import { type ApiRoute, operationRoute, ownRoute, required } from "../route.ts";
 import { readServiceSpec, writeService } from "../service-write.ts";
 
 async function listServices(exchange: Exchange): Promise<void> {
-  const filters = filtersParam(exchange.query, true);
+  // Unlike most lists, this one answers invalid filters with status 400.
+  const isStrict = true;
+  const filters = filtersParam(exchange.query, isStrict);
   // Before API 1.41, clients count the tasks themselves.
   const status = atLeast(exchange.version, 41) && strictBoolParam(exchange.query, "status");
   const control = exchange.control();

@@ -27,7 +27,8 @@ export async function startServiceByName(exchange: Exchange): Promise<boolean> {
   const hint = `See ${composeCommand(stackOf(spec.Labels), "ps -a")}`;
   for (const untilMs = deps.clock.monoMs() + START_MS; deps.clock.monoMs() < untilMs; ) {
     const all = await exchange.run("task.list", { filters: { service: [id] } });
-    const states = all.flatMap(({ task }) => (task.specVersion > specVersion ? task.status : []));
+    const newTasks = all.filter(({ task }) => task.specVersion > specVersion);
+    const states = newTasks.map(({ task }) => task.status);
     if (states.some(({ pid, state }) => pid > 0 || state === "complete")) return true;
     const failed = states.find(({ state }) => isTerminal(state));
     if (failed !== undefined)

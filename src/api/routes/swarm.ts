@@ -29,6 +29,7 @@ async function init(exchange: Exchange): Promise<void> {
   if (body["ForceNewCluster"] !== true) refuseIfInSwarm(exchange);
   const request = readInitRequest(body);
   const { lifecycle } = exchange.deps;
+  // Only `--force-new-cluster` gets here on a node that is in a cluster, whose state it keeps.
   const keepsState = lifecycle.state().localNodeState !== "inactive";
   const nodeId = await lifecycle.init(request, exchange.signal);
   if (keepsState) {
@@ -158,6 +159,7 @@ async function update(exchange: Exchange): Promise<void> {
 }
 
 async function unlockKey(exchange: Exchange): Promise<void> {
+  // Throws Docker's error on a node that is not a manager.
   exchange.control();
   const key = await exchange.deps.lifecycle.unlockKey(exchange.signal);
   exchange.reply(200, { UnlockKey: key });

@@ -34,6 +34,7 @@ export async function refuseUnreachedTask(exchange: Exchange, verb: Verb): Promi
   if (status === 200) {
     const { Id, Config } = fieldsOf(parseJson(body.toString()));
     const isOfTask = CLUSTER_LABEL in fieldsOf(fieldsOf(Config)["Labels"]);
+    // The Engine may change a standalone container, and the task's current container.
     if (!isOfTask || Id === owner.containerId) return;
   }
   throw new SwarmError(

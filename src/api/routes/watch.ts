@@ -17,7 +17,8 @@ async function watch(exchange: Exchange): Promise<void> {
   }
   const cluster = query.get("cluster") ?? "";
   const filter = exchange.limited === null ? null : new UserFeedFilter(exchange.limited);
-  // A limited user always gets the whole state first, because the filter must know whose tasks change.
+  // A limited user, who is no admin, always gets the whole state first (`from` is null), because the filter
+  // must know whose tasks change.
   const from = since === "" || filter !== null ? null : Number(since);
   const lines = feed.open(from, signal, cluster);
   response.writeHead(200, { "Content-Type": "application/x-ndjson" });
