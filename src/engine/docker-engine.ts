@@ -22,6 +22,7 @@ import { type EngineRequest, Modem } from "./modem.ts";
  */
 const OLDEST_API: ApiVersion = { major: 1, minor: 41 };
 const NEWEST_API: ApiVersion = { major: 1, minor: 52 };
+/** Stands for a version that the Engine does not report. It is older than all others. */
 const NO_API: ApiVersion = { major: 0, minor: 0 };
 const NEGOTIATE_TIMEOUT_MS = 10_000;
 /** For most calls. The Engine may call a plugin before it answers. */
@@ -50,8 +51,8 @@ interface EngineVersion {
 }
 
 /**
- * dockerode on the Docker Engine's unix socket, for the worker. Its calls throw the errors that Executor
- * documents: `unavailable` if the Engine does not answer, else the Engine's text. The API's proxy
+ * dockerode on the Docker Engine's unix socket, for the worker. Its calls throw SwarmErrors:
+ * `unavailable` if the Engine does not answer, else one with the Engine's text. The API's proxy
  * needs status and headers of answers instead, and has `EngineClient`.
  */
 export class DockerEngine {

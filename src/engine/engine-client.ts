@@ -35,6 +35,7 @@ export interface EngineIdentity {
 
 /** The Engine's oldest API version, cached. It depends on the Engine's release and settings. */
 interface Minimum {
+  /** The `Server` header of the Engine that was asked. */
   readonly server: string;
   readonly version: ApiVersion;
   readonly untilMs: number;
@@ -69,6 +70,7 @@ export class EngineClient {
   #identity = UNKNOWN_ENGINE;
   #identityUntilMs = 0;
   #minimum: Minimum | null = null;
+  /** The running request for the identity, which all callers share. */
   #asking: Promise<EngineIdentity> | null = null;
 
   constructor(options: { readonly socketPath: string; readonly agent: http.Agent }, clock: Clock) {

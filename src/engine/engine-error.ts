@@ -29,7 +29,7 @@ const SOCKET_ERRORS: ReadonlySet<string> = new Set([
 /** The program in an error of runc, such as `exec: "sleep 10": executable file not found`. */
 const PROGRAM = /exec: "([^"]*)"/;
 
-/** Converts an error of a call to the Engine into one that Executor documents. */
+/** Converts an error of a call to the Engine into a SwarmError: `unavailable` if it was not reached. */
 export function engineError(error: unknown, socketPath: string): SwarmError {
   if (error instanceof SwarmError) return error;
   if (!(error instanceof Error)) return new SwarmError("internal", String(error));
@@ -39,7 +39,7 @@ export function engineError(error: unknown, socketPath: string): SwarmError {
   return new SwarmError(isUnreachable ? "unavailable" : "internal", text, {}, error);
 }
 
-/** Converts an answer of the Engine that reports a failure into an error that Executor documents. */
+/** Converts an answer of the Engine that reports a failure into a SwarmError with its text. */
 export function refusalError(status: number, body: string): SwarmError {
   const message = withoutArguments(messageOf(body).trim());
   const details = { status };

@@ -36,6 +36,7 @@ export interface PoolPlace {
   readonly folder: string;
 }
 
+/** A link's target, relative to the pool: SUBVOLUME/FOLDER/_data. */
 const PLACE = /^(data-\w+)\/(\w+)\/_data$/;
 
 export function dataPathOf({ subvolume, folder }: PoolPlace): string {
@@ -46,8 +47,11 @@ export function dataPathOf({ subvolume, folder }: PoolPlace): string {
 export async function poolPlaceOf({ Driver, Mountpoint }: EngineVolume): Promise<PoolPlace | null> {
   if (Driver !== "local") return null;
   const target = await orMissing(readlink(Mountpoint), ["EINVAL", "ENOENT", "EACCES"]);
-  const { mount } = poolPathsOf(join(Mountpoint, "../../.."));
-  const [, subvolume, folder] = (target !== null && PLACE.exec(relative(mount, target))) || [];
+  if (target === null) return null;
+  // `Mountpoint` is ROOT/volumes/NAME/_data.
+  const engineRoot = join(Mountpoint, "../../..");
+  const { mount } = poolPathsOf(engineRoot);
+  const [, subvolume, folder] = PLACE.exec(relative(mount, target)) ?? [];
   return subvolume && folder ? { subvolume: join(mount, subvolume), folder } : null;
 }
 
@@ -57,6 +61,7 @@ export async function dataFolderOf(volume: EngineVolume): Promise<string> {
   if (place === null) return volume.Mountpoint;
   const path = dataPathOf(place);
   if ((await orMissing(stat(path))) !== null) return path;
+  // The data is missing. Name the likely cause first: a pool that is not mounted.
   await checkMounted(place);
   const text = `the data of volume ${volume.Name} is in the node's pool, but ${path} is missing`;
   throw new SwarmError("failed_precondition", text);
@@ -70,7 +75,8 @@ export async function removePooledData(place: PoolPlace): Promise<void> {
 
 /** Throws if the pool exists but is not mounted, because its data would then seem to be gone. */
 async function checkMounted(place: PoolPlace): Promise<void> {
-  const { file, mount } = poolPathsOf(dirname(place.subvolume).slice(0, -MOUNT_SUFFIX.length));
+  const engineRoot = dirname(place.subvolume).slice(0, -MOUNT_SUFFIX.length);
+  const { file, mount } = poolPathsOf(engineRoot);
   if (!(await isMountPoint(mount)) && (await orMissing(stat(file))) !== null)
     throw new SwarmError(
       "failed_precondition",

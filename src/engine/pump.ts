@@ -56,6 +56,7 @@ export class Sink {
     this.#resume = resume;
   }
 
+  /** Passes on the bytes that were read into `buffer`. Returns false to pause the source. */
   #write(bytes: number, buffer: Buffer): boolean {
     const isTaken = this.#to(buffer.subarray(0, bytes), () => {
       const wasFull = !this.#chunks.hasRoom;

@@ -119,11 +119,14 @@ export async function nextRoot(
   return { certPem, keyPem, crossSignedPem: await crossSign(next, present) };
 }
 
+/** Throws unless a user's root is usable, and nodes can tell it from the present root. */
 function checkGiven(given: RootCa, present: X509Certificate): void {
   checkRootCa(given);
   const next = parseCertificate(given.certPem, "the next root certificate");
   const isSameName = subjectDer(next).equals(subjectDer(present));
-  if (!isSameName || (subjectKeyIdOf(next) !== null && subjectKeyIdOf(present) !== null)) return;
+  if (!isSameName) return;
+  const haveKeyIds = subjectKeyIdOf(next) !== null && subjectKeyIdOf(present) !== null;
+  if (haveKeyIds) return;
   throw unusable(
     "it has the name of the current root, and they cannot be told apart unless both have a subject " +
       "key identifier: give it another name",

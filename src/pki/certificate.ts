@@ -15,6 +15,7 @@ import { EXTENSION } from "./x509-parts.ts";
 /** Positions of fields in TBSCertificate (RFC 5280 4.1), without the optional version. */
 const TBS_SIGNATURE = 1;
 const TBS_SUBJECT = 4;
+/** The extensions have no fixed position. They are found by their tag, `[3]`. */
 const TBS_EXTENSIONS = 3;
 /** A DER integer whose first byte is above this value is negative. */
 const DER_POSITIVE_MAX = 0x7f;
@@ -70,6 +71,7 @@ export function signatureOid(cert: X509Certificate): string {
   return oidText(sequenceItems(tbsFields(cert)[TBS_SIGNATURE])[0]);
 }
 
+/** The signed fields of a certificate, without the optional version, which comes first with the tag `[0]`. */
 function tbsFields(cert: X509Certificate): readonly Asn1[] {
   const [tbs] = sequenceItems(decodeDer(cert.raw, "the certificate"));
   return sequenceItems(tbs).filter((field, index) => index > 0 || !isContext(field, 0));

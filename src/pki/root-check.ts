@@ -81,6 +81,7 @@ function rootFault(given: GivenRoot): string | null {
     const [cert] = certificatesOf(given);
     if (cert === undefined) return "it has no certificate";
     const fault = certificateFault(cert);
+    // There is no key to check if an external CA has it.
     if (fault !== null || given.keyPem === "") return fault;
     return keyFault(cert, loadCaKey(given.keyPem, "its key file"));
   } catch (error) {
@@ -90,6 +91,7 @@ function rootFault(given: GivenRoot): string | null {
 
 function certificateFault(cert: X509Certificate): string | null {
   if (!cert.ca) {
+    // `cert.ca` needs both the CA flag and the key usage. DER omits the flag if it is false.
     const [isCa] = sequenceItems(extensionOf(cert, "basicConstraints"));
     return isCa === undefined
       ? "its certificate is not a CA certificate"

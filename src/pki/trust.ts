@@ -13,6 +13,7 @@ import { splitCertificates, subjectKeyIdOf } from "./certificate.ts";
 import { commonKeyId, keyId, spkiDer } from "./keys.ts";
 import { EXTENSION, subjectKey } from "./x509-parts.ts";
 
+/** The tag of the extensions among the signed fields of a certificate (TBSCertificate, RFC 5280 4.1). */
 const TBS_EXTENSIONS = 3;
 const KEY_IDS: readonly string[] = [EXTENSION.subjectKeyId, EXTENSION.authorityKeyId];
 
@@ -46,6 +47,7 @@ function copyWithKeyId(root: X509Certificate, id: Uint8Array): string {
   return encodePem("CERTIFICATE", encodeDer(der.sequence(der.sequence(...fields), ...signature)));
 }
 
+/** The extensions with `id` as the subject key identifier, and without an authority key identifier. */
 function withKeyId(extensions: Asn1, id: Uint8Array): Asn1 {
   const [list] = Array.isArray(extensions.value) ? extensions.value : [];
   const others = sequenceItems(list).filter(

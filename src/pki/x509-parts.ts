@@ -40,7 +40,8 @@ export function nameNode(name: {
   return der.sequence(...sets);
 }
 
-function extension(oid: string, critical: boolean, value: Asn1): Asn1 {
+/** A verifier must refuse a certificate with a `critical` extension that it does not understand. */
+function extension(oid: string, { critical }: { readonly critical: boolean }, value: Asn1): Asn1 {
   const body = der.octets(encodeDer(value));
   return critical
     ? der.sequence(der.oid(oid), der.boolean(true), body)
@@ -48,7 +49,11 @@ function extension(oid: string, critical: boolean, value: Asn1): Asn1 {
 }
 
 function keyUsage(usage: { readonly byte: number; readonly unused: number }): Asn1 {
-  return extension(EXTENSION.keyUsage, true, der.bits(Uint8Array.of(usage.byte), usage.unused));
+  return extension(
+    EXTENSION.keyUsage,
+    { critical: true },
+    der.bits(Uint8Array.of(usage.byte), usage.unused),
+  );
 }
 
 /** The value of the extension that marks a CA. */
@@ -62,7 +67,7 @@ export function basicConstraintsOfRoot(): Asn1 {
  */
 export function rootExtensions(keyId: Uint8Array | null, issuerKeyId: Uint8Array | null): Asn1 {
   return der.sequence(
-    extension(EXTENSION.basicConstraints, true, basicConstraintsOfRoot()),
+    extension(EXTENSION.basicConstraints, { critical: true }, basicConstraintsOfRoot()),
     keyUsage(CERT_AND_CRL_SIGN),
     ...(keyId === null ? [] : [subjectKey(keyId)]),
     ...authorityKey(issuerKeyId),
@@ -70,13 +75,15 @@ export function rootExtensions(keyId: Uint8Array | null, issuerKeyId: Uint8Array
 }
 
 export function subjectKey(keyId: Uint8Array): Asn1 {
-  return extension(EXTENSION.subjectKeyId, false, der.octets(keyId));
+  return extension(EXTENSION.subjectKeyId, { critical: false }, der.octets(keyId));
 }
 
 /** The authority key identifier; none if the issuer has no key identifier (RFC 5280 4.2.1.1). */
 function authorityKey(keyId: Uint8Array | null): readonly Asn1[] {
   if (keyId === null) return [];
-  return [extension(EXTENSION.authorityKeyId, false, der.sequence(der.implicit(0, keyId)))];
+  return [
+    extension(EXTENSION.authorityKeyId, { critical: false }, der.sequence(der.implicit(0, keyId))),
+  ];
 }
 
 /** The extensions of a certificate that is not a CA. */
@@ -88,11 +95,11 @@ export function leafExtensions(options: {
   readonly names: readonly string[];
 }): Asn1 {
   return der.sequence(
-    extension(EXTENSION.basicConstraints, true, der.sequence()),
+    extension(EXTENSION.basicConstraints, { critical: true }, der.sequence()),
     keyUsage(DIGITAL_SIGNATURE),
     extension(
       EXTENSION.extendedKeyUsage,
-      false,
+      { critical: false },
       der.sequence(...options.uses.map(use => der.oid(USES[use]))),
     ),
     subjectKey(options.keyId),
@@ -109,7 +116,7 @@ export function alternativeNames(names: readonly string[]): Asn1 {
       ? der.implicit(SAN_DNS, Buffer.from(name, "ascii"))
       : der.implicit(SAN_IP, addressBytes(name, address));
   });
-  return extension(EXTENSION.subjectAltName, false, der.sequence(...items));
+  return extension(EXTENSION.subjectAltName, { critical: false }, der.sequence(...items));
 }
 
 function addressBytes(text: string, address: bigint): Buffer {

@@ -185,6 +185,7 @@ export class TlsListener {
   }
 
   #onFirstBytes(socket: Socket): void {
+    // `readable` also fires if the client closes the connection without sending anything.
     if (socket.readableLength === 0) {
       socket.destroy();
       return;
@@ -253,6 +254,7 @@ export class TlsListener {
     if (this.#deps.onConnection(socket, tracked.ip)) this.#admit(tracked);
   }
 
+  /** Stops counting the connection as a stranger. */
   #admit(tracked: Tracked): void {
     tracked.stranger = false;
     const count = this.#perIp.get(tracked.ip);

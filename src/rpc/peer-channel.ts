@@ -103,6 +103,7 @@ export class PeerChannel {
   readonly #credentials: NodeCredentials;
   readonly #clock: Clock;
   readonly #limits: ClientLimits;
+  /** Why the last connection attempt failed. Null once a connection is ready. */
   #failure: SwarmError | null = null;
   #calls = 0;
   #closing = false;
@@ -248,6 +249,7 @@ export class PeerChannel {
    */
   #watch(socket: { once(event: "close", listener: () => void): unknown }): void {
     let wasReady = false;
+    // The argument `false` only reads the state, without starting to connect.
     const state = this.#channel.getConnectivityState(false);
     this.#channel.watchConnectivityState(state, Infinity, error => {
       if (error || this.#channel.getConnectivityState(false) !== connectivityState.READY) return;

@@ -208,11 +208,7 @@ export class RpcServer {
    */
   recheck(): void {
     for (const connection of [...this.#connections]) {
-      const [nodeRule, managerRule]: readonly Access[] = connection.hasInvalidDates
-        ? ["known node", "known manager"]
-        : ["anyone", "manager"];
-      const access = connection.managerCalls > 0 ? managerRule : nodeRule;
-      const refusal = refusalOf(access, this.#facts(connection));
+      const refusal = refusalOf(ruleToStayOpen(connection), this.#facts(connection));
       if (refusal === null) continue;
       const { peer, socket, streams } = connection;
       this.#deps.logger.info("closed a connection", { node: peer?.nodeId, why: refusal.message });
@@ -344,6 +340,7 @@ export class RpcServer {
     injector.injectConnection(socket);
   }
 
+  /** Hands a connection without gRPC to its handler. Only nodes with a valid certificate may use these. */
   #onRaw(connection: Connection, handler: RawHandler | undefined): void {
     const { socket, peer } = connection;
     socket.once("close", () => this.#forget(connection));
@@ -399,22 +396,29 @@ export class RpcServer {
     };
   }
 
+  /** What the access rules need to know about the connection's peer now. */
   #facts(connection: Connection): CallerFacts {
     const { peer, certificate, hasInvalidDates, validity } = connection;
     const { isRemoved, isDemoted, isRenewed, isLast, clock } = this.#deps;
     const isPastExpiry = validity.notAfterMs <= clock.nowMs();
-    const expired =
-      hasInvalidDates || (isPastExpiry && !(peer !== null && isRenewed?.(peer.nodeId)));
+    if (peer === null) {
+      return {
+        peer,
+        removed: false,
+        demoted: false,
+        expired: hasInvalidDates || isPastExpiry,
+        isLast: false,
+      };
+    }
+    const { nodeId, role } = peer;
+    // A connection outlives the certificate that it was opened with if the node has a newer one.
+    const expired = hasInvalidDates || (isPastExpiry && !isRenewed?.(nodeId));
     return {
       peer,
-      removed: peer !== null && isRemoved(peer.nodeId),
-      demoted: peer?.role === "manager" && (isDemoted?.(peer.nodeId, validity) ?? false),
+      removed: isRemoved(nodeId),
+      demoted: role === "manager" && (isDemoted?.(nodeId, validity) ?? false),
       expired,
-      isLast:
-        expired &&
-        peer !== null &&
-        certificate !== null &&
-        (isLast?.(peer.nodeId, certificate) ?? false),
+      isLast: expired && certificate !== null && (isLast?.(nodeId, certificate) ?? false),
     };
   }
 
@@ -434,6 +438,15 @@ export class RpcServer {
     if (error instanceof SwarmError && error.code !== "internal") return;
     this.#deps.logger.error("call failed", { path, error: errorMessage(error) });
   }
+}
+
+/**
+ * The access rule that an open connection must still satisfy. The "known" rules are for a certificate that
+ * was accepted despite its dates, and hold only while it is the node's latest one.
+ */
+function ruleToStayOpen({ hasInvalidDates, managerCalls }: Connection): Access {
+  if (managerCalls > 0) return hasInvalidDates ? "known manager" : "manager";
+  return hasInvalidDates ? "known node" : "anyone";
 }
 
 function openCall(

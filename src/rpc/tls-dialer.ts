@@ -52,7 +52,10 @@ export class TlsDialer {
   readonly #deps: TlsDialerDeps;
   /** Connections that are being made. */
   readonly #attempts = new Set<Socket>();
-  /** Whether `#check` verifies the certificate, instead of Node.js. */
+  /**
+   * Whether `#check` verifies the certificate, instead of Node.js, which would refuse an unknown root or
+   * invalid dates before the exceptions `verifyChain` and `isLast` can apply.
+   */
   readonly #verifiesItself: boolean;
 
   constructor(options: TlsDialerOptions, deps: TlsDialerDeps) {

@@ -36,6 +36,7 @@ export class HostCommands implements Commands, LinePrograms {
   run(command: readonly string[], input = ""): Promise<string> {
     if (DAEMONIZING.has(basename(command[0] ?? ""))) return this.#spawn(command, input);
     const running = this.#shells.run(command, input);
+    // Null means that no shell is free, or that the input is too long for one.
     return running === null
       ? unprotected(() => this.#spawn(command, input))
       : outputOf(command, running);

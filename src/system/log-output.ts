@@ -43,10 +43,13 @@ export class LogOutput {
 
   async #drain(): Promise<void> {
     do {
-      const [text, lost] = [this.#waiting, this.#lostLines];
+      const text = this.#waiting;
+      const reportedLines = this.#lostLines;
       this.#waiting = "";
-      const isWritten = await this.#writeAll(Buffer.from(text + this.#noteOnLoss(lost)));
-      this.#lostLines += isWritten ? -lost : text.split("\n").length - 1;
+      const isWritten = await this.#writeAll(Buffer.from(text + this.#noteOnLoss(reportedLines)));
+      // Subtract instead of resetting, because more lines may have been lost during the write.
+      if (isWritten) this.#lostLines -= reportedLines;
+      else this.#lostLines += text.split("\n").length - 1;
     } while (this.#waiting !== "");
     this.#writing = null;
   }

@@ -48,7 +48,7 @@ interface Stall {
  */
 export class LoopMonitor {
   readonly #deps: LoopMonitorDeps;
-  /** In microseconds. */
+  /** The delays of the current window of `WINDOW_MS`, in microseconds. */
   #delays: RecordableHistogram = newHistogram();
   #previousDelays: RecordableHistogram | null = null;
   #sampledAtMs = 0;
@@ -60,6 +60,7 @@ export class LoopMonitor {
   #timer: Timer | null = null;
   #windowAtMs = 0;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
+  /** The longest of the stalls that are not logged yet, and their number. */
   #worst: Stall | null = null;
   #unlogged = 0;
   #stalls = 0;
@@ -110,6 +111,7 @@ export class LoopMonitor {
     this.#timer = this.#deps.clock.setTimer("loop monitor", waitMs, () => this.#sample(dueMs));
   }
 
+  /** Records how late its timer has fired, which is the delay of the event loop. */
   #sample(dueMs: number): void {
     const nowMs = this.#deps.clock.monoMs();
     const heldMs = Math.max(0, nowMs - dueMs);
@@ -159,6 +161,7 @@ export class LoopMonitor {
       this.#worst = null;
       this.#unlogged = 0;
     }
+    // The time of garbage collection adds up only while a stall waits to be logged.
     if (this.#worst === null) this.#gcMs = 0;
   }
 

@@ -102,7 +102,7 @@ class Shell {
     const { timeoutMs } = this.#options;
     const timer = this.#clock.setTimer("command", timeoutMs, () => this.#kill("it took too long"));
     this.#job = { mark, stdout: new Output(), stderr: new Output(), outcome, timer };
-    this.#keepAlive(true);
+    this.#keepAlive({ isBusy: true });
     this.#child.stdin.write(scriptOf(command, input, mark));
     return outcome.promise;
   }
@@ -116,9 +116,10 @@ class Shell {
     if (code === null || job.stderr.endOf(job.mark) === null) return;
     this.#job = null;
     job.timer.cancel();
-    this.#keepAlive(false);
-    const [stdout, stderr] = [job.stdout, job.stderr].map(output => output.textBefore(job.mark));
-    job.outcome.resolve({ code: Number(code), stdout: stdout ?? "", stderr: stderr ?? "" });
+    this.#keepAlive({ isBusy: false });
+    const stdout = job.stdout.textBefore(job.mark);
+    const stderr = job.stderr.textBefore(job.mark);
+    job.outcome.resolve({ code: Number(code), stdout, stderr });
   }
 
   #onEnded(why: string): void {
@@ -141,7 +142,7 @@ class Shell {
    * Lets the shell keep this process alive only while it is busy. An idle shell exits when its input
    * closes.
    */
-  #keepAlive(isBusy: boolean): void {
+  #keepAlive({ isBusy }: { readonly isBusy: boolean }): void {
     const { stdin, stdout, stderr } = this.#child;
     for (const handle of [this.#child, ...[stdin, stdout, stderr].map(pipe => pipe as Socket)]) {
       if (isBusy) handle.ref();
@@ -185,6 +186,7 @@ export class Shells {
   }
 }
 
+/** The script that runs the command with its input as a here-document, and then prints both end marks. */
 function scriptOf(command: readonly string[], input: string, mark: string): string {
   const words = command.map(shellWord).join(" ");
   const ended = input === "" || input.endsWith("\n") ? input : `${input}\n`;

@@ -41,6 +41,7 @@ export class Watchdog {
     // A daemon that `swarmd init` has started may inherit the variables of another unit.
     if (NOTIFY_SOCKET === undefined || SYSTEMD_EXEC_PID !== String(pid)) return;
     const { clock, logger, locksAtRestart } = this.#deps;
+    // The unit's `WatchdogSec`, or 0 without one. A limit of 0 turns the watchdog off.
     const configuredUs = Number(WATCHDOG_USEC) || 0;
     const timeoutUs = configuredUs || DEFAULT_TIMEOUT_US;
     try {

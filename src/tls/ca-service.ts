@@ -140,11 +140,12 @@ export class CaServer {
     const csr = { csrPem: request.csrPem, publicKey, clockMs: request.clockMs };
     const rootGeneration = backend.rootGeneration();
     const certPem = await this.#sign(csr, nodeId, role, context.signal);
-    const known = backend.nodeRole(nodeId);
-    if (known !== null && known !== role) {
-      throw new SwarmError("failed_precondition", `this key is already that of a ${known}`);
+    const knownRole = backend.nodeRole(nodeId);
+    if (knownRole !== null && knownRole !== role) {
+      throw new SwarmError("failed_precondition", `this key is already that of a ${knownRole}`);
     }
-    if (known === null) {
+    // A node that repeats its join after a lost answer is registered already.
+    if (knownRole === null) {
       const { remoteIp } = context;
       const cert = { certificatePem: certPem, rootGeneration };
       const node = { nodeId, role, ...choices, remoteIp, ...cert };
@@ -199,7 +200,8 @@ export class CaServer {
     const root = backend.signingRoot();
     const urls = backend.externalCas();
     const intermediates = backend.intermediates();
-    if (urls.length > 0 || root.keyPem === "") {
+    const hasRootKey = root.keyPem !== "";
+    if (urls.length > 0 || !hasRootKey) {
       const authorities = { urls, caPem: backend.trustedRoots() };
       const request = { ...csr, name };
       const certPem = await external.signNode(request, root.certPem, authorities, signal);

@@ -92,8 +92,10 @@ export class ExternalCa implements ExternalSigner {
     return this.#signAtAnyUrl({ urls, caPem: presentPem }, body, signal, certPem => {
       const cert = parseCertificate(certPem, "its response");
       const present = parseCertificate(presentPem, "the root certificate");
-      const fits = cert.ca && cert.publicKey.equals(nextCert.publicKey);
-      if (!fits || !cert.verify(present.publicKey) || !subjectDer(cert).equals(subject)) {
+      const hasNextKey = cert.ca && cert.publicKey.equals(nextCert.publicKey);
+      const isCrossSigned =
+        hasNextKey && cert.verify(present.publicKey) && subjectDer(cert).equals(subject);
+      if (!isCrossSigned) {
         throw new SwarmError(
           "failed_precondition",
           "its response is not a certificate of the next root",

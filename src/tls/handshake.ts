@@ -21,6 +21,7 @@ export async function shakeHands(manager: Credentials, node: Credentials): Promi
   });
   try {
     await new Promise<void>((resolve, reject) => {
+      // Both sides must accept the other.
       let accepted = 0;
       const accept = (): void => {
         accepted += 1;

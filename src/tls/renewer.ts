@@ -56,7 +56,9 @@ export interface RenewerDeps {
 export class Renewer {
   readonly #deps: RenewerDeps;
   #wake = newDeferred<void>();
+  /** The role that a manager last reported; null before the first report. */
   #wantedRole: NodeRole | null = null;
+  /** Whether `renewSoon` has asked for a renewal that is still to be made. */
   #isRequested = false;
   #problem: string | null = null;
   #lastRenewal: Promise<void> = Promise.resolve();
@@ -95,6 +97,7 @@ export class Renewer {
     while (!signal.aborted) {
       try {
         await this.#untilDue(renewAtMs, signal);
+        // Clear the request first, so that one that arrives meanwhile is kept. A failure restores it.
         const wasRequested = this.#isRequested;
         this.#isRequested = false;
         await this.renewNow(signal).catch((error: unknown) => {
@@ -165,6 +168,7 @@ export class Renewer {
       if (this.#isRequested) return;
       if (this.#wantedRole !== null && this.#wantedRole !== store.current().role) return;
       const isDue = this.#isDue(renewAtMs);
+      // A renewal that is due still waits out `STILL_DUE_DELAY_MS` after the last one.
       const waitMs = isDue ? this.#notBeforeMonoMs - clock.monoMs() : renewAtMs - clock.nowMs();
       if (waitMs <= 0) return;
       // No renewal is needed, so clear any old failure: the change of role may have been undone.

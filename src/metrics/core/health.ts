@@ -13,6 +13,7 @@ export interface HealthFacts {
   readonly isServed: boolean;
   /** Whether the local Docker Engine answers. */
   readonly hasEngine: boolean;
+  /** The host's own checks that fail, such as that of its disk, each with its reason. */
   readonly failedProbes?: FailedProbes;
   /** Whether the leader diverts connections from this host, because of its disk or of packet loss. */
   readonly isDiverted?: boolean;
@@ -30,6 +31,7 @@ export interface Health {
   readonly conditions?: readonly string[];
 }
 
+/** Why a node in this state is unhealthy. Null for a member of a cluster, whose other facts decide. */
 const STATES: Readonly<Record<HealthFacts["state"], string | null>> = {
   active: null,
   error: null,
@@ -57,9 +59,11 @@ export function healthOf(facts: HealthFacts): Health {
   );
   const { failedProbes = {} } = facts;
   const failed = PROBED.filter(name => name in failedProbes);
+  // Report only the causes, and not the failures that follow from them.
   const conditions = failed
     .filter(name => causesAmong(failed).includes(name))
     .map(name => `${CONDITIONS[name].label}: ${failedProbes[name]}`);
+  // If the disk is not the reason for diverting connections, packet loss is.
   if (facts.isDiverted && !failed.includes("disk"))
     conditions.push(`${CONDITIONS.network.label}: see swarmd status`);
   return {

@@ -1,6 +1,6 @@
 import { MIB, MS_PER_S } from "../../base/units.ts";
 import { FIGURES, type Measured } from "../../model/node/figures.ts";
-import { type Family, family } from "./exposition.ts";
+import { type Family, family, type Sample } from "./exposition.ts";
 
 /** For each metric: the kind of subject, the figure in the history, the name's suffix and the help text. */
 const METRICS = [
@@ -14,18 +14,21 @@ const METRICS = [
   ["host", "memory", "memory_used_bytes", "Memory in use on this host"],
   ["host", "diskFree", "disk_free_bytes", "Free space on its fullest disk"],
 ] as const;
+/** The factor from each unit of the history to Prometheus' base unit. */
 const BASE_UNITS = { "": 1, ms: 1 / MS_PER_S, "%": 0.01, MiB: MIB };
 
 /** Metrics for the last minute that the history has recorded. */
 export function minuteFamilies(all: readonly Measured[]): Family[] {
   return METRICS.map(([kind, figure, ending, help]) => {
+    // A subject's `values` are in the order of `FIGURES`.
     const at = FIGURES[kind].findIndex(({ name }) => name === figure);
     const factor = BASE_UNITS[FIGURES[kind][at]?.unit ?? ""];
-    const samples = all.flatMap(({ kind: measuredKind, name, values }) => {
+    const samples: Sample[] = [];
+    for (const { name, values } of all.filter(measured => measured.kind === kind)) {
       const value = values[at] ?? null;
-      if (measuredKind !== kind || value === null) return [];
-      return { labels: kind === "host" ? {} : { [kind]: name }, value: value * factor };
-    });
+      if (value === null) continue;
+      samples.push({ labels: kind === "host" ? {} : { [kind]: name }, value: value * factor });
+    }
     return family("gauge", `swarmd_${kind}_${ending}`, `${help}, in the last minute.`, samples);
   });
 }

@@ -71,6 +71,7 @@ function serviceFamilies(view: StateView, { byService }: ClusterCounts): Family[
   for (const [id, { name, tasks: counts, others }] of byService) {
     const labels = { service: name, service_id: id };
     const service = view.table("services").get(id);
+    // Only a replicated service has a fixed number. For others, and removed ones, the tasks are counted.
     const fixed = service === undefined || service.pendingDelete ? null : fixedReplicas(service);
     wanted.push({ labels, value: fixed ?? counts.wanted });
     const states = [["running", counts.ready], ["not_ready", counts.notReady], ...others] as const;

@@ -31,14 +31,17 @@ export function firstIndexOfGroup(oldIndex: number, nowMs: number): number {
   return Math.max(oldIndex + INDEX_JUMP, Math.floor(nowMs));
 }
 
+/** Returns the row for the new state, or null to drop it. */
 type RowEdit = (row: RowMeta) => RowMeta | null;
 
 /**
  * Builds the first state of the new Raft group from the old state, after a restore or
  * `--force-new-cluster`. The founder is the only member, and the other managers become workers. A
  * returning manager learns this when it renews its certificate, and can be promoted again. The state of
- * all other nodes is unknown until they connect, and the homes of volumes are unverified. All rows get
- * the new index as their version. `founderRow` is added if the founder is not among the nodes.
+ * all other nodes is unknown until they connect, and nodes must confirm that they have their volumes.
+ * All rows get the new index as their version.
+ *
+ * `founderRow` is added if the founder is not among the nodes.
  */
 export function imageOfNewGroup(
   view: StateView,
@@ -55,27 +58,25 @@ export function imageOfNewGroup(
 ): StateImage {
   const { index, nowMs, founder } = group;
   const restored = new RestoredVolumes(view, nowMs);
-  const edits: Partial<Record<TableName, RowEdit>> = {
+  const commonEdits: Partial<Record<TableName, RowEdit>> = {
     members: () => null,
     nodes: row => nodeInNewGroup(row as Node, founder.nodeId),
     volumes: row => restored.volume(row as SlotVolume),
     moves: row => restored.move(row as VolumeMove),
-    // Disarm standbys, because the old group may have opened their gates since this state was saved.
+    // An armed standby may take over by itself, which is safe only while a firewall cuts off the original
+    // in time. The old group may have lifted that since this state was saved.
     standbys: row => ({ ...row, isArmed: false }),
     bucket: row => ({ ...row, recoveredAtMs: Math.floor(nowMs), replacedAtMs: null }),
-    ...(group.isRestored && {
-      tasks: row => restored.task(row as Task),
-      cluster: row => ({ ...row, bucketWriter: nowMs }),
-      bucket: row => ({
-        ...row,
-        ...group.access,
-        isPaused: true,
-        writer: nowMs,
-        replacedAtMs: null,
-      }),
-      backups: row => ({ ...row, run: null, isRequested: false, isCheckRequested: false }),
-    }),
   };
+  // A restored cluster pauses its backups, and gets a new `writer`: the time by which it tells its own
+  // backups from those of the original.
+  const restoreEdits: Partial<Record<TableName, RowEdit>> = {
+    tasks: row => restored.task(row as Task),
+    cluster: row => ({ ...row, bucketWriter: nowMs }),
+    bucket: row => ({ ...row, ...group.access, isPaused: true, writer: nowMs, replacedAtMs: null }),
+    backups: row => ({ ...row, run: null, isRequested: false, isCheckRequested: false }),
+  };
+  const edits = group.isRestored ? { ...commonEdits, ...restoreEdits } : commonEdits;
   const added: Partial<Record<TableName, RowMeta>> = {
     members: memberRow(founder, nowMs),
     ...(founderRow === null ? {} : { nodes: founderRow }),

@@ -66,7 +66,9 @@ export class TunnelDialer {
     stream.on("error", () => stream.destroy());
     try {
       stream.write(ticket);
-      if ((await withSignal(readExactly(stream, WELCOME.length), signal)) !== null) return stream;
+      // The manager answers a valid ticket, and closes the connection otherwise.
+      const welcome = await withSignal(readExactly(stream, WELCOME.length), signal);
+      if (welcome !== null) return stream;
       throw new SwarmError("unavailable", "the manager no longer waits for this connection");
     } catch (error) {
       stream.destroy();

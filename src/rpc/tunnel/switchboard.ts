@@ -31,6 +31,7 @@ export interface SwitchboardDeps {
  */
 export class Switchboard {
   readonly #deps: SwitchboardDeps;
+  /** The requests whose node has not connected yet, by ticket. */
   readonly #waiting = new Map<string, Waiting>();
   /** The node of each open connection. */
   readonly #streams = new Map<Duplex, string>();
@@ -74,7 +75,9 @@ export class Switchboard {
     stream.on("error", () => stream.destroy());
     const { clock, ids } = this.#deps;
     const timer = clock.setTimer("ticket", CONNECT_TIMEOUT_MS, () => stream.destroy());
-    const ticket = (await readExactly(stream, ids.newId().length))?.toString("latin1");
+    // A ticket is an id, and all ids have the same length.
+    const ticketLength = ids.newId().length;
+    const ticket = (await readExactly(stream, ticketLength))?.toString("latin1");
     timer.cancel();
     const waiting = this.#waiting.get(ticket ?? "");
     if (ticket === undefined || waiting?.nodeId !== nodeId) {

@@ -35,6 +35,7 @@ interface Entry {
 
 type ReadEntries = () => Promise<readonly Entry[]>;
 
+/** The function that reads, loaded on first use, and the latest read. */
 const loaded: { reader?: Promise<ReadEntries>; last?: Promise<unknown> } = {};
 
 export async function readInterfaces(): Promise<HostInterfaces> {
@@ -66,7 +67,9 @@ async function loadReader(): Promise<ReadEntries> {
   );
   const free = library.func("void uv_free_interface_addresses(void *, int)");
   return async () => {
-    const [first, count]: [[unknown], [number]] = [[null], [0]];
+    // koffi writes each output parameter into an array of one element.
+    const first: [unknown] = [null];
+    const count: [number] = [0];
     const status: number = await list(first, count);
     if (status < 0) {
       const why = getSystemErrorName(status);
@@ -84,7 +87,8 @@ function addressOf({ address, netmask, isInternal }: Entry): InterfaceAddress {
   // The family is in native byte order.
   const isIpv4 = new Uint16Array(address.slice(0, 2).buffer)[0] === AF_INET;
   const [from, to] = isIpv4 ? IPV4_BYTES : IPV6_BYTES;
-  const [bytes, mask] = [address.subarray(from, to), netmask.subarray(from, to)];
+  const bytes = address.subarray(from, to);
+  const mask = netmask.subarray(from, to);
   return {
     address: isIpv4 ? bytes.join(".") : ipv6Text(bytes),
     prefixBits: numberOf(mask).toString(2).replaceAll("0", "").length,

@@ -24,8 +24,11 @@ export async function loopbackPair(signal: AbortSignal): Promise<LoopbackPair> {
     const { localAddress, localPort } = near;
     const isOurs = (socket: Socket): boolean =>
       socket.remoteAddress === localAddress && socket.remotePort === localPort;
-    for (far = accepted.find(isOurs); far === undefined; far = accepted.find(isOurs))
+    far = accepted.find(isOurs);
+    while (far === undefined) {
       await once(server, "connection", { signal });
+      far = accepted.find(isOurs);
+    }
     return { near, far };
   } finally {
     server.close();

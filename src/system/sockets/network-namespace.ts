@@ -155,6 +155,7 @@ export async function sendPackets(
   packets: readonly Uint8Array[],
 ): Promise<void> {
   const library = await cLibrary();
+  // The first four bits of a packet are its IP version.
   for (const [isV6, some] of groupBy(packets, ([first = 0]) => first >> 4 === 6)) {
     const fd = newSocket(library, namespace, isV6 ? AF_INET6 : AF_INET, SOCK_RAW, IPPROTO_RAW);
     const to = socketAddress(isV6 ? AF_INET6 : AF_INET);
@@ -186,7 +187,7 @@ export async function subscribe(
 ): Promise<Subscription> {
   const library = await cLibrary();
   const fd = newSocket(library, namespace, AF_NETLINK, SOCK_RAW, protocol);
-  // struct sockaddr_nl
+  // struct sockaddr_nl: the family, a port id that the kernel chooses, and a bit for each group.
   const { buffer, byteLength } = Uint32Array.of(
     0,
     0,
