@@ -5,10 +5,10 @@ import { MS_PER_HOUR, MS_PER_MINUTE } from "../../base/units.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import type { EngineVolume } from "../../engine/volumes.ts";
 import { isShadowCopy } from "../../features/backups/host/shadow-copies.ts";
-import { isReplacedName } from "../../features/volumes/replaced-name.ts";
 import { replacedVolumeOf } from "../../model/project-files/fill-plan.ts";
 import { type Disk, isUnderPressure } from "../../model/state/disk.ts";
 import { type DiskHolder, VOLUMES_NAMED_MAX } from "../../model/state/disk-holders.ts";
+import { isReplacedName } from "../../model/volumes/homes.ts";
 
 /** Long, because the Engine visits every file of every volume. */
 const SURVEY_TIMEOUT_MS = 10 * MS_PER_MINUTE;

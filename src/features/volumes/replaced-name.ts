@@ -11,10 +11,6 @@ export function replacedName(name: string, atMs: number): string {
   return `${name.slice(0, NAME_CHARS)}.before-${stamp}`;
 }
 
-export function isReplacedName(name: string): boolean {
-  return /\.before-\d{8}-\d{6}$/.test(name);
-}
-
 /** A `replacedName` that the node does not have yet: data may be replaced twice within a second. */
 export function freeReplacedName(
   view: StateView,

@@ -110,3 +110,8 @@ export function leaveChanges(
     { op: "patch", table: "volumes", id, fields: left, ifVersion },
   ];
 }
+
+/** Whether a restore or a move has set this volume aside, such as `shop_db.before-20260102-150405`. */
+export function isReplacedName(name: string): boolean {
+  return /\.before-\d{8}-\d{6}$/.test(name);
+}

@@ -1,4 +1,4 @@
-digest: c38ae75253c1f47c
+digest: 1baa424b4b862d3c
 steps:
   - command: compose up -d
     changes:
@@ -17,3 +17,14 @@ steps:
       web.1 variable IMAGE: "1"
       web.1 writable /m/b: yes
       web.1 writable /m/c: yes
+  - command: compose exec -T web sed -i s/with/edited/ /m/c
+    changes:
+      web started containers: null
+      web.1 file /m/c: edited 2
+      web.1 kept container: yes
+  - command: compose restart
+    changes:
+      web started containers: "1"
+  - command: B=3 compose up -d
+    changes:
+      web started containers: null

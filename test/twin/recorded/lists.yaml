@@ -1,4 +1,4 @@
-digest: beceec04ca3c22f2
+digest: 5b7aab19d324f643
 steps:
   - command: compose ps -q | show
     changes:
@@ -221,8 +221,12 @@ steps:
       web.1 writable /m/uploads/stored-7-web.1: null
       web.1 writable /m/uploads/stored-8-web.1: null
       web.1 writable /m/uploads/stored-9-web.1: null
+  - command: compose ps -aq | awk '{print length}' | show
+    changes:
+      command output text: 64 64
   - command: compose ls -q --filter "name=^$PROJECT$" | sed "s/$PROJECT//" | sort | show
-    changes: {}
+    changes:
+      command output text: ""
   - command: compose ls -aq --filter "name=^$PROJECT$" | sed "s/$PROJECT//" | sort | show
     changes: {}
   - command: compose down && compose volumes -q | sed "s/$PROJECT//" | sort | show

@@ -111,7 +111,6 @@ export const SETTINGS = [
     UP,
     "compose exec -T web sed -i s/with/edited/ /m/c",
     "compose restart",
-    `B=3 ${UP}`,
   ),
   history(
     "secret-from-variable",

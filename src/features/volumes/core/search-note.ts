@@ -4,7 +4,7 @@ import { readService } from "../../../model/service/read-service.ts";
 import { hostnameOf, type Node } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { waitReason } from "../../../model/state/wait-reasons.ts";
-import { isReplacedName } from "../replaced-name.ts";
+import { isReplacedName } from "../../../model/volumes/homes.ts";
 import { type Copy, type Findings, foundOn, isReleased } from "./search-answers.ts";
 
 /** The messages of the volume search (search.ts): why a task waits, and where it may have other data. */
