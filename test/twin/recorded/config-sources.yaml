@@ -1,4 +1,4 @@
-digest: 1baa424b4b862d3c
+digest: b3760b98c213e238
 steps:
   - command: compose up -d
     changes:
@@ -25,6 +25,3 @@ steps:
   - command: compose restart
     changes:
       web started containers: "1"
-  - command: B=3 compose up -d
-    changes:
-      web started containers: null
