@@ -36,6 +36,8 @@ export interface PrepareFlags {
   readonly keepsImages?: boolean;
   /** To compare the files: no image is built or looked up, so the result cannot be deployed. */
   readonly skipsImages?: boolean;
+  /** Before `run`: the request has only the remounts that the selected services cause. */
+  readonly onlyRemounts?: boolean;
 }
 
 export interface PreparedProject {
@@ -68,13 +70,11 @@ export async function prepare(
   const volumes = new PathVolumes(context, project);
   const memory = { ...(await volumes.memory(deployed)), keepsFiles: flags.keepsFiles === true };
   const sources = sourcesOf(project, inspect, flags.pull, memory);
-  const translated = (ready: ReadyImages): Translation =>
-    withImageVolumes(
-      translate(project, inspect, ready, { bytes: readBytes, isExecutable }, memory),
-      sources,
-      ready,
-      deployed,
-    );
+  const translated = (ready: ReadyImages): Translation => {
+    const whole = translate(project, inspect, ready, { bytes: readBytes, isExecutable }, memory);
+    if (flags.onlyRemounts !== true) return withImageVolumes(whole, sources, ready, deployed);
+    return { ...whole, request: { Remounts: whole.request.Remounts ?? [] } };
+  };
   // Faults of the file need not wait for a build.
   translated(new Map());
   const needed = { ...sources, images: await imagesToGet(context, project, sources.images, flags) };
@@ -122,9 +122,9 @@ async function imagesToGet(
   context: CliContext,
   project: Project,
   images: readonly ImageSource[],
-  { skipsImages, build, dryRun }: PrepareFlags,
+  { skipsImages, onlyRemounts, build, dryRun }: PrepareFlags,
 ): Promise<readonly ImageSource[]> {
-  if (skipsImages === true) return [];
+  if (skipsImages === true || onlyRemounts === true) return [];
   if (build === undefined)
     return Promise.all(images.map(image => withRememberedArguments(context, project, image)));
   if (build && dryRun !== true) await rememberArguments(project, images, {});

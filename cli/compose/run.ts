@@ -96,7 +96,7 @@ export async function run(
   const { Name: jobName = "" } = job;
   // The job runs on the host that its service has.
   const OnOneHost = request.OnOneHost?.includes(spec.Name ?? "") ? [spec.Name ?? "", jobName] : [];
-  const { ContainerNames: _ofServices, ...rest } = request;
+  const { ContainerNames: _names, Remounts: _remounts, ...rest } = request;
   const body = await withAuth(context, { ...rest, OnOneHost, Services: [job] });
   const deploy = (Services: readonly ServiceSpec[], query = {}): Promise<DeployOutcome> =>
     context.client().own("POST /swarmd/v1/stacks/{name}/deploy", {
@@ -183,6 +183,9 @@ async function modelOf(
   if (deps) await startDependencies(context, flags, project, { service, images });
   const prepared = await prepare(context, own, specs, deployed ? images : forMissing(images));
   await refuseEmptyStart(context, project, prepared.planned);
+  // The services must see what the command writes.
+  if (prepared.planned.request.Remounts !== undefined)
+    await up(context, flags, [service], { onlyRemounts: true, detach: true, removeOrphans: false });
   const { request, serviceNames } = await prepared.send();
   const spec = request.Services?.find(({ Name }) => Name === serviceNames.get(service));
   if (spec === undefined) throw new CliError(`no such service: ${service}`);

@@ -5,7 +5,7 @@ import { belongsTo } from "../compose-file/core/project/hooks.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import type { Project } from "./core/project.ts";
-import { fullName } from "./core/translate.ts";
+import { fullName } from "./core/project.ts";
 import { readProjectAhead } from "./hosts.ts";
 import { nullIfUnreadable, openOutline, type ProjectFlags, specNamed, statusOf } from "./open.ts";
 

@@ -5,10 +5,10 @@ import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { volumeOfPath } from "./core/path-memory.ts";
 import type { Project } from "./core/project.ts";
+import { fullName } from "./core/project.ts";
 import { shownPath } from "./core/project-paths.ts";
 import { servicesOf } from "./core/services.ts";
 import { volumeName } from "./core/storage.ts";
-import { fullName } from "./core/translate.ts";
 import { openProject } from "./open.ts";
 
 /** The names that a compose file has for the volumes of the cluster. */

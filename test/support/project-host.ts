@@ -16,6 +16,7 @@ import { DockerEngine } from "../../src/engine/docker-engine.ts";
 import { ProjectFiles } from "../../src/features/project-files/host/project-files.ts";
 import { tarEntries } from "../../src/images/tar-entries.ts";
 import type { PathVolumeView } from "../../src/model/answers/path-volumes.ts";
+import type { Remount } from "../../src/model/answers/stack-request.ts";
 import type { Mount, ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { fieldsOf } from "../../src/model/api/untrusted.ts";
 import { innerPaths, type PathVolumeFacts } from "../../src/model/node/path-volumes.ts";
@@ -61,6 +62,7 @@ export class ProjectHost {
   /** Of the last call of `specsOf`. */
   warnings: readonly string[] = [];
   withheld: readonly WithheldFiles[] = [];
+  remounts: readonly Remount[] = [];
   deployed: readonly ServiceSpec[] = [];
 
   constructor(dir: string, engineVersion: string) {
@@ -162,6 +164,7 @@ export class ProjectHost {
     const more = volumesToCompare(paths);
     const compared = more.length === 0 ? memory : await this.memory([...needed, ...more]);
     ({ warnings: this.warnings, withheld: this.withheld } = checkUnsent(paths, compared, ready));
+    this.remounts = request.Remounts ?? [];
     return request.Services ?? [];
   }
 

@@ -38,6 +38,8 @@ export interface KnownVolume {
 }
 
 export interface PathMemory {
+  /** The deployed services. */
+  readonly specs: readonly ServiceSpec[];
   /** By name. */
   readonly volumes: ReadonlyMap<string, KnownVolume>;
   /** The names of the images that services mount read-only. */
@@ -46,7 +48,7 @@ export interface PathMemory {
   readonly keepsFiles?: boolean;
 }
 
-export const NO_MEMORY: PathMemory = { volumes: new Map(), sent: new Set() };
+export const NO_MEMORY: PathMemory = { specs: [], volumes: new Map(), sent: new Set() };
 
 export function volumeOfPath(project: string, shown: string): string {
   return scoped(project, uniqueName(shown));
@@ -87,7 +89,7 @@ export function pathMemory(
       });
     }
   }
-  return { volumes, sent };
+  return { specs, volumes, sent };
 }
 
 /** The volume without files of the project to which a deployed service writes at `target`. */

@@ -154,8 +154,25 @@ function hiddenImageLines(stack: string, outcome: DeployOutcome): readonly strin
   );
 }
 
-function warningLines({ project, outcome, orphans }: PlanFacts): readonly Line[] {
+/** COMPAT(0.7): its leader ignores `Remounts`. */
+function staleLines({
+  project,
+  translation,
+  outcome: { steps = [] },
+}: PlanFacts): readonly string[] {
+  const { Remounts = [], Services = [] } = translation.request;
+  const settled = [...Services.map(({ Name }) => Name), ...steps.map(({ name }) => name)];
+  return Remounts.filter(({ Service }) => !settled.includes(Service)).map(
+    ({ Service = "", Stale }) =>
+      `${unscoped(project.name, Service)} sees what others write to its ${Stale?.Target} ` +
+      "only after its next swarmd compose up",
+  );
+}
+
+function warningLines(facts: PlanFacts): readonly Line[] {
+  const { project, outcome, orphans } = facts;
   return [
+    ...staleLines(facts),
     ...outcome.warnings.map(line =>
       outcome.standingWarnings?.includes(line) ? advice(line) : line,
     ),

@@ -121,11 +121,11 @@ function withBoundVolumes(project: Project, file: ComposeFile): ComposeFile {
 }
 
 function usesOf(
-  file: ComposeFile,
+  services: readonly (readonly [string, ComposeService])[],
   isLocal: (path: string) => boolean,
 ): ReadonlyMap<string, readonly Use[]> {
   const uses = new Map<string, readonly Use[]>();
-  for (const [name, service] of servicesOf(file)) {
+  for (const [name, service] of services) {
     for (const mount of service.volumes ?? []) {
       const { type, source = "" } = mount;
       if (type !== "bind" || !isLocal(source)) continue;
@@ -133,6 +133,22 @@ function usesOf(
     }
   }
   return uses;
+}
+
+/** The mounts of services whose profiles are not active. Those services are not checked or decoded. */
+function usesOfProfiles(project: Project): ReadonlyMap<string, readonly Use[]> {
+  const services = Object.entries(project.unselected).map(([name, service]) => {
+    const volumes = listOf(dictOf(service)["volumes"])
+      .map(dictOf)
+      .map(({ type, source, target, read_only }) => ({
+        type: textOf(type),
+        source: textOf(source),
+        target: textOf(target),
+        read_only: String(read_only) === "true",
+      }));
+    return [name, { volumes }] as const;
+  });
+  return usesOf(services, path => shownPath(project, path) !== null);
 }
 
 export function below(directory: string, paths: readonly string[]): readonly string[] {
@@ -153,11 +169,9 @@ function mountedPaths(
   project: Project,
   uses: ReadonlyMap<string, readonly Use[]>,
 ): ReadonlyMap<string, MountedPath> {
-  const ofProfiles = Object.values(project.unselected)
-    .flatMap(service => listOf(dictOf(service)["volumes"]).map(dictOf))
-    .filter(({ type, read_only }) => type === "bind" && String(read_only) !== "true")
-    .map(({ source }) => textOf(source))
-    .filter(path => shownPath(project, path) !== null && !isWithin(path, project.directory));
+  const ofProfiles = [...usesOfProfiles(project)]
+    .filter(([, others]) => others.some(({ mount }) => !mount.read_only))
+    .flatMap(([path]) => (isWithin(path, project.directory) ? [] : path));
   return new Map(
     [...uses.keys(), ...ofProfiles].map((path): [string, MountedPath] => {
       const mounts = (uses.get(path) ?? []).map(({ mount }) => mount);
@@ -177,7 +191,7 @@ function declaredPaths({ resolved }: Project, key: "data" | "code"): readonly st
 export function volumesToRead(project: Project, memory: PathMemory): readonly string[] {
   const { name: stack } = project;
   const uses = usesOf(
-    withBoundVolumes(project, project.file),
+    servicesOf(withBoundVolumes(project, project.file)),
     path => shownPath(project, path) !== null,
   );
   const mounted = [...mountedPaths(project, uses)];
@@ -234,6 +248,20 @@ class Contents {
     });
     this.#places = [...layout.values()];
     for (const place of this.#places) this.paths.set(place.path, this.#decide(place));
+    for (const [path, others] of usesOfProfiles(project)) this.#addForRemounts(path, others);
+  }
+
+  /** A service that runs although its profile is not active may need new mount points in its files. */
+  #addForRemounts(path: string, uses: readonly Use[]): void {
+    const shown = shownPath(this.#project, path) ?? path;
+    if (this.paths.has(path) || !this.#memory.sent.has(filesName(this.#project.name, shown)))
+      return;
+    const source = this.#sourceOf({ path, shown, home: null }, [
+      ...below(path, this.#listed),
+      ...hidden(uses),
+    ]);
+    const plain = { services: [], subpath: "", labels: {}, deployed: [], localData: null };
+    this.paths.set(path, { ...plain, path, shown, is: "sent", volume: null, source });
   }
 
   #isListed(path: string): boolean {
@@ -497,7 +525,7 @@ export function projectPaths(
   const placed = placeObjects(project, inspect);
   const file = withBoundVolumes(project, placed.file);
   const uses = usesOf(
-    file,
+    servicesOf(file),
     path => placed.paths.includes(path) || shownPath(project, path) !== null,
   );
   return { file, paths: new Contents(project, uses, memory, inspect).paths };

@@ -1,6 +1,8 @@
+import { scoped } from "../../../src/model/state/stack-names.ts";
 import type { Dict } from "../../compose-file/core/dict.ts";
 import type { LookUp } from "../../compose-file/core/interpolate.ts";
 import type { ComposeFile } from "../../compose-file/core/model.ts";
+import { innerName } from "./names.ts";
 
 /** What the files take from outside. Variables have their names, and files of `env_file` begin with `./`. */
 export interface Inputs {
@@ -40,4 +42,9 @@ export interface Project {
   readonly defaultName: string;
   /** The absolute paths that the files wrote as relative ones or with `~`, each in a form for users. */
   readonly localPaths: ReadonlyMap<string, string>;
+}
+
+/** The name in the cluster of a service of the file. */
+export function fullName({ name: project }: Project, service: string): string {
+  return scoped(project, innerName(project, service));
 }

@@ -42,7 +42,11 @@ export interface StorageDeps {
 /** Begins the keys of generated volumes. Those of a file cannot have it. */
 const GENERATED = "/";
 
-function pathMount(path: ProjectPath, mount: ServiceVolume, deps: StorageDeps): ServiceVolume {
+export function pathMount(
+  path: ProjectPath,
+  mount: ServiceVolume,
+  deps: Pick<StorageDeps, "filesOf">,
+): ServiceVolume {
   const { target = "", read_only = false } = mount;
   const { is, source, subpath } = path;
   if (path.volume === null)
@@ -64,7 +68,10 @@ function pathMount(path: ProjectPath, mount: ServiceVolume, deps: StorageDeps): 
 }
 
 /** A written path is a volume of its own. Services that mount a directory above it must see that too. */
-function nestedMounts(service: ComposeService, { paths }: ProjectPaths): readonly ServiceVolume[] {
+export function nestedMounts(
+  service: ComposeService,
+  { paths }: ProjectPaths,
+): readonly ServiceVolume[] {
   const targets = mountTargets(service);
   const written = [...paths.values()].filter(path => path.volume !== null && path.subpath === "");
   return (service.volumes ?? []).flatMap(mount => {

@@ -32,15 +32,17 @@ import {
   secretsOnDisk,
   withProgramModes,
 } from "./objects.ts";
-import { dataVolumeAt, filesName, NO_MEMORY, type PathMemory } from "./path-memory.ts";
+import { dataVolumeAt, NO_MEMORY, type PathMemory } from "./path-memory.ts";
 import { withOwners } from "./path-owners.ts";
 import type { Project } from "./project.ts";
+import { fullName } from "./project.ts";
 import {
   type InspectPath,
   type ProjectPath,
   type ProjectPaths,
   projectPaths,
 } from "./project-paths.ts";
+import { remountOf, type StaleMount, staleMounts } from "./remounts.ts";
 import { servicesOf, withServices } from "./services.ts";
 import type { ImageSource, ReadyImage, ReadyImages, Sources } from "./sources.ts";
 import { localVolumes, volumeName, withStorage } from "./storage.ts";
@@ -64,14 +66,9 @@ export interface Translation {
     readonly volume: string;
     readonly why: string;
   }[];
-  /** Those that the selected services mount. */
+  /** Those that the selected services mount, and those of `Remounts`. */
   readonly paths: readonly ProjectPath[];
   readonly notes: Notes;
-}
-
-/** The name in the cluster of a service of the file. */
-export function fullName({ name: project }: Project, service: string): string {
-  return scoped(project, innerName(project, service));
 }
 
 /** For each selected service, its dependencies with `restart: true`. All have their full names. */
@@ -94,7 +91,7 @@ export function sourcesOf(
   pull?: ImageSource["pull"],
   memory = NO_MEMORY,
 ): Sources {
-  const paths = selectedPaths(project, projectPaths(project, inspect, memory));
+  const { paths } = affectedPaths(project, projectPaths(project, inspect, memory), memory);
   const order = startOrder(project.file).filter(name => project.selected.has(name));
   return {
     images: projectImages(project, order, pull).sources,
@@ -102,51 +99,38 @@ export function sourcesOf(
   };
 }
 
-/** Those that selected services mount, also inside other paths. */
-function selectedPaths({ selected }: Project, { paths }: ProjectPaths): readonly ProjectPath[] {
-  const all = [...paths.values()];
-  const mounted = all.filter(({ services }) => services.some(name => selected.has(name)));
+/** The mounted paths, and the volumes inside them. */
+function withNested(
+  all: readonly ProjectPath[],
+  mounted: readonly ProjectPath[],
+): readonly ProjectPath[] {
   const isNested = ({ path, volume }: ProjectPath): boolean =>
     volume !== null && mounted.some(other => isWithin(other.path, path));
   return all.filter(path => mounted.includes(path) || isNested(path));
 }
 
-/** Where a service does not see what another one writes. */
-function unsharedPaths(
-  paths: readonly ProjectPath[],
-  { sent }: PathMemory,
-  stack: string,
-): readonly string[] {
-  return paths.flatMap(({ path, shown, volume, services }) => {
-    const writer = paths.find(other => other.volume !== null && isWithin(other.path, path));
-    if (volume === null && writer !== undefined) {
-      return (
-        `${shown} is sent read-only, so ${services.join(", ")} will not see ` +
-        `what containers write to it through ${writer.shown}`
-      );
-    }
-    if (volume !== null && sent.has(filesName(stack, shown))) {
-      return `${shown} becomes a volume, which its readers see after their next swarmd compose up`;
-    }
-    return [];
-  });
+/** The paths of the selected services, and those that other services must mount anew because of them. */
+function affectedPaths(
+  project: Project,
+  planned: ProjectPaths,
+  memory: PathMemory,
+): { readonly paths: readonly ProjectPath[]; readonly stale: readonly StaleMount[] } {
+  const all = [...planned.paths.values()];
+  const mounted = all.filter(({ services }) => services.some(name => project.selected.has(name)));
+  const stale = staleMounts(project, planned, withNested(all, mounted), memory);
+  return { paths: withNested(all, [...mounted, ...stale.map(({ path }) => path)]), stale };
 }
 
-/** New volumes inside a path that a service mounts which this deployment leaves as it is. */
-function unseenVolumes(project: Project, planned: ProjectPaths): readonly string[] {
-  const selected = selectedPaths(project, planned);
-  const isRenewed = (path: ProjectPath): boolean => path.is === "filled" && selected.includes(path);
-  const others = [...planned.paths.values()].filter(path => !isRenewed(path));
-  return selected
-    .filter(({ volume, deployed }) => volume !== null && deployed.length === 0)
-    .flatMap(({ path, shown }) =>
-      others
-        .filter(other => other.path !== path && isWithin(other.path, path))
-        .flatMap(({ services }) => services.filter(name => !project.selected.has(name)))
-        .map(
-          name => `${shown} becomes a volume, which ${name} sees after its next swarmd compose up`,
-        ),
+/** Where a service does not see what another one writes. */
+function unsharedPaths(paths: readonly ProjectPath[]): readonly string[] {
+  return paths.flatMap(({ path, shown, volume, services }) => {
+    const writer = paths.find(other => other.volume !== null && isWithin(other.path, path));
+    if (volume !== null || writer === undefined) return [];
+    return (
+      `${shown} is sent read-only, so ${services.join(", ")} will not see ` +
+      `what containers write to it through ${writer.shown}`
     );
+  });
 }
 
 function withInnerNames(file: ComposeFile, project: string, differ: Differ): ComposeFile {
@@ -290,6 +274,10 @@ export function translate(
   const deployed = new Set([...project.selected].map(name => fullName(project, name)));
   const volumes = volumesOf(stack, file);
   const restarts = [...restartCauses(project)].map(([name, causes]) => [name, causes.join()]);
+  const { paths, stale } = affectedPaths(project, planned, memory);
+  const Remounts = stale.map(mount =>
+    remountOf(mount, planned, owned, { project, filesOf: readyOf }),
+  );
   const request = {
     Networks: [...networks.own.values()],
     Secrets: objectSpecs(file, "secrets", { project, read, differ }),
@@ -308,6 +296,7 @@ export function translate(
       ]),
     ),
     ...(restarts.length > 0 && { RestartsWith: Object.fromEntries(restarts) }),
+    ...(Remounts.length > 0 && { Remounts }),
     ContainerNames: Object.fromEntries(
       servicesOf(whole).map(([name, { container_name = "" }]) => [
         fullName(project, name),
@@ -318,10 +307,8 @@ export function translate(
     HostPaths: tied.length === 0 ? [] : ties.hostPaths,
     ExternalVolumes: volumes.external,
   };
-  const paths = selectedPaths(project, planned);
   secretsOnDisk(project.file, inspect).forEach(differ);
-  unsharedPaths(paths, memory, stack).forEach(differ);
-  unseenVolumes(project, planned).forEach(differ);
+  unsharedPaths(paths).forEach(differ);
   return {
     request: decodeJson(STACK_REQUEST_SHAPE, request) ?? {},
     serviceNames: new Map(Object.keys(file.services).map(name => [name, fullName(project, name)])),

@@ -1,11 +1,17 @@
 import {
   CONFIG_SPEC_SHAPE,
+  MOUNT,
   NETWORK_SPEC_SHAPE,
   SECRET_SPEC_SHAPE,
   SERVICE_SPEC_SHAPE,
 } from "../api/api-shapes.ts";
 import type { NamedSpec } from "../api/service-spec.ts";
-import { list, STRING_MAP, STRINGS, struct, type TypeOf } from "../api/shape.ts";
+import { list, STRING, STRING_MAP, STRINGS, struct, type TypeOf } from "../api/shape.ts";
+
+/** New mounts for a deployed service, in place of and below one that does not show what others write. */
+const REMOUNT = struct("remount", { Service: STRING, Stale: MOUNT, Mounts: list(MOUNT) });
+
+export type Remount = TypeOf<typeof REMOUNT>;
 
 /** A whole project, as `swarmd compose` sends it. */
 export const STACK_REQUEST_SHAPE = struct("stack", {
@@ -32,6 +38,8 @@ export const STACK_REQUEST_SHAPE = struct("stack", {
   Recreate: STRINGS,
   /** The `container_name` by service. Absent: the names stay as they are. COMPAT(0.7): ignored. */
   ContainerNames: STRING_MAP,
+  /** They apply only to services that `Services` lacks. COMPAT(0.7): ignored. */
+  Remounts: list(REMOUNT),
   /** Services of the stack that are to be removed. */
   Remove: STRINGS,
   /** The services that the client has considered. The deployment takes no volume from any other service. */

@@ -52,7 +52,7 @@ export const MOUNT_PROPAGATION: Shape<string> & Words = oneOf("mount.Propagation
   "slave",
 ]);
 
-const MOUNT = struct("mount.Mount", {
+export const MOUNT = struct("mount.Mount", {
   Type: MOUNT_TYPE,
   Source: STRING,
   Target: STRING,

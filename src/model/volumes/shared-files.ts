@@ -1,15 +1,18 @@
+import type { Remount } from "../answers/stack-request.ts";
 import type { Mount, NamedSpec } from "../api/service-spec.ts";
 import { PATH_LABEL } from "../project-files/file-traits.ts";
 import { isInAny } from "../project-files/fill-plan.ts";
-import { withMounts } from "../service/edit-spec.ts";
+import { withLabel, withMounts } from "../service/edit-spec.ts";
+import { givenName } from "../service/options/cluster-image.ts";
+import { DATA_LABEL } from "../service/options/data.ts";
 import { filesOf, outranksLabel, splitRank } from "../service/options/project-files.ts";
 import { readService } from "../service/read-service.ts";
 
 /**
  * `compose up SERVICE` can change files in a volume that other services also mount. A task fills its
  * volumes from its own spec, so those services would bring the old files back. This returns new specs,
- * with the new files, for the affected services among `leftOut`. Jobs without a schedule are skipped,
- * because they get no new task unless their spec changes.
+ * with the new files and the remounts, for the affected services among `leftOut`. Jobs without a schedule
+ * are skipped, because they get no new task unless their spec changes.
  *
  * @param leftOut - the project's services that the command does not deploy.
  * @param changed - the new specs of the services that it deploys.
@@ -17,9 +20,13 @@ import { readService } from "../service/read-service.ts";
 export function withSharedFiles(
   leftOut: readonly NamedSpec[],
   changed: readonly NamedSpec[],
+  remounts: readonly Remount[] = [],
 ): readonly NamedSpec[] {
   const isFilled = (mount: Mount): boolean => mount.Type === "volume" && filesOf(mount) !== null;
-  const mounts = changed.flatMap(spec => readService(spec).mounts);
+  const mounts = [
+    ...remounts.flatMap(({ Mounts = [] }) => Mounts),
+    ...changed.flatMap(spec => readService(spec).mounts),
+  ];
   const newest = new Map(mounts.filter(isFilled).map(mount => [mount.Source, mount]));
   const wholeVolumeMounts = mounts.filter(
     mount => pathOf(mount) !== null && !mount.VolumeOptions?.Subpath,
@@ -35,13 +42,34 @@ export function withSharedFiles(
     const Labels = { ...splitRank(other.VolumeOptions?.Labels).labels, ...outranksLabel(outranks) };
     return { ...mount, VolumeOptions: { ...mount.VolumeOptions, Labels } };
   };
-  return leftOut.flatMap(spec => {
+  return leftOut.flatMap(deployed => {
+    const spec = remounts
+      .filter(({ Service }) => Service === deployed.Name)
+      .reduce(remounted, deployed);
     const { isJob, schedule, mounts: present } = readService(spec);
     const outdated = present.filter(mount => renewed(mount) !== mount);
-    if ((isJob && !schedule) || outdated.length === 0) return [];
+    if ((isJob && !schedule) || (outdated.length === 0 && spec === deployed)) return [];
     const inner = outdated.flatMap(outer => innerMounts(outer, present, volumes));
     return withMounts(spec, [...present.map(renewed), ...inner]);
   });
+}
+
+/** The spec stays as it is if another release has replaced the stale mount since the client saw it. */
+function remounted(spec: NamedSpec, { Stale = {}, Mounts = [] }: Remount): NamedSpec {
+  const { mounts, labels, isGlobal } = readService(spec);
+  const identity = ({ Target, Source = "", ReadOnly = false, VolumeOptions }: Mount): string =>
+    JSON.stringify([Target, givenName(Source), ReadOnly, VolumeOptions?.Subpath ?? ""]);
+  if (!mounts.some(mount => identity(mount) === identity(Stale))) return spec;
+  const deeper = targetsBelow(Stale, mounts);
+  const added = Mounts.filter(({ Target = "" }) => !isInAny(deeper, Target));
+  const kept = mounts.filter(({ Target }) => !added.some(mount => mount.Target === Target));
+  // As in each service of a project with volumes, the label keeps the tasks on the host of the data.
+  const data = labels[DATA_LABEL] ?? (isGlobal ? undefined : "keep");
+  return withLabel(withMounts(spec, [...kept, ...added]), DATA_LABEL, data);
+}
+
+function targetsBelow({ Target: top = "" }: Mount, mounts: readonly Mount[]): readonly string[] {
+  return mounts.map(({ Target = "" }) => Target).filter(target => target.length > top.length);
 }
 
 /** The path of the project that a mount of a volume shows, such as `./conf`. */
@@ -57,7 +85,7 @@ function joined(directory: string, path: string): string {
 /**
  * The mounts that a service lacks below its mount `outer`. For example, if `./app/uploads` gets a volume
  * of its own, the volume of `./app` has only an empty directory there, so each service that mounts `./app`
- * needs the new volume too.
+ * needs the new volume too. COMPAT(0.7): its clients send no remounts.
  */
 function innerMounts(
   outer: Mount,
@@ -66,9 +94,7 @@ function innerMounts(
 ): readonly Mount[] {
   const path = pathOf(outer);
   const { Target: top = "", ReadOnly } = outer;
-  const deeper = present
-    .map(({ Target = "" }) => Target)
-    .filter(target => target.length > top.length);
+  const deeper = targetsBelow(outer, present);
   return volumes.flatMap(({ ReadOnly: _other, ...inner }) => {
     const innerPath = pathOf(inner) ?? "";
     if (path === null || !innerPath.startsWith(`${path}/`)) return [];

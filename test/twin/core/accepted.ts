@@ -175,7 +175,7 @@ const FILES: readonly Accepted[] = [
   },
   {
     difference:
-      "A service restarts once if another service begins or ceases to write to its read-only path, or to mount a part of its directory. The plan lists it.",
+      "A service restarts once if another service begins or ceases to write to its read-only path, or to mount a part of its directory, also with `up SERVICE` or `run`. The plan lists it.",
     reason: "While both use it, the path is a volume, so that they see the same files.",
     covers: e => {
       const last = e.steps.slice(0, -1).findLastIndex(one => deploys(one, e));
@@ -183,21 +183,6 @@ const FILES: readonly Accepted[] = [
         .slice(Math.max(0, last))
         .some(step => sharedPaths({ ...e, step }).length > 0);
       return startsMore(e) && isListed(e.step, e.service, "volumes") && wasShared;
-    },
-  },
-  {
-    difference:
-      "If `up SERVICE` adds a writer to a path that another service already mounts, that service may see the new writes only after its own next `up`. The plan says so.",
-    reason: "It must restart to mount the new volume, and you have not named it.",
-    covers: e => {
-      const isAnnounced = ({ output }: Played): boolean =>
-        [...output.matchAll(/(\S+) becomes a volume, which (its readers|\w+) see/g)].some(
-          ([, path, who]) =>
-            [e.service, "its readers"].includes(who ?? "") && `${e.source}/`.startsWith(`${path}/`),
-        );
-      const since = e.steps.slice(e.steps.findLastIndex(one => deploys(one, e)) + 1);
-      const isWrite = e.kind === "file" && /\/(stored|run)-[^/]*$/.test(e.name);
-      return isWrite && e.swarmd === e.previous && since.some(isAnnounced);
     },
   },
   {

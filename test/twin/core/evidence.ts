@@ -150,11 +150,16 @@ export function sharedPaths(evidence: Evidence): string[] {
   const { step, service } = evidence;
   const isWithin = (outer: string, inner: string): boolean => `${inner}/`.startsWith(`${outer}/`);
   const own = sourcesOf(evidence).filter(source => source.startsWith("."));
-  return Object.entries(step.compose)
-    .flatMap(([key, path]) =>
-      key.includes(" source ") && !key.startsWith(`${service}.`) ? path : [],
-    )
-    .filter(path => own.some(one => isWithin(one, path) || isWithin(path, one)));
+  const ofContainers = Object.entries(step.compose).flatMap(([key, path]) =>
+    key.includes(" source ") && !key.startsWith(`${service}.`) ? path : [],
+  );
+  // The container of `run` is gone before the facts are read.
+  const ofRun = (/compose run (.*)/.exec(step.command)?.[1]?.split(" ") ?? [])
+    .flatMap(word => definitionOf(evidence.steps, word)["volumes"] ?? [])
+    .map(mount => String(mount).replace(/:.*/, ""));
+  return [...ofContainers, ...ofRun].filter(path =>
+    own.some(one => isWithin(one, path) || isWithin(path, one)),
+  );
 }
 
 /** What the service mounts, as in `sourceOf`. */

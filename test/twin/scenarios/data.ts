@@ -350,4 +350,16 @@ export const DATA = [
     "compose ps",
     UP,
   ),
+  history(
+    "run-beside-reader",
+    mounting("./src:/m/src:ro", "./conf:/m/conf:ro"),
+    { "src/a": "1", "conf/a": "1" },
+    UP,
+    project({
+      web: { volumes: ["./src:/m/src:ro", "./conf:/m/conf:ro"], ...VERSIONED },
+      tool: { profiles: ["tools"], volumes: ["./src/out:/m/out", "./conf:/m/conf"] },
+    }),
+    "VERSION=2 compose run --rm tool touch /m/out/a /m/conf/b",
+    UP,
+  ),
 ];

@@ -11,6 +11,7 @@ import { isAtOrBelow } from "../../../src/model/project-files/fill-plan.ts";
 import { asOneOff } from "../../../src/model/service/one-off.ts";
 import { filesOf } from "../../../src/model/service/options/project-files.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
+import { withSharedFiles } from "../../../src/model/volumes/shared-files.ts";
 import { NO_TIMEOUT } from "../../support/eventually.ts";
 import { type Container, filesIn, ProjectHost } from "../../support/project-host.ts";
 import { assertProperty, type ValueOf } from "../../support/properties.ts";
@@ -201,18 +202,30 @@ class History {
     this.#written.set(path, text);
   }
 
+  /** The release that `run` makes first, if services must mount a volume of the task. */
+  async #remount(): Promise<void> {
+    const { deployed, remounts } = this.#host;
+    const named = deployed.map(spec => ({ ...spec, Name: spec.Name ?? "" }));
+    const changed = withSharedFiles(named, [], remounts);
+    if (changed.length === 0) return;
+    const specs = named.map(spec => changed.find(({ Name }) => Name === spec.Name) ?? spec);
+    await this.#deploy(specs);
+    this.#releases.push(specs);
+  }
+
   async run(source: Checkout, path: string): Promise<void> {
     const host = this.#host;
     const [spec] =
       (await this.#specsOf(this.#checkOut(source), [source.tool ? "tool" : "app"])) ?? [];
     if (spec === undefined) return;
+    if (source.listed !== null) this.#listed.add(source.listed);
+    await this.#remount();
     const seen = () =>
       [...this.#containers.values()].map(one =>
         [...host.seenBy(one)].filter(([name]) => name !== `/p/${path}`).sort(),
       );
     const before = seen();
     const container = await host.startTask(asOneOff(spec, false));
-    if (source.listed !== null) this.#listed.add(source.listed);
     this.#checkFiles(spec, container, source.files);
     this.write(path, container);
     assert.deepEqual(seen(), before, "services see nothing of the task's files");

@@ -119,11 +119,20 @@ export async function deployProject(
   };
   const present = servicesOfStack(ctx.view, stack);
   const needsTakeOver = present.some(({ spec }) => !readService(spec).isCompose);
-  const isRun = sent.Services.every(spec => readService(spec).oneOff !== null);
+  const { Remounts = [] } = sent;
+  const isRun =
+    Remounts.length === 0 && sent.Services.every(spec => readService(spec).oneOff !== null);
   if (needsTakeOver && !isPlan && !args.takesOver && !isRun) {
     refusePlainly(`stack ${stack} was not made by swarmd compose: add --take-over`);
   }
-  const found = await locateData(ctx, stack, sent);
+  const leftOut = present.flatMap(({ spec }) =>
+    sent.Services.some(({ Name }) => Name === spec.Name) ? [] : spec,
+  );
+  const remounted = withSharedFiles(leftOut, [], Remounts);
+  const found = await locateData(ctx, stack, {
+    ...sent,
+    Services: [...sent.Services, ...remounted],
+  });
   const { volumes, blockers, directories } = found;
   if (!isPlan && blockers.length > 0) {
     refusePlainly(
@@ -206,7 +215,10 @@ export async function deployProject(
     return outcome;
   };
   const specs = Services.map(spec => withNewestObjects(ctx.view, resolveNetworks(ctx.view, spec)));
-  return { ...facts, ...(await withLocks(ctx, stack, specs, () => againIfStale(attempt))) };
+  return {
+    ...facts,
+    ...(await withLocks(ctx, stack, [...specs, ...remounted], () => againIfStale(attempt))),
+  };
 }
 
 interface Deployment {
@@ -347,7 +359,7 @@ async function stepsOf(
     .map(({ spec }) => spec)
     .filter(spec => !deployment.isRun && !names.has(spec.Name));
   const changed = steps.flatMap(({ after }) => after ?? []);
-  for (const spec of withSharedFiles(leftOut, changed)) {
+  for (const spec of withSharedFiles(leftOut, changed, request.Remounts)) {
     await concerning(`service ${spec.Name}`, () => addStep(stepFor(dryRun, spec, deployment)));
   }
   return { steps, services: servicesOfStack(dryRun.view, stack).map(({ spec }) => spec) };
