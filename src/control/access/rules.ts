@@ -64,10 +64,12 @@ export function checkLogs(ctx: OperationContext, { serviceIds, taskIds }: LogReq
 function checkSubject(person: Person, role: Role, subject: Subject): void {
   const { noun, ref, name, powers = [], isKnown = false } = subject;
   const heldRole = roleOn(person, name);
+  // On an object with powers over its host, such as a privileged service, the role is at most `operate`.
   if (isAtLeast(roleWith(powers, heldRole), role)) return;
   if (isAtLeast(heldRole, role)) throw needsAdmin(`${noun} ${name} has`, powers);
   // Name the missing role only to a person who may know that the object exists.
   if (heldRole !== null || isKnown) throw needsRole(person, role, name);
+  // An object that is being created has no `ref`.
   throw ref === null ? outside(person, `${noun} ${name}`) : unknown(noun, ref);
 }
 

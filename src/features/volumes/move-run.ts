@@ -75,7 +75,8 @@ export function runMove(
   return withLinked(signals, async signal => {
     const move = new OpenMove(id, deps, signal);
     try {
-      // Wait for images twice, because a release during the copy may change them.
+      // `endWait` clears what an earlier leader was waiting for. The images are awaited twice, because a
+      // release during the copy may change them.
       const live = [endWait, awaitImages, ...copying, awaitImages, finishWork, stopTasks];
       const first = move.row.phase === "copying" ? live : [];
       const steps = project ? PROJECT_STEPS : [...first, awaitStop, ...stopped, commit];
@@ -140,6 +141,7 @@ async function stopWorkers(move: OpenMove): Promise<void> {
   const worker = tasks.find(isSlow)?.serviceName;
   // If only slow workers are interrupted, there is no other service to keep running meanwhile.
   if (worker === undefined || tasks.every(isSlow)) return;
+  // This value holds the slow workers, so the orchestrator stops them (`stopsWorkers`).
   await move.patch({ waitsFor: "workers", message: `lets ${worker} finish its work first` });
   await move.until(
     row => !interruptedTasks(view, row).some(isSlow) || runningJob(view, row) !== undefined,

@@ -280,8 +280,9 @@ function addedBy(
   { image, added }: FillManifest,
   present: FileTree,
 ): FillManifest["added"] {
-  // The image is empty after an interrupted fill, and before the first one, which has no `added` either.
-  const earlier = image === "" ? added : { to: image, paths: [] };
+  // `to` is the version that the paths are added to. An interrupted fill has recorded it already.
+  const hasCompleteVersion = image !== "";
+  const earlier = hasCompleteVersion ? { to: image, paths: [] } : added;
   const created = [...writes]
     .filter(([path, { isTracked, isSeed }]) => !present.has(path) && !isTracked && !isSeed)
     .map(([path]) => path);
@@ -337,7 +338,8 @@ function withSeeds(
  * All other entries become seeds.
  */
 export function openedFor(code: readonly string[], manifest: FillManifest): FillManifest {
-  // Any code opens a seeded volume. Others open only if the whole volume (the empty path) is named as code.
+  // A seeded volume has a record of the files that came from the project, so any part of it can get updates
+  // again. Another data volume has none, so the user must declare all of it (the empty path) as code.
   const isOpened = manifest.image === SEEDED ? code.length > 0 : code.includes("");
   const isDataVolume = manifest.data.includes("");
   if (!isOpened || !isDataVolume) return manifest;

@@ -114,7 +114,8 @@ function usualShare({ total, requests, errors }: SeenTraffic): number {
 
 /**
  * The share of errors with which a change is compared: the recent one, or the usual one if that is larger.
- * Errors that have ended excuse no share that is always a problem, or one bad release would hide the next.
+ * After an outage, that share is so high that no release could exceed it `RISE_FACTOR` times. So once the
+ * errors have ended, it is lowered until `SHARE_ALWAYS` counts as a rise.
  */
 export function knownShare(traffic: SeenTraffic): number {
   const share = Math.max(shareOf(traffic), usualShare(traffic));
@@ -171,7 +172,8 @@ function addedFailures(
   // `failures` is a sample of limited size. If it is full, it lacks some, so the totals are compared.
   const isFull = since.length >= FAILURES_OF_SITE_MAX;
   // Each client's errors are capped, unless all requests seem to come from one client, such as a proxy.
-  const canCap = !isFull && traffic.hasClients;
+  const hasSeveralClients = traffic.hasClients;
+  const canCap = !isFull && hasSeveralClients;
   const errors = canCap ? cappedCount(since) : traffic.errors;
   // The totals cover `TRAFFIC_MS`, so only a part of the requests came after a younger change.
   const requests = traffic.requests * (isFull ? 1 : Math.min(1, ageMs / TRAFFIC_MS));

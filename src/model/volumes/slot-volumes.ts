@@ -86,7 +86,8 @@ export function isTie(
   const isOwn = volume.serviceName === serviceName && volume.slot === slot;
   const isNamed = isIn(namesOfSlot(service, slot), volume.name);
   if (!isOwn && !isNamed) return false;
-  // A stateful replica takes over another stateful replica's volume only after a search of the nodes.
+  // `owner` is the kind of service that the record belongs to. A stateful replica does not trust another
+  // stateful replica's record: it first asks all nodes which of them has the volume.
   if (!isOwn && stateful && owner === "stateful") return false;
   const node = view.table("nodes").get(volume.nodeId);
   // After the removal of its node, only a kept volume (`swarmd.data=keep`) makes the slot wait.

@@ -29,6 +29,7 @@ export function hasOpenUpdate({ updateStatus }: Service): boolean {
 /** Whether the task that is being relocated must keep running, because its successor is not ready yet. */
 export function staysBesideSuccessor(draft: ServiceDraft, successor: Task): boolean {
   if (isUnplaced(successor)) return true;
+  // If two tasks must not run at once, the successor only gets as far as "ready" (its container is created).
   const goal = mayOverlap(draft.service.spec) ? "running" : "ready";
   if (compareTaskStates(successor.status.state, goal) >= 0) return false;
   draft.wakeAt(draft.nowMs + POLL_MS);
@@ -61,8 +62,8 @@ function hasDestination({ relocation }: Task): boolean {
 }
 
 /**
- * The tasks that were created in the slot after `marked` was marked for relocation. Row versions are
- * compared too, because the clock of an earlier leader may have been ahead.
+ * The tasks that were created in the slot after `marked` was marked for relocation. The clock of an earlier
+ * leader may have been ahead, so a task that had ended before could seem newer. Its row version tells.
  */
 function successorsOf({ tasks }: Slot, marked: Task): readonly Task[] {
   const sinceMs = marked.relocation?.sinceMs ?? 0;
@@ -108,7 +109,8 @@ function awaitsTurn(slot: Slot): boolean {
 function isBusy(draft: ServiceDraft, { tasks, wanted }: Slot): boolean {
   if (wanted.length > 1) return true;
   const [successor] = wanted;
-  if (successor === undefined || !tasks.at(-2)?.relocation) return false;
+  const predecessor = tasks.at(-2);
+  if (successor === undefined || !predecessor?.relocation) return false;
   if (!isUp(draft.view, successor)) {
     if (!isUnplaced(successor)) draft.wakeAt(draft.nowMs + POLL_MS);
     return true;

@@ -118,6 +118,7 @@ export function probedLinks(
   const idByIndex = new Map(nodes.unordered().map(node => [node.overlayIndex, node.id]));
   const links: ProbedLink[] = [];
   for (const [fromId, { probe }] of answers) {
+    // A string says why the host could not probe.
     if (typeof probe === "string") continue;
     const ownIndex = nodes.get(fromId)?.overlayIndex ?? 0;
     const tried = { plain: probe.triedBytes, sealed: probe.sealedTriedBytes ?? probe.triedBytes };
@@ -127,7 +128,7 @@ export function probedLinks(
         const { probe: theirs, heard } = answers.get(toId) ?? {};
         const hasReceiverListened = typeof theirs === "object" && theirs[way] !== null;
         if (!hasReceiverListened || !heard) continue;
-        // Without any acknowledgement, only the way back may be broken.
+        // If no acknowledgement came back, the fault may be in the opposite direction, so ask the receiver.
         const works =
           reachedBytes === 0 ? heard[way].includes(ownIndex) : reachedBytes >= tried[way];
         links.push({ fromId, toId, way, passingBytes: reachedBytes, works });
