@@ -2,13 +2,12 @@ import { readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { must } from "../lab/run.ts";
 import { loadNow, readMachine } from "./cluster/machine.ts";
 import { besideEtcd, largeCluster } from "./compare/others.ts";
 import { blocksOf, PAGES, withBlocks } from "./compare/pages.ts";
 import { besideProxies } from "./compare/proxies.ts";
 import { Results } from "./compare/results.ts";
-import { besideSwarmMode, CLUSTER_PARTS } from "./compare/swarm-mode.ts";
+import { besideSwarmMode, CLUSTER_PARTS, comparedEngine } from "./compare/swarm-mode.ts";
 import { withPackagedNode } from "./packaged-node.ts";
 
 const OTHER_PARTS = { proxy: besideProxies, raft: besideEtcd, nodes: largeCluster };
@@ -47,8 +46,7 @@ export async function benchCompare(argv: readonly string[]): Promise<number> {
   }
   const [rounds, parts] = [readRounds(values.rounds), readParts(values.only)];
   if (!values["this-node"]) return withPackagedNode("compare", argv);
-  const [engine = "unknown"] = /[\d.]+/.exec(await must("Engine", ["dockerd", "--version"])) ?? [];
-  const machine = await readMachine(engine);
+  const machine = await readMachine(await comparedEngine());
   const file = `${values.lab}-${machine.commit.replaceAll(" ", "-")}-${machine.node}.json`;
   console.log(`${loadNow()}; every figure goes to ${file}`);
   const results = new Results(file, console.log);

@@ -1,6 +1,7 @@
 import { cp, mkdir, rm, symlink } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { startLine } from "../../../packaging/node-flags.ts";
+import { NEWEST_RELEASE, newestRoot } from "../../lab/engines.ts";
 import { Lab } from "../../lab/lab.ts";
 import { must } from "../../lab/run.ts";
 import { buildSwarmd } from "../../support/build.ts";
@@ -46,6 +47,12 @@ const PARTS = {
 
 export const CLUSTER_PARTS = Object.keys(PARTS);
 
+/** Both clusters have the newest Engine of the lab, because swarm mode is a part of the Engine. */
+export async function comparedEngine(): Promise<string> {
+  const query = ["dpkg-query", `--admindir=${newestRoot()}/var/lib/dpkg`, "--show", "docker.io"];
+  return /\d+(\.\d+)+/.exec(await must("Engine", query))?.[0] ?? "unknown";
+}
+
 export async function besideSwarmMode(
   results: Results,
   parts: ReadonlySet<string>,
@@ -88,7 +95,7 @@ async function frozenBuild(labDir: string, bin: string): Promise<string> {
 
 async function start(cluster: Cluster, swarmdBin: string): Promise<void> {
   await cluster.lab.down();
-  await cluster.lab.up({ mode: cluster.system.mode, swarmdBin });
+  await cluster.lab.up({ mode: cluster.system.mode, swarmdBin, engine: NEWEST_RELEASE });
   await formOnce(cluster, new Recorder({ tell: () => undefined }));
 }
 
