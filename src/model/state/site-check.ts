@@ -145,8 +145,8 @@ export interface ReleaseSites {
   readonly failure?: { readonly service: string; readonly reason: string };
   /** A site is degraded. The command fails, and the release stays. */
   readonly blame?: Blame;
-  /** The sites that have begun to send their visitors elsewhere. */
-  readonly redirects?: readonly { readonly service: string; readonly reason: string }[];
+  /** The sites that gave 2xx before the release, and now redirect elsewhere or give a 4xx. */
+  readonly turnedAway?: readonly { readonly service: string; readonly reason: string }[];
 }
 
 /** A site that a release has made worse, but not badly enough to roll the release back. */

@@ -74,7 +74,7 @@ function releaseFinding(
   const command = `swarmd stack ps ${stack}`;
   if (state === "failed" && !isWorking(view, release, nowMs))
     return { level: "urgent", text: `${name} failed`, detail, command };
-  if (state !== "rolled back") return redirectFinding(view, release);
+  if (state !== "rolled back") return turnedAwayFinding(view, release);
   const broken = release.watched.filter(service =>
     failsAfterRollback(view, release, service, nowMs),
   );
@@ -90,17 +90,17 @@ function releaseFinding(
 }
 
 /**
- * Reports that a site has begun to redirect. This is only a note, because the site may have moved on
- * purpose.
+ * Reports that a site has begun to redirect or refuse. This is only a note, because the site may have been
+ * moved or closed on purpose.
  */
-function redirectFinding(view: StateView, release: Release): Omit<Finding, "kind"> | null {
-  const { stack, number, sites: { redirects = [] } = {} } = release;
-  if (redirects.length === 0) return null;
+function turnedAwayFinding(view: StateView, release: Release): Omit<Finding, "kind"> | null {
+  const { stack, number, sites: { turnedAway = [] } = {} } = release;
+  if (turnedAway.length === 0) return null;
   const before = fallbackOf(releasesOf(view, stack));
   return {
     level: "note",
-    text: `Since release ${number}, ${stack} sends its visitors to another site`,
-    detail: redirects.map(({ reason }) => reason).join(". "),
+    text: `Since release ${number}, ${stack} turns its visitors away`,
+    detail: turnedAway.map(({ reason }) => reason).join(". "),
     command: before ? rollbackCommand(before) : `swarmd stack history ${stack}`,
   };
 }

@@ -21,7 +21,6 @@ import {
   answerText,
   conditionOf,
   isAnswer,
-  isRedirect,
   NO_ANSWER,
   NOT_FOUND,
   NOT_FOUND_ADVICE,
@@ -212,14 +211,15 @@ function withFindings(
   if (awaited) return { ...sites, notes: [awaited.reason], ...(overdue && { overdue }) };
   const notes = findings.map(({ reason }) => reason);
   const isGone = findings.some(({ effect, status }) => effect === "blame" && status === NOT_FOUND);
-  const redirects = findings.flatMap(({ service, reason, status = NO_ANSWER }) =>
-    isRedirect(status) ? { service, reason } : [],
-  );
+  // A warning about a site that answers means a new redirect, or a new refusal such as 403.
+  const turnedAway = findings
+    .filter(({ effect, status = NO_ANSWER }) => effect === "warn" && isAnswer(status))
+    .map(({ service, reason }) => ({ service, reason }));
   return {
     ...sites,
     isOpen: false,
     notes,
     ...(blame && { blame: { ...blame, ...(isGone && { advice: NOT_FOUND_ADVICE }) } }),
-    ...(redirects.length > 0 && { redirects }),
+    ...(turnedAway.length > 0 && { turnedAway }),
   };
 }

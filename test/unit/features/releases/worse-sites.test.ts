@@ -77,6 +77,16 @@ t.test("a page that is gone after a new task of its backend is a problem too", a
   t.match(await world.problems(), exactly([GONE]));
 });
 
+t.test("a new refusal is a note", async t => {
+  const world = await shop();
+  world.programs.set("app:403", () => 403);
+  await release(world, "app:403");
+  t.match(
+    await world.problems(["release"]),
+    exactly([{ level: "note", detail: /answers with 403/ }]),
+  );
+});
+
 t.test("a new redirect is a note with its target until the next release", async t => {
   const world = await shop();
   const note = { level: "note", detail: `shop.example.com redirects to ${ELSEWHERE}` };
