@@ -54,6 +54,16 @@ const RELEASES: readonly Accepted[] = [
       (startsMore(e) || (e.name === "/m/code" && e.swarmd === e.step.files["app/code"])),
   },
   {
+    difference: "A build that gives the same image replaces no container.",
+    reason:
+      "Nothing has changed. `docker compose` sometimes restarts a service whose build is identical to that of another one.",
+    // A missed change shows in the container's other facts.
+    covers: e =>
+      startsFewer(e) &&
+      "build" in e.definition &&
+      /--build(?!.*--force-recreate)/.test(e.step.command),
+  },
+  {
     difference:
       "A change of only `expose` or `restart`, or an edit of `volumes` that gives the same mounts, need not replace a container. A new restart policy applies at once.",
     reason: "The new container would be the same.",
