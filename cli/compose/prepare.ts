@@ -60,8 +60,6 @@ export async function prepare(
 ): Promise<PreparedProject> {
   const { removedSpecs = [] } = flags.skipsImages ? {} : await statusOf(context, opened.name);
   const [down, running] = [removedSpecs.flatMap(heldImage), deployed.flatMap(heldImage)];
-  // As with docker compose, a removed service gets the last build, but no newer image of its registry.
-  const held = new Map([...down.filter(([, image]) => isOfRegistry(image)), ...running]);
   const deployedImages = new Map(
     [...down, ...running].map(([service, { name }]) => [service, name]),
   );
@@ -70,6 +68,11 @@ export async function prepare(
   const volumes = new PathVolumes(context, project);
   const memory = { ...(await volumes.memory(deployed)), keepsFiles: flags.keepsFiles === true };
   const sources = sourcesOf(project, inspect, flags.pull, memory);
+  // As with docker compose, a removed service gets the last build, but keeps any other image.
+  const built = new Set(sources.images.flatMap(({ build, services }) => (build ? services : [])));
+  const keepsImage = ([service, image]: readonly [string, HeldImage]): boolean =>
+    isOfRegistry(image) || (isClusterImage(image.ready.image) && !built.has(service));
+  const held = new Map([...down.filter(keepsImage), ...running]);
   const translated = (ready: ReadyImages): Translation => {
     const whole = translate(project, inspect, ready, { bytes: readBytes, isExecutable }, memory);
     if (flags.onlyRemounts !== true) return withImageVolumes(whole, sources, ready, deployed);

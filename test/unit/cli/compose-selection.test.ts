@@ -10,7 +10,7 @@ import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec
 import { databaseDirectories } from "../../../src/model/service/database-servers.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { isStopped, stopped } from "../../../src/model/service/stopping.ts";
-import { fakeDaemon, runProgram, type Seen } from "../../support/cli-rig.ts";
+import { fakeDaemon, inTurn, runProgram, type Seen } from "../../support/cli-rig.ts";
 import { projectSpec } from "../../support/project-cluster.ts";
 
 /** Which services, containers and volumes the commands of a compose project reach. */
@@ -384,6 +384,19 @@ secrets: { key: { file: key } }`,
     const edited = { specs, answers, files: { ...files, users: "bob" } };
     t.match((await compose(t, line, edited)).err, /your project in \/users\n/, line);
   }
+});
+
+t.test("after down, a service keeps an image that only the cluster still has", async t => {
+  const image = `pruned:1@sha384:${"1".repeat(96)}`;
+  const files = { "compose.yaml": "name: shop\nservices: { db: { image: pruned:1 } }" };
+  const removed = projectSpec("db", { image, labels: { "com.docker.stack.image": "pruned:1" } });
+  const status = { release: null, services: [], specs: [], removedSpecs: [removed] };
+  const answers = {
+    "GET /swarmd/v1/stacks/shop": status,
+    [RESOLVE]: inTurn({ Found: null, Reason: "denied" }, { Found: { ...FOUND, Image: image } }),
+  };
+  const { sent } = await compose(t, "up -d", { files, specs: [], answers });
+  t.equal(readService(sent[0]?.Services?.[0]).image, image);
 });
 
 t.test("up does not replace deployed files with a missing directory", async t => {
