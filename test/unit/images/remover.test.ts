@@ -19,6 +19,7 @@ async function rig(t: Test, usedPercent: number) {
   t.teardown(() => fake.close());
   fake.json("GET /containers/json", []);
   fake.json("GET /images/json", []);
+  fake.json("GET /info", { DockerRootDir: "/var/lib/docker" });
   const clock = new VirtualClock();
   const engine = new DockerEngine({ socketPath: fake.socketPath }, { clock });
   const removed = new Set<string>();

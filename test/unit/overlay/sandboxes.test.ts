@@ -113,7 +113,8 @@ t.test("a container that cannot be connected again does not keep others from it"
   const commands = new OneContainer();
   const namespaces = new Namespaces({ commands, logger: silentLogger });
   const sandboxes = new Sandboxes({ commands, namespaces });
-  const dir = t.testdir({ broken: "", good: "" });
+  const namespace = t.fixture("symlink", "/proc/self/ns/net");
+  const dir = t.testdir({ broken: namespace, good: namespace });
   const state = await LocalState.open({ dir, memoryDir: null });
   for (const name of ["broken", "good"]) {
     const endpoint = { id: name, networkId: "a", ...end(`v${name}`), sandbox: `${dir}/${name}` };
