@@ -117,3 +117,9 @@ export async function runProgram(
   client.close();
   return { out, err, error };
 }
+
+/** An answer of `fakeDaemon` that changes after the first request. */
+export const inTurn = (first: unknown, later: unknown) => {
+  const answers = [first];
+  return () => answers.pop() ?? later;
+};

@@ -9,7 +9,7 @@ import { addCommands, newContext, newProgram } from "../../../cli/program.ts";
 import { NO_RUNS } from "../../../src/features/releases/core/steps.ts";
 import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { stopped } from "../../../src/model/service/stopping.ts";
-import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
+import { fakeDaemon, inTurn, runProgram } from "../../support/cli-rig.ts";
 import { exactly } from "../../support/exactly.ts";
 
 const FILE = `name: shop
@@ -117,10 +117,6 @@ const ended = (name: string, ExitCode = 0, DesiredState = "shutdown") =>
     },
   });
 /** The first answer, and then always the second. */
-const inTurn = (first: unknown, later: unknown) => {
-  const answers = [first];
-  return () => answers.pop() ?? later;
-};
 
 t.test("ls names a project that should run and does not", async t => {
   t.match(await compose(t, "compose ls"), { err: /no container of shop runs/, error: null });
