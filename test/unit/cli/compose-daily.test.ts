@@ -116,7 +116,6 @@ const ended = (name: string, ExitCode = 0, DesiredState = "shutdown") =>
       ContainerStatus: { ContainerID: name, ExitCode },
     },
   });
-/** The first answer, and then always the second. */
 
 t.test("ls names a project that should run and does not", async t => {
   t.match(await compose(t, "compose ls"), { err: /no container of shop runs/, error: null });
