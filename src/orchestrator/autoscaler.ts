@@ -30,7 +30,10 @@ export function scaledServices(view: StateView): readonly Service[] {
   return view.table("services").unordered().filter(isScaled);
 }
 
-/** Measures the load of the services' tasks. Asks only their nodes, and only for what the targets need. */
+/**
+ * Measures the load of the services' tasks. Only their nodes are asked: for CPU and memory (`usage`) if a
+ * goal needs them, and for the value that the task itself serves (`metrics`) if it has a metric.
+ */
 export async function measureLoads(
   { view, nowMs }: { readonly view: StateView; readonly nowMs: number },
   services: readonly Service[],

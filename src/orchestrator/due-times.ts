@@ -24,7 +24,8 @@ export function readDueTimes(text: string, timezone: string): DueTimes {
   if (!FIELDS.test(expression)) throw invalid(expression, "it needs 5 fields, such as 0 3 * * *");
   const cron = parse(expression, timezone);
   if (cron.nextRun(new Date(0)) === null) throw invalid(expression, "it is never due");
-  // The library is slow, and thousands of volumes may ask about the same minute.
+  // The library is slow, and thousands of volumes may ask for the same schedule. All times within one minute
+  // (or one second, with six fields) have the same answer, so it is cached by that step.
   const stepMs = expression.split(/\s+/).length === 6 ? MS_PER_S : MS_PER_MINUTE;
   const known = new Map<number, number | null>();
   return {
@@ -34,7 +35,7 @@ export function readDueTimes(text: string, timezone: string): DueTimes {
       if (!known.has(step)) known.set(step, cron.nextRun(new Date(ms))?.getTime() ?? null);
       return known.get(step) ?? null;
     },
-    // The library returns times before the given one.
+    // The library returns only times before the given one. Add 1 ms to include `ms` itself.
     latest: ms => cron.previousRuns(1, new Date(ms + 1))[0]?.getTime() ?? null,
   };
 }
@@ -69,7 +70,7 @@ function parse(expression: string, timezone: string): Cron {
   }
 }
 
-/** Counts periods from the epoch, so that every manager gets the same times. */
+/** `@every 5m` and the like. Periods are counted from 1970, so that every manager gets the same times. */
 function everyPeriod(expression: string, period: string): DueTimes {
   const ms = parseDurationMs(period) ?? 0;
   if (ms < MIN_PERIOD_MS) throw invalid(expression, "it needs a duration of a second or more");

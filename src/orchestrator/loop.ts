@@ -24,7 +24,7 @@ export interface PlannerLoopDeps {
   readonly logger: Logger;
   /** In the order of a task's life: each planner continues the work of the one before. */
   readonly planners: readonly Planner[];
-  /** The stalls of this manager, including earlier terms. Absent: the loop starts without any. */
+  /** Remembers plans that blocked this manager, also in earlier terms as leader. Absent: none are known. */
   readonly stalls?: Stalls;
   /** How long the leader has been in contact with a node; 0 if it is not. Absent: always in contact. */
   readonly heardForMs?: (nodeId: string) => number;
@@ -33,8 +33,7 @@ export interface PlannerLoopDeps {
 
 const DEFAULT_DEBOUNCE_MS = 2;
 /**
- * Limits of one transaction, in changes and in approximate bytes. Both are below those of the
- * state.
+ * Limits of one transaction, in changes and in approximate bytes. The state store's own limits are higher.
  */
 const MAX_BATCH_CHANGES = 200;
 const MAX_BATCH_BYTES = 1024 * 1024;
@@ -99,8 +98,8 @@ export class PlannerLoop {
   }
 
   /**
-   * Runs while this manager leads, until the signal aborts. It begins after a read barrier, and
-   * plans all keys once.
+   * Runs while this manager leads, until the signal aborts. The caller must first wait until the local state
+   * has all committed changes (a read barrier). The loop begins by planning all keys once.
    */
   async run(signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#deps;
@@ -166,6 +165,7 @@ export class PlannerLoop {
   async #untilWork(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
     for (;;) {
+      // After a jump of the clock, all wake-up times are wrong. Infinity makes all of them due now.
       this.#queue.wake(this.#hasJumped() ? Number.POSITIVE_INFINITY : clock.nowMs());
       if (this.#queue.hasDirty) return;
       this.#wakeSignal = newDeferred();
@@ -181,19 +181,21 @@ export class PlannerLoop {
     }
   }
 
-  /** Whether the wall clock has jumped since the last call. Then all wake-up times are wrong. */
+  /** Whether the wall clock has jumped since the last call. */
   #hasJumped(): boolean {
     const before = this.#jumpsSeen;
     this.#jumpsSeen = this.#watch.jumps();
     return this.#jumpsSeen !== before;
   }
 
+  /** Gives each planner one turn, in which it plans all its dirty keys. */
   async #round(signal: AbortSignal): Promise<void> {
     this.#sliceStartMs = this.#deps.clock.monoMs();
     this.#planningMs = 0;
     for (const [plannerIndex, planner] of this.#deps.planners.entries()) {
       let batch = new Batch();
       for (const key of this.#queue.take(plannerIndex)) {
+        // An earlier plan has blocked this manager for too long. Pause, so that users can remove the cause.
         if (this.#stalls.needsPause) {
           batch = await this.#flush(plannerIndex, batch, signal);
           await this.#stalls.pause(signal);
@@ -259,7 +261,8 @@ export class PlannerLoop {
       this.#stalls.planning({ planner: planner.name, key, ...(service && { service }) });
     };
     try {
-      // The keys of most planners are ids of services.
+      // Record which service is being planned, for the log if the plan stalls. The keys of most planners are
+      // ids of services. Other planners can call `onService` themselves.
       onService(key);
       const isTimeUp = (): boolean => clock.monoMs() - startMs >= MAX_SLICE_MS;
       const plan = planner.plan(store.view, key, {

@@ -31,12 +31,13 @@ export interface StallsDeps {
 /** A leader that is blocked for this long, an election timeout, gives up leadership. */
 const STALL_MS = 1_000;
 /**
- * A stall is remembered for this multiple of its length. The other managers may each stall in turn before
- * this manager leads again.
+ * A stall is remembered for this multiple of its length: a stall of 10 s for 50 s. The same plan may block
+ * each of the other managers in turn before this one leads again.
  */
 const MEMORY_PER_STALL = 5;
 /**
- * The longest pause: long enough to remove a service, and short enough that its tasks end within a minute.
+ * The longest pause. It gives a user time to remove the service that causes the stall, and still lets
+ * planning resume and stop its tasks within a minute.
  */
 const PAUSE_MAX_MS = 45_000;
 
@@ -60,6 +61,8 @@ export class Stalls {
 
   constructor(deps: StallsDeps) {
     this.#deps = deps;
+    // The previous process ended in the middle of a plan, perhaps killed because it hung. That counts as a
+    // stall.
     const left = deps.marker?.leftBehind ?? null;
     if (left === null) return;
     const { sinceMs, ...plan } = left;

@@ -10,6 +10,10 @@ import { readVolume } from "./read-volume.ts";
 /**
  * The *users* of a local volume are the services that mount it. This file finds them, and the groups of
  * volumes and services that must therefore be on one node.
+ *
+ * A service *keeps its data* (`swarmd.data=keep`) if its tasks wait for their volumes instead of starting
+ * with empty ones elsewhere. Such volumes are *kept*. A *companion* is a sidecar service, whose tasks run
+ * beside those of its *main service*.
  */
 
 export type Mounting = Pick<Service, "id" | "spec">;
@@ -30,6 +34,8 @@ export interface VolumeUser {
 function slotsOf({ spec }: Mounting): readonly number[] {
   const isNumbered = readService(spec).mode === "replicated";
   const length = Math.min(mostSlotsOf(spec), NAMED_SLOTS_MAX);
+  // Replicas are numbered from 1. The slots of jobs start at 0, and all tasks of a global service have slot
+  // 0.
   const first = isNumbered ? 1 : 0;
   return Array.from({ length }, (_, i) => first + i);
 }
@@ -65,6 +71,7 @@ export function usersOf(view: StateView, name: string): readonly VolumeUser[] {
   const users: VolumeUser[] = view.servicesMounting(name).map(service => {
     return { service, slot: mountedNames(service).get(name) ?? null };
   });
+  // `mountedNames` stops at `NAMED_SLOTS_MAX`, so a user in a higher slot is found by the volume's record.
   for (const { serviceName, slot } of view.volumesNamed(name)) {
     const service = view.serviceByName(serviceName);
     if (service === undefined || slot <= NAMED_SLOTS_MAX) continue;
@@ -83,7 +90,7 @@ export function keepsData({ spec }: Pick<Service, "spec">): boolean {
   return data === "keep" && !isGlobal;
 }
 
-/** Whether the nodes mount the volume from elsewhere, although the services do not say so. */
+/** Whether a node has found that the volume's data is stored elsewhere, although the spec looks local. */
 export function isRemote(view: StateView, name: string): boolean {
   return view.volumesNamed(name).some(volume => readVolume(volume).state === "remote");
 }
@@ -159,8 +166,9 @@ export function groupOf(
 }
 
 /**
- * The kept volumes of the removed service that had this volume. They stay together, because the service
- * may return, as after `compose down`.
+ * If a removed service had this volume: all kept volumes of the same slot that have no user now. They stay on
+ * one node, because the service may return, as after `compose down`. A record in the state "home" names the
+ * copy that is in use, and the owner "plain" means that the volume is not kept.
  */
 function orphanedWith(view: StateView, name: string): readonly string[] {
   const isKeptHome = (row: VolumeFields): boolean => {

@@ -32,7 +32,11 @@ import { samePlace } from "./service-planner.ts";
 /**
  * Marks tasks that break a hard affinity rule, or whose host is about to reboot. `relocation.ts` then
  * replaces them. The scheduler never breaks a hard rule, but a rule may be added later, or the other
- * service may move. Keys are service ids.
+ * service may move. The planner's keys are service ids.
+ *
+ * A rule says that a service runs "near" or "apart" from another one. It is *hard* unless it is a mere
+ * preference. A `Bond` is a rule as one of the two services sees it, and `isReverse` means that the other
+ * service has declared it. A *place* is the unit that the rule compares: a node, or a group of nodes.
  */
 export class AffinityEnforcer implements Planner {
   readonly name = "affinity-enforcer";
@@ -88,7 +92,8 @@ export class AffinityEnforcer implements Planner {
         const why = bond ? `to run ${where} ${bondText(bond)}` : "because its host reboots";
         notes.push({ kind: "task", id, text: `moves ${why}` });
       } else if (!mustLeave && relocation?.nodeId === "" && isWanted(desiredState)) {
-        // The reason is gone. A mark with a node id belongs to a rebalancing, and stays.
+        // The task need not leave any more. This planner's marks have an empty node id. A mark that names a
+        // node was set by a rebalancing, and stays.
         changes.push({ op: "patch", table: "tasks", id, fields: { relocation: null } });
       }
     }
@@ -126,7 +131,8 @@ function misplacedTasks(view: StateView, service: Service): ReadonlyMap<string, 
   const bonds = bondsOf(view, service).filter(bond => mustMoveFor(view, bond));
   if (bonds.length === 0 || reasonToStay(view, service.spec) !== null) return misplaced;
   const tasks = view.tasksOfService(service.id).filter(task => isPresent(view, task));
-  // Tasks that are already leaving sort last and keep leaving. Of the others, the oldest stays.
+  // If two replicas must not share a place, the first in this order stays. So sort by age, but put tasks that
+  // are already leaving last, so that they keep leaving.
   tasks.sort((a, b) => Number(!b.relocation) - Number(!a.relocation) || compareByAge(a, b));
   for (const bond of bonds) {
     const violates = violationTest(view, service, bond);
@@ -166,7 +172,8 @@ function violationTest(view: StateView, service: Service, bond: Bond): (node: No
     const taken = placesOf(others.filter(({ relocation }) => !relocation));
     return node => taken.has(placeOf(node));
   }
-  // Wait until all tasks of the other service have a node, because one of them may get this node.
+  // The rule is "near". Wait until all tasks of the other service have a node, because one of them may still
+  // get this node.
   const isSettled = !others.some(task => isWanted(task.desiredState) && isUnplaced(task));
   const served = placesOf(others);
   return node => isSettled && served.size > 0 && !served.has(placeOf(node));

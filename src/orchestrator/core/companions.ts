@@ -48,6 +48,8 @@ function planCompanions(view: StateView, key: string, ctx: PlanContext): Plan {
   const main = mainOf(view, service);
   const running = withRunningSpec(view, service);
   const draft = new ServiceDraft(view, running, ctx);
+  // The service planner's preparations: stop the tasks of earlier runs, and let restarted tasks keep their
+  // old spec while an update has not yet shown that the new one works.
   endEarlierRuns(draft);
   holdBackUnproven(draft);
   planPairs(draft, main);
@@ -65,10 +67,14 @@ function mainOf(view: StateView, { spec }: Service): Service | undefined {
   return readService(main.spec).isJob ? undefined : main;
 }
 
-/** Gives each live main task its companion. The key of a slot is the id of its main task. */
+/**
+ * Gives each live main task a task of the companion service, and restarts and updates those tasks. For a
+ * companion, the key of a slot is the id of the main task.
+ */
 function planPairs(draft: ServiceDraft, main: Service | undefined): void {
   const { view } = draft;
-  // A new service that waits for its dependencies has `startWait.runs === 0`, and gets no tasks yet.
+  // `startWait.runs` is the spec version that runs while the service waits for its dependencies. It is 0 if
+  // no version has started yet, and then the service gets no tasks.
   const mayStart = draft.service.startWait?.runs !== 0;
   for (const slot of draft.slots()) endWithMain(draft, slot);
   const tasks = main === undefined ? [] : view.tasksOfService(main.id);
@@ -76,7 +82,7 @@ function planPairs(draft: ServiceDraft, main: Service | undefined): void {
   let created = 0;
   for (const task of tasks) {
     if (!isWanted(task.desiredState) || isTerminal(task.status.state)) continue;
-    // The main task and its companion both continue when their node returns.
+    // The main task's node is down. Leave the pair alone: both continue if the node returns.
     if (isAway(view, task)) continue;
     planRestarts(draft, task.id, "running");
     updatable.add(task.id);

@@ -27,7 +27,8 @@ function keysOf(event: RowEvent, view: StateView): readonly string[] {
     return isUnchanged ? [] : [event.id];
   }
   if (event.table !== "services" || event.before?.spec === event.after.spec) return [];
-  // A task may have stayed only because its node met the constraints of the previous spec.
+  // The spec has changed. A task may have been allowed to stay only because its node met the constraints of
+  // the previous spec (see `meetsConstraints`), so check its node again.
   return view.tasksOfService(event.id).flatMap(task => {
     const node = nodeOf(view, task.nodeId);
     if (node === undefined || !isBound(task)) return [];
@@ -82,9 +83,10 @@ function oldestFirst(a: Task, b: Task): number {
 }
 
 /**
- * Whether the node meets the constraints with which the task was created, or the service's present
- * ones. If it meets only the former, the service has changed and not the node: its update replaces
- * the task in its turn. The planners of global services and jobs check constraints themselves.
+ * Whether the task may stay on the node as far as constraints go. It may if the node meets either those with
+ * which the task was created or the service's present ones. If it meets only the former, the user has changed
+ * the service, and the rolling update will replace the task. Tasks of global services and global jobs always
+ * pass, because their own planners check constraints.
  */
 function meetsConstraints(view: StateView, task: Task, node: Node): boolean {
   const service = view.table("services").get(task.serviceId);

@@ -26,8 +26,9 @@ import { failureOfRun } from "./jobs.ts";
 import { taskProblemText } from "./task-words.ts";
 
 /**
- * Starts the runs of services on a schedule, one for each due time. One change records that the
- * time was handled and that a run has begun. Then the service planner creates its tasks.
+ * Starts the runs of services that have a cron schedule. A *due time* is a time that the cron expression
+ * matches, and a *run* is one execution of the service. A single change both records that the due time was
+ * handled and begins the run, so no time gets two runs. The service planner then creates the tasks.
  */
 export function newCronPlanner(read: ReadDueTimes): Planner {
   return {
@@ -51,6 +52,8 @@ function planSchedule(view: StateView, key: string, ctx: PlanContext, read: Read
   const dueMs = times.latest(ctx.nowMs);
   // Nothing was due yet, or the last due time has been handled.
   if (dueMs === null || !isOpen(state, dueMs)) return { ...EMPTY_PLAN, wakeAtMs };
+  // If the previous run has not ended, it is either still at work (`isBusy`), or only waits to retry a failed
+  // task (`failure`). In the second case, it is ended as failed when the new run starts.
   const failure = currentRun(service) === null ? null : failureOfRun(view, service);
   const isBusy = currentRun(service) !== null && failure === null;
   const reason = reasonToSkip(schedule, isBusy, ctx.nowMs - dueMs);
@@ -70,7 +73,10 @@ function planSchedule(view: StateView, key: string, ctx: PlanContext, read: Read
   return { changes, wakeAtMs, notes: [{ kind: "service", id: service.id, text }] };
 }
 
-/** Updates the stored schedule after the cluster starts or stops following another tool's labels. */
+/**
+ * Creates or drops the stored state of the schedule if it no longer matches the service. That happens when
+ * swarmd starts or stops following the labels of swarm-cronjob, a third-party scheduler.
+ */
 function syncScheduleState(view: StateView, service: Service, nowMs: number): Plan {
   const schedule = nextScheduleState(view, service, service.spec, nowMs);
   if (deepEqual(schedule, service.schedule ?? null)) return EMPTY_PLAN;
@@ -80,8 +86,8 @@ function syncScheduleState(view: StateView, service: Service, nowMs: number): Pl
 type SkipReason = NonNullable<ScheduleState["skipped"]>["reason"];
 
 /**
- * Why no run starts at a due time, or null. A run that keeps failing does not count as busy. It is ended
- * as failed instead, because one fault would otherwise prevent all later runs.
+ * Why no run starts at a due time, or null. It is too late, or the previous run is busy and runs must not
+ * overlap. A run that keeps failing is not busy, because one fault would otherwise prevent all later runs.
  */
 function reasonToSkip(
   { deadlineMs, overlap }: Schedule,

@@ -29,7 +29,8 @@ const SLEW_MS = 1_000;
 
 /**
  * The tasks of one replica. They have the same slot number, for global services the same node, and
- * for companions the same main task.
+ * for companions the same main task. A *companion* is a sidecar service, which has one task beside each task
+ * of its main service. A task is *wanted* while its desired state is before "shutdown".
  */
 export interface Slot {
   /** Slot number in decimal, node id, or id of the main task. */
@@ -80,7 +81,10 @@ export class ServiceDraft {
   readonly kind: SlotKind;
   /** Whether tasks take over the identity of their slot. Then only one of them may run. */
   readonly isStateful: boolean;
-  /** Chooses earlier specs for new tasks during an unproven update. Null if all get the current spec. */
+  /**
+   * Set while an update has not yet shown that its spec works. It chooses the earlier spec that a restarted
+   * task gets meanwhile. Null if all new tasks get the current spec.
+   */
   held: HeldVersions | null = null;
   readonly #ctx: PlanContext;
   readonly #before: Service;
@@ -118,6 +122,7 @@ export class ServiceDraft {
     for (const task of tasks) {
       if (this.#hasLeft(task) || this.#isEarlier(task)) this.#depart(task);
     }
+    // A removed service of the same name may still have running tasks, for which the same slots must wait.
     for (const namesake of view.departingServices(service.spec.Name)) {
       if (namesake.id === service.id || slotKindOf(namesake) !== this.kind) continue;
       for (const task of view.tasksOfService(namesake.id)) this.#depart(task);
@@ -157,9 +162,9 @@ export class ServiceDraft {
   }
 
   /**
-   * Whether an earlier container of the slot, or that of a former writer, may still be stopping.
-   * Containers on a node that is down count only for services that keep their data. Such services wait
-   * until the container is known to have ended.
+   * Whether the slot's next task must wait for a container that may still be stopping: an earlier one of the
+   * slot, or that of `formerWriter`. A container on a node that is down counts only if the service is
+   * stateful or keeps its data (`awaitsEnds`), because two containers must never write to that data.
    */
   isEnding(key: string): boolean {
     if (this.formerWriter !== null) return true;
@@ -172,7 +177,10 @@ export class ServiceDraft {
     );
   }
 
-  /** Whether the slot need not wait for the task: its host cannot stop it, and its successor is elsewhere. */
+  /**
+   * Whether the slot need not wait for the task: its host cannot stop containers (a condition with the effect
+   * "skip"), its successor is on another node, and the service has no data that both could write to.
+   */
   #isLeftBehind(task: Task, key: string): boolean {
     if (!isUnder(this.view, task.nodeId, "skip")) return false;
     const { spec } = this.#service;
@@ -260,9 +268,9 @@ export class ServiceDraft {
   }
 
   /**
-   * The start of a deadline that restarts at each of these times: the latest one, as `watchedFromMs`
-   * corrects it. Without a watch the times are used as stored, so a time in the future delays the
-   * deadline.
+   * The start of a deadline that begins anew at each of these events, such as the creation of a task and its
+   * assignment to a node. This is the latest of the times, each corrected by `watchedFromMs`. If the caller
+   * measures no watched time, the times are used as stored, even if they are in the future.
    */
   deadlineFromMs(stamps: readonly number[]): number {
     const isWatched = this.#ctx.watchedForMs !== undefined;
@@ -290,8 +298,8 @@ export class ServiceDraft {
         const clearsRelocation = relocation !== original.relocation && { relocation: null };
         const newClientWait = task.clientWait !== original.clientWait && { clientWait };
         const fields = { desiredState, ...clearsRelocation, ...newClientWait };
-        // Start a job's task only if its row is unchanged. A concurrent deployment may replace the job,
-        // and would stop it half-way (running-jobs.ts).
+        // The desired state "complete" starts a job's task. Do that only if its row is unchanged: a
+        // concurrent deployment may be replacing the job, and would then stop it half-way (running-jobs.ts).
         const versionCheck = desiredState === "complete" && { ifVersion: original.version };
         changes.push({ op: "patch", table: "tasks", id, fields, ...versionCheck });
       }
@@ -328,10 +336,14 @@ export class ServiceDraft {
     return !isWanted(desiredState) || !isMainAlive;
   }
 
+  /**
+   * Records the task in `#departing`. A companion is filed under the replica of its main task, because the
+   * next main task of that replica has another id.
+   */
   #depart(task: Task): void {
     const key = this.kind === "main" ? replicaKey(task) : slotKey(task, this.kind);
     const departing = this.#departing.get(key);
-    // The removal of the service may not have reached this task's desired state yet.
+    // The task of a removed service may still have the desired state "running". Count it as ending already.
     const ending = this.isStateful ? task : ({ ...task, desiredState: "remove" } as const);
     if (departing === undefined) this.#departing.set(key, [ending]);
     else departing.push(ending);

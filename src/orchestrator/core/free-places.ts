@@ -35,7 +35,7 @@ export class FreePlaces {
   readonly #newSlots: number;
   /** False if tasks of the service never compete for places. */
   readonly limited: boolean;
-  /** Tasks that keep their places; null until needed. */
+  /** The ids of the service's wanted tasks, which keep their places. Null until needed. */
   #staying: ReadonlySet<string> | null = null;
   #unexamined: Iterator<Node> | null = null;
   /** Free places on the nodes that were examined. */
@@ -68,7 +68,10 @@ export class FreePlaces {
     return nodes.some(({ id }) => !nodeIds.has(id) && this.has(id));
   }
 
-  /** Takes a place that no other task waits for. Returns false if there is none. */
+  /**
+   * Whether there is a place for one more task. With null for any node, the place is also reserved, so that
+   * later calls do not count it again. A place on a given node is only checked.
+   */
   take(nodeId: string | null): boolean {
     if (nodeId !== null) return this.has(nodeId);
     const staying = this.#stayingTasks();
@@ -90,6 +93,7 @@ export class FreePlaces {
     return this.#draft.slots().flatMap(wantedOf);
   }
 
+  /** Returns `#staying`. The first call also reserves a place for each wanted task that has no node yet. */
   #stayingTasks(): ReadonlySet<string> {
     if (this.#staying !== null) return this.#staying;
     const wanted = this.#wanted();

@@ -12,10 +12,10 @@ import { isKept, mountedNames, servicesOfVolumes } from "../../model/volumes/use
 import { mayRun } from "./nodes.ts";
 import { canaryPolicyOf, updatePolicyOf } from "./policy.ts";
 
-/*
- * A kept volume, one whose tasks wait for its data, passes from one service to another by a rename, an edit
- * or a rollback. The lock file of a database does not protect across containers, so the new writer waits
- * until the old one has ended.
+/**
+ * A *kept* volume is one whose tasks wait for its data. It can pass from one service to another, for example
+ * when a compose service is renamed. The lock file of a database does not protect across containers, so the
+ * tasks of the new service wait until the old service's task, the *former writer*, has ended.
  */
 
 export interface FormerWriter {
@@ -48,11 +48,14 @@ export function formerWriter(view: StateView, service: Service): FormerWriter | 
   return null;
 }
 
-/** Whether the service is in a cycle of waiting services, as when two services swap volumes. */
+/**
+ * Whether the service is in a cycle of waiting services. If A and B swap their volumes, the new tasks of each
+ * wait for the old tasks of the other, which stop only as their own update proceeds.
+ */
 export function awaitsItself(view: StateView, service: Service): boolean {
   const awaited = new Set([service]);
   for (const other of awaited) {
-    // Follow the dependencies of a waiting service. It checks its volumes itself when its update begins.
+    // This service waits for its dependencies to start, not for a volume, so follow those instead.
     if (other.startWait) {
       for (const dependency of allDependencies(view, other)) awaited.add(dependency.service);
       continue;
@@ -96,9 +99,9 @@ function ranBeside(task: Task, other: Task): boolean {
 }
 
 /**
- * Whether the task's service waits for `service` to start, and both mounted the volume before. Then
- * `service` must not wait for the task in turn. `ranBeside` misses this case for a job, which ends before
- * its dependents start.
+ * Whether waiting for the task would be a deadlock: the task's service waits for `service` to start, and both
+ * mounted the volume before. An example is an application whose update drops a volume that it shared with its
+ * migration job. `ranBeside` misses this, because the job ended before the application started.
  */
 function awaitsSharer(view: StateView, task: Task, service: Service, volume: string): boolean {
   const former = view.table("services").get(task.serviceId);

@@ -33,6 +33,10 @@ function jobSize({ spec }: Service): JobSize {
   return { firstSlot: 1, concurrent: replicas, total: replicas };
 }
 
+/**
+ * "done": a task of the slot has completed. "live": a task should still run. "given-up": the restart policy
+ * allows no further attempt. "free": the slot needs a task.
+ */
 type SlotState = "done" | "live" | "given-up" | "free";
 
 function stateOf(draft: ServiceDraft, slot: Slot | undefined): SlotState {
@@ -52,7 +56,7 @@ export function endEarlierRuns(draft: ServiceDraft): void {
   const runs = new Set(schedule?.runs.map(({ iteration }) => iteration));
   for (const task of draft.earlier) {
     if (runs.has(task.jobIteration)) {
-      // The run ended while this task waited for its next attempt.
+      // The run is still on record, so its tasks stay. Stop those that still run or wait for another attempt.
       if (task.status.state !== "complete") draft.setDesired(task, "shutdown");
       continue;
     }
@@ -94,6 +98,7 @@ function planSlot(draft: ServiceDraft, key: string): void {
     planRestarts(draft, key, "complete");
     return;
   }
+  // The slot's work is done. Shut down its other tasks if they have not been started or have already ended.
   for (const task of wantedOf(slot)) {
     const { state } = task.status;
     const isUseless = task.desiredState === "ready" || isTerminal(state);
@@ -125,6 +130,7 @@ export function planReplicatedJob(draft: ServiceDraft): JobOutcome {
 
 /** Runs once on every suitable node, including nodes that join later. */
 export function planGlobalJob(draft: ServiceDraft): JobOutcome {
+  // `eligible` nodes may get a new task. `keeping` nodes, such as paused ones, only keep the task they have.
   const { eligible, keeping } = nodesOfGlobal(draft);
   for (const slot of draft.slots()) {
     if (eligible.has(slot.nodeId) || keeping.has(slot.nodeId)) continue;
@@ -162,7 +168,7 @@ export function outcomeOfJob(view: StateView, service: Service, nowMs: number): 
   const draft = new ServiceDraft(view, service, { nowMs, ids: NO_IDS });
   const states = draft.slots().map(slot => stateOf(draft, slot));
   if (states.includes("live")) return "running";
-  // An undo has placed this global job on no node, so it has nothing to do.
+  // The job has a constraint that no node meets, which is how swarmd stops it. So it has nothing to do.
   if (isPlacedNowhere(service.spec)) return "complete";
   const hasAllSlots =
     draft.kind === "number"

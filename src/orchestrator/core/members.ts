@@ -34,7 +34,7 @@ export function planMembers(draft: ServiceDraft): ReadonlySet<string> {
     createInSlot(draft, { slot, nodeId: "" }, 0, "running");
     created += 1;
   }
-  // After `compose stop`, the tasks are only shut down, so that their containers stay.
+  // After `compose stop`, the tasks are shut down instead of removed, so that their containers stay.
   const end = hasStoppedContainers(draft) ? "shutdown" : "remove";
   for (const task of removableNow(draft.view, extraTasks(draft))) draft.setDesired(task, end);
   const staying = draft.slots().filter(({ slot }) => slot <= replicas);
@@ -65,9 +65,9 @@ export function explainOrder(draft: ServiceDraft): void {
 }
 
 /**
- * Returns the tasks that may be removed now. Slots go from the highest down, each after the containers of
- * the slot above have ended. Tasks that have not started go at once. Otherwise they could still start,
- * and write to volumes that are no longer tracked.
+ * Returns those of the tasks that may be removed now. Started tasks are removed from the highest slot down,
+ * each slot only after the containers of the slot above have ended. Tasks that have not started are removed
+ * at once, because they could otherwise still start and write to volumes that are no longer tracked.
  */
 export function removableNow(view: StateView, tasks: readonly Task[]): readonly Task[] {
   const removable = tasks.filter(task => !hasStarted(task));
@@ -85,10 +85,11 @@ function hasStarted({ status }: Task): boolean {
 }
 
 /**
- * The slots of a stateful service that an update replaces now. Replicas that do not run are replaced at
- * once, because the others may need them. Replicas that run but are not ready follow one by one, while no
- * other replica is starting. A ready replica is replaced only while all are ready. The highest slot comes
- * first.
+ * Which of the `dirty` slots, those that still have the old spec, an update replaces now. There are three
+ * kinds, and within a kind the highest slot comes first:
+ * - Broken replicas, which do not run, are all replaced at once, because the others may need them.
+ * - Replicas that run but are not ready are replaced one by one, while no other replica is starting.
+ * - A ready replica is replaced only while all are ready and the parallelism allows it (`freeCapacity`).
  */
 export function nextToUpdate(
   draft: ServiceDraft,

@@ -18,9 +18,10 @@ import { isGone, nodeOf } from "./nodes.ts";
 const ENDED_KEPT_MS = 3_600_000;
 
 /**
- * Advances volume moves: records when their tasks have stopped, fails moves whose nodes are lost, and
- * deletes old ones. Keys are move ids. As a planner, it never runs while a plan of the scheduler is being
- * committed, so it cannot miss a task that is just getting a node.
+ * A *move* stops the services that use some volumes, and then transfers or restores the data. This planner
+ * records when the tasks have stopped, fails moves whose nodes are lost, and deletes old ones. Its keys are
+ * move ids. Planners never run while a plan of the scheduler is being committed, so this one cannot miss a
+ * task that is just getting a node.
  */
 export const movePlanner: Planner = {
   name: "moves",
@@ -48,10 +49,12 @@ function planMove(view: StateView, id: string, { nowMs }: PlanContext): Plan {
   const move = view.table("moves").get(id);
   if (move === undefined) return EMPTY_PLAN;
   if (isUnderWay(move)) return { ...EMPTY_PLAN, changes: stepOf(view, move) };
-  // Keep a partial restore: its row explains why its services are stopped.
+  // A restore has failed after it began to replace data. Keep its row, which explains why the services are
+  // stopped.
   if (move.isTorn) return EMPTY_PLAN;
   const source = nodeOf(view, move.fromId);
-  // Keep the move until its drain is decided, which depends on whether the move has failed.
+  // `drains` asks to drain the source node afterwards. `drainAfter` decides that and clears the flag. Only
+  // then may the row expire.
   if (move.drains && source) return { ...EMPTY_PLAN, changes: drainAfter(view, move, source) };
   const leftMs = ENDED_KEPT_MS - elapsedMs(nowMs, move.updatedAtMs);
   if (leftMs > 0) return { ...EMPTY_PLAN, wakeAtMs: nowMs + leftMs };
@@ -67,7 +70,8 @@ export function lossOf(view: StateView, move: VolumeMove): string | null {
 }
 
 function stepOf(view: StateView, move: VolumeMove): readonly Change[] {
-  // The moves of a project fail together, by their own planner.
+  // A move that belongs to a whole compose project is failed by another planner, together with the project's
+  // other moves.
   const message = move.project ? null : lossOf(view, move);
   if (message !== null) return [patchMove(move, { phase: "failed", message })];
   const hasStopped = move.phase === "stopping" && interruptedTasks(view, move).length === 0;
@@ -79,6 +83,7 @@ function stepOf(view: StateView, move: VolumeMove): readonly Change[] {
  * gone. A failed move prevents the drain.
  */
 function drainAfter(view: StateView, move: VolumeMove, node: Node): readonly Change[] {
+  // The moves of one command were created in one transaction, so they have the same time.
   const batch = [...view.table("moves").all()].filter(({ fromId, createdAtMs }) => {
     return fromId === move.fromId && createdAtMs === move.createdAtMs;
   });

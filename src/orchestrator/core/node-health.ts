@@ -8,14 +8,19 @@ import { awaitsEnds, downSinceMs, isGone, nodeOf } from "./nodes.ts";
 
 /** Tasks of a node that is down are given up after this time (SwarmKit dispatcher: 24 h). */
 const ORPHAN_AFTER_MS = 24 * 3_600_000;
-/** After a cold start, tasks wait this long for the host of their volumes. It may check its disks. */
+/**
+ * After a start of the whole cluster, tasks wait this long for a missing host that has their volumes. It may
+ * still be booting, for example because it checks its disks.
+ */
 const BOOT_WAIT_MS = 10 * MS_PER_MINUTE;
 
 /**
  * Marks the tasks of lost nodes as orphaned: at once if the node was removed, after a day if it is down.
  * The day starts at the last change of the task or, for a task that should be alive, when its node went
- * down if that is later. The planner also ends the wait for a host that may be booting. Keys are node
- * ids.
+ * down if that is later.
+ *
+ * The planner also clears a node's `mayBeBooting` after `BOOT_WAIT_MS`, which ends that wait. Its keys are
+ * node ids.
  */
 export const nodeHealthPlanner: Planner = {
   name: "node-health",
@@ -63,7 +68,8 @@ function planOrphans(view: StateView, nodeId: string, ctx: PlanContext): Plan {
     const service = view.table("services").get(task.serviceId);
     const needsProofOfEnd =
       task.stateful === true || (service !== undefined && awaitsEnds(service));
-    // A task with data is orphaned only if its node was removed, because its container may still run.
+    // The container may still run on a node that is only down. Marking its task as orphaned would let a
+    // second container use the same data, so such a task is orphaned only when the node is removed.
     if (node !== undefined && needsProofOfEnd) continue;
     if (isTerminal(task.status.state)) {
       // The reaper deletes only tasks of services. This task held the address of a standalone container.

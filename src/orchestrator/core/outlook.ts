@@ -35,7 +35,7 @@ export function hopelessStatus(
     const reason = waitText(view, service, nowMs);
     return reason === null ? null : paused(reason, startWait.sinceMs);
   }
-  // The planner still judges this update, or it has already said why it stopped.
+  // The update has not completed. Either it is still running, or it is paused and its message says why.
   if (updateStatus !== null && updateStatus.completedAtMs === 0) return null;
   const task = lastOfEmptySlot(view, service, nowMs);
   if (task === null) return null;
@@ -60,7 +60,10 @@ function paused(message: string, startedAtMs: number): UpdateStatus {
   return { state: "paused", startedAtMs, completedAtMs: 0, message };
 }
 
-/** The last task of a slot that stays empty, although its task has not done its work. */
+/**
+ * Finds a slot that the restart policy has given up on, although its work is not done, and returns the slot's
+ * last task. Null if there is no such slot.
+ */
 function lastOfEmptySlot(view: StateView, service: Service, nowMs: number): Task | null {
   const draft = new ServiceDraft(view, service, { nowMs, ids: NO_IDS });
   const isJob = readService(service.spec).isJob;
@@ -68,7 +71,7 @@ function lastOfEmptySlot(view: StateView, service: Service, nowMs: number): Task
   for (const slot of draft.slots()) {
     const last = slot.tasks.at(-1);
     if (last === undefined || !isExhausted(draft, slot) || !needsTask(draft, slot)) continue;
-    // An update that has just been stored will replace it.
+    // The task has an old spec. An update that has just been stored will fill the slot again.
     if (check.isDirty(last)) continue;
     const isDone = isJob
       ? slot.tasks.some(({ status }) => status.state === "complete")

@@ -15,13 +15,17 @@ import { withRunningSpec } from "./start-order-planner.ts";
 interface Count {
   before: number;
   after: number;
-  /** A task is being relocated, or is only prepared beside its predecessor. */
+  /**
+   * The slot may have two live tasks: one is being moved to another node, or a successor is being prepared
+   * while its predecessor still runs.
+   */
   hasPair: boolean;
 }
 
 /**
- * Returns the faults of a plan; none if it may be submitted. Checks the resulting state against
- * invariants, independently of the planners.
+ * Returns the faults of a plan; none if it may be submitted. It checks the resulting state against
+ * invariants, independently of the planners: for example, that no state of a task goes back, and that no slot
+ * gets too many live tasks. A task is *live* if it should run and its node is not down.
  */
 export function checkPlan(view: StateView, changes: readonly Change[]): string[] {
   const faults: string[] = [];
@@ -66,6 +70,7 @@ function serviceAfter(
   return service && withRunningSpec(view, service);
 }
 
+/** Returns the fault of one change, or null. Also records the changed task in `after`. */
 function checkChange(
   view: StateView,
   change: Change,
@@ -125,7 +130,7 @@ function checkCreate(view: StateView, task: TaskPart): string | null {
   return checkCompanion(view, task);
 }
 
-/** A companion starts only with a live main task, and on the same node. */
+/** A companion (a sidecar's task) starts only while its main task has not ended, and on the same node. */
 function checkCompanion(view: StateView, { id, nodeId, mainTaskId }: TaskPart): string | null {
   if (mainTaskId === undefined) return null;
   const main = view.table("tasks").get(mainTaskId);
@@ -153,7 +158,8 @@ function checkService(
   let slotsBefore = 0;
   let slotsAfter = 0;
   for (const [slot, count] of counts) {
-    // Extra replicas of a stateful service are removed one after another.
+    // After a scale-down, the extra replicas of a stateful service are removed one after another. So a slot
+    // above the wanted number is no fault, as long as the plan adds no task to it.
     const isLeaving = stateful && Number(slot) > replicas && count.after <= count.before;
     if (isLeaving) continue;
     if (count.before > 0) slotsBefore += 1;
@@ -177,8 +183,8 @@ function countSlots(
 ): Map<string, Count> {
   const slots = new Map<string, Count>();
   const { isGlobal, main } = readService(service.spec);
-  // A task whose node is down keeps its slot until its replacement has a node. Kept tasks of
-  // earlier runs on a schedule have ended.
+  // A task whose node is down does not count, because it stays wanted until its replacement has a node. Nor
+  // do the tasks of earlier scheduled runs, which are kept only as history.
   const isLive = (task: TaskPart): boolean =>
     isWanted(task.desiredState) &&
     !mayComeBack(nodeOf(view, task.nodeId)) &&

@@ -58,7 +58,8 @@ function keysOfTask(before: Task | null, after: Task | null): Iterable<string> {
   if (task === null || task.serviceId === "") return [];
   if (before === null || after === null) return [task.serviceId];
   const ended = isTerminal(after.status.state) && !isTerminal(before.status.state);
-  // A stateful task takes over the addresses of its predecessor, which can then be deleted.
+  // A stateful task takes over the addresses of its predecessor when it leaves the state "new". From then on,
+  // the predecessor can be deleted.
   const admitted =
     task.stateful === true && before.status.state === "new" && after.status.state !== "new";
   const matters = ended || admitted || before.desiredState !== after.desiredState;
@@ -117,7 +118,10 @@ interface Expired {
 
 const NO_HISTORY: Expired = { ids: [], nextMs: null };
 
-/** The tasks beyond the history limit. Failed tasks stay while the scheduler counts them against a node. */
+/**
+ * The tasks beyond the history limit. The scheduler avoids nodes on which the service has failed recently,
+ * and reads that from the failed tasks. So those stay until they no longer count, which is at `nextMs`.
+ */
 function expired(
   view: StateView,
   service: Service,
@@ -148,7 +152,10 @@ function expired(
   return { ids: old.filter(id => !counted.has(id)), nextMs };
 }
 
-/** The tasks whose containers must stay. A node removes a container with the last task that refers to it. */
+/**
+ * The tasks whose containers must stay, for example to be started again after `compose stop`. A node removes
+ * a container when the last task that refers to it is deleted.
+ */
 function withNeededContainers(view: StateView, { tasks, wanted }: Slot): readonly Task[] {
   return [
     ...tasks.filter(task => holdsKeptContainer(view, task) || isReplacedAndKept(view, task)),

@@ -20,7 +20,10 @@ export interface TaskMove {
   readonly toNodeId: string;
 }
 
-/** Why a rebalancing leaves the tasks of the service where they are. Null if it may move them. */
+/**
+ * A *rebalancing* moves running tasks so that they are spread evenly, for example after a node has joined.
+ * Returns why it leaves the tasks of this service where they are, or null if it may move them.
+ */
 export function reasonToSkip(view: StateView, service: Service): string | null {
   const { spec } = service;
   const reason = reasonToStay(view, spec);
@@ -45,7 +48,7 @@ function wantedTasks(view: StateView, { id }: Service): readonly Task[] {
   return view.tasksOfService(id).filter(task => isWanted(task.desiredState));
 }
 
-/** A task with its companions, and the node that the plan has for them so far. */
+/** A task with its sidecars, the resources that they take (`claims`), and their node in the simulation. */
 interface Replica {
   readonly task: Task;
   readonly claims: readonly Claim[];
@@ -122,6 +125,8 @@ class Mover {
   /** Tries to move each task once, starting with the fullest nodes. Returns whether any task has moved. */
   async tryAll(pause: () => Promise<void>): Promise<boolean> {
     this.#survey = null;
+    // On a node with 3 replicas, they get the ranks 3, 2 and 1. Sorting by rank thus alternates between the
+    // fullest nodes.
     const ranked = [...groupBy(this.#replicas, ({ nodeId }) => nodeId).values()]
       .flatMap(onNode => onNode.map((replica, i) => ({ replica, rank: onNode.length - i })))
       .sort((a, b) => b.rank - a.rank);
@@ -133,6 +138,10 @@ class Mover {
     return hasMoved;
   }
 
+  /**
+   * Takes the replica off its node and asks where the scheduler would put it. The replica moves there if that
+   * is more even, and else returns. Returns whether it has moved.
+   */
   #try(replica: Replica): boolean {
     const cluster = this.#cluster;
     const { serviceId } = this.#group;
@@ -161,7 +170,10 @@ class Mover {
     return this.#survey;
   }
 
-  /** The net moves. Replicas are interchangeable, so an arrival and a departure on one node cancel out. */
+  /**
+   * The moves that remain in the end. Replicas are interchangeable: if the simulation has moved one from node
+   * A to B and another from B to C, a single move from A to C has the same result.
+   */
   moves(): readonly TaskMove[] {
     const moved = this.#replicas.filter(({ task, nodeId }) => nodeId !== task.nodeId);
     const arriving = groupBy(moved, ({ nodeId }) => nodeId);

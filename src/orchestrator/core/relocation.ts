@@ -14,6 +14,10 @@ import { taskProblemText } from "./task-words.ts";
 /**
  * Replaces tasks that are marked to leave their nodes (`Task.relocation`), at the pace of the service's
  * updates. It is not an update, because the spec stays and nothing can be rolled back.
+ *
+ * A mark is set by a *rebalancing*, which spreads tasks evenly and names the new node, or by
+ * affinity-enforcer.ts, which leaves the choice to the scheduler. The *successor* is the new task of the
+ * slot.
  */
 
 /** The start of a task does not always wake the planner, so it polls for a successor this often. */
@@ -40,6 +44,7 @@ export function staysBesideSuccessor(draft: ServiceDraft, successor: Task): bool
 export function cancelFailedMoves(draft: ServiceDraft): void {
   const rebalanced = draft.slots().flatMap(({ wanted }) => wanted.filter(hasDestination));
   if (rebalanced.length === 0) return;
+  // All marks of one rebalancing have the same time. Only the successors of the latest one are judged.
   const sinceMs = Math.max(...rebalanced.map(({ relocation }) => relocation?.sinceMs ?? 0));
   const failed = draft
     .slots()
@@ -62,8 +67,9 @@ function hasDestination({ relocation }: Task): boolean {
 }
 
 /**
- * The tasks that were created in the slot after `marked` was marked for relocation. The clock of an earlier
- * leader may have been ahead, so a task that had ended before could seem newer. Its row version tells.
+ * The tasks that were created in the slot after `marked` was marked for relocation. Times alone can mislead:
+ * if the clock of an earlier leader was ahead, a task that ended long ago seems newer. So an ended task
+ * counts only if its row was also written after that of `marked`.
  */
 function successorsOf({ tasks }: Slot, marked: Task): readonly Task[] {
   const sinceMs = marked.relocation?.sinceMs ?? 0;

@@ -39,11 +39,14 @@ import { outlastsDrain, stopsLater } from "./stop-order.ts";
  * - Promoting a prepared task lets it start.
  * - A task is away if it was running on a node that is now down.
  * - A stand-in is the prepared replacement of such a task.
+ * - A task is lost if it has not ended, but must be replaced, as when its node is drained.
+ * - The home of a slot is the node that has its data.
+ * - A companion is a sidecar service (`draft.kind` is "main"). Its slots are keyed by the ids of main tasks.
  */
 
 /**
- * A task with a fixed address cannot move before its lost predecessor releases the address. This is
- * the time between two searches for a node with room.
+ * A stand-in can get a service's fixed address only after the old task has been shut down, which happens only
+ * if another node has room. This is the time between two searches for such a node.
  */
 const FREE_PLACE_POLL_MS = 5_000;
 
@@ -103,7 +106,8 @@ function startsAtMs(view: StateView, task: Task, tasks: readonly Task[]): number
   const policy = taskRestartPolicy(view, task);
   const before = tasks.findLast(other => compareByAge(other, task) < 0);
   const usualDelayMs = before === undefined ? policy.delayMs : restartDelayMs(view, before);
-  // After fast failures, cap at the longest backoff, because the failed tasks may have been deleted.
+  // The delay grows when tasks fail soon after their start. Those tasks may have been deleted since, so the
+  // exact delay is unknown, and the cap is the longest one.
   const hasGrown = (task.fastFailures ?? 0) > 0;
   return Math.min(
     task.startAfterMs,
@@ -133,7 +137,10 @@ interface NewInSlot {
   readonly awaitsFirstRun?: true;
 }
 
-/** The spec version for the successor of a task, or for a new slot. */
+/**
+ * The spec version for the successor of a task, or for a new slot. It is the current one, unless an update
+ * has not yet shown that this version works. Then `draft.held` may choose an earlier one.
+ */
 function versionAfter(draft: ServiceDraft, task: Task | undefined, slot: NewInSlot): number {
   const nodeId = slot.nodeId || homeOf(draft, slot.slot);
   return (draft.held?.after(task, nodeId) ?? draft.service).specVersion;
@@ -180,9 +187,9 @@ export function createInSlot(
 }
 
 /**
- * Whether the replica restarts an earlier container and has dependencies. Such a task is prepared before
- * it starts. While its host is away the dependencies are lost too, so whether to wait for them can be
- * decided only after the host has returned.
+ * Whether the replica will start an existing container again, and its service has dependencies
+ * (`depends_on`). Such a task is always prepared first. If its host is down, the dependencies may be down
+ * too, so whether to wait for them can be decided only after the host has returned.
  */
 function isOrderedRestart({ view, service, kind }: ServiceDraft, replica: Replica): boolean {
   const hasDependencies = readService(service.spec).startsAfter.length > 0 && kind !== "main";
@@ -204,6 +211,7 @@ function isVacant(draft: ServiceDraft, key: string): boolean {
     isStarted(task) &&
     !task.relocation &&
     updatePolicyOf(draft.service).order !== "start-first";
+  // A stateful replica waits for every started task of its slot. Others wait only for the two kinds above.
   const mayRun = draft.isStateful
     ? isStarted
     : (task: Task) => isInTheWay(task) || isPredecessor(task);
@@ -254,8 +262,8 @@ export function planRestarts(draft: ServiceDraft, key: string, run: RunState): v
 }
 
 /**
- * Whether the successor of the task must wait, because hosts went down again and again after starts
- * in this slot. The task then shows the reason.
+ * Whether the successor of the task must wait, because hosts went down again and again after starts in this
+ * slot, so that the task itself may be the cause. The task's status then shows the reason.
  */
 function isInBackoff(draft: ServiceDraft, key: string, task: Task): boolean {
   const hasSuccessor = wantedOf(draft.slot(key)).length > 1;
@@ -278,8 +286,9 @@ function successorOf(draft: ServiceDraft, task: Task, slot: Slot): NewInSlot {
 }
 
 /**
- * The other live tasks of the slot that can replace this task. With start-first, the old version serves
- * until the new version runs, so a task of an unproven version counts only once it runs.
+ * The other live tasks of the slot that can replace this task. During a start-first update, the old version
+ * must serve until the new one runs. So while restarts still get the old version (`isHeld`), a newer task
+ * counts only once it runs, and an old task that fails before that is restarted.
  */
 function replacementsOf(draft: ServiceDraft, task: Task, slot: Slot): readonly Task[] {
   const others = wantedOf(slot).filter(({ id }) => id !== task.id);
@@ -296,7 +305,8 @@ function mustRestartForData(draft: ServiceDraft, task: Task): boolean {
   if (draft.kind !== "main" && occupiesNode(task)) {
     const move = interruptingMove(draft.view, task);
     if (move !== undefined) {
-      // A running task may have to outlast other services that the move stops.
+      // A move stops its services in the order of their dependencies. A database, for example, keeps running
+      // until the application that uses it has stopped.
       const staysForNow = isUp(draft.view, task) && stopsLater(draft.view, draft.service, move);
       if (!staysForNow) return true;
     }
@@ -323,6 +333,7 @@ function isLost(draft: ServiceDraft, task: Task): boolean {
   if (isUnplaced(task) && staysForFirstRun(draft.view, task)) return false;
   const node = nodeOf(draft.view, task.nodeId);
   // A companion ends with its main task.
+  // During a drain, a service may also stay until the services that depend on it have left the node.
   const mayStay = draft.kind === "main" || outlastsDrain(draft.view, draft.service, task);
   return task.nodeId !== "" && (mayStay ? isGone(node) : !keepsTasks(node));
 }
@@ -363,9 +374,9 @@ function planStandIn(draft: ServiceDraft, key: string, away: Task, run: RunState
 }
 
 /**
- * The task that stands in for `away`, if there is one. Spec versions are compared instead of ages,
- * because both tasks may be created in the same millisecond. A stand-in that is not away itself is
- * preferred: the successor in a start-first update may be away too, and have its own stand-in.
+ * The task that stands in for `away`, if there is one: another live task of the slot with the same or a newer
+ * spec version. Ages are not compared, because both tasks may be created in the same millisecond. During a
+ * start-first update, the old and the new task may both be away. So a task that is not away is preferred.
  */
 function standInFor(draft: ServiceDraft, away: Task, slot: Slot | undefined): Task | undefined {
   if (slot === undefined) return undefined;
@@ -405,6 +416,7 @@ interface RestartCause {
 function planRestart(draft: ServiceDraft, key: string, task: Task, cause: RestartCause): void {
   const slot = draft.slot(key);
   if (slot === undefined) return;
+  // A task that failed while it was only prepared is replaced when its own start delay is over.
   const startsMs = startsAtMs(draft.view, task, slot.tasks);
   if (!cause.lost && !mayStart(task, startsMs, draft.nowMs)) {
     draft.wakeAt(startsMs);

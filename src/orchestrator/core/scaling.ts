@@ -106,8 +106,9 @@ function loadOf(
 }
 
 /**
- * The number of replicas that would meet the target. A replica without a value counts as idle when
- * scaling up, and as loaded to the target when scaling down. So a missing value never causes a step.
+ * The number of replicas that would meet the target. Replicas without a value leave a range: `least` assumes
+ * that they are idle, and `most` that they are loaded to the target. Scaling up uses `least` and scaling down
+ * uses `most`, so a missing value never causes a step.
  */
 function neededFor({ target }: ScaleGoal, values: readonly number[], present: number): number {
   const least = sumOf(values) / target;
@@ -150,7 +151,10 @@ function roomFor(view: StateView, service: Service, count: number, nowMs: number
 export class AdviceHistory {
   #entries: readonly { readonly atMs: number; readonly replicas: number }[] = [];
 
-  /** Returns the replicas that the service should have now. `atMs` is monotonic. */
+  /**
+   * Records the advice, and returns the replicas that the service should have now. It scales up at once, but
+   * down only to the highest advice of the last `QUIET_MS`. `atMs` is monotonic.
+   */
   next(present: number, advised: number, atMs: number): number {
     const recent = this.#entries.filter(entry => atMs - entry.atMs < QUIET_MS);
     const replicas = recent.length === 0 ? Math.max(present, advised) : advised;

@@ -48,13 +48,16 @@ function planService(view: StateView, key: string, ctx: PlanContext): Plan {
   if (service === undefined) return EMPTY_PLAN;
   if (service.pendingDelete) return planRemoval(view, service);
   const { main, mode, isJob } = readService(service.spec);
-  // Companions have their own planner. A stopped service keeps running while its dependents are ending.
+  // Companions (sidecar services) have their own planner. After `compose stop`, a service is left alone until
+  // the stopped services that depend on it have ended.
   if (main !== null || outlastsStop(view, service)) return EMPTY_PLAN;
+  // While an update waits for the service's dependencies, plan with the spec that still runs.
   const running = withRunningSpec(view, service);
   const draft = new ServiceDraft(view, running, ctx);
   for (const task of outdatedNewTasks(view, service)) draft.setDesired(task, "remove");
   const stage = isScheduled(service) ? planScheduledRun : STAGES[mode];
   endEarlierRuns(draft);
+  // Until an update has shown that its spec works, `holdBackUnproven` gives restarted tasks their old spec.
   if (isScheduled(service) || isJob) endRollback(draft);
   else holdBackUnproven(draft);
   if (hasStoppedContainers(draft)) draft.setService({ stoppedInVersion: service.specVersion });
@@ -153,7 +156,8 @@ function keysOfTask(before: Task | null, after: Task | null, view: StateView): I
     return [...servicesOfTask(task, view), ...servicesAwaitingEndOf(view, task)];
   }
   if (before === null || after === null) return servicesOfTask(task, view);
-  // Any status of a running task may show the ports that its clients wait for.
+  // While new connections to the service are held back (`clientWait`), any report of the running task may say
+  // that it now listens on its ports, which ends that wait.
   if (after.clientWait && after.status.state === "running") return servicesOfTask(task, view);
   const isAsBefore =
     before.status.state === after.status.state && before.status.health === after.status.health;
@@ -220,7 +224,8 @@ function keysOfNode(
   view: StateView,
 ): Iterable<string> {
   if (before !== null && after !== null && samePlace(before, after)) return [];
-  // Conditions act only while most hosts are healthy, so this change may concern the other sick hosts.
+  // swarmd avoids sick hosts only while most hosts are healthy. So a change of this node can also change how
+  // the tasks on other sick hosts are treated.
   const tasks = [nodeId, ...nodesUnder(view, "avoid")].flatMap(id => view.tasksOfNode(id));
   const keys = new Set(tasks.flatMap(task => servicesOfTask(task, view)));
   for (const service of view.table("services").all()) {

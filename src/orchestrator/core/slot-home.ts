@@ -69,9 +69,11 @@ export function lastContainer(tasks: readonly Task[]): Task | undefined {
 }
 
 /**
- * The volume fields of the slot's next task. An earlier container of the slot on its home proves that the
- * volumes are there, because an Engine does not remove a volume that a container uses. Without such
- * proof, `seeksVolumes` makes the leader ask the nodes.
+ * What the slot's next task must know about its volumes. `seeksVolumes` makes the leader ask the nodes where
+ * they are, and `knownVolumes` names those that the slot is known to have had.
+ *
+ * A stateful slot need not ask if an earlier container on its home mounted all of them, because an Engine
+ * does not remove a volume that a container uses.
  */
 export function volumesOfNext(
   draft: ServiceDraft,
@@ -105,12 +107,14 @@ function mustSeek(draft: ServiceDraft, slot: number, spec: NamedSpec): boolean {
   const names = parts.flatMap(part => namesOfSlot(part, slot));
   // `mountedNames` has null instead of a slot number for a volume that all replicas mount.
   const isShared = (name: string): boolean => mountedNames(service).get(name) === null;
+  // With `swarmd.data=prefer`, a task returns to its data if it can. A volume that several replicas mount is
+  // an exception, because it has a copy on each of their nodes.
   const hasOneHome = (name: string): boolean =>
     readService(service.spec).data === "prefer" && !(isSpread(service) && isShared(name));
   const namesWithOneHome = names.filter(name => hasOneHome(name) || isKept(view, name));
   const own = draft.allInSlot(String(slot)).filter(({ serviceId }) => serviceId === service.id);
-  // Without an earlier run on a known node, any such volume may be anywhere. With one, only those that it did
-  // not mount and that have no recorded home.
+  // If the slot has never run on a node that still exists, its volumes may be anywhere, so ask. Otherwise ask
+  // only if there is a volume that the last task did not mount and that has no recorded home.
   const [last] = lastRuns(own);
   if (last === undefined || nodeOf(view, last.nodeId) === undefined)
     return namesWithOneHome.length > 0;

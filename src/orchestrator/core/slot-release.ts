@@ -24,7 +24,7 @@ export interface SlotPin {
   /** Empty if the slot is free. */
   readonly nodeId: string;
   readonly volumes: readonly SlotVolume[];
-  /** The names of volumes that only the bucket has. */
+  /** The names of volumes that no node has, and that wait to be restored from a backup. */
   readonly awaited: readonly string[];
   /** Tasks that may still run on a node that is down. */
   readonly silent: readonly Task[];
@@ -50,7 +50,8 @@ export function tasksOfSlot(
 export function pinOf(view: StateView, service: Service, slot: number): SlotPin {
   const ties = withCompanions(view, service).flatMap(part => tiesOf(view, part, slot));
   const kept = [...new Set(ties)].filter(({ name }) => keepsData(service) || isKept(view, name));
-  // The user may have restored some of the volumes on another node. The slot keeps those.
+  // The user may have restored some of the volumes on another node. So if any volume is out of reach, only
+  // those out of reach are given up, and the slot keeps the others.
   const away = kept.filter(({ nodeId }) => !keepsTasks(nodeOf(view, nodeId)));
   const names = withCompanions(view, service).flatMap(part => namesOfSlot(part, slot));
   const awaited = [...new Set(names)].filter(name => awaitsRestore(view, name));
@@ -74,8 +75,8 @@ export function pinOf(view: StateView, service: Service, slot: number): SlotPin 
 }
 
 /**
- * The changes that let the slot run on another node. Its volumes stay on the old one. Tasks on
- * nodes that are down count as ended, because the user has confirmed this.
+ * The changes that let the slot run on another node. Its volumes are not deleted, but recorded as left behind
+ * on the old node. Tasks on nodes that are down count as ended, because the user has confirmed this.
  */
 export function releaseChanges(
   view: StateView,

@@ -47,9 +47,10 @@ function reasonsToWait(view: StateView, service: Service, nowMs: number): readon
 }
 
 /**
- * The dependencies of the jobs that a starting compose service depends on. docker compose runs those jobs
- * again at each start, so an application often names only its migration, and still starts after its
- * database.
+ * The dependencies of the jobs that a starting compose service depends on. For example, an application names
+ * only its migration job, and that job names the database. docker compose runs the job again at each start,
+ * so the application always starts after the database. swarmd may not run the job again, so the application
+ * waits for the database itself.
  */
 function dependenciesOfJobs(view: StateView, service: Service): readonly Dependency[] {
   // `runs` is the spec version that keeps running during the wait, or 0 if there is none.
@@ -80,8 +81,9 @@ function reasonToWait(
   const service = findDependency(full => view.serviceByName(full), spec, name);
   if (service === undefined) {
     const text = `service ${fullNames(spec, name)[0]}, which does not exist`;
-    // A client may be about to create the dependency. But the services of a project are created together,
-    // so `down` has removed a missing one, or `--no-deps` has left it out.
+    // Wait for a missing service, because a client may be about to create it. A compose service does not
+    // wait: a project's services are created together, so `down` has removed this one, or `--no-deps` has
+    // left it out.
     return optional || readService(spec).isCompose ? null : { text, isInVain: false };
   }
   const shown = service.spec.Name;
@@ -152,7 +154,8 @@ function failureOf(view: StateView, service: Service, nowMs: number): string | n
   const state = updateStatus?.state ?? "";
   if (state.endsWith("paused")) return `its ${updateStatus?.message}`;
   if (view.tasksOfService(service.id).some(task => isWanted(task.desiredState))) return null;
-  // Having no live task is not enough: a service that was just started has only its earlier tasks.
+  // Having no live task is not yet a failure: a service that was just started again has only ended tasks
+  // until the next plan. It has failed only if the restart policy has given up on a slot.
   const draft = new ServiceDraft(view, service, { nowMs, ids: NO_IDS });
   if (!draft.slots().some(slot => isExhausted(draft, slot))) return null;
   return `its tasks have exited${lastError(view, service)} (${again})`;

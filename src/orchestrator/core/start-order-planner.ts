@@ -25,8 +25,11 @@ import { waitText } from "./start-conditions.ts";
 const SETTLE_MS = 3_000;
 
 /**
- * Ends the wait of services that start after others, and records the reason until then. The
- * allocator keeps the tasks of a waiting service in state NEW, so they use no resources.
+ * Ends the wait of services that start after others (`swarmd.after`, `depends_on`), and records the reason
+ * until then. The allocator keeps the tasks of a waiting service in state NEW, so they use no resources.
+ *
+ * A service waits while it has a `startWait`. Its field `runs` is the spec version that keeps running
+ * meanwhile, or 0 if there is none.
  */
 export class StartOrderPlanner implements Planner {
   readonly name = "start-order";
@@ -62,7 +65,7 @@ export class StartOrderPlanner implements Planner {
     if (service === undefined || service.pendingDelete || wait === null) return EMPTY_PLAN;
     const reason = waitText(view, service, nowMs);
     if (reason !== null) return waitingPlan(view, service, { ...wait, reason }, nowMs);
-    // The services of a compose project change in one transaction.
+    // A compose project needs no `SETTLE_MS`, because all its services change in one transaction.
     const mayBeEarly = service.specVersion > 1 && !readService(service.spec).isCompose;
     if (mayBeEarly && elapsedMs(nowMs, wait.sinceMs) < SETTLE_MS) {
       const plan = waitingPlan(view, service, { ...wait, reason: waitReason("settle", {}) }, nowMs);
@@ -73,7 +76,9 @@ export class StartOrderPlanner implements Planner {
     return { ...EMPTY_PLAN, changes: [patchOf("services", service, fields)] };
   }
 
-  /** Ids of the services that wait for the one with this name, also through jobs. */
+  /**
+   * The ids of the waiting services that depend on the one with this name, or on a job that depends on it.
+   */
   #servicesAwaiting(view: StateView, name: string): readonly string[] {
     if (this.#waiting.size === 0) return [];
     const names = new Set([name]);
@@ -118,7 +123,6 @@ function isNew({ desiredState, status }: Task): boolean {
  * The service with the spec that its tasks have now. While an update waits, this is the old spec.
  */
 export function withRunningSpec(view: StateView, service: Service): Service {
-  // `runs` is the spec version that keeps running during the wait, or 0 if there is none.
   const runs = service.startWait?.runs ?? 0;
   const old = view.table("serviceSpecs").get(specRowId(service.id, runs));
   if (old === undefined) return service;
@@ -128,8 +132,8 @@ export function withRunningSpec(view: StateView, service: Service): Service {
 }
 
 /**
- * The spec without the replicas that a waiting compose release adds. They would run the old code, perhaps
- * on the first replica's volume.
+ * The new spec, but with no more replicas than the service has now. If a waiting compose deployment adds
+ * replicas, they would otherwise start with the old code, perhaps on the first replica's volume.
  */
 function withoutAddedReplicas(
   view: StateView,

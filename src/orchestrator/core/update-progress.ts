@@ -17,6 +17,9 @@ import { keptHomeOf } from "./slot-home.ts";
  * Derives the progress of an update from the tasks, so that a new leader can continue it. A slot is "dirty"
  * while it still needs a task of the new spec. Each updated slot is judged by its first new task, which has
  * "settled" once it runs, has ended or has missed its deadline.
+ *
+ * After that, a task is watched for the *monitor period* (`--update-monitor`), in which its end counts as a
+ * failure. In a *canary phase*, one slot is updated and watched before all others.
  */
 
 /** The result of the first new task of a slot. */
@@ -24,16 +27,24 @@ export interface SlotResult {
   readonly task: Task;
   /** The time when the task reached RUNNING, ended or took too long. Null while it is starting. */
   readonly settledAtMs: number | null;
-  /** When the delay and monitor periods begin: at `settledAtMs`, or after a break in the leader's watch. */
+  /**
+   * When the delay and monitor periods begin. This is `settledAtMs`, unless the leader has watched the task
+   * only since a later time, for example because it was elected then.
+   */
   readonly watchedFromMs: number;
   /**
    * The time at which the task will have taken too long to start. Infinity without a limit, or
    * while it cannot start yet.
    */
   readonly stuckAtMs: number;
-  /** Null if the task has not failed. */
+  /**
+   * "ended": the task ended before its monitor period was over. "stuck": it missed its deadline. "site": it
+   * gave bad answers to the HTTP checks of its site. Null if the task has not failed.
+   */
   readonly failure: "ended" | "stuck" | "site" | null;
-  /** The task has missed its deadline, but the update keeps waiting for it (migrations.ts). */
+  /**
+   * The task has missed its deadline, but may be migrating a database, so the update keeps waiting for it.
+   */
   readonly isOverdue?: true;
 }
 
@@ -138,7 +149,8 @@ function startableAtMs(draft: ServiceDraft, slot: Slot, task: Task): number {
   // The task waits for the node of its slot, which is not the fault of the new spec.
   if (isUnplaced(task) && awaitsHome(draft, task)) return Number.POSITIVE_INFINITY;
   const older = slot.tasks.filter(other => compareByAge(other, task) < 0);
-  // The home may have returned a moment ago, and the scheduler runs after this planner.
+  // The node with the task's data may have returned a moment ago, and the scheduler has had no turn since. So
+  // the deadline also begins anew with the last change of that node.
   const home = isUnplaced(task) ? homeOfData(draft, task) : undefined;
   return draft.deadlineFromMs([
     task.createdAtMs,
@@ -175,7 +187,11 @@ function judgedTask(draft: ServiceDraft, slot: Slot, policy: UpdatePolicy): Task
   return tasks.find(task => !hasEndedUnseen(draft, task, policy)) ?? tasks.at(-1);
 }
 
-/** Whether the task outlasted the monitor period only by its stored times, without the leader watching. */
+/**
+ * Whether the task's end says nothing about the spec. By its stored times it ran for longer than the monitor
+ * period, but the leader did not watch it for that long. For example, its node was cut off, and reported the
+ * end only when it returned.
+ */
 function hasEndedUnseen(draft: ServiceDraft, task: Task, { monitorMs }: UpdatePolicy): boolean {
   if (!endedByItself(task) || ranMs(task) <= monitorMs) return false;
   // If the leader had watched the whole period, the canary phase would be over.
@@ -189,9 +205,9 @@ function mayBeJudged(task: Task): boolean {
 }
 
 /**
- * The tasks of the slot that the reaper must keep for a running update: the judged task, and the task
- * that it replaced. Either of the first two new tasks may be judged, depending on their nodes, so both
- * are kept.
+ * The tasks of the slot that must not be deleted as old history while an update runs: the judged task, and
+ * the task that it replaced. If the first new task is lost with its node, the second one is judged instead,
+ * so both are kept.
  */
 export function evidenceOf(check: DirtyCheck, slot: Slot): readonly (Task | undefined)[] {
   const first = slot.tasks
@@ -203,6 +219,11 @@ export function evidenceOf(check: DirtyCheck, slot: Slot): readonly (Task | unde
   return [judged, ...first, slot.tasks.findLast(isReplaced)];
 }
 
+/**
+ * Judges one new task. The cases are, in this order: it failed its site's checks, it ended by itself, it has
+ * reached RUNNING, it was stopped before that, or it is still starting. A starting task fails at its
+ * deadline, unless it may be migrating a database.
+ */
 function resultIn(draft: ServiceDraft, slot: Slot, task: Task, policy: UpdatePolicy): SlotResult {
   const stuckAtMs = startableAtMs(draft, slot, task) + policy.deadlineMs;
   const { runningSinceMs, endedAtMs } = task;
@@ -214,7 +235,8 @@ function resultIn(draft: ServiceDraft, slot: Slot, task: Task, policy: UpdatePol
   if (task.siteFailure !== undefined) return settled(runningSinceMs || task.createdAtMs, "site");
   if (endedByItself(task)) {
     const early = runningSinceMs === 0 || endedAtMs - runningSinceMs <= policy.monitorMs;
-    // Swarm mode counts every early exit as a failure. A compose service may be a step that exits cleanly.
+    // Swarm mode counts every early exit as a failure. A compose service may be meant to do its work once and
+    // exit with 0, so its exit counts only if it crashed, or if it is a server that should always run.
     const spec = draft.specOf(task.specVersion);
     const { isCompose, startsFirst } = readService(spec);
     const isServer = startsFirst && lifetimeOf(spec) === "always";

@@ -99,7 +99,8 @@ export function planUpdate(draft: ServiceDraft, updatable: ReadonlySet<string> |
   const context = { policy: step.policy, free: new FreePlaces(draft) };
   const isCanaryPhase = canary !== null;
   advance(draft, context, step.progress, isCanaryPhase);
-  // A canary phase is shown only if other slots wait for the canary, or if the phase has already begun.
+  // Users see a canary phase only if other slots wait for the canary, or if it was already shown
+  // (`isOnTrial`).
   const isAwaited = (): boolean =>
     draft.service.updateStatus?.isOnTrial === true ||
     measureProgress(draft, check, policy, updatableSlots()).dirty.length > 0;
@@ -193,9 +194,10 @@ function mayStayBeside(
   if (isPrepared(task) && isDeadlocked(draft)) return false;
   const isOldUseful = draft.isStateful || isRunning(old);
   if (policy.order === "prepare-first" && (isPrepared(task) || !isOldUseful)) return false;
-  // The successor has a node, or does not compete for one. Otherwise the old task stops if only its place
-  // would do.
+  // The old task stays if the successor already has a node, or if the service's tasks never compete for room.
   if (!free.limited || !isUnplaced(task)) return true;
+  // The successor still waits for a node. The old task stops if, after a short wait, there is no free place
+  // and its own place would fit the successor.
   const sinceMs = elapsedMs(draft.nowMs, task.createdAtMs);
   const home = task.nodeId || keptHomeOf(draft, task.slot);
   if (sinceMs >= NO_NODE_AFTER_MS && !free.has(home) && free.fitsInPlaceOf(old)) return false;
@@ -212,7 +214,10 @@ function reusesContainer(draft: ServiceDraft, { specVersion, nodeId, slot }: Tas
   return sameContainers(draft.specOf(specVersion), spec, slot);
 }
 
-/** Whether no new task can start before all old ones have ended. */
+/**
+ * Whether the new tasks wait for a volume that another service still uses, while that service in turn waits
+ * for this one (handover.ts). Then no new task can start before all old ones have ended.
+ */
 function isDeadlocked(draft: ServiceDraft): boolean {
   if (draft.formerWriter === null) return false;
   // Poll, because a change of any service in the chain can close the cycle.
@@ -289,9 +294,10 @@ function reasonOf(view: StateView, { task, failure }: SlotResult, policy: Update
 }
 
 /**
- * The spec for an automatic rollback: the previous spec. Scripts may have removed its secrets or configs
- * right after the deployment. Their successors are then used instead, but only if no old task still
- * serves, because a successor may be the cause of the failure.
+ * The spec for an automatic rollback: the previous spec. A deploy script may have replaced a secret or config
+ * with a new one, and removed the old one at once. The previous spec then gets the new one instead, but only
+ * if no old task still serves. If one does, `rollBack` pauses the update rather than risk that task, because
+ * the new secret may be the cause of the failure.
  */
 function specToReturnTo({ view, service }: ServiceDraft): NamedSpec | null {
   const { id, previousSpec, spec } = service;
@@ -337,7 +343,13 @@ function rollBack(draft: ServiceDraft, reason: string): void {
   draft.note("service", draft.service.id, message);
 }
 
-/** Replaces the next dirty slots as far as parallelism and delay allow, or finishes the update. */
+/**
+ * Replaces the next dirty slots, or finishes the update if none is left.
+ *
+ * `limit` is the number of slots that may be in progress at once, `busy` counts those that are, and
+ * `capacity` is the rest. The limit is the policy's parallelism, with two exceptions that are explained
+ * below.
+ */
 function advance(
   draft: ServiceDraft,
   context: UpdateContext,
@@ -362,7 +374,8 @@ function advance(
       }
     }
   }
-  // Stateful replicas stop one at a time, so wait for a scale-down. It may also remove the canary.
+  // The replicas of a stateful service stop one at a time, so the update waits while a scale-down is stopping
+  // some. The scale-down may also remove the slot that would be the canary.
   const isBlocked = draft.isStateful && isScalingDown(draft);
   // A task that reuses its container must stop first, so such slots go one at a time.
   const isRestart = progress.dirty.some(slot =>
@@ -372,11 +385,13 @@ function advance(
   // If no new task can start before all old ones have ended, all slots are replaced at once.
   const limit = progress.dirty.length > 0 && isDeadlocked(draft) ? Infinity : parallelism;
   const capacity = isBlocked ? 0 : Math.max(0, limit - busy);
+  // Skip a slot whose host cannot start containers, if no other host could take the task.
   const isDue = (slot: Slot): boolean => !awaitsRecovery(draft, slot);
   const next = draft.isStateful
     ? nextToUpdate(draft, progress.dirty, capacity).filter(isDue)
     : idleFirst(draft.view, progress.dirty.filter(isDue)).slice(0, capacity);
-  // Broken replicas of a stateful service exceed the parallelism, but not in a canary phase.
+  // For a stateful service, `next` includes all replicas that do not run, even beyond the capacity. In a
+  // canary phase the capacity limits them too, so that only the canary gets the untested version.
   for (const slot of isCanaryPhase ? next.slice(0, capacity) : next)
     replaceSlot(draft, context, slot);
   if (progress.dirty.length === 0 && busy === 0 && !isCanaryPhase)
@@ -425,7 +440,12 @@ function awaitsImage(draft: ServiceDraft, task: Task): boolean {
 }
 
 /**
- * Creates the slot's new task, and stops its old tasks except one that may run until the new one is ready.
+ * Creates the slot's new task, and stops its old tasks. One of them, `old`, keeps running for now if all of
+ * this holds:
+ * - The order is not stop-first, and the new task does not need the place of the old one (`mayOverlap`).
+ * - With prepare-first and a service that is not stateful, the only purpose is to keep serving while the new
+ *   image is pulled (`isImageCheck`). So the image must differ, and the new task must be sure to get the same
+ *   node (`staysInPlace`). A rollback does not need the same node.
  */
 function replaceSlot(draft: ServiceDraft, { policy, free }: UpdateContext, slot: Slot): void {
   const wanted = wantedOf(slot);
@@ -443,7 +463,8 @@ function replaceSlot(draft: ServiceDraft, { policy, free }: UpdateContext, slot:
   const lacksRoom = free.limited && old !== undefined && !free.take(home);
   // The old task stops first if the new one needs its place.
   const mayOverlap = policy.order !== "stop-first" && !(lacksRoom && free.fitsInPlaceOf(old));
-  // Keeping the old task must not push its successor to another host, or hold another service's port.
+  // If the old task kept running, the scheduler might put its successor on another host. That cannot happen
+  // if there is room for both, and the successor is tied to this node or there is no other.
   const staysInPlace = !lacksRoom && (home === old?.nodeId || draft.view.table("nodes").size === 1);
   const mayWait =
     !isImageCheck || staysInPlace || draft.service.updateStatus?.state === "rollback_started";

@@ -66,7 +66,8 @@ function keysOf(event: RowEvent, view: StateView): Iterable<string> {
   }
   if (table === "tasks") return keysOfTask(view, before, after);
   if (table === "volumes") return servicesOfVolumes(view, [(after ?? before)?.name ?? ""]);
-  // The last manager may have been upgraded or removed.
+  // Some records wait until all managers can read them. That may now be so, if the last manager of an older
+  // release was upgraded or removed.
   const isUpgrade =
     table === "nodes" && String(before?.stateFeatures) !== String(after?.stateFeatures);
   return isUpgrade || (table === "members" && after === null) ? allKeys(view) : [];
@@ -109,7 +110,8 @@ function runsOf(view: StateView, service: Service): Runs {
     if (view.table("nodes").get(task.nodeId) === undefined) continue;
     for (const name of recordedNames(view, service, task)) {
       const known = recordOn(view, task.nodeId, name);
-      // The slot was released from this node after that task, so the task no longer makes it a home.
+      // The user has released the slot from this node, giving up its data. That was after this task ran, so
+      // the task must not make the node a home again.
       if (known !== undefined && readVolume(known).releasedTask === task.id) continue;
       const nodes = runs.get(name) ?? new Map<string, Task>();
       if (!nodes.has(task.nodeId)) runs.set(name, nodes.set(task.nodeId, task));
@@ -138,12 +140,14 @@ function recordedNames(view: StateView, service: Service, task: Task): readonly 
 }
 
 /**
- * Records a home wherever the service last used a volume, and updates the volume's records on other nodes.
+ * Compares the records with the nodes on which the service's tasks last used each volume (`used`). Each such
+ * node becomes a home. A record on any other node is marked as left behind if its copy is no longer in use,
+ * and otherwise only follows the labels of its owner. Global services and disposable data need no records.
  */
 function planRecords(view: StateView, id: string): Plan {
   const service = view.table("services").get(id);
   if (service === undefined) return EMPTY_PLAN;
-  // Do this for a removed service too, because a rollback may have interrupted its initialization.
+  // Do this for a removed service too: a rollback may have removed it while it was creating its database.
   const failedInits = recordFailedInits(view, service);
   if (failedInits.length > 0 || service.pendingDelete)
     return { ...EMPTY_PLAN, changes: failedInits };
@@ -172,6 +176,10 @@ function planRecords(view: StateView, id: string): Plan {
   return { ...EMPTY_PLAN, changes };
 }
 
+/**
+ * Notes in a volume's record that a task has failed while it created a database there, because that data may
+ * be incomplete. The task is marked too, so that the note does not return after a user has cleared it.
+ */
 function recordFailedInits(view: StateView, { id }: Service): readonly Change[] {
   return view.tasksOfService(id).flatMap(task => {
     if (!task.status.hasFailedInit || task.isFailedInitRecorded) return [];
@@ -186,8 +194,9 @@ function recordFailedInits(view: StateView, { id }: Service): readonly Change[] 
 }
 
 /**
- * Whether the volume is kept, and tasks have used it on a node that is not its home. Such a task may have
- * started before another service got the label that keeps the volume.
+ * Whether the volume is kept, and tasks have used it on a node that is not its home. For example, a task
+ * started elsewhere with an empty volume, just before another service got the label that keeps the volume.
+ * That copy must not become a home.
  */
 function isKeptElsewhere(view: StateView, name: string, nodes: ReadonlyMap<string, Task>): boolean {
   const homes = homesOf(view, name);
@@ -195,7 +204,10 @@ function isKeptElsewhere(view: StateView, name: string, nodes: ReadonlyMap<strin
   return homes.length > 0 && isElsewhere && isKept(view, name);
 }
 
-/** Deletes the records of the service's volumes, unless they are remote, kept, or note lost writes. */
+/**
+ * Deletes the records of the service's volumes. A record stays if the volume is remote or kept, or if its
+ * copy has writes that a failover has lost and that exist nowhere else.
+ */
 function recordDeletions(view: StateView, service: Service): readonly Change[] {
   return [...mountedNames(service).keys()]
     .flatMap(name => view.volumesNamed(name))
@@ -225,7 +237,10 @@ function ownerOf(view: StateView, { serviceName, name }: SlotVolume): Service | 
   return owner !== undefined && mountedNames(owner).has(name) ? owner : undefined;
 }
 
-/** Makes the task's node a home of the volume. */
+/**
+ * Makes the task's node a home of the volume. If it already is one, decides whether this service becomes the
+ * owner of the record. Each early return leaves the record as it is.
+ */
 function recordHome(
   view: StateView,
   service: Service,
@@ -247,7 +262,8 @@ function recordHome(
   // The services of a stack are removed one by one. The last of them must not make a kept volume plain.
   const isOwnerRemoved = view.serviceByName(known.serviceName) === undefined;
   if (isOwnerRemoved && kind === "plain" && readVolume(known).owner !== "plain") return [];
-  // Otherwise two services that no longer mount the volume would keep taking its record from each other.
+  // A service that no longer mounts the volume does not take the record from another service. If neither
+  // mounted it, they would keep taking it from each other.
   if (!isOwn && !isOwnerRemoved && kind !== "stateful" && !mountedNames(service).has(name))
     return [];
   const isSame =
@@ -284,8 +300,8 @@ function kindChanges(view: StateView, service: Service, volume: SlotVolume): rea
   const { state, owner: recordedKind } = readVolume(volume);
   const isOwn = row.serviceName === service.spec.Name && state !== "remote";
   const isNodeRemoved = view.table("nodes").get(row.nodeId) === undefined;
-  // Leave such a record plain. Scripts remove kept volumes that were left behind, and this volume may
-  // hold the only copy of its data.
+  // A plain copy that was left behind does not become kept when the service gets the label later. Scripts
+  // remove kept volumes that were left behind, and this one may hold the only copy of its data.
   const isLeftBehind = recordedKind === "plain" && state !== "home";
   if (!isOwn || isNodeRemoved || isLeftBehind || recordedKind === kindOf(service)) return [];
   return [putVolume(view, { ...row, ...ownedBy(kindOf(service)) })];

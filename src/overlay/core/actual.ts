@@ -3,9 +3,11 @@ import { hostGateway, hostOfGateway, indexOfMac, TUNNEL_DEVICE } from "./names.t
 import type { TunnelConfig } from "./plan.ts";
 
 /**
- * Parses the JSON of `ip -j` and `bridge -j` into the terms of a plan. The output may contain other
- * listings too, which are recognised by their fields. Each host has an *index*, a number from which the MAC
- * address of its tunnel device and its gateway address are derived.
+ * Reads what a network's namespace contains, by parsing the JSON of `ip -j` and `bridge -j`. One text may
+ * hold the output of several commands, so each parser recognises its rows by their fields.
+ *
+ * `vx0` is the namespace's VXLAN device, the *tunnel*. Each host has an *index*, a number from which the MAC
+ * address of its tunnel and its gateway address are derived.
  */
 
 type Row = Readonly<Record<string, unknown>>;
@@ -98,7 +100,9 @@ export function parseFdb(json: string, known: ReadonlySet<number>): ReadonlyMap<
   return peers;
 }
 
-/** `ip -j addr show dev lo`: addresses except those of loopback itself. */
+/**
+ * `ip -j addr show dev lo`: the virtual addresses of services and the network's gateways, which are on `lo`.
+ */
 export function parseVips(json: string): ReadonlySet<string> {
   const infos = rowsOf(json).find(row => "addr_info" in row)?.["addr_info"];
   const addrs = Array.isArray(infos) ? (infos as Row[]).map(info => String(info["local"])) : [];

@@ -13,7 +13,10 @@ import type { NetworkTable } from "./table.ts";
  */
 export interface Waits {
   readonly destinations: readonly Destination[];
-  /** Local tasks, each with its own service's virtual address. Their connections to it are never held. */
+  /**
+   * The local tasks of the services that wait, each with its own service's virtual address. A task's
+   * connections to its own service are never held back.
+   */
   readonly members: readonly { readonly addr: string; readonly vip: string }[];
 }
 
@@ -73,9 +76,9 @@ interface WaitPlan {
 }
 
 /**
- * The `nft` commands that change `before` into the plan. Each destination has a time-out in the kernel,
- * so it expires without the daemon. The sets are refilled, because deleting an expired element would
- * fail.
+ * The `nft` commands that change the sets `waiting` and `members` (nft.ts) from `before` to the plan. Each
+ * destination has a time-out in the kernel, so it expires without the daemon. The sets are emptied and filled
+ * again, because deleting a single element would fail if it had already expired.
  */
 export function waitScript(before: Waits, plan: WaitPlan, nowMs: number): string {
   if (deepEqual(before, plan.waits)) return "";

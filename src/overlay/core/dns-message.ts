@@ -95,8 +95,12 @@ function readName(message: Uint8Array): { readonly text: string; readonly end: n
   }
 }
 
-/** The size in an OPT record directly after the question, else the limit without EDNS. */
+/**
+ * The longest datagram that the client accepts. A client with EDNS states it in an OPT record, which is
+ * looked for only at `at`, directly after the question. Otherwise the limit is 512 bytes.
+ */
 function ednsBytes(view: DataView, at: number): number {
+  // The header's counts of answers, authority records and additional records are at bytes 6, 8 and 10.
   const hasOnlyAdditional = view.getUint16(6) + view.getUint16(8) === 0 && view.getUint16(10) > 0;
   if (!hasOnlyAdditional || at + 5 > view.byteLength) return MAX_UDP_BYTES;
   // An OPT record has an empty name of one byte, its type, and then the size.
@@ -159,6 +163,7 @@ function whatFits(
 
 function encodeRecord(record: AnswerRecord, ttlS: number): Uint8Array {
   const data = record.type === TYPE.ptr ? encodeName(record.name) : encodeAddress(record.addr);
+  // A record begins with its name, type, class, lifetime and the length of its data (RFC 1035 section 4.1.3).
   const head = new Uint8Array(12);
   const view = new DataView(head.buffer);
   view.setUint16(0, NAME_POINTER);

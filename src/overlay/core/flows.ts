@@ -26,6 +26,10 @@ export type IsStranded = (flows: FlowGroup) => boolean;
 /**
  * An awk program that turns the output of `conntrack -L` into one line for each group. There may be
  * hundreds of thousands of clients, but there are few groups.
+ *
+ * A line of conntrack has `src`, `dst`, `sport` and `dport` twice: for the request, and then for the reply.
+ * So the first destination is what the client asked for, and the second source is the server. The line
+ * `failed` is added by kernel/flows.ts if conntrack fails.
  */
 export const GROUP_FLOWS = `/^failed$/ { exit 1 }
 {
@@ -57,7 +61,8 @@ export function selectFlows({ address, port, server, serverPort }: FlowGroup): s
 
 /** Finds stranded flows in a network's namespace: their server is not a current backend. */
 export function strandedIn({ ingress, ports, vips }: NetworkPlan): IsStranded {
-  // In an ordinary network, only flows to a service's virtual address (`vips`) may be translated.
+  // In an ordinary network, a flow to a service's virtual address (`vips`) must lead to one of its backends.
+  // A flow to any other address must not be translated at all.
   if (!ingress) {
     return ({ address, server }) => {
       const backends = vips.get(address);

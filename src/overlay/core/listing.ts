@@ -6,6 +6,9 @@ import type { Rules, RulesByFamily } from "./program.ts";
  * Compares the output of `nft -s list table` with the rules that swarmd has programmed, for audits. The
  * elements of sets and maps are compared with the plan. nft rewrites the text of chains, so they are
  * compared with the first listing after the table was loaded. nft.ts explains the names of the maps.
+ *
+ * A *distributing chain*, such as `n3`, picks one of 3 backends for a connection. These chains are added as
+ * they are needed, so they are compared with each other instead.
  */
 
 /** The part of a listing that stays the same as long as the table exists. */
@@ -118,8 +121,8 @@ const PROTOCOLS: ReadonlyMap<string, string> = new Map([
 const ZONE = /^((?:[0-9a-f]{2}:){5}[0-9a-f]{2}) : (\d{1,5})$/;
 
 /**
- * Maps a zone and its byte-swapped form to one number. nftables 0.9 swaps the two bytes when it loads a
- * zone, which is harmless because the zones of all hosts still differ.
+ * Maps the number of a conntrack zone and its byte-swapped form to one number. nftables 0.9 swaps the two
+ * bytes when it loads a zone. That is harmless, because each host still has a zone of its own.
  */
 function normalizeZone(zone: number): number {
   return Math.min(zone, ((zone & 0xff) << 8) | (zone >> 8));
