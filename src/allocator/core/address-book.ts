@@ -34,10 +34,16 @@ export interface AddressRequest {
 type Pools = Readonly<Record<IpFamily, AddressPool>>;
 
 /**
- * Knows the owner of each address on each network. The allocator's planners share it. An owner is the id of
- * a service (for its virtual addresses), the id of a task, or `SERVICE_ID.SLOT` for a stateful replica. A
- * task owns its addresses until it ends, and while its container waits for a successor. An address that a
- * plan assigns stays with its owner until the owner's row is deleted, so the next plan assigns the same one.
+ * Knows the owner of each address on each network. The allocator's planners share it. An owner is the id of a
+ * service (for its virtual addresses), the id of a task, or `SERVICE_ID.SLOT` for a stateful replica, whose
+ * addresses pass from each task of the slot to the next.
+ *
+ * A task owns its addresses until it ends, or longer if the replica's next task will reuse its stopped
+ * container. "Take" assigns an address for a plan, and "hold" records one that a stored row already lists. An
+ * address is taken before the plan is committed, so a repeated plan assigns the same one.
+ *
+ * A label of a service can ask for a fixed address. That address is "reserved": no other service gets it,
+ * even while it has no owner.
  */
 export class AddressBook implements PlannerCache {
   readonly #pools = new Map<string, Pools>();
@@ -52,6 +58,8 @@ export class AddressBook implements PlannerCache {
     this.#pools.clear();
     this.#owners.clear();
     this.#reserved = null;
+    // The first owner to hold an address keeps it. The row of an ended task may list an address that was
+    // assigned again, so live tasks come before ended ones.
     for (const service of view.table("services").all()) this.#holdService(view, service);
     const tasks = [...view.table("tasks").all()];
     for (const task of tasks) if (!isTerminal(task.status.state)) this.#holdTask(view, task);
@@ -87,7 +95,7 @@ export class AddressBook implements PlannerCache {
   }
 
   /**
-   * Returns an address (CIDR) for the owner: the present one if it fits the wish, else a new one.
+   * Returns an address (CIDR) for the owner: the one it has if that satisfies the request, else a new one.
    */
   take(view: StateView, owner: string, request: AddressRequest): Allocation<string> {
     const { networkId, family, exactly } = request;
@@ -116,8 +124,8 @@ export class AddressBook implements PlannerCache {
     if (network === undefined) return waitReason("noNetwork", { network: networkId });
     const found = this.#poolsOf(view, network)[family].lookUp(address);
     if (found === null) return refusal(view, network, address, null);
-    // The address is available if the service has it already, or if its owner is being removed. But it must
-    // not be reserved for another service.
+    // Two things make the address unavailable: an owner of another service, unless that service is being
+    // removed, and a reservation for another service.
     const { owner, reservedFor } = found;
     const isOwn = owner !== null && (isVip ? owner : serviceOf(view, owner)) === serviceId;
     const isBusy = owner !== null && !isLeaving(view, owner);
@@ -149,12 +157,12 @@ export class AddressBook implements PlannerCache {
     this.#releaseAll(id);
   }
 
-  /** Releases an address whose owner was lost and cannot release it. */
+  /** Releases an address of a task on a node that is down, which cannot report the task's end. */
   takeFrom(owner: string, networkId: string, cidr: string): void {
     this.#releaseExcept(owner, held => held.networkId !== networkId || held.cidr !== cidr);
   }
 
-  /** Releases the owner's addresses on all other networks. */
+  /** Releases the owner's addresses on all networks except these. Returns whether there were any. */
   keepNetworks(owner: string, networkIds: ReadonlySet<string>): boolean {
     return this.#releaseExcept(owner, ({ networkId }) => networkIds.has(networkId));
   }
@@ -182,6 +190,7 @@ export class AddressBook implements PlannerCache {
     return (exactly === undefined ? own[0] : own.find(isRequested))?.cidr;
   }
 
+  /** Updates the service's reservations and virtual addresses. Returns whether any may have become free. */
   #observeService(before: Service | null, after: Service | null, view: StateView): boolean {
     const id = after?.id ?? before?.id ?? "";
     const isSame = after?.spec === before?.spec && after?.pendingDelete === before?.pendingDelete;
@@ -212,6 +221,9 @@ export class AddressBook implements PlannerCache {
     return freed;
   }
 
+  /**
+   * Holds the addresses of a live task, and releases those of an ended one. Returns whether any became free.
+   */
   #observeTask(before: Task | null, after: Task | null, view: StateView): boolean {
     const task = after ?? before;
     if (task === null) return false;
@@ -221,7 +233,7 @@ export class AddressBook implements PlannerCache {
     }
     if (after !== null && keepsAddresses(view, after)) return false;
     if (task.stateful !== true) return this.#releaseAll(task.id);
-    // The slot keeps its addresses between two tasks.
+    // A stateful slot keeps its addresses between two tasks, until the row of its last task is deleted.
     const isLast =
       after === null &&
       !slotMates(task, view.tasksOfService(task.serviceId)).some(({ stateful }) => stateful);
@@ -248,6 +260,7 @@ export class AddressBook implements PlannerCache {
     }
   }
 
+  /** Records an address that the owner's row lists, unless it has been assigned to another owner since. */
   #hold(view: StateView, owner: string, held: Held): void {
     if (this.#heldOn(owner, held.networkId).some(({ cidr }) => cidr === held.cidr)) return;
     const network = view.table("networks").get(held.networkId);
@@ -272,6 +285,7 @@ export class AddressBook implements PlannerCache {
     return freed;
   }
 
+  /** The network's pools. They are built on first use, and again after the network has changed. */
   #poolsOf(view: StateView, network: Network): Pools {
     const known = this.#pools.get(network.id);
     if (known !== undefined) return known;
@@ -307,6 +321,7 @@ function exhausted({ spec }: Network, family: IpFamily, held: number): string {
   return waitReason("noAddress", values);
 }
 
+/** Why the address cannot be assigned. A null `owner` means that the network never assigns it. */
 function refusal(view: StateView, network: Network, address: string, owner: string | null): string {
   const { spec, subnets } = network;
   if (owner === null) {

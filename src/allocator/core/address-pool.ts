@@ -21,7 +21,7 @@ interface Range {
 
 /** The requested address is not available. */
 export interface Refusal {
-  /** The owner of the address. Null if this pool does not assign the address at all. */
+  /** The owner of the address, or the service that has reserved it. Null if this pool never assigns it. */
   readonly owner: string | null;
 }
 
@@ -41,6 +41,7 @@ export class AddressPool {
    * them.
    */
   readonly #reservations = new Map<bigint, string>();
+  /** The search for a free address continues after this one: the last taken, or a higher one that is held. */
   #last = 0n;
 
   constructor(network: Network, family: IpFamily) {
@@ -89,6 +90,7 @@ export class AddressPool {
     const address = addressOf(text);
     const range = address === null ? undefined : this.#rangeOf(address);
     if (address === null || range === undefined) return { owner: null };
+    // A missing reservation or owner defaults to the caller's own, so it passes the tests below.
     const reservedFor = this.#reservations.get(address) ?? serviceId;
     const holder = this.#owners.get(address) ?? owner;
     if (holder !== owner) return { owner: holder };
@@ -171,7 +173,8 @@ function subnetsOf(network: Network, family: IpFamily): readonly IpNetwork[] {
 }
 
 /**
- * Leaves out the first and the last address: network and broadcast for IPv4, the router's for IPv6.
+ * Leaves out the first and the last address of the subnet. In IPv4 these are the network and broadcast
+ * addresses. In IPv6 the first is the anycast address of routers.
  */
 function withoutEnds(network: IpNetwork): Range {
   const { first, last, prefix } = fullRange(network);

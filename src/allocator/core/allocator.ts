@@ -49,7 +49,11 @@ const RETRY_MS = 30_000;
 
 const NO_EDGE_PORT = waitReason("noPort", { range: EDGE_PORTS });
 
-/** The allocator's planners. They share the address book. */
+/**
+ * The allocator's planners, which share the address book. In this file, a "fixed" address is one that a label
+ * of the service asks for. The "edge" is the reverse proxy for host names, which reaches a service through
+ * published ports of its own. An "attachment" is a task's membership in one network.
+ */
 export interface Allocators {
   readonly services: Planner;
   readonly tasks: Planner;
@@ -84,8 +88,10 @@ class ServiceAllocator implements Planner {
   }
 
   /**
-   * Plans the changed service. If ports or addresses became free, plans the waiting services too.
-   * Also plans a waiting service with a new task, because the task must show the reason.
+   * Returns the services to plan after this change:
+   * - a changed service that is not allocated;
+   * - all unallocated services, if ports or addresses have become free;
+   * - an unallocated service that has got a new task, because the task must show why it waits.
    */
   keysOf(event: RowEvent, view: StateView): Iterable<string> {
     const freed = this.#book.hasFreed(event);
@@ -204,14 +210,19 @@ class TaskAllocator implements Planner {
     this.caches = [book];
   }
 
+  /**
+   * Returns the services to plan after this change: those in `#waiting` if addresses may have become free,
+   * and a service whose own tasks may be able to get addresses now.
+   */
   keysOf(event: RowEvent, view: StateView): Iterable<string> {
     if (event.table === "networks") return [...this.#waiting];
-    // Addresses can be taken away from the tasks of a lost node.
+    // A node that goes down lets other tasks take the fixed addresses of its tasks (`#takeFromLostTasks`).
     if (event.table === "nodes") {
       const isSame = event.before?.status.state === event.after?.status.state;
       return isSame ? [] : [...this.#waiting];
     }
     if (event.table === "services") {
+      // `startWait` is set while the service waits for the services that it depends on.
       const isNewlyAllocated = event.after?.allocated === true && event.before?.allocated !== true;
       const hasStoppedWaiting =
         (event.after?.startWait ?? null) === null && event.before?.startWait;
@@ -262,7 +273,10 @@ class TaskAllocator implements Planner {
     return [...takenOver, { op: "patch", table: "tasks", id: task.id, fields }, admitted];
   }
 
-  /** Gives a pending task the addresses of its predecessor's container, once the predecessor has ended. */
+  /**
+   * Gives a pending task the addresses of the container that it will reuse. The task got other addresses at
+   * first, because its predecessor was still running in that container.
+   */
   #inheritLater(view: StateView, task: Task): Change[] {
     if (task.status.state !== "pending" || !isWanted(task.desiredState)) return [];
     const networks = this.#inherit(view, task);
@@ -270,7 +284,10 @@ class TaskAllocator implements Planner {
     return isSame ? [] : [patchOf("tasks", task, { networks })];
   }
 
-  /** The addresses of the replica's stopped container. Null if the task needs others. */
+  /**
+   * The addresses of the stopped container that the task will reuse. Null if there is no such container, or
+   * if its networks differ or its addresses have another owner now.
+   */
   #inherit(view: StateView, task: Task): readonly NetworkAttachment[] | null {
     const holder = task.stateful === true ? null : containerHolder(view, task);
     if (holder === null || !isTerminal(holder.status.state)) return null;
@@ -281,9 +298,9 @@ class TaskAllocator implements Planner {
   }
 
   /**
-   * Moves fixed addresses from a lost task to its successor, also from one of a removed service of
-   * the same name. The lost task must end, but its node cannot report the end. Stateful services need
-   * no move, because the addresses belong to the slot.
+   * Frees the task's fixed addresses if a lost task (`isLost`) still has them, and returns the changes that
+   * remove them from that task's row. The lost task may also belong to a removed service of the same name.
+   * Stateful services do not need this, because their addresses belong to the slot.
    */
   #takeFromLostTasks(view: StateView, task: Task): Change[] {
     const spec = specOfTask(view, task)?.spec;
@@ -357,7 +374,7 @@ class TaskAllocator implements Planner {
   }
 }
 
-/** Whether the task must end on a node that does not answer. Nobody can tell when it has ended. */
+/** Whether the task should end, but its node is down or removed, so nobody can tell when it has ended. */
 function isLost(view: StateView, task: Task): boolean {
   if (isWanted(task.desiredState) || isTerminal(task.status.state)) return false;
   const node = view.table("nodes").get(task.nodeId);

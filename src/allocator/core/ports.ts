@@ -30,8 +30,8 @@ export type PortAllocation =
   | { readonly ok: false; readonly message: string };
 
 /**
- * The ports of a service, with chosen numbers for those without one. A port keeps its number for
- * the same target port, so that an update does not move it.
+ * The ports of a service. The cluster chooses a number for each port of the routing mesh that has none. Such
+ * a port keeps its number as long as its target port stays the same, so an update does not move it.
  */
 export function allocatePorts(view: StateView, service: Service): PortAllocation {
   const others = [...view.table("services").all()].filter(
@@ -60,8 +60,9 @@ export function allocatePorts(view: StateView, service: Service): PortAllocation
 export const EDGE_PORTS = `${EDGE_PORT_MIN}-${EDGE_PORT_MAX}`;
 
 /**
- * Chooses the published ports through which the edge reaches the service's host names, one per target
- * port. A port keeps its number unless a user publishes that number. Null if no number is free.
+ * Chooses the published ports through which the edge (the reverse proxy for host names) reaches the service,
+ * one per target port. A port keeps its number unless a user publishes that number. Null if no number is
+ * free.
  */
 export function allocateEdgePorts(view: StateView, service: Service): readonly EdgePort[] | null {
   const routes = new HostRoutes(view).served(service.spec);
@@ -76,6 +77,7 @@ export function allocateEdgePorts(view: StateView, service: Service): readonly E
   const had = service.endpoint.edge ?? [];
   const kept = had.filter(port => targets.includes(port.target) && !used.has(port.published));
   for (const { published } of kept) used.add(published);
+  // swarmd's own ports are added last, so they are avoided for new numbers but take no kept number away.
   for (const { PublishedPort } of clusterPorts(view)) used.add(PublishedPort);
   const ports: EdgePort[] = [];
   let next = EDGE_PORT_MIN;
@@ -106,12 +108,13 @@ export function edgePortsGivingWay(view: StateView, service: Service): readonly 
 /** The numbers that the cluster chooses for the ports of one service. */
 class DynamicPorts {
   readonly #view: StateView;
+  /** The ports that are taken, as keys such as `30000/tcp`. */
   readonly #used: Set<string | null>;
   /** The numbers that the service has already, by target port. */
   readonly #had: ReadonlyMap<string, readonly PortConfig[]>;
   /** By protocol: no lower number is free. */
   readonly #next = new Map<string, number>();
-  /** The cluster's own ports, read when first needed. They are avoided only for new numbers. */
+  /** The ports that swarmd itself uses, read when first needed. They are avoided only for new numbers. */
   #reserved: ReadonlySet<string | null> | null = null;
 
   constructor(view: StateView, { endpoint }: Service, used: readonly PortConfig[]) {
