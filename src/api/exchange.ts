@@ -152,7 +152,8 @@ export class Exchange {
   }
 
   /**
-   * Returns the body as an object; an empty one for null. Throws Docker's error for other values.
+   * Returns the body as an object; an empty one for null. Throws Docker's error for other values, in which
+   * `what` is the name of the Go type, such as `swarm.Spec`.
    */
   async jsonObject(what: string): Promise<Readonly<Record<string, unknown>>> {
     const value = await this.json();

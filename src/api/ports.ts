@@ -37,7 +37,8 @@ export interface LocalNodeInfo {
 }
 
 /**
- * Docker's SwarmInitRequest after all checks, with a complete spec. The addresses are unchanged.
+ * Docker's SwarmInitRequest after all checks, with a complete spec. The addresses are still as the client
+ * sent them.
  */
 export interface InitRequest {
   readonly listenAddr: string;
@@ -71,7 +72,7 @@ export interface JoinRequest {
   readonly fromSwarm?: string;
 }
 
-/** The request of `swarmd restore`, without the file. The addresses are unchanged. */
+/** The request of `swarmd restore`, without the backup file. The addresses are as the client sent them. */
 export interface RestoreRequest {
   readonly listenAddr: string;
   readonly advertiseAddr: string;
@@ -86,8 +87,8 @@ export interface RestoreRequest {
 
 export interface ClusterFeed {
   /**
-   * Returns lines of JSON. `since` is the last index that the reader knows, null for none, and
-   * `cluster` the id of its cluster.
+   * Streams the changes of the cluster as lines of JSON. To resume, a reader passes the last index that it
+   * has seen as `since` (else null), and the id of the cluster that this index is from as `cluster`.
    */
   open(since: number | null, signal: AbortSignal, cluster?: string): AsyncIterable<string>;
 }
@@ -118,7 +119,7 @@ export interface ApiCredentialsSource {
    * on other machines has access.
    */
   current(): ApiCredentials | null;
-  /** The entry of a key, also an expired one. */
+  /** The stored access entry of a user's key, even if it has expired. */
   entryOf(key: string): AccessEntry | null;
   /** The rights of the key's user in this manager's copy of the state. None if the key is not valid. */
   rightsOf(key: string): readonly Right[];
@@ -135,7 +136,10 @@ export interface NodeLifecycle {
   /** Creates a cluster of one manager. Resolves with the node id when it leads. */
   init(request: InitRequest, signal: AbortSignal): Promise<string>;
   join(request: JoinRequest, signal: AbortSignal): Promise<void>;
-  /** Also takes the host's volumes out of the pool of standbys, or refuses. */
+  /**
+   * Leaves the cluster. Also moves this host's volumes out of the pool, the storage for volumes with a
+   * standby (docs/design/pool.md), and refuses to leave if that is not possible.
+   */
   leave(force: boolean, signal: AbortSignal): Promise<void>;
   /** Empties the pool on a host that has left already. Resolves with whether the pool had volumes. */
   finishLeaving(signal: AbortSignal): Promise<boolean>;

@@ -14,12 +14,13 @@ import type { Route } from "./http/router.ts";
  */
 
 /**
- * Who may send a request. Admins of the cluster and users of the socket may send all.
+ * Who may send a request. Admins of the cluster and users of the socket may send all. For other users:
  *
  * - `operations`: the access rules of the operations that the route runs decide.
- * - a role: users who have that role in any project. The route must show only what belongs to them.
- *   `admin` allows only admins of the cluster.
- * - `unknown`: other users get "not found", because `docker inspect` tries every kind of object.
+ * - a role: users who have that role in any project. The route must show only what belongs to them. `admin`
+ *   allows only admins of the cluster.
+ * - `unknown`: they get "not found" instead of a refusal, so that `docker inspect` continues with the next
+ *   kind of object.
  */
 export type RequestRule = Role | "operations" | "unknown";
 
@@ -30,7 +31,7 @@ export interface RouteTraits {
   readonly access: RequestRule;
   /** Whether accepted requests get a line in the audit log. By default all but GET and HEAD do. */
   readonly isLogged?: boolean;
-  /** The page of `swarmd ui` may send it: always, or only with `--write`. */
+  /** Whether the web UI (`swarmd ui`) may send it: `read` always, `write` only with `--write`. */
   readonly page?: "read" | "write";
   /** For the reference (`npm run docs`). Every route that Docker does not have needs it. */
   readonly help?: string;

@@ -29,8 +29,9 @@ interface Issued extends CertificateInputs {
 }
 
 /**
- * The server certificate that this manager shows to remote users. All managers have the root's key, so
- * each signs its own certificate and keeps it in memory. It is replaced when the managers change.
+ * The server certificate that this manager shows to remote users. It is signed by the access root, the CA
+ * that also signs the users' certificates. All managers have the root's key, so each signs its own
+ * certificate and keeps it in memory. It is replaced when the names or addresses of the managers change.
  */
 export class OwnApiCredentials implements ApiCredentialsSource {
   readonly #deps: { readonly clock: Clock; readonly rng: Rng };
@@ -73,6 +74,7 @@ export class OwnApiCredentials implements ApiCredentialsSource {
     return credentials;
   }
 
+  /** Here and in `rightsOf`, `key` identifies the public key of a user's certificate. */
   entryOf(key: string): AccessEntry | null {
     return this.#view?.table("access").get(key) ?? null;
   }

@@ -77,6 +77,7 @@ export class UserFeedFilter {
         // Services come before their tasks.
         return this.#visibleIds.has(line.object.serviceId);
       case "network":
+        // A shared network is attachable and belongs to no project, so every user may join it.
         return this.#hasRoleOn(line.object.name) || isSharedNetwork(line.object);
       default:
         return this.#hasRoleOn(line.object.name);

@@ -41,6 +41,7 @@ const FOREIGN_CERTIFICATE =
 
 interface OpenConnection {
   readonly socket: Socket;
+  /** Identifies the public key of the user's certificate. */
   readonly key: string;
   /** The person's rights at the last check, or when the connection was opened. */
   rights: readonly Right[];
@@ -122,6 +123,7 @@ export class RemoteUserPort {
     const listener = new TlsListener(
       { addr: this.#addr, limits: RPC_LIMITS, protocols: [ALPN_HTTP] },
       {
+        // The listener subscribes to new credentials. Its callback is kept for `#matchCredentials`.
         credentials: {
           current: () => credentials,
           onChange: swap => {
@@ -213,8 +215,8 @@ export class RemoteUserPort {
   }
 
   /**
-   * Closes the connections of users who have lost their access or a right, or whose rights cannot be
-   * checked. New requests are checked separately.
+   * Closes the connections of users who have lost their access or a right, or whose rights cannot be checked.
+   * A running stream, such as a shell, sends no new request that could be refused.
    */
   #recheck(signal: AbortSignal): void {
     for (const [key, connections] of groupBy(this.#open, open => open.key)) {

@@ -72,8 +72,8 @@ export class RequestNotes {
       answered: status => {
         if (isAnswered) return;
         isAnswered = true;
-        // Only managers log. Check both times: a node is a manager only after a join, or only before a
-        // leave.
+        // Only managers keep an audit log. The role is checked before and after the request, so that the
+        // requests that join or leave the cluster are logged too.
         const isOnManager = wasManager || lifecycle.state().isManager;
         if (isOnManager && (route.isLogged || REFUSALS.has(status))) void write(status);
       },
@@ -91,8 +91,8 @@ export class RequestNotes {
   }
 
   /**
-   * Whether an identical read or failed request was logged within `REPEAT_MS`. If not, remembers this
-   * one.
+   * Whether an identical read or failed request was logged within `REPEAT_MS`. If not, remembers this one.
+   * Successful changes never count as repeated.
    */
   #isRepeated(line: RequestLine): boolean {
     const isAcceptedChange = line.method !== "GET" && line.status < 400;
@@ -118,7 +118,7 @@ function clientOf(socket: Socket): Pick<LoggedRequest, "person" | "address"> {
   return { person, address: socket.remoteAddress?.replace(/^::ffff:/, "") ?? "" };
 }
 
-/** Calls `answered` as soon as the answer begins, because logs may be followed for days. */
+/** Calls `answered` as soon as the answer begins. Its end may be days away, as for `docker logs -f`. */
 export function noteAnswer(response: ServerResponse, note: RequestNote): void {
   const writeHead = response.writeHead.bind(response) as (...args: unknown[]) => ServerResponse;
   response.writeHead = (status: number, ...rest: unknown[]) => {

@@ -17,7 +17,7 @@ function askedConfigs({ spec }: Network) {
   return spec.IPAM?.Config ?? [];
 }
 
-/** The subnets that the user asked for, or those that the allocator chose. */
+/** The network's subnets, with the options that the user gave for each. Without any, the requested ones. */
 function ipamConfig(network: Network): readonly IpamConfig[] {
   const list = askedConfigs(network);
   if (network.subnets.length === 0) return list;
@@ -102,7 +102,7 @@ export function networkDto(
   };
 }
 
-/** Docker's `PeerInfo`. The names have twelve characters and identify the node. */
+/** Docker's `PeerInfo`: a node that is on the network. Its name is the beginning of the node's id. */
 function peerDto({ nodeId, addr }: NetworkPeer): object {
   return { Name: nodeId.slice(0, PEER_NAME_CHARS), IP: shownAddress(addr) };
 }
@@ -141,7 +141,7 @@ function servicesDto({ services }: NetworkView, containers: Fields): Fields | nu
   return Object.fromEntries(entries) as Fields;
 }
 
-/** A subnet as in swarm mode's `Network` object, which has another name for the range. */
+/** A subnet as in swarm mode's `Network` object, where `IPRange` is called `Range`. */
 function poolDto(config: IpamConfig): object {
   return {
     ...optional("Subnet", config.Subnet),

@@ -28,8 +28,8 @@ export function serviceDto(
   const { service, status } = view;
   // An update that still waits for the dependencies of the service is shown as running.
   const update = waitingUpdate(service) ?? service.updateStatus;
-  // Show the actual replica count, even if the stored spec has another: Docker's clients wait until as
-  // many tasks run as the spec says.
+  // Autoscaling changes the number of replicas without changing the stored spec. Show the actual number,
+  // because Docker's clients wait until as many tasks run as the spec says.
   const replicas = replicasOf(service);
   const isScaled = replicas !== readService(service.spec).replicas;
   const present = isScaled ? withReplicas(service.spec, replicas) : service.spec;

@@ -115,16 +115,16 @@ export class EngineProxy {
   }
 
   /**
-   * Connects the client directly with the Engine, in both directions, including half-closed ones.
-   * `start` contains the bytes that the client has sent so far. Use the returned connection instead
-   * of the client's.
+   * Pipes the client's connection to the Engine and back. Each direction can close on its own. `start`
+   * contains the bytes that the client has sent so far. Returns the stream that replaces `accepted`, which
+   * the caller must no longer use.
    */
   join(accepted: net.Socket, start: Buffer): Duplex {
     // `connectInto` and `acceptInto` each copy one direction, to the socket that their callback returns.
     const upstream: net.Socket = connectInto(this.#socketPath, () => client);
     // Sent once the connection exists, before anything else from the client.
     upstream.write(start);
-    // A paused socket still reads into its buffer, for example while the container is looked up.
+    // Pass on what the paused socket has buffered since, for example while the container was looked up.
     while (accepted.readableLength > 0) upstream.write(accepted.read());
     const client = acceptInto(accepted, () => upstream);
     const close = (): void => {

@@ -56,7 +56,7 @@ interface Destination {
   /** The last part of a container's path, such as `json` or `logs`. Null for an exec instance. */
   readonly action: string | null;
   readonly containerId: string;
-  /** Whether the values of environment variables must be removed from the answer, for lower roles. */
+  /** Whether environment variables are shown without their values, as for roles below `deploy`. */
   readonly hidesValues: boolean;
 }
 
@@ -91,6 +91,7 @@ export class RemoteContainers {
     const asked = { method: request.method ?? "", url: request.url ?? "" };
     const destination = await this.#destinationOf(asked, caller, signal);
     if (destination === null || this.#isHere(destination, caller)) {
+      // The container is on this host, or is not a task's. The caller passes the request on.
       await this.#prepareHere(destination ?? asked, signal);
       request.url = (destination ?? asked).url;
       return false;
@@ -160,8 +161,8 @@ export class RemoteContainers {
   }
 
   /**
-   * Prepares the container of a stopped task for `docker cp`. For a request through a tunnel, the node at
-   * its end does this.
+   * Lets the local Engine answer `docker cp` for a stopped task, and does nothing for other requests. If a
+   * request goes through a tunnel, the node at its end does this instead.
    */
   async #prepareHere(
     { method, url }: Pick<Destination, "method" | "url">,
@@ -267,6 +268,7 @@ export class RemoteContainers {
     if (awaitsRemoval(asked, query.join("?")))
       await this.#checkServiceExists(found, caller, signal);
     const version = pathname.slice(0, pathname.length - path.length);
+    // The Engine gets the full id of the container, or the exec id without the prefix from `withExecId`.
     const object = isExec ? `exec/${asked.ref.slice(ID_CHARS)}` : `containers/${found.containerId}`;
     const objectPath = `/${object}/${asked.action}`;
     const search = query.length === 0 ? "" : `?${query.join("?")}`;
@@ -366,8 +368,9 @@ export class RemoteContainers {
   }
 
   /**
-   * Finds a container for an admin or a user of the socket. Returns null if the local Engine must answer,
-   * for example because the name also fits a local container.
+   * Finds a container for an admin or a user of the socket. The name may fit both a task's container and
+   * another container of the local Engine. Returns the task's container, or null if the local Engine must
+   * answer. A full name or id of a task's container wins. For a shorter name, the local container wins.
    */
   async #findForAdmin(
     { ref, action }: ReachableRequest,
@@ -378,8 +381,8 @@ export class RemoteContainers {
     const control = manager()?.control.as(null) ?? null;
     const name = decodeSegment(ref);
     const isGeneric = isGenericInspect(action, name);
-    // The Engine also matches id prefixes. With `asName` only an exact name counts, so that a prefix does
-    // not win over the name of a service.
+    // Whether the local Engine has such a container. It also matches prefixes of ids. With `asName` only an
+    // exact name counts, so that a service named `db` does not lose to a container whose id begins with `db`.
     const isKnownHere = async (asName: boolean): Promise<boolean> => {
       const { status, body } = await engine.request("GET", `/containers/${ref}/json`, { signal });
       if (!asName) return status !== 404;
@@ -400,7 +403,8 @@ export class RemoteContainers {
     if (found === null || (isGeneric && !namesContainer(found, name))) return null;
     // A name from a compose file, such as `shop-db-1`, yields to a standalone container of that name.
     if (found.isComposeName) return (await isUsersContainer(engine, name, signal)) ? null : found;
-    // Remote users get the task even here, because their exec ids must work on every manager (`withExecId`).
+    // The id of a task's container on this host needs no routing for users of the socket. Remote users are
+    // routed all the same, because their exec ids must work on every manager (`withExecId`).
     const isHere = found.nodeId === lifecycle.state().nodeId;
     if (isHere && found.containerId.startsWith(name)) return person === null ? null : found;
     // A full name or id is unique, so the local Engine, which may be down, need not be asked.
@@ -436,8 +440,9 @@ function awaitsRemoval({ action }: ReachableRequest, query: string): boolean {
 }
 
 /**
- * Whether the request may come from `docker inspect` for any kind of object. That command tries
- * containers first, so the name of a service or the id of a task must not match a container.
+ * Whether the request may come from `docker inspect` for any kind of object. That command tries containers
+ * first, so the name of a service or the id of a task must not match a container. A name with a dot, such as
+ * `web.1`, is taken to mean a container.
  */
 function isGenericInspect(action: string, name: string): boolean {
   return action === "json" && !name.includes(".");

@@ -42,7 +42,7 @@ export function asClusterNetwork(local: Fields): Fields {
   if (id === null) return local;
   const labels = fieldsOf(local["Labels"]);
   const name = String(local["Name"]);
-  // The Engine's copy may have a suffix, made from the id, after its name.
+  // The Engine's copy may have the suffix that `qualifiedName` makes from the id. Clients do not see it.
   const suffix = qualifiedName("", id);
   return {
     ...local,

@@ -25,8 +25,8 @@ const JOINED = [
   /^POST swarmd\/v1\/tasks\/[^/]+\/ports\/\d+$/,
 ];
 /**
- * The joined requests of the unix socket, which include `docker load`. For remote users it is not joined,
- * because a route must check the image names in the archive.
+ * The joined requests of the unix socket, which also include `docker load`. For remote users that request is
+ * not joined, because a route must check the image names in the archive.
  */
 const JOINED_UNCHECKED = [...JOINED, /^POST images\/load$/];
 /**
@@ -44,8 +44,8 @@ const HEAD_END = "\r\n\r\n";
 const MAX_METHOD_CHARS = 16;
 const MAX_HEAD_BYTES = 64 * 1024;
 /**
- * Limit of data after the present request. Above it, the connection is paused until the answer is
- * complete.
+ * A client may send its next requests before the current one is answered. Beyond this many such bytes, the
+ * connection is paused until the answer is complete.
  */
 const MAX_AHEAD_BYTES = 256 * 1024;
 
@@ -75,8 +75,8 @@ export interface ConnectionDeps {
 type DataListener = (chunk: Buffer) => void;
 
 /**
- * A client's connection. It gives one request after another to the HTTP server, until a request
- * must be connected with the Engine.
+ * A client's connection. It gives one request after another to "the server", Node's HTTP server, until a
+ * request must be joined. A "head" is the request line and the headers.
  */
 export class Connection {
   readonly #socket: Socket;
@@ -92,7 +92,7 @@ export class Connection {
   /** The request that the server is answering. */
   #current: Pick<RequestFrame, "ended" | "take"> | null = null;
   #response: ServerResponse | null = null;
-  /** Data after the present request. Each request is examined separately. */
+  /** Data that arrived after the end of the current request. It is examined once that request is answered. */
   #ahead: Buffer[] = [];
   #aheadBytes = 0;
 
@@ -260,7 +260,8 @@ const TOO_SLOW = [
 ].join(LINE_END);
 
 /**
- * Decides from the bytes so far who gets the request. Data that is not HTTP goes to the server to be refused.
+ * Decides from the bytes so far who gets the request: the server (`http`), the Engine (`join`, `http2`), or
+ * nobody until the head is complete (`wait`). Data that is not HTTP goes to the server to be refused.
  */
 function classify(bytes: Buffer, joined: readonly RegExp[]): "http" | "http2" | "join" | "wait" {
   const text = bytes.toString("latin1");

@@ -59,7 +59,9 @@ function tooLarge(): SwarmError {
   return new SwarmError("invalid_argument", text, { http: 413 });
 }
 
-/** What the JSON comes from. Go reads one value of a body, but all of a parameter, so the errors differ. */
+/**
+ * Where the JSON comes from. Docker parses bodies and query parameters differently, so their errors differ.
+ */
 export type JsonKind = "body" | "parameter";
 
 /** Parses JSON. Throws Go's error for invalid text. */

@@ -13,7 +13,7 @@ const BEGIN_VALUE = "looking for beginning of value";
 const BEGIN_KEY = "looking for beginning of object key string";
 const HEX = /^[0-9a-fA-F]$/;
 const DIGIT = /^[0-9]$/;
-/** These characters can be skipped together. */
+/** These sticky patterns skip a whole run of characters at once. */
 const SPACES = /[ \t\r\n]*/y;
 const DIGITS = /[0-9]*/y;
 /** All characters except the quote, the backslash and control characters. */
@@ -22,7 +22,7 @@ const ESCAPES = 'bfnrt\\/"';
 const HEX_DIGITS = 4;
 const CONTROL_END = 0x20;
 
-/** Reads JSON recursively. The depth was checked before. */
+/** Reads JSON recursively. `checkJsonBounds` has limited its depth, so the stack cannot overflow. */
 class Scanner {
   readonly #text: string;
   #at = 0;
@@ -170,7 +170,7 @@ class Scanner {
 }
 
 class Problem extends Error {
-  /** Null at the end of the text. */
+  /** Null if the text ended too early, so that there is no wrong character. */
   readonly text: string | null;
 
   constructor(text: string | null) {

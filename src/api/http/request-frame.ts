@@ -2,6 +2,7 @@ const HEX = /^[0-9a-fA-F]$/;
 const CR = 0x0d;
 const LF = 0x0a;
 const MAX_SIZE_DIGITS = 12;
+/** The characters that may follow the digits of a chunk's size. */
 const SIZE_END = new Set([" ", "\t", ";", "\r"].map(char => char.charCodeAt(0)));
 const CONTENT_LENGTH = /^content-length[ \t]*:[ \t]*(\d{1,15})[ \t]*$/gim;
 const CHUNKED = /^transfer-encoding[ \t]*:[ \t]*chunked[ \t]*$/gim;
@@ -49,7 +50,10 @@ function bodyOf(head: string): Body {
   return ENDLESS;
 }
 
-/** A body that never ends. Used for a head that the server refuses, or that asks to leave HTTP. */
+/**
+ * A body that never ends. Used if the head does not tell where the request ends, so no later byte counts as a
+ * new request.
+ */
 export const ENDLESS: Body = { ended: false, take: chunk => chunk.length };
 
 class FixedLengthBody implements Body {
@@ -107,6 +111,9 @@ class ChunkedBody implements Body {
     return at;
   }
 
+  /**
+   * Reads one byte outside a chunk's data. The bytes of an extension are skipped up to the end of the line.
+   */
   #byte(byte: number): void {
     if (this.#state === "trailer") this.#trailer(byte);
     else if (byte === LF) this.#sizeEnds();

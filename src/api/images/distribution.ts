@@ -72,7 +72,7 @@ export async function askOnlyRegistry(
     ...(auth !== "" && { headers: { "X-Registry-Auth": auth } }),
   };
   return engine.request("GET", path, options).catch((error: unknown) => {
-    // The Engine waits for a registry that accepted the connection and says nothing.
+    // `unavailable` includes the time-out: the Engine waits forever for a registry that never answers.
     if (!isSwarmError(error, "unavailable")) throw error;
     return failure(503, errorMessage(error));
   });
@@ -110,7 +110,8 @@ export async function lookUpDigest(exchange: Exchange, image: string): Promise<P
 }
 
 /**
- * Pins an image that only this manager has, or returns null. Asks the registry only if the manager has it.
+ * Pins a cluster image, and returns null for any other image. It first checks whether this manager could
+ * offer the image, which spares most images a request to their registry.
  */
 export async function lookUpClusterImage(
   exchange: Exchange,

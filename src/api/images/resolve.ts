@@ -41,16 +41,20 @@ export interface ImageResolution {
     readonly Platforms: readonly PlatformSpec[];
     /** The paths of its VOLUME instructions. */
     readonly Volumes: readonly string[];
-    /** See `isToolImage`. COMPAT(0.6): absent. */
+    /**
+     * Whether the image is a tool based on a database's image (`isToolImage`).
+     * COMPAT(0.6): such a manager omits the field.
+     */
     readonly IsTool?: boolean;
-    /** When an image of this manager was built. COMPAT(0.4): absent. */
+    /** When an image of this manager was built. COMPAT(0.4): such a manager omits the field. */
     readonly Created?: string | undefined;
   } | null;
   /** Why no registry has the image. Empty if one has it, or if it is a cluster image. */
   readonly Reason: string;
   /**
-   * The images that services last ran under this name and that the manager still has, newest first. Only
-   * set for an admin whom the registry refuses. COMPAT(0.5): absent.
+   * The images that services last ran under this name and that the manager still has, newest first. Only set
+   * if the caller is an admin and no registry provides the image.
+   * COMPAT(0.5): such a manager omits the field.
    */
   readonly Last?: readonly { readonly Service: string; readonly Found: ImageResolution["Found"] }[];
   /** For a cluster image: the image that services currently run under the same name, if any. */
@@ -74,7 +78,8 @@ export async function resolveImage(
 ): Promise<ImageResolution> {
   // Validate the name, because it becomes part of a path for the Engine.
   parseImageReference(image);
-  // Only its registry can confirm that a user may have an image from outside their projects.
+  // A user who is not an admin cannot skip the registry for an image outside their projects, because only the
+  // registry can confirm that they may have it.
   const isLocal = skipsRegistry && !isClusterImage(image) && mayOffer(exchange, image);
   const resolution = isLocal ? await findOnHosts(exchange, image) : await find(exchange, image);
   const { Found } = resolution;
@@ -89,8 +94,10 @@ function inspect({ deps, signal }: Exchange, image: string): Promise<ImageAnswer
 }
 
 /**
- * Finds an image without asking a registry. An image of this manager becomes a cluster image, so that no
- * host pulls it. An image that only other hosts have keeps its name.
+ * Finds an image without asking a registry, in this order:
+ * - an image that was built or loaded on this manager, which becomes a cluster image;
+ * - an image that this manager has pulled, which becomes one too, so that no other host pulls it;
+ * - an image that only other hosts have, which keeps its name.
  */
 async function findOnHosts(exchange: Exchange, image: string): Promise<ImageResolution> {
   const Reason = "the pull policy is never";
@@ -126,6 +133,7 @@ async function findOnManager(
   return Last.length === 0 ? onManager : { ...onManager, Last };
 }
 
+/** Resolves a name that already has the digest of a cluster image. */
 async function findClusterImage(exchange: Exchange, image: string): Promise<ImageResolution> {
   const { images } = managerOf(exchange.deps);
   const { signal } = exchange;

@@ -77,7 +77,10 @@ async function inspect(exchange: Exchange): Promise<void> {
   });
 }
 
-/** The creation times of the containers in `before` or `since`. Only one Engine knows each of them. */
+/**
+ * The creation times of the containers that the filter `before` or `since` names. The Engines cannot apply
+ * these filters, because only one of them knows each container.
+ */
 async function creationTimesOf(
   exchange: Exchange,
   nodes: readonly Node[],
@@ -99,6 +102,7 @@ async function creationTimesOf(
 async function list(exchange: Exchange): Promise<void> {
   const { query } = exchange;
   const { node: named, before, since, "is-task": isTask, ...filters } = filtersParam(query);
+  // This socket lists only the containers of tasks, so `is-task=false` matches nothing.
   if (isTask !== undefined && !isTask.includes("true")) return exchange.reply(200, []);
   // 0 stands for no limit. As in Docker, a limit also lists stopped containers.
   const limit = query.get("limit") === "-1" ? 0 : countParam(0)(query, "limit");

@@ -64,8 +64,9 @@ async function passFiltered(exchange: Exchange, select: (json: string) => string
 }
 
 /**
- * Lists containers. Two filters of `docker ps` must be translated: the Engine has other ids for the
- * cluster's networks, and does not know which containers belong to tasks.
+ * Lists containers. Two filters of `docker ps` must be translated: the Engine has other ids for the cluster's
+ * networks, and does not know which containers belong to tasks. The Engine cannot exclude tasks, or hide
+ * other projects from a user, so in these cases its answer is filtered here.
  */
 async function list(exchange: Exchange): Promise<void> {
   const { request, query, deps, signal, limited } = exchange;
@@ -90,8 +91,8 @@ async function list(exchange: Exchange): Promise<void> {
     !(excludesTasks && Object.hasOwn(labels, TASK_LABEL)) &&
     (limited === null || isVisibleTo(limited, labels));
   const filtersHere = excludesTasks || limited !== null;
-  // The limit is applied later, because the Engine would also count the containers that are left out. A
-  // limit includes stopped containers.
+  // The Engine would count the containers that are dropped here, so `selected` applies the limit instead.
+  // `all` is set because in Docker a limit also lists stopped containers.
   if (filtersHere && limit > 0) url = withParams(url, { limit: "0", all: "1" });
   request.url = url;
   await passFiltered(exchange, json => (filtersHere ? selected(json, isShown, limit) : json));
@@ -103,13 +104,14 @@ function isVisibleTo(person: Person, labels: Fields): boolean {
   return typeof service === "string" && roleOn(person, service) !== null;
 }
 
-/** Returns the containers with such labels, and at most `limit` of them if that is not 0. */
+/** Returns the containers whose labels pass `isShown`, and at most `limit` of them if that is not 0. */
 function selected(json: string, isShown: (labels: Fields) => boolean, limit: number): string {
   const all = parseJson(json) as readonly Fields[];
   const shown = all.filter(container => isShown(fieldsOf(container["Labels"])));
   return JSON.stringify(limit > 0 ? shown.slice(0, limit) : shown);
 }
 
+/** `docker rm`. The container of `compose run -d --name NAME` is removed by removing its job. */
 async function remove(exchange: Exchange): Promise<void> {
   if (await removeRunByName(exchange)) return exchange.replyEmpty(204);
   await refuseUnreachedTask(exchange, "rm");
@@ -135,6 +137,7 @@ async function restart(exchange: Exchange): Promise<void> {
   await start(exchange);
 }
 
+/** `docker start`. For the container of a stopped compose service, this starts the service. */
 async function startServiceOrContainer(exchange: Exchange): Promise<void> {
   if (await startServiceByName(exchange)) exchange.response.writeHead(204).end();
   else await start(exchange);
@@ -192,8 +195,8 @@ async function attachClusterNetwork(
 }
 
 /**
- * Returns the id of a network. A manager looks it up in the state, because its node may still know
- * a removed network with the same name. A worker can only use the name.
+ * Returns the id of a cluster network. A manager looks it up in the state, because its node may still know a
+ * removed network with the same name. A worker has no state, and returns `ref` unchanged.
  */
 async function clusterId(exchange: Exchange, ref: string): Promise<string> {
   const control = exchange.controlOrNull();

@@ -31,8 +31,9 @@ interface Range {
 const NO_FEED: SwarmEventFeed = { recent: () => [], subscribe: () => () => undefined };
 
 /**
- * Sends the events of the Engine and the cluster in one stream. Past events come first, in order of
- * time. The node may join, leave or be promoted meanwhile.
+ * Sends the events of the Engine and the cluster in one stream. Past events come first, in order of time. The
+ * cluster's events come from `feed`, which has none while this node is not a manager. The stream stays open
+ * if the node joins, leaves or is promoted.
  */
 async function events(exchange: Exchange): Promise<void> {
   const { events, clock } = exchange.deps;
@@ -48,7 +49,7 @@ async function events(exchange: Exchange): Promise<void> {
   else await follow(exchange, feed, filters, range);
 }
 
-/** The events that the person who asks may see. */
+/** The events that the caller may see. `limited` is set for a remote user who is not an admin. */
 function visibleEvents({ limited }: Exchange, feed: SwarmEventFeed): SwarmEventFeed {
   if (limited === null) return feed;
   const isVisible = (event: SwarmEvent): boolean => seesEvent(limited, event);
@@ -61,7 +62,7 @@ function visibleEvents({ limited }: Exchange, feed: SwarmEventFeed): SwarmEventF
   };
 }
 
-/** Adds the Engine's ids for the wanted networks of the cluster. */
+/** Adds the Engine's ids to the URL's `network` filter. The Engine has its own id for a cluster network. */
 async function addEngineIds(exchange: Exchange, wanted: readonly string[]): Promise<void> {
   const { request, deps, signal } = exchange;
   if (wanted.length === 0) return;

@@ -32,6 +32,7 @@ async function load(exchange: Exchange): Promise<void> {
   const announced = exchange.query.get("image");
   if (exchange.limited === null) {
     const isPush = announced !== null && exchange.deps.lifecycle.state().isManager;
+    // A push to a manager is answered only once the image is on disk. The archive has all layers.
     return isPush ? loadDurably(exchange, exchange.request, 0) : exchange.passToEngine();
   }
   if (announced !== null) await checkName(exchange, announced);
@@ -65,6 +66,7 @@ async function loadChecked(exchange: Exchange, known: KnownLayers): Promise<void
 async function loadDurably(exchange: Exchange, archive: EngineBody, skip: number): Promise<void> {
   const { query, response, deps, signal } = exchange;
   const { images } = managerOf(deps);
+  // A push is an image sent for services. Its tag is removed again once no service needs it.
   const isPush = skip > 0 || query.get("image") !== null;
   const messages = await (isPush
     ? images.loadPushed(archive, signal, skip)

@@ -21,6 +21,7 @@ const LENGTH_OFFSET = 4;
 const MULTIPLEXED_TYPE = "application/vnd.docker.multiplexed-stream";
 const RAW_TYPE = "application/vnd.docker.raw-stream";
 
+/** The tasks whose logs are read: those of a service, or a single task. */
 interface Selector {
   readonly serviceIds: readonly string[];
   readonly taskIds: readonly string[];
@@ -103,7 +104,8 @@ async function send(
 ): Promise<void> {
   const { response, query, signal, version } = exchange;
   const { serviceIds, taskIds, serviceId, tty } = selector;
-  // Docker ignores `until` for services, and some clients send it.
+  // Docker ignores `until` for services, and some clients send it all the same. So swarmd's own command line
+  // uses another parameter. 0 means no limit.
   const untilMs = readSince(query.get("swarmd-until") ?? "");
   const isInTime = ({ timestampNs }: LogMessage): boolean =>
     untilMs === 0 || BigInt(timestampNs) / BIG_NS_PER_MS <= untilMs;
@@ -116,8 +118,8 @@ async function send(
   response.flushHeaders();
   const origins = new Map<string, string>();
   const detailsOf = (line: LogMessage): string => {
+    // Without attributes from the log driver, all lines of a task have the same details, which are cached.
     if (Object.keys(line.attrs).length > 0) return detailsText(line, serviceId);
-    // Most lines of a task have the same details.
     return remembered(origins, line.taskId, () => detailsText(line, serviceId));
   };
   const textOf = (line: LogMessage): Buffer => {

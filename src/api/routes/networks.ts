@@ -30,6 +30,10 @@ import type { ApiRoute } from "../route.ts";
  * admin of the whole cluster, and never sees the Engine's own networks.
  */
 
+/**
+ * Lists the cluster's networks, and then the Engine's own. On a worker or without a leader, only the Engine
+ * is asked, and its copies stand in for the cluster's networks.
+ */
 async function list(exchange: Exchange): Promise<void> {
   if (exchange.limited !== null) return listForLimitedUser(exchange);
   const clusterViews = await clusterNetworks(exchange);
@@ -87,9 +91,9 @@ async function clusterNetworks(exchange: Exchange): Promise<readonly NetworkView
 const ENGINE_SPECIFIC_FILTERS = ["driver", "scope", "id"];
 
 /**
- * Returns the Engine's list. `isOnlySource` says that the cluster's networks are known only from this
- * list. Then the filters in `ENGINE_SPECIFIC_FILTERS` are dropped from the request, and the caller
- * applies them.
+ * Returns the Engine's list. `isOnlySource` says that the cluster's networks are known only from this list.
+ * Then the Engine is asked again without the filters in `ENGINE_SPECIFIC_FILTERS`, and the caller applies
+ * them.
  */
 async function localNetworks(
   exchange: Exchange,
@@ -234,7 +238,10 @@ async function describe(exchange: Exchange, view: NetworkView, verbose: boolean)
   return networkDto(view, exchange.version, { local, verbose });
 }
 
-/** The network for services that use a network of the Engine, such as `host`, on any node. */
+/**
+ * Describes a network that every Engine has, such as `host`, as a network of the cluster that services can
+ * use.
+ */
 function predefined(name: string): object {
   return {
     Name: name,
@@ -254,6 +261,7 @@ function predefined(name: string): object {
   };
 }
 
+/** Whether the body of `POST /networks/create` asks for a network of the cluster. */
 function isShared(body: Fields): boolean {
   return body["Driver"] === "overlay" || body["Scope"] === "swarm" || body["Ingress"] === true;
 }
@@ -340,7 +348,10 @@ const GATEWAY_BRIDGE = "docker_gwbridge";
 /** The filters that `pruneOneByOne` supports. */
 const PRUNE_FILTERS: ReadonlySet<string> = new Set(["label", "label!", "dangling", "until"]);
 
-/** The time of a prune's filter `until`, or infinity without one. NaN for other forms than the usual ones. */
+/**
+ * The time of a prune's filter `until`, or infinity without one. NaN if this code cannot read the value,
+ * which leaves the prune to the Engine.
+ */
 function untilMsOf(filters: Filters, nowMs: number): number {
   const [text, ...others] = valuesOf(filters, "until");
   if (text === undefined) return Number.POSITIVE_INFINITY;

@@ -29,6 +29,7 @@ async function inspectConfig(exchange: Exchange): Promise<void> {
   exchange.reply(200, configDto(config));
 }
 
+/** The routes that create, update and remove. `goType` is Docker's name for the body in error messages. */
 function writeRoutes(noun: "secret" | "config", goType: string) {
   const create: Handler = async exchange => {
     const spec = await exchange.jsonObject(goType);

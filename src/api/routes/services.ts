@@ -25,7 +25,9 @@ async function listServices(exchange: Exchange): Promise<void> {
   const status = atLeast(exchange.version, 41) && strictBoolParam(exchange.query, "status");
   const control = exchange.control();
   const services = await control.call("service.list", { filters, status }, exchange.signal);
-  // Show digests to `docker stack deploy`, which updates what it lists. `service ls` asks for the status.
+  // Newer docker CLIs do not look up digests for an update (`skipsDigestLookUp`), so they are shown the
+  // digests of cluster images and send them back. `docker stack deploy` updates what it lists here. Only
+  // `docker service ls`, which updates nothing, asks for the status.
   const showsPin = !status && skipsDigestLookUp(exchange);
   await replyList(exchange.response, services, service => serviceDto(service, { showsPin }));
 }
@@ -34,7 +36,8 @@ async function inspect(exchange: Exchange): Promise<void> {
   const ref = exchange.param("ref");
   const insertDefaults = strictBoolParam(exchange.query, "insertDefaults");
   const service = await exchange.run("service.get", { ref });
-  // Show digests to an update, but not to `docker service inspect`, which asks for the defaults.
+  // As in the list, a client that is about to update the service gets the digest of a cluster image.
+  // `docker service inspect` does not, and is recognized by asking for the defaults.
   const showsPin = !insertDefaults && skipsDigestLookUp(exchange);
   exchange.reply(200, serviceDto({ service, status: null }, { insertDefaults, showsPin }));
 }

@@ -88,6 +88,7 @@ async function join(exchange: Exchange): Promise<void> {
 async function leave(exchange: Exchange): Promise<void> {
   const { lifecycle } = exchange.deps;
   if (lifecycle.state().localNodeState === "inactive") {
+    // The node has left already, but may still have volumes to move out of the standbys' storage pool.
     if (await lifecycle.finishLeaving(exchange.signal)) return exchange.replyEmpty(200);
     throw new SwarmError("unavailable", NODE_STATE_TEXT.noSwarm);
   }
