@@ -44,7 +44,10 @@ const MAX_ENGINE_SOCKETS = 10_000;
 const HEAD_TIMEOUT_MS = 60_000;
 /** After a refusal, the rest of the body is read for this long. Then the connection closes. */
 const LINGER_MS = 5_000;
-/** The status that is logged for a request that leaves HTTP, because the Engine's answer is not read. */
+/**
+ * The status in the audit log for a request that leaves HTTP. Its real status is unknown, because the
+ * Engine's answer is piped to the client without being read.
+ */
 const PASSED_ON = 0;
 
 export interface ApiServerOptions {
@@ -144,7 +147,10 @@ export class ApiServer {
     });
   }
 
-  /** `Connection` examines each connection first and passes HTTP requests on to Node. */
+  /**
+   * Puts a `Connection` in front of Node's HTTP server. It reads the head of each request, and either passes
+   * the request on to Node (`serve`) or pipes the connection to an Engine (`join`).
+   */
   #interceptConnections(): void {
     const listeners = this.#server.listeners("connection");
     this.#server.removeAllListeners("connection");
@@ -156,6 +162,7 @@ export class ApiServer {
       join: (socket: net.Socket, start: Buffer) => void this.#join(socket, start),
     };
     this.#server.on("connection", (socket: net.Socket) => {
+      // Only remote users connect with TLS.
       const isPerson = socket instanceof TLSSocket;
       const options = { headTimeoutMs: HEAD_TIMEOUT_MS, lingerMs: LINGER_MS, isPerson };
       this.#connections.set(socket, new Connection(socket, options, deps));
@@ -252,7 +259,13 @@ export class ApiServer {
     }
   }
 
-  /** Checks the caller's rights. Then another node's Engine, a route or the local Engine answers. */
+  /**
+   * Checks the caller's rights, and then tries in this order:
+   * - the Engine of another node, if the request is about a task's container there;
+   * - a route of the cluster socket, if the request came through that socket;
+   * - a route of swarmd;
+   * - the local Engine.
+   */
   async #answer(
     request: http.IncomingMessage,
     response: http.ServerResponse,

@@ -78,6 +78,7 @@ function address(field: string, value: string): string {
   return value;
 }
 
+/** The node's availability. `refuse` makes the error, because Docker's status differs for init and join. */
 function availability(body: Fields, refuse: (text: string) => SwarmError): Availability {
   const value = text(body, "Availability").toLowerCase();
   if (value === "") return "active";
@@ -86,6 +87,7 @@ function availability(body: Fields, refuse: (text: string) => SwarmError): Avail
   return known;
 }
 
+/** The id of the Docker swarm that the cluster takes over, if the request names one. */
 function fromSwarm(body: Fields): Pick<InitRequest, "fromSwarm"> {
   const id = text(body, "FromSwarm");
   if (id !== "" && !isId(id))

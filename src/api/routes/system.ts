@@ -40,7 +40,7 @@ async function ping(exchange: Exchange): Promise<void> {
 
 /**
  * Returns the Engine's answer as an object. If the Engine refuses, this sends its error to the client and
- * returns null.
+ * returns null. Throws `unavailable` if the Engine does not answer.
  */
 async function engineObject(exchange: Exchange, path: string): Promise<Fields | null> {
   const { engine } = exchange.deps;
