@@ -185,6 +185,7 @@ export class TaskGroup {
 
   /** The group aborts when `parent` aborts. */
   constructor(parent?: AbortSignal) {
+    // Avoid an unhandled rejection if nobody waits for `done`.
     this.#finished.promise.catch(() => undefined);
     this.#controller = new LinkedController(...(parent === undefined ? [] : [parent]));
   }
@@ -203,7 +204,10 @@ export class TaskGroup {
     return firstOf([this.done, aborted(this.signal)]);
   }
 
-  /** Starts a task. If it fails, the group aborts, unless the group had already aborted. */
+  /**
+   * Starts a task. If it fails, the group aborts. A failure after the group has aborted is ignored, because
+   * the abort is its likely cause.
+   */
   start(name: string, run: (signal: AbortSignal) => Promise<void>): void {
     const task = run(this.signal).catch((error: unknown) => {
       if (this.signal.aborted) return;

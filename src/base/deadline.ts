@@ -15,7 +15,7 @@ export interface Deadline {
   done(): void;
 }
 
-/** The signal aborts with `parent`, and after `limitMs` with an error that names `what`. */
+/** The signal aborts when `parent` does, or after `limitMs` with an error that names `what`. */
 export function startDeadline(
   clock: Clock,
   what: string,
@@ -46,7 +46,10 @@ export function startDeadline(
   };
 }
 
-/** Runs `fn` with a deadline. Rejects with the signal's reason if the signal has aborted. */
+/**
+ * Runs `fn` with a deadline. If `fn` fails after the signal has aborted, this rejects with the signal's
+ * reason instead of `fn`'s error. `fn` must watch the signal, because nothing else stops it.
+ */
 export async function withDeadline<T>(
   clock: Clock,
   what: string,

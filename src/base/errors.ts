@@ -125,7 +125,10 @@ export function ifValid<T>(read: () => T): T | null {
   }
 }
 
-/** Whether the error means a full disk. LevelDB, the Engine and other programs give only libc's message. */
+/**
+ * Whether the error or one of its causes means a full disk. The message is searched too, because LevelDB, the
+ * Engine and other programs report no errno.
+ */
 export function isDiskFull(error: unknown): boolean {
   if (isSwarmError(error) && error.details["isDiskFull"] === true) return true;
   const text = `${errnoOf(error)} ${errorMessage(error)}`;

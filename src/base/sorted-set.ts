@@ -13,6 +13,7 @@ export class SortedSet<T> {
   /** In order. Each block has at least one item. */
   readonly #blocks: T[][] = [];
   #size = 0;
+  /** Counts additions and removals, so that an iteration notices that its position is out of date. */
   #changes = 0;
 
   constructor(isBefore: (a: T, b: T) => boolean) {
@@ -34,7 +35,8 @@ export class SortedSet<T> {
       return;
     }
     const place = this.#indexIn(block, item);
-    // Sorted input, such as a snapshot, fills one block after another.
+    // An item after the end of a full block starts a new block instead of halving it. So sorted input, such
+    // as a snapshot, leaves the blocks full.
     if (block.length >= BLOCK_MAX && place === block.length) {
       this.#blocks.splice(at + 1, 0, [item]);
       return;
@@ -80,6 +82,7 @@ export class SortedSet<T> {
    */
   *#from(start: { readonly item: T } | null): Generator<T> {
     let last = start;
+    // Differs from the counter on purpose, so that the first pass searches the starting position.
     let changes = this.#changes - 1;
     let at = 0;
     let place = 0;
@@ -99,6 +102,7 @@ export class SortedSet<T> {
       }
       place += 1;
       yield next;
+      // The set changed while the consumer had this item, so the next pass searches its position again.
       if (changes !== this.#changes) last = { item: next };
     }
   }
