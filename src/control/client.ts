@@ -65,7 +65,7 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
     this.#ended = ended;
   }
 
-  /** The client for the requests of a person. `key` is as in `RequestOrigin`. */
+  /** The client for the requests of the remote user with this key, or of the socket's users if null. */
   as(key: string | null): ControlClient<Ops> {
     if (key === this.#key) return this;
     return new ForwardingClient({ nodeId: this.#nodeId }, this.#deps, key, this.#ended);
@@ -100,7 +100,7 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
   #explain(error: unknown, deadline: Deadline, caller: AbortSignal): unknown {
     const explained = explain(error, deadline, caller);
     const { failure, stalledMs } = this.#deps.raft;
-    // COMPAT(0.5): such a leader answers no reads for other managers.
+    // COMPAT(0.5): a leader of that release refuses forwarded reads with `unimplemented`.
     const isUnanswered =
       isSwarmError(explained, "unavailable") || isSwarmError(error, "unimplemented");
     if (stalledMs && isUnanswered) return stoppedByHungDisk(error);
@@ -121,7 +121,7 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
     return { key: this.#key, nodeId: this.#nodeId, signal, warn };
   }
 
-  /** Throws failed_precondition if the leader would carry out a person's request without a check. */
+  /** Refuses a remote user's request if the leader is so old that it would not check their rights. */
   #requireAccessChecks({ nodeId }: PeerInfo): void {
     if (this.#key === null || this.#deps.service.checksAccess(nodeId)) return;
     throw new SwarmError(
@@ -214,7 +214,10 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
     }
   }
 
-  /** Sends the operation to the leader, and again to the next leader as long as that is safe. */
+  /**
+   * Sends the operation to the leader, and again to the next leader as long as that is safe (`mayRetry`). If
+   * an earlier try may have written, a later failure to reach a leader is reported as `unknown_outcome`.
+   */
   async #atLeader<K extends NameIn<Ops>>(
     op: K,
     args: ArgsOf<Ops[K]>,
@@ -247,7 +250,7 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
         if (mustGiveUp || deadline.signal.aborted || !mayRetry(error, repeatable))
           throw errorForCaller(error);
         if (mayHaveRun) giveUpAtMs = clock.monoMs() + LEADER_WAIT_MS;
-        // A leader that has stalled learns only afterwards that it was replaced.
+        // A stalled leader answers `not_leader` late, and the request may have caused the stall.
         const wasSlow = clock.monoMs() - askedAtMs >= LOST_LEADER_MS;
         if (mayHaveRun || (wasSlow && isSwarmError(error, "not_leader"))) leadersLost += 1;
         if (leadersLost === LEADERS_LOST_MAX) throw tooManyLeadersLost(mayHaveWritten, error);
@@ -367,7 +370,7 @@ function isLeaderLost(error: unknown): boolean {
 /** Whether a request that failed with this error may be sent again. */
 function mayRetry(error: unknown, repeatable: boolean): boolean {
   if (isSwarmError(error, "not_leader")) return true;
-  // Without Docker's error name, `unavailable` comes from the transport: nothing was sent.
+  // The leader's own refusals have `details.rpc`. Without it, the transport failed and nothing was sent.
   if (isSwarmError(error, "unavailable")) return error.details["rpc"] === undefined;
   return repeatable && isSwarmError(error, "unknown_outcome");
 }

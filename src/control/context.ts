@@ -47,7 +47,7 @@ export interface OperationContext {
   exclusive<T>(locks: readonly Lock[], work: () => Promise<T>): Promise<T>;
 }
 
-/** A feature's warnings about a service that was just written. `before` is empty for a new service. */
+/** A feature's warnings about a service that was just written. `before` is `{}` for a new service. */
 export type ServiceCheck = (
   ctx: OperationContext,
   service: Service,

@@ -13,7 +13,7 @@ import type { ManagerInfo } from "./views.ts";
 
 /** Who sends a request to the cluster. */
 export interface RequestOrigin {
-  /** The id of the person's entry (`AccessEntry`); null for a user of the socket. */
+  /** Identifies the key of a remote user's certificate (`AccessEntry`). Null for a user of the socket. */
   readonly key: string | null;
   /** The manager that received it. */
   readonly nodeId: string;
@@ -31,10 +31,7 @@ export interface LogSource {
 
 /** Lets the leader ask nodes over their sessions. */
 export interface NodeAsker extends QuestionCarrier {
-  /**
-   * The assignments that were sent to the node and that its kernel has applied; null without a
-   * session.
-   */
+  /** The numbers of the last assignments that the node was sent, and has applied. Null without a session. */
   progress(nodeId: string): { readonly sent: number; readonly programmed: number } | null;
   /** A summary of what a node on the network should know; null if the network does not exist. */
   expected(networkId: string): TableSummary | null;
@@ -74,10 +71,7 @@ export interface TokenSource {
   checkRoot(given: Cluster["rootCa"], urlsOf: AuthorityUrls, signal: AbortSignal): Promise<void>;
   /** A root for the certificates of people. */
   newAccessRoot(): Promise<Cluster["rootCa"]>;
-  /**
-   * A person's certificate, and the id of the entry for the key. Throws invalid_argument if the key
-   * cannot be used.
-   */
+  /** Signs a user's key, and returns its id as `key`. Throws invalid_argument if it cannot be used. */
   signPerson(
     request: {
       readonly name: string;
@@ -96,7 +90,7 @@ export interface TokenSource {
  */
 export type AccountOpener = (request: AccountRequest, signal: AbortSignal) => Promise<string>;
 
-/** Reads the bucket from the leader. Each call ends within half a minute. */
+/** The leader's access to the bucket, the remote storage for backups. Each call ends within 30 s. */
 export interface BucketCatalog {
   open(access: BucketAccess, isRecorded: boolean, signal: AbortSignal): Promise<LastUser>;
   list(bucket: BucketClaim, name: string, signal: AbortSignal): Promise<readonly ListedBackup[]>;
@@ -133,7 +127,7 @@ export interface LeaderTransport {
 /** The row of the bucket, which may not be stored yet. */
 export type BucketClaim = Omit<Bucket, "version" | "updatedAtMs">;
 
-/** Who last wrote to a bucket. A drill has its original's cluster id, but another `writer`. */
+/** Who last wrote to a bucket. A cluster restored as a test has the original's id, but its own `writer`. */
 export interface LastUser {
   readonly clusterId: string | undefined;
   readonly writer: number | undefined;

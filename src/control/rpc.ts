@@ -54,7 +54,7 @@ export function controlHandlers<Ops extends OperationTable>(
   };
 }
 
-/** Releases before 0.2 send no key. They serve only users of their sockets. */
+/** COMPAT(0.1): such a manager sends no key, and serves only users of its socket. */
 function callerOf(
   { key, caller: nodeId }: Pick<CallRequest, "key" | "caller">,
   signal: AbortSignal,

@@ -80,7 +80,7 @@ export class ControlService<Ops extends OperationTable> {
     from: RequestOrigin,
   ): Promise<ResultOf<Ops[K]>> {
     const { kind, access, run } = this.declared(op);
-    // A write may act on nodes before it changes the state.
+    // A read-only manager refuses at once, because a write may act on nodes before it changes the state.
     if (kind === "write" && this.#deps.raft.readOnly) throw this.#deps.raft.readOnly;
     if (kind === "leader" || kind === "write") await this.#catchUp(from.signal);
     const ctx = this.#context(from);
@@ -93,7 +93,7 @@ export class ControlService<Ops extends OperationTable> {
     }
   }
 
-  /** Runs an operation that was sent to the leader. A read comes here without a barrier. */
+  /** Runs an operation that was sent to the leader. The sender has not passed a read barrier for a read. */
   async runAsLeader<K extends NameIn<Ops>>(
     op: K,
     args: ArgsOf<Ops[K]>,
@@ -110,7 +110,7 @@ export class ControlService<Ops extends OperationTable> {
     return source.subscribe(request, from.signal);
   }
 
-  /** Whether that manager checks who sends a request. An older manager would obey everybody. */
+  /** Whether that manager checks users' rights. An older one would run any request as an admin's. */
   checksAccess(nodeId: string): boolean {
     return knowsFeature(this.#deps.store.view.table("nodes").get(nodeId), ACCESS_FEATURE);
   }

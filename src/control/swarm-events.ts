@@ -122,7 +122,7 @@ function toEvent(change: RowEvent, view: StateView, timeMs: number): SwarmEvent 
   }
 }
 
-/** The event for a new backup, or a failed backup or check. `service` decides who may see it. */
+/** The event for a new backup, or a failed backup or check. Users see it if they may see its `service`. */
 function backupEvent(
   view: StateView,
   before: Backup | null,

@@ -73,12 +73,12 @@ export interface NetworkView {
 
 export interface NetworkPeer {
   readonly nodeId: string;
-  /** The address of its data path or session, possibly with a port. */
+  /** The node's address for overlay traffic, or else that of its session. It may have a port. */
   readonly addr: string;
 }
 
 export interface NetworkService {
-  /** Empty for plain containers. */
+  /** Empty for standalone containers. */
   readonly name: string;
   /** Without prefix length; empty with endpoint mode dnsrr. */
   readonly vip: string;

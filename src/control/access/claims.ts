@@ -64,7 +64,7 @@ function mayClaim(
   const ownsAny = (names: readonly string[]): boolean =>
     rights.some(({ project }) => names.some(other => owns(project, other)));
   switch (kind) {
-    // `checkClaims` checks these kinds separately.
+    // A "power" is a host privilege, such as a bind mount. `checkClaims` checks both kinds itself.
     case "power":
     case "host name":
       return true;
@@ -73,7 +73,7 @@ function mayClaim(
     case "dependency": {
       const found = findDependency(serviceName => view.serviceByName(serviceName), spec, name);
       if (found !== undefined) return ownsAny([found.spec.Name]);
-      // A stack's services are created in any order. `withOwnNames` stores the name with its stack.
+      // The service may be created later in the stack. Its name is stored with the stack's prefix.
       return ownsAny([name]) || stackOf(readService(spec).labels) !== "";
     }
     case "secret of users": {
@@ -86,7 +86,7 @@ function mayClaim(
   }
 }
 
-/** The volumes that are mounted by services with host privileges. */
+/** The volumes of services with host privileges. Writing to one could give control of the host. */
 function privilegedVolumes(view: StateView): readonly string[] {
   return [...visibleServices(view)]
     .filter(({ spec }) => powersOf(spec).length > 0)

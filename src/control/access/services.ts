@@ -22,7 +22,7 @@ import { checkNetworkAccess } from "./networks.ts";
 import { type Asked, powersIn, roleWith } from "./powers.ts";
 import { needsAdmin, needsRole, outside } from "./refusals.ts";
 
-/** Checks which services a user may create, and which changes of them a user may make. */
+/** Checks which services a user may create or change. "Powers" are host privileges, such as a bind mount. */
 
 /** Checks a new service. Returns the arguments with the spec to store. */
 export function checkNewService<Args extends SentSpec>(asked: Asked, args: Args): Args {
@@ -37,8 +37,8 @@ export function checkNewService<Args extends SentSpec>(asked: Asked, args: Args)
 }
 
 /**
- * Prefixes the short names that the person adds with the stack's name. Otherwise a later lookup could
- * find another project's secret or service. Names that are already stored stay unchanged.
+ * Adds the stack's prefix to new names of secrets and services in labels, such as `db` to `shop_db`.
+ * Otherwise a later lookup could find another project's object. Stored names stay unchanged.
  */
 function withOwnNames<Args extends SentSpec>(
   { person }: Asked,
@@ -103,7 +103,7 @@ export function checkRollback(asked: Asked, { ref }: Pick<Update, "ref">): void 
   if (previousSpec !== null) checkReturn(asked, spec, previousSpec);
 }
 
-/** Checks a return to any earlier spec. `earlier` is undefined if the service did not exist then. */
+/** Checks a rollback to an earlier spec. `earlier` is undefined if the service did not exist then. */
 export function checkReturn(asked: Asked, present: ServiceSpec = {}, earlier?: ServiceSpec): void {
   const { Name: name = "" } = earlier ?? present;
   const role = roleOn(asked.person, name);

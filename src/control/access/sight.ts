@@ -29,7 +29,7 @@ function seesCluster({ person }: Asked): boolean {
   return roleInCluster(person) !== null;
 }
 
-/** Removes the names of services that the person may not see from an error or a status message. */
+/** Hides services that the user may not see in a message, except those in `known`, which the user sent. */
 export function shownText(
   { view, person }: Asked,
   text: string,
@@ -84,7 +84,7 @@ export function shownPlan(asked: Asked, plan: ServicePlan): ServicePlan {
   return { ...plan, waiting };
 }
 
-/** Hides a config's data from roles below `deploy`, because it is a file of containers. */
+/** Hides a config's data from roles below `deploy`, who may not read the files of containers either. */
 export function shownConfig({ person }: Asked, config: Config): Config {
   if (isAtLeast(roleOn(person, config.spec.Name), "deploy")) return config;
   return { ...config, spec: { ...config.spec, Data: "" } };

@@ -24,7 +24,7 @@ export interface Subject {
   readonly name: string;
   /** The object's host privileges. Only admins may change such an object. */
   readonly powers?: readonly string[];
-  /** Whether everybody may know that it exists. */
+  /** Whether everybody may know that it exists. Otherwise users without a role get "not found". */
   readonly isKnown?: boolean;
 }
 
@@ -82,7 +82,7 @@ export const ofNetwork = ({ view }: Asked, { ref }: Ref): Subjects => {
   return [{ noun: "network", ref, name: row.spec.Name, isKnown: isShared(row) }];
 };
 
-/** A new object, and the stack in which its label puts it. */
+/** The subjects of a new object: its own name, and the stack that its label names, if any. */
 export function created(
   noun: string,
   spec: { readonly Name: string; readonly Labels?: Labels },

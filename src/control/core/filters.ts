@@ -93,7 +93,6 @@ export interface TaskFilter {
 /** Services and nodes may be given by name. As in Docker, an unknown one is an error. */
 export function taskFilter(view: StateView, filters: Filters): TaskFilter {
   acceptFilters(filters, TASK_FILTERS);
-  // A name and an id may refer to the same object.
   const services = new Set(valuesOf(filters, "service").map(ref => findService(view, ref).id));
   const nodes = new Set(valuesOf(filters, "node").map(ref => findNode(view, ref).id));
   const names = valuesOf(filters, "name");
@@ -116,7 +115,7 @@ export function taskFilter(view: StateView, filters: Filters): TaskFilter {
   };
 }
 
-/** `desired-state=accepted` shows tasks that wait for their restart delay. */
+/** As in Docker, `desired-state=accepted` also shows tasks that wait for their restart delay (`ready`). */
 function matchesAccepted(task: Task, states: readonly string[]): boolean {
   return task.desiredState === "ready" && states.includes("accepted");
 }

@@ -104,7 +104,7 @@ function find<Row extends { readonly id: string }>(
 
 export function findService(view: StateView, ref: string): Service {
   const service = view.serviceByName(ref);
-  // A shortcut through the index of names, which ignores case. A service with this id still wins.
+  // Use the index of names to avoid a scan. It ignores case, and a service whose id is `ref` still wins.
   if (service?.spec.Name === ref && !service.pendingDelete) {
     const byId = view.table("services").get(ref);
     if (byId === undefined || byId.pendingDelete) return service;

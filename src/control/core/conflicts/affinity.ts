@@ -60,7 +60,7 @@ class Rules {
     return bonds.filter(bond => bond.kind === kind && isHard(bond));
   }
 
-  /** By id: all services that must run near this one, directly or not. A null `unit` means any unit. */
+  /** By id: all services that must share this one's place of `unit`, directly or not. Null: any unit. */
   neededBy(service: NamedService, unit: string | null): Map<string, NamedService> {
     const needed = new Map<string, NamedService>();
     const unvisited = [service];
@@ -97,7 +97,7 @@ function checkTogether(rules: Rules, service: NamedService): void {
     const together = rules.neededBy(service, unit).set(service.id, service);
     for (const member of together.values()) {
       for (const bond of rules.hard(member, "apart")) {
-        // The rule names a missing service, or only spreads the member's own tasks.
+        // Skip a rule that names a missing service, or only spreads the member's own tasks.
         if (bond.other === undefined || bond.other.id === member.id) continue;
         const isWithin = unit === "" || unit === bond.unit;
         if (isWithin && together.has(bond.other.id)) throw contradiction(member, bond);
@@ -114,7 +114,7 @@ function contradiction({ spec }: NamedService, { name }: Bond): Error {
   );
 }
 
-/** Refuses an "apart" rule for tasks that share a place and cannot leave it: a restart would hang. */
+/** Refuses a new "apart" rule if the tasks share a place and neither may leave: a restart would hang. */
 function checkSeparable(view: StateView, service: NamedService, { other, unit }: Bond): void {
   if (other === undefined) return;
   const reason = reasonToStay(view, service.spec);

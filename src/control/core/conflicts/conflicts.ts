@@ -60,7 +60,7 @@ const CHECKS: Readonly<Record<ConflictKind, (view: StateView, proposal: Proposal
   },
 };
 
-/** The checks that apply to this spec. Each kind is also the name of a lock. */
+/** The kinds of checks that apply to this spec. Each is also a lock, so that rival writes run in turn. */
 function conflictKindsOf(spec: ServiceSpec): readonly ConflictKind[] {
   const service = readService(spec);
   const hasPorts = service.ports.length > 0 || service.usesIngress;

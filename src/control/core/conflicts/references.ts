@@ -28,7 +28,7 @@ export function checkReferences(view: StateView, spec: ServiceSpec): void {
     })
     .map(ref => ref.ConfigName ?? "");
   refuseMissing("config", configs);
-  // Called only for its errors.
+  // `targetId` throws for a missing network and for the ingress network. Its result is not needed.
   for (const { Target } of service.networks) targetId(view, Target);
 }
 

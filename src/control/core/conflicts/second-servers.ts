@@ -21,7 +21,7 @@ import {
 import { rpcError } from "../errors.ts";
 import { visibleServices } from "../lookup.ts";
 
-/** Two database servers on one directory destroy its data (docs/design/volumes.md). */
+/** Finds specs that would run two database servers on one directory (docs/design/volumes.md). */
 
 /** A way in which two database servers would run on one directory, which destroys its data. */
 export interface SecondServer {
@@ -29,7 +29,7 @@ export interface SecondServer {
   readonly place: string;
   /** The service of the other server. Null if it is another task of the same service. */
   readonly other: Service | null;
-  /** Continues "a second database server on PLACE, ". */
+  /** The part of the message after "a second database server on PLACE, ", such as "in each update". */
   readonly how: string;
   readonly remedy: string;
 }
@@ -51,7 +51,7 @@ function isOneDirectory(
   const { Type, Source = "" } = mount;
   if (Type === "bind") return false;
   const isOnFileServer = place.startsWith("//");
-  // A kept volume ties all its users to one node. A remote one is mounted from elsewhere.
+  // All users of a kept volume run on the node with its data. A remote volume is the same on all nodes.
   return isOnFileServer || keepsData({ spec }) || isKept(view, Source) || isRemote(view, Source);
 }
 
@@ -91,7 +91,7 @@ function conflictsWithinService(
   return found;
 }
 
-/** Whether two services have the same short name, or the same image and command. */
+/** Whether two services have the same name without their stacks' prefixes, or the same image and command. */
 function areCopies(a: NamedSpec, b: NamedSpec): boolean {
   const nameOf = ({ Name, Labels }: NamedSpec): string => unscoped(stackOf(Labels), Name);
   const [first, other] = [readService(a), readService(b)];
@@ -101,7 +101,7 @@ function areCopies(a: NamedSpec, b: NamedSpec): boolean {
   );
 }
 
-/** Whether `other` may run at the same time. A job that prepares data counts only while a task is live. */
+/** Whether both may run at once. If one is a project's job, that counts only while `other` has live tasks. */
 function mayRunBeside(view: StateView, spec: NamedSpec, other: Service): boolean {
   const tasks = view.tasksOfService(other.id);
   if (tasks.some(({ status }) => !isTerminal(status.state))) return true;

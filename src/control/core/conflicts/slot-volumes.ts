@@ -18,7 +18,7 @@ import {
 import { rpcError } from "../errors.ts";
 import { visibleServices } from "../lookup.ts";
 
-/** Only this many slots are compared. If two services' volume names differ there, they differ in all. */
+/** Only this many slots are compared. Volume names that differ in these are taken to differ in all. */
 const COMPARED_SLOTS_MAX = 100;
 
 function slotsOf(spec: NamedSpec): readonly number[] {
@@ -47,7 +47,7 @@ export function checkSlotVolumes(view: StateView, spec: NamedSpec, selfId: strin
       if (shared !== undefined) refuseTaken(shared, replicaName(other.Name, slot), spec);
     }
   }
-  // Volumes of slots that were scaled down.
+  // A slot that was scaled down still owns its volumes.
   for (const volume of [...wanted].flatMap(name => view.volumesNamed(name))) {
     const { name, serviceName, slot } = volume;
     if (serviceName === spec.Name || readVolume(volume).owner !== "stateful") continue;
@@ -60,7 +60,7 @@ export function checkSlotVolumes(view: StateView, spec: NamedSpec, selfId: strin
 
 /** Refuses a slot whose volumes are on two different nodes. */
 function checkOneNode(view: StateView, spec: NamedSpec, id: string, slot: number): void {
-  // Ignore copies from before the service was stateful. They are sorted out when its task has started.
+  // Ignore `plain` volumes, from before the service was stateful: they are sorted out once its task starts.
   const homes = tiesOf(view, { id, spec }, slot).filter(tie => readVolume(tie).owner !== "plain");
   const [first, ...others] = homes;
   const other = others.find(({ nodeId, name }) => nodeId !== first?.nodeId && name !== first?.name);

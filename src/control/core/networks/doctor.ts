@@ -14,7 +14,8 @@ import {
 
 /**
  * The pure part of `swarmd network doctor`: plans the probes between hosts, and turns their results into
- * findings. A "way" is a kind of connection. "Plain" is VXLAN, and "sealed" is WireGuard.
+ * findings. A "way" is a kind of connection: "plain" is VXLAN, "sealed" is WireGuard (the mesh), and
+ * "control" leads to a manager's cluster port. In probes, a host is identified by its `index`.
  */
 
 export const MAX_FINDINGS = 500;
@@ -26,7 +27,7 @@ const SHOWN: readonly ProbedThing[] = ["control", "vxlan", "mtu", "wireguard"];
 
 export interface ProbedHost extends ProbeTarget {
   readonly hostname: string;
-  /** The host's own interfaces do not have its advertised address. */
+  /** Whether the host is behind NAT: none of its interfaces has its advertised address. */
   readonly translated: boolean;
 }
 
@@ -37,7 +38,7 @@ export interface ProbeSetup {
   readonly encrypted: boolean;
 }
 
-/** The probes of each host. Its targets are the other hosts in ring order, starting with the next host. */
+/** The probes of each host. It tries all other hosts in order of index, beginning after its own. */
 export function planProbes(setup: ProbeSetup): ReadonlyMap<string, ProbePlan> {
   const { dataPathPort, encrypted } = setup;
   const sorted = [...setup.hosts].sort((a, b) => a.index - b.index);

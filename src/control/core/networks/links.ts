@@ -17,9 +17,7 @@ import type { HostAnswers } from "./doctor.ts";
  */
 
 const FAULTS_OF_NODE_MAX = 20;
-/**
- * The hosts form a ring. In each round, a host probes its peers at this many distances, in both directions.
- */
+/** In each round, a host probes the peers at this many distances in the ring of hosts, both ways. */
 const DISTANCES = 2;
 /** Connections to managers are probed only once in this many rounds, because they cost more. */
 const CONTROL_EVERY = 15;
@@ -44,7 +42,7 @@ function waysInUse(view: StateView): ReadonlySet<LinkFault["way"]> {
   ] as const);
 }
 
-/** The largest MTUs of networks with tasks. Others send nothing, such as an unused ingress network. */
+/** The largest MTU for each way, among networks with tasks. Other networks send no packets. */
 function mtusInUse(view: StateView): Pick<LinkProbe, "mtus"> {
   const networks = networksInUse(view, view.table("tasks").unordered());
   const mtus = { plain: 0, sealed: 0 };
@@ -109,7 +107,7 @@ export function planRound(
   );
 }
 
-/** The links for which both ends have answered. A loss counts only if the receiver confirms it. */
+/** The results for links whose two hosts both answered. A link that carries only small packets is broken. */
 export function probedLinks(
   view: StateView,
   answers: ReadonlyMap<string, HostAnswers>,
@@ -176,7 +174,7 @@ export function linkChanges(view: StateView, probed: readonly ProbedLink[]): rea
     });
 }
 
-/** The hosts to blame: each has more broken links than any of its peers. A single link blames nobody. */
+/** The hosts to blame: each has broken links to more hosts than any of those has. One link blames nobody. */
 function hostsToBlame(links: readonly Link[]): ReadonlySet<string> {
   const peers = new Map<string, Set<string>>();
   for (const { fromId, toId } of links) {

@@ -97,10 +97,7 @@ export function createNetworkChanges(
   return [create, { op: "patch", table: "cluster", id: cluster.id, fields }];
 }
 
-/**
- * IPv4 first, as in the Engine, because the docker command sends subnets in random order. Within
- * each family, the order of the request.
- */
+/** The subnets to create. IPv4 comes first, as in the Engine, because clients send them in any order. */
 function requestsOf(spec: Network["spec"]): readonly (Requested & { readonly family: IpFamily })[] {
   const asked = (spec.IPAM?.Config ?? []).map(config => ({
     ...config,
@@ -167,8 +164,8 @@ function usedByHosts(view: StateView, { hostNetworks = [] }: AddressPools): read
 }
 
 /**
- * Chooses a free subnet. It prefers one far from the hosts' networks, then one that no host uses, and
- * then takes any. So a cluster whose hosts use the whole pool can still create networks.
+ * Chooses a free subnet. It prefers one outside the data center networks around the hosts (`siteOf`), then
+ * one that no host uses, and then any. So networks can be created even if the hosts use the whole pool.
  */
 function freeSubnet(
   cluster: AddressPools,
@@ -210,10 +207,7 @@ function firstFree(
   return null;
 }
 
-/**
- * The address pools of a cluster for which the user gave none: the default pool, unless the host
- * uses all of it. Company networks often use 10.0.0.0/8.
- */
+/** The pools if the user gave none: the default (10.0.0.0/8), or others if the host uses all of it. */
 export function choosePools(hostNetworks: readonly string[]): readonly string[] {
   const used = hostNetworks.flatMap(text => parseCidr(text) ?? []);
   const pools = DEFAULT_ADDR_POOL.flatMap(text => parseCidr(text) ?? []);

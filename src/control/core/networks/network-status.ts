@@ -12,7 +12,7 @@ import { compareTaskStates, isTerminal } from "../../../model/state/task-state.t
 import type { StateView } from "../../../model/state/view.ts";
 import { isIngress } from "../conflicts/references.ts";
 
-/** Compares what the state says about a network with the reports of the nodes. Pure. */
+/** Compares what the state says about a network with what the nodes report of their kernels. */
 
 export function servicesOn(view: StateView, network: Network): readonly ServiceStatusOnNetwork[] {
   const tasks = tasksOn(view, network);
@@ -69,7 +69,10 @@ export function endpointsOn(
     }));
 }
 
-/** The faults on one node. `report` is the node's report, or the reason why there is none. */
+/**
+ * The faults on one node. `report` is its report, or why there is none. `sequence` numbers the leader's
+ * messages to it. `told` is what it received, `wanted` what its kernel should have, `programmed` what it has.
+ */
 export function dataPathProblems(
   sequence: NodeOnNetwork["sequence"],
   expected: TableSummary | null,

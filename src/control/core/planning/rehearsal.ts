@@ -77,7 +77,7 @@ interface RehearsalContext {
   readonly pause: Pause;
 }
 
-/** A planner, and the keys that it plans in the rehearsal. */
+/** A planner, and the keys (usually ids of services or nodes) that it plans in the rehearsal. */
 interface PlannerKeys {
   readonly planner: Planner;
   readonly keys: Set<string>;
@@ -89,7 +89,7 @@ interface Subject {
   readonly nodeId?: string;
 }
 
-/** No schedule is ever due in a rehearsal. Runs during its simulated time are not part of the change. */
+/** No schedule is ever due in a rehearsal, so that simulated time starts no unrelated runs of cron jobs. */
 const NEVER_DUE: ReadDueTimes = () => ({ next: () => null, latest: () => null });
 
 /**
@@ -148,7 +148,7 @@ class Rehearsal {
     await this.apply([{ op: "patch", table: "services", id: service.id, fields }]);
   }
 
-  /** Lets the service start at once, to see where its tasks would go. Returns what it waits for. */
+  /** Skips the service's wait for its dependencies, to place its tasks. Returns what it would wait for. */
   async startWaiting(serviceId: string, view: StateView): Promise<string | null> {
     const service = this.state.table("services").get(serviceId);
     if (!service?.startWait) return null;
@@ -194,7 +194,7 @@ class Rehearsal {
     const changes: Change[] = [];
     for (const task of this.tasks()) {
       if (task.seeksVolumes === true) {
-        // A rehearsal asks no nodes for volumes, so the stored records decide.
+        // The task waits for a search of its volumes on the nodes. A rehearsal uses the stored records.
         changes.push({ op: "patch", table: "tasks", id: task.id, fields: { seeksVolumes: false } });
       }
       const state = nextState(task);
@@ -232,7 +232,7 @@ class Rehearsal {
     return result;
   }
 
-  /** Adds the keys, except those of other services and nodes. */
+  /** Adds keys for the planner to plan, except the ids of services and nodes that are not rehearsed. */
   #mark(part: PlannerKeys, keys: Iterable<string>): void {
     for (const key of keys) {
       const row = this.state.table("services").get(key) ?? this.state.table("nodes").get(key);
@@ -283,10 +283,7 @@ export async function rehearse(
   return { service, ...outcome, ...(waits !== null && { waits }) };
 }
 
-/**
- * Returns where tasks would go if the node had this availability. Leaves out tasks that wait before
- * and after the change.
- */
+/** Returns where tasks would go if the node had this availability. Omits tasks that waited already. */
 export async function rehearseNode(
   context: RehearsalContext,
   node: Node,
@@ -312,10 +309,7 @@ export async function rehearseNode(
   return outcomeOf(rehearsal, before, rehearsal.tasks(), waiting);
 }
 
-/**
- * Whether the change of the node may matter to the service: it has tasks there, waiting tasks, or
- * one task on each node.
- */
+/** Whether the service is global, has tasks on the node, or has tasks that wait for a node. */
 function isAffected(view: StateView, { id, spec }: Service, node: Node): boolean {
   if (readService(spec).isGlobal) return true;
   const wanted = view.tasksOfService(id).filter(task => isWanted(task.desiredState));

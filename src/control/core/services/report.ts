@@ -25,7 +25,7 @@ export function reportOf(view: StateView, service: Service, nowMs: number): Serv
   const { id, spec, updateStatus: update } = service;
   const verdict = verdictOf(view, service, nowMs);
   const { running, missing, loops } = verdict;
-  // While the service waits for dependencies (`startWait`), an update is open if old tasks still serve.
+  // If the service waits for dependencies and lacks no task, its old tasks serve and an update is pending.
   const hasOpenUpdate = service.startWait ? missing === 0 : update?.completedAtMs === 0;
   const shortage = hostShortageOf(view, service);
   const overdue = overdueUpdateText(service);
@@ -60,7 +60,7 @@ function failedHookOf(view: StateView, { id }: Service): Pick<ServiceReport, "fa
   return task ? { failedHook: { taskId: task.id, text: task.status.hookFailure ?? "" } } : {};
 }
 
-/** Refines the verdict's condition: tasks may wait for a down host or a node, instead of starting. */
+/** Refines the verdict's condition: a task that seems to start may wait for a down host, or have no node. */
 function conditionOf(view: StateView, service: Service, verdict: Verdict): ServiceCondition {
   const { condition, notServing } = verdict;
   if (condition === "awaiting-dependency")

@@ -76,7 +76,7 @@ function needsAllocation(spec: NamedSpec): boolean {
   return service.networks.length > 0 || hasCallers(service);
 }
 
-/** A service that needs nothing from the allocator is complete at once and keeps its version. */
+/** A service that needs no ports or addresses starts as allocated, so the allocator does not rewrite it. */
 function firstEndpoint(spec: NamedSpec): Pick<Service, "endpoint" | "allocated"> {
   if (needsAllocation(spec)) return { endpoint: NO_ENDPOINT, allocated: false };
   return { endpoint: NO_ENDPOINT, allocated: true };
@@ -176,7 +176,7 @@ export function updateServiceChanges(
   const schedule = nextScheduleState(view, service, update.spec, nowMs);
   const runsNow = schedule === null && repeatsJob(service, update.spec, moment);
   const runsAsJob = schedule !== null || readService(update.spec).isJob;
-  // A rollback repairs something, so it does not wait.
+  // Only a rollback brings its own status. It repairs something, so it does not wait for dependencies.
   const isRollback = update.updateStatus !== null;
   const startWait = isRollback ? null : nextStartWait(service, update.spec, { nowMs, runsAsJob });
   const previous = isRollback

@@ -22,8 +22,9 @@ import { visibleServices } from "../lookup.ts";
 import { serviceStatus } from "./status.ts";
 
 /**
- * Lists the sites (host names and paths) of services, and says why a site does not work. The command line,
- * the web UI, Docker's task list and the metrics all use these answers.
+ * Lists the sites (host names and paths) of services, and says why a site does not work. A "route" is a site
+ * as a label declares it, and the "edge" is the reverse proxy that serves it. "Site rules" are passwords,
+ * allow-lists, redirects, wildcards and maintenance. A "front" is another proxy before the edge.
  */
 
 /** A node notices within this time that a program has begun to listen. */
@@ -148,7 +149,7 @@ export class Sites {
     return this.#oldHosts === "" ? null : `closed on ${this.#oldHosts}: upgrade swarmd there`;
   }
 
-  /** Says how visitors get around a password or an allow-list. */
+  /** Says how visitors can avoid the site's password or allow-list: by a published port, or a subpath. */
   #bypassWarning(service: Service, route: EdgeRoute): string {
     if (!isGuarded(route) || route.redirect !== undefined) return "";
     const open = this.#routes

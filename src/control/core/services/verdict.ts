@@ -34,7 +34,8 @@ import { serviceStatus } from "./status.ts";
 /**
  * Decides whether a service works. Releases, `swarmd status` and the command line all use this verdict
  * (docs/design/releases.md). `verdictOf` collects the facts (`Evidence`), and `judge` turns them into a
- * state. A service is "short" if it has lacked tasks for too long.
+ * state. A service is "short" if it has lacked tasks for too long. A "slot" holds the successive tasks of one
+ * replica. A "sick" host has a condition, such as a failing Engine, for which new tasks skip it.
  */
 
 /** Starts, restarts and moves of tasks may take this long. */
@@ -71,7 +72,7 @@ export interface Evidence {
 
 export type Verdict = ServiceVerdict & Judgment & Evidence;
 
-/** Judges a service. With `watchedForMs`, monitor periods and deadlines count only watched time. */
+/** Judges a service. `watchedForMs` keeps time in which no leader saw the tasks out of all periods. */
 export function verdictOf(
   view: StateView,
   service: Service,
@@ -99,7 +100,7 @@ export function verdictOf(
   // The tasks of the current spec in each slot. A "dirty" task is one that an update would replace.
   const present = slots.flatMap(slot => {
     const own = slot.tasks.filter(task => !check.isDirty(task));
-    // No update reaches the task of a global service on a paused node.
+    // Leave out a slot that gets no task of the current spec, as of a global service on a paused node.
     return own.some(isLive) || needsTask(draft, slot) ? [own] : [];
   });
   const judgment = judge(draft, present, evidence);
@@ -170,7 +171,7 @@ function crashLoopOf({ view, nowMs }: ServiceDraft, { tasks, wanted }: Slot): Ta
         other =>
           hasCrashed(view, other) && nowMs - unlessInFuture(other.endedAtMs, nowMs) < RECENT_MS,
       );
-    // A crash counts only after a restart. `fastFailures` covers crashes that the history has dropped.
+    // Only crashes that were followed by a restart count. `fastFailures` also counts deleted tasks.
     const count = Math.max(crashes.filter(crash => crash !== task).length, task.fastFailures ?? 0);
     if (count < LOOP_CRASHES || hasEndedWell(view, task)) continue;
     const isUp = task.status.state === "running" && task.runningSinceMs > 0;
@@ -185,7 +186,7 @@ function hasEndedWell(view: StateView, task: Task): boolean {
   return task.status.state === "complete" && !hasCrashed(view, task);
 }
 
-/** Since when tasks are missing. If the replicas have given up, this is the last change of a task. */
+/** Since when tasks are missing. If no task is trying to start, this is the last change of any task. */
 function shortSinceMs({ view, service }: ServiceDraft, notServing: readonly Task[]): number {
   if (notServing.length === 0) {
     const tasks = view.tasksOfService(service.id);
@@ -217,7 +218,11 @@ function failureOf({ view, service, nowMs }: ServiceDraft): Omit<Judgment, "stat
   return { condition: "paused", reason: updateText(updateStatus.message) };
 }
 
-/** Decides the state of the service. `replicas` has the tasks of the current spec in each slot. */
+/**
+ * Decides the state of the service. `replicas` has the tasks of the current spec in each slot. The first case
+ * that applies wins: stopped or scheduled, failed, waiting for a dependency, crash loop, exited, unhealthy, a
+ * job, still starting, in its monitor period, working.
+ */
 function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evidence): Judgment {
   const { view, service, nowMs } = draft;
   if (isStopped(service.spec)) return { state: "ready", condition: "working", reason: "stopped" };
@@ -259,7 +264,7 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
     };
   const { isJob, isGlobal, update } = readService(service.spec);
   const wanted = isGlobal ? replicas.length : evidence.wanted;
-  // The tasks of a new global service may not exist yet.
+  // A global service without tasks may be new, so it is ready only one monitor period after its change.
   const emptyUntilMs =
     isGlobal && wanted === 0 ? unlessInFuture(service.updatedAtMs, nowMs) + update.monitorMs : 0;
   if (isJob) {
@@ -280,7 +285,7 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
   const reason = done > 0 ? "exited with 0" : `${count}/${wanted} running`;
   if (count < wanted || isUpdating(service))
     return withStartDeadline(draft, tasks, { state, condition: "starting", reason });
-  // Skip the monitor period of replicas that have exited cleanly before: it could outlast each run.
+  // Replicas that have exited cleanly before get no monitor period, because it could outlast each run.
   const wakeAtMs = up
     .filter(own => !own.some(task => hasEndedWell(view, task)))
     .flatMap(own => own.filter(serves))

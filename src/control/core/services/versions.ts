@@ -33,7 +33,7 @@ function hasContent({ spec }: Secret, { Data, Driver, Templating }: Secret["spec
   return deepEqual([spec.Data, spec.Driver, spec.Templating], [Data, Driver, Templating]);
 }
 
-/** Deletes the earlier versions that no task has, and to which no service or stack can return. */
+/** Deletes the earlier versions that no task or rollback needs. The one with `keptId` always stays. */
 export function pruneVersions(
   view: StateView,
   table: ObjectTable,

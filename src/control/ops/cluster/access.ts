@@ -23,7 +23,7 @@ interface AddAccessArgs {
   readonly name: string;
   readonly role: Role;
   readonly project: string;
-  /** HOST or HOST:PORT for the person's clients; empty: the managers' own. */
+  /** HOST or HOST:PORT to which the user's clients connect. Empty: the managers' own addresses. */
   readonly address: string;
   readonly publicKeyPem: string;
 }
@@ -94,7 +94,7 @@ function listAccess({ view }: OperationContext): readonly AccessView[] {
     .sort((a, b) => a.name.localeCompare(b.name, "en") || a.createdAtMs - b.createdAtMs);
 }
 
-/** Removes all keys of a person. Removing the cluster's last key also removes the access root. */
+/** Removes all keys of a user. With the cluster's last key goes the access root, the CA that signs them. */
 async function removeAccess(
   ctx: OperationContext,
   { name }: { readonly name: string },
@@ -109,7 +109,7 @@ async function removeAccess(
     const isLast = removed.length === entries.length;
     await ctx.submit([
       ...removed.map(entry => ({ op: "delete" as const, table: "access" as const, id: entry.id })),
-      // Always patch the cluster row, so that the state is soon backed up without this user.
+      // Patch the cluster row even without fields: that triggers a backup of the state without this user.
       { op: "patch", table: "cluster", id, fields: isLast ? { accessRoot: null } : {} },
     ]);
   });
@@ -135,7 +135,6 @@ export const ACCESS_OPERATIONS = {
   /** Certifies a person's public key. The private key never leaves the client. */
   "access.add": operation({ kind: "write", repeatable: true, access: ADMINS, run: addAccess }),
   "access.list": operation({ kind: "read", access: ADMINS, run: listAccess }),
-  /** Removes all keys of a person. */
   "access.remove": operation({
     kind: "write",
     repeatable: false,

@@ -12,10 +12,10 @@ function refusal(text: string): Error {
 }
 
 /**
- * Finds what a new CAConfig changes about the root (SwarmKit controlapi/ca_rotation.go). A rotation
- * starts if ForceRotate has increased, or if there is another root, with its key or with an
- * external CA that has it. A new rotation replaces a running one. If the cluster lacks the key of a
- * root, an external CA must be reachable.
+ * The fields of the cluster that a new CAConfig changes (SwarmKit controlapi/ca_rotation.go). A rotation of
+ * the root CA starts if ForceRotate has changed or another root is given, and replaces a running one. Giving
+ * the current root aborts a rotation. An empty `keyPem` means that an external CA has the root's key, and
+ * that CA must be reachable.
  */
 export async function rootChange(
   ctx: OperationContext,
@@ -63,7 +63,7 @@ async function changeToGivenRoot(
   if (given.keyPem !== "" && given.keyPem === rootCa.keyPem) {
     throw refusal("Cannot update to a cert with an identical key");
   }
-  // The rotation continues. Only the signing CA changes.
+  // The given root is already the next one, so the rotation continues. Only the key's holder may change.
   if (nextRoot && isSameRoot(given, nextRoot)) {
     return { nextRoot: { ...nextRoot, keyPem: given.keyPem, isGiven: given.keyPem !== "" } };
   }

@@ -60,9 +60,8 @@ async function updateSwarm(ctx: OperationContext, args: UpdateSwarmArgs): Promis
 }
 
 /**
- * Moves a given root and its key out of the spec. Clients do not see them there: a client that
- * reads, changes and sends the spec would otherwise send half a root. A missing ForceRotate means
- * no rotation.
+ * The spec to store, without the given root and its key, which `rootChange` stores elsewhere. A client that
+ * sends back what it read would otherwise send half a root. A missing ForceRotate keeps its value.
  */
 function storedSpec(cluster: Cluster, spec: SwarmSpec): SwarmSpec {
   const { SigningCAKey: _key, SigningCACert: _cert, ...CAConfig } = spec.CAConfig;

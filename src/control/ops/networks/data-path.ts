@@ -81,7 +81,7 @@ function nameOf(node: Node): string {
   return hostnameOf(node) || node.id;
 }
 
-/** Runs three phases, each on all hosts: listen, send, report. */
+/** Probes in three phases, each on all hosts: start listening, send, and report what has arrived. */
 async function doctor(ctx: OperationContext): Promise<DoctorReport> {
   const asker = askerOf(ctx);
   return ctx.exclusive(["network doctor"], async () => {

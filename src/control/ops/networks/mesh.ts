@@ -23,7 +23,7 @@ function getMesh(ctx: OperationContext): MeshStatus {
   return statusOf(ctx.view, meshOf(clusterOf(ctx.view)));
 }
 
-/** Only one rotation at a time: a second one would remove keys that hosts still use. */
+/** Gives the mesh (the WireGuard tunnels) new keys. A second rotation at once would drop keys in use. */
 async function rotateMesh(ctx: OperationContext): Promise<MeshStatus> {
   return ctx.exclusive(["mesh"], async () => {
     const cluster = clusterOf(ctx.view);

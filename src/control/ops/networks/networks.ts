@@ -96,7 +96,7 @@ async function createNetwork(
   return { id };
 }
 
-/** Every Engine has these networks. Swarm mode stores them too, so their names are taken. */
+/** Every Engine has these networks. Swarm mode refuses their names too. */
 const PREDEFINED: ReadonlySet<string> = new Set(["bridge", "host"]);
 
 /** Refuses an empty or used name. Docker checks this before the rest of the spec. */

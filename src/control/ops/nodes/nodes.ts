@@ -30,7 +30,7 @@ import { warnOfBackups } from "./lost-volumes.ts";
 /** The update of a service with 20,000 tasks takes seconds, and plans run one after another. */
 const PLAN_TIMEOUT_MS = 60_000;
 
-/** How long a removal waits for a demoted manager to leave the Raft group. Scripts remove it at once. */
+/** Scripts remove a node right after demoting it. The removal waits this long until it leaves the group. */
 const DEMOTION_WAIT_MS = 5_000;
 
 function listNodes(
@@ -80,7 +80,7 @@ async function updateNode(ctx: OperationContext, args: Versioned): Promise<None>
     const node = findNode(ctx.view, args.ref);
     if (node.version !== args.version) throw outOfSequence();
     checkDemotion(ctx, node, spec);
-    // An unchanged spec also cancels a pending drain: the node is still active while its data moves.
+    // During a pending drain the node stays `active` while its data moves, so resending the spec cancels it.
     const setsAvailability =
       spec.Availability !== node.spec.Availability || deepEqual(spec, node.spec);
     const canceledDrain = setsAvailability ? withoutDrain(ctx.view, node.id) : [];
@@ -172,7 +172,7 @@ function checkRemoval(ctx: OperationContext, node: Node, force: boolean): void {
   }
 }
 
-/** Orphans a task of a removed node. A lease is deleted at once, because the reaper ignores leases. */
+/** Orphans a task of a removed node. The row of a standalone container is deleted: nothing else would. */
 function forgetTask(task: Task, nowMs: number): readonly Change[] {
   if (task.serviceId === "") return [{ op: "delete", table: "tasks", id: task.id }];
   return isTerminal(task.status.state) ? [] : [orphan(task, nowMs)];

@@ -48,7 +48,7 @@ export function readObject(table: ObjectTable, sent: unknown): Secret["spec"] {
   return spec;
 }
 
-/** Only nodes whose tasks need a secret get its data. */
+/** Removes a secret's data, which the API never returns. Only nodes whose tasks need it get it. */
 function withoutData(secret: Secret): Secret {
   const { Data: _, ...spec } = secret.spec;
   return { ...secret, spec };

@@ -24,7 +24,7 @@ interface ReviseArgs extends Create {
   readonly table: ObjectTable;
   /** Whether the services with an earlier version get the new one. */
   readonly rolls: boolean;
-  /** As in `Secret`. */
+  /** Whether a compose file gives the content by `content` or a variable (see `Secret`). */
   readonly isInline?: boolean;
 }
 
@@ -90,7 +90,7 @@ export const VERSION_OPERATIONS = {
       on: ({ view }, args) => {
         const spec = readObject(args.table, args.spec);
         const { noun } = OBJECT_KINDS[args.table];
-        // A service with host privileges would get this content with its next deployment.
+        // New content needs an admin if a service with host privileges (`powers`) would get it when deployed.
         const users = servicesUsing(view, serviceSpec => {
           const { secrets, configs } = readService(serviceSpec);
           return args.table === "secrets"

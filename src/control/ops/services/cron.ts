@@ -73,7 +73,7 @@ function notesOf({ skipped, suspended }: ScheduleState): readonly string[] {
   return [`nothing started at ${time}: ${SKIP_TEXTS[skipped.reason]}`];
 }
 
-/** Why the cluster ignores the labels of swarm-cronjob. Call this only if it does. */
+/** Why the cluster ignores the labels of the tool swarm-cronjob. Call this only if it does ignore them. */
 export function whyNotScheduled(view: StateView): string {
   const tool = toolIn(view, "cronjob");
   if (tool !== null) return `handled by service ${tool.spec.Name}, which runs swarm-cronjob`;
@@ -98,7 +98,6 @@ async function changeScheduled(
   ref: string,
   fieldsOf: (service: Service, state: ScheduleState) => Partial<Service>,
 ): Promise<void> {
-  // Planners write the same row.
   await againIfStale(async () => {
     const [service, state] = findScheduled(ctx.view, ref);
     await ctx.submit([patchOf("services", service, fieldsOf(service, state))]);

@@ -18,10 +18,7 @@ import { whyNotScheduled } from "./cron.ts";
 
 /** Foreign labels are those of other tools (swarm-cronjob, Traefik). swarmd acts on them if told to. */
 
-/**
- * Sets the tools whose labels the cluster understands. Refused if existing services have invalid
- * schedules.
- */
+/** Sets the tools whose labels the cluster acts on. Refused if a service has an invalid schedule. */
 async function understandLabels(
   ctx: OperationContext,
   args: { readonly foreign: readonly string[] },
@@ -48,7 +45,7 @@ async function understandLabels(
   return { note: texts.join("\n") };
 }
 
-/** Why names of services are not served yet, and what to do. */
+/** Why the host names in Traefik labels are not served yet, and what to do about it. */
 function hostNameNotes(view: StateView): readonly string[] {
   const why = whyNoTraefik(view);
   if (why !== null) return [why];

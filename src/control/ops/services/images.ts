@@ -26,6 +26,7 @@ async function listImages(
   { prune }: { readonly prune: boolean },
 ): Promise<readonly ClusterImageView[]> {
   const { view } = ctx;
+  // With `keep`, each node removes all other cluster images, and answers with those that it removed.
   const question = { kind: "images", ...(prune && { keep: [...neededNames(view)] }) } as const;
   const answers = await askNodes(ctx, view.table("nodes").all(), question);
   const services = servicesByImage(view);
@@ -51,7 +52,7 @@ function servicesByImage(view: StateView): ReadonlyMap<string, readonly string[]
   return services;
 }
 
-/** Starts pulls of a stack's images. Returns those that the managers still lack after some seconds. */
+/** Has the managers pull a stack's images. Returns those that one still lacks after some seconds. */
 async function fetchImages(
   ctx: OperationContext,
   { Services = [], RegistryAuth = {} }: StackRequest,

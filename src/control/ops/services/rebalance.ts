@@ -99,7 +99,7 @@ export const REBALANCE_OPERATIONS = {
     run: (ctx: OperationContext, args: RebalanceArgs) =>
       rebalance(ctx, args, async () => undefined),
   }),
-  /** Marks the tasks. The planners replace them. */
+  /** Gives each task a `relocation` with its new node. The planners then replace it with a task there. */
   "rebalance.start": operation({
     kind: "write",
     repeatable: true,

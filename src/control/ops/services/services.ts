@@ -68,7 +68,7 @@ function listServices(
 
 function getService(ctx: OperationContext, args: Ref): Service {
   const service = findService(ctx.view, args.ref);
-  // Show an update that cannot succeed or is overdue as paused: only that ends the wait of Docker's clients.
+  // Show an update that cannot succeed or is overdue as paused, because only then do Docker's clients return.
   const update = hopelessStatus(ctx.view, service, ctx.nowMs) ?? overdueStatus(service);
   return update === null ? service : { ...service, startWait: null, updateStatus: update };
 }
@@ -103,6 +103,7 @@ async function createService(
 ): Promise<Written & { readonly id: string }> {
   const spec = withRegistryAuth(readSpec(ctx.view, args), args.registryAuth);
   const name = spec.Name;
+  // Ask the nodes for the devices that the service needs, so that no task goes to a node without them.
   await probeRequirements(ctx, spec);
   const { id, past } = args;
   if (past !== undefined && ctx.view.table("services").get(id)?.pendingDelete === true) {
@@ -141,6 +142,7 @@ async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Pr
   const rollsBack = isRollback(args.rollback);
   const previous = rollsBack ? findService(ctx.view, args.ref).previousSpec : null;
   await probeRequirements(ctx, given);
+  // A rollback is refused if nodes cannot get its images. A node that does not answer is ignored.
   if (previous !== null)
     await requireImages(
       ctx,
@@ -193,7 +195,7 @@ async function planService(ctx: OperationContext, args: PlanServiceArgs): Promis
   return ctx.exclusive(["plan"], () => checkAndRehearse(ctx, args));
 }
 
-/** When the next run of the schedule would start; nothing for other services. */
+/** When the schedule's next run would start: null while it is suspended, and absent without a schedule. */
 function nextRunOf(
   { view, nowMs }: OperationContext,
   spec: NamedSpec,
@@ -251,8 +253,8 @@ function isRollback(option: string): boolean {
 }
 
 /**
- * Hides the service at once. Its row is deleted after its last task has stopped. Its tasks keep running
- * while its dependents are being removed.
+ * Hides the service at once. Its row is deleted after its last task has stopped. If other services depend on
+ * it (`isNeeded`), its tasks keep running while those services are being removed.
  */
 export function removalOf(view: StateView, service: Service): Change {
   const isNeeded = servicesAfter(view, service).length > 0;

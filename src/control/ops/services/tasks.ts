@@ -131,7 +131,7 @@ function taskContainer(
 /** The task that has this name from `compose run --name`. */
 function namedRun({ view }: OperationContext, { ref }: { readonly ref: string }) {
   const hasName = (task: Task): boolean => hasRunName(view, task, ref);
-  // Other names may be ambiguous, and a request for the Engine must not fail because of that.
+  // Return early, because `findTaskContainer` throws for an ambiguous name that may be the Engine's.
   if (!view.table("tasks").unordered().some(hasName)) return null;
   const task = findTaskContainer(view, ref);
   if (task === null || !hasName(task)) return null;
