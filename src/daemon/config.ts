@@ -39,6 +39,7 @@ export interface DaemonConfig {
   readonly genericResources: readonly GenericResourceSpec[];
 }
 
+/** A value as a flag, a variable or the YAML file gives it, before it is parsed. */
 type Raw = string | number | boolean | readonly string[];
 
 interface Setting<T> {
@@ -146,7 +147,10 @@ function networks(raw: Raw): readonly string[] {
 
 type Settings = { readonly [K in keyof DaemonConfig]: Setting<DaemonConfig[K]> };
 
-/** All settings. The flag is `--flag`, the variable SWARMD_FLAG, and the key in the file `flag`. */
+/**
+ * All settings. With `flag: "data-dir"`, the flag is `--data-dir`, the variable is SWARMD_DATA_DIR, and the
+ * key in the file is `data-dir`.
+ */
 export const SETTINGS: Settings = {
   dataDir: {
     flag: "data-dir",
@@ -323,7 +327,7 @@ async function readConfigFile(
 ): Promise<Readonly<Record<string, Raw>>> {
   try {
     const text = decodeText(readFileSync(file.path), "it", { utf16: true });
-    // Skip a file that has only comments, like the packaged one: the YAML parser would stay in memory.
+    // The packaged file has only comments. Do not load the YAML parser for it, which would stay in memory.
     if (!/^[ \t]*[^#\s]/m.test(text)) return {};
     const { default: yaml } = await import("yaml");
     const content: unknown = yaml.parse(text);

@@ -59,7 +59,10 @@ const JOIN_SLOW =
 /** `init` usually takes a second, but 30 s on a very slow host. */
 const INIT_WAIT_MS = 120_000;
 const LEAVE_WAIT_MS = 60_000;
-/** How long the API waits for a restarted manager. If that takes longer, the API must be up to say why. */
+/**
+ * How long the API's start waits for a restarted manager. After that it opens anyway, so that it can tell
+ * users what is wrong.
+ */
 const RESUME_WAIT_MS = 5_000;
 
 type MembershipChange = "init" | "join" | "leave" | "move" | "unlock" | "restore";
@@ -104,8 +107,8 @@ export class Lifecycle implements NodeLifecycle {
     this.#addresses = new AddressWatch({
       clock: deps.clock,
       logger: deps.logger,
-      // Follow changes only if the setting names an interface. Otherwise the node could switch to
-      // another interface while its own is briefly down.
+      // Null turns the watch off. The address is followed at run time only if the setting names an interface.
+      // Otherwise the node could switch to another interface while its own is briefly down.
       state: () => {
         const followsChanges = this.#changing === null && isInterface(this.#config.advertiseAddr);
         return followsChanges ? (this.#running?.node.state ?? null) : null;
@@ -193,6 +196,7 @@ export class Lifecycle implements NodeLifecycle {
     await this.#addresses.stop();
     this.#isClosed = true;
     const { worker, manager } = this.#running?.node ?? {};
+    // Without the daemon, tasks with a standby would lose their network, so this is settled first.
     await worker?.settleStandbys({ shutsDown: occasion === "shutdown" });
     if (worker) await manager?.prepareStop(() => worker.sayStopping());
     if (occasion === "restart") await worker?.sayRestarting();
@@ -295,6 +299,10 @@ export class Lifecycle implements NodeLifecycle {
     });
   }
 
+  /**
+   * Joins a cluster. If a new manager is not in the Raft group in time, this throws Docker's time-out error
+   * but keeps the node, which continues to try. Any other failure undoes the join.
+   */
   join(request: JoinRequest, signal: AbortSignal): Promise<void> {
     return this.#runExclusively("join", async () => {
       this.#requireNoCluster();
@@ -324,6 +332,10 @@ export class Lifecycle implements NodeLifecycle {
     });
   }
 
+  /**
+   * Leaves in this order: stops the tasks, leaves the Raft group, erases the membership, and moves volumes
+   * out of the standbys' pool. Whether the volumes can be moved is checked before anything is changed.
+   */
   leave(force: boolean, signal: AbortSignal): Promise<void> {
     return this.#runExclusively("leave", async () => {
       const running = this.#running;
@@ -349,7 +361,7 @@ export class Lifecycle implements NodeLifecycle {
     });
   }
 
-  /** Moves volumes out of the pool on a host that has already left. Returns false if there are none. */
+  /** Moves volumes out of the standbys' pool on a host that has already left. False if there are none. */
   async finishLeaving(signal: AbortSignal): Promise<boolean> {
     const poolExit = await this.#checkedPoolExit({ force: true }, signal);
     if (poolExit === null) return false;
@@ -465,6 +477,7 @@ export class Lifecycle implements NodeLifecycle {
     }
   }
 
+  /** What `new-cluster.ts` needs to stop and start this node around a restore or a forced new cluster. */
   #nodeControl(): NodeControl {
     return {
       ...this.#deps,

@@ -119,6 +119,7 @@ export async function runDaemon(argv: readonly string[]): Promise<number> {
     const reason = errorMessage(error);
     process.stderr.write(`swarmd: ${reason}\n`);
     const code = exitCodeOf(error);
+    // systemd keeps the API's sockets open, so clients would wait forever. They get the reason instead.
     if (CODES_WITHOUT_RESTART.has(code)) await sockets?.refuseAll(`swarmd has exited: ${reason}`);
     return code;
   }
@@ -178,7 +179,7 @@ async function serve(
   await mkdir(runDir, { recursive: true, mode: 0o755 });
   const commands = new HostCommands({ clock: realClock });
   const probe = new HostProbe({ commands });
-  // Starts the probe now, so that the result is there when the node joins a cluster.
+  // Examine the host for overlay networks now, so that the result is there when the node joins a cluster.
   if (config.pluginSocket !== "") void probe.facts();
   const shared = { clock: realClock, rng: new KernelRng(), ids: newIdSource(), logger };
   logger.info("starting", { version: PRODUCT_VERSION, dataDir: config.dataDir, pid: process.pid });
@@ -191,7 +192,7 @@ async function serve(
     const credentials = new OwnApiCredentials(shared);
     const deps = { ...shared, commands, probe, requests, events, credentials, ownResources };
     const lifecycle = await Lifecycle.open({ config, runDir }, deps);
-    // Runs after the handler above, and tells the leader about the reloaded generic resources.
+    // Runs after the first SIGHUP handler, and tells the leader about the reloaded generic resources.
     process.on("SIGHUP", () => void reloaded.then(() => lifecycle.describeNow()));
     const counters = (): Readonly<Record<string, number>> => lifecycle.counters();
     const loop = new LoopMonitor({ clock: realClock, logger, counters });

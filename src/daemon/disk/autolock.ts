@@ -29,7 +29,10 @@ export interface KeyGuardDeps {
 export class KeyGuard {
   readonly #raftDir: string;
   readonly #deps: KeyGuardDeps;
-  /** Whether the key file is known to be clean. Until then it may hold keys of an interrupted change. */
+  /**
+   * False until the log's key file has been rewritten once since the start. Until then, a crash may have left
+   * copies for two unlock keys in it.
+   */
   #isKeyFileClean = false;
 
   constructor(options: { readonly raftDir: string }, deps: KeyGuardDeps) {
@@ -71,8 +74,11 @@ export class KeyGuard {
   }
 
   /**
-   * Encrypts the node's key and the log's key with the cluster's unlock key. The order of the steps
-   * matters: after a crash at any point, one unlock key must open both.
+   * Encrypts the node's key and the log's key with the cluster's unlock key. After a crash at any point, one
+   * unlock key must open both. So a change has three steps:
+   * - store the log's key for both the old and the new unlock key;
+   * - encrypt the node's key with the new one;
+   * - store the log's key for the new one only.
    */
   async #applyUnlockKey(): Promise<void> {
     const { store, identity, sealer, logger } = this.#deps;
@@ -82,7 +88,7 @@ export class KeyGuard {
     const wanted = cluster.unlockKey ? cluster.unlockKey : null;
     const current = identity.unlockKey;
     if (wanted === current && this.#isKeyFileClean) return;
-    // The DEK (data encryption key) is the log's key. `wrapDek` stores a copy for each unlock key.
+    // The DEK (data encryption key) is the log's key. `wrapDek` stores a copy for each given unlock key.
     const dek = await loadDek(this.#raftDir, current);
     const hasUnlockKeyChanged = wanted !== current || (await isBetweenKeys(this.#raftDir));
     if (wanted !== current) await wrapDek(this.#raftDir, dek, [current, wanted]);

@@ -45,9 +45,9 @@ export async function lockDataDir(dataDir: string): Promise<DataDirLock> {
 }
 
 /**
- * Takes the lock by opening a LevelDB database in `dir`. On a full disk, the database is opened in a
- * scratch directory instead, with a symlink to the same LOCK file. So other daemons of any release are
- * still locked out.
+ * Takes the lock by opening a LevelDB database in `dir`. Opening writes files, which fails on a full disk.
+ * Then the database is opened in a scratch directory instead, with a symlink to the same LOCK file. So other
+ * daemons of any release are still locked out.
  */
 async function openLock(dir: string): Promise<ClassicLevel> {
   const openAt = async (location: string): Promise<ClassicLevel> => {

@@ -54,7 +54,7 @@ export async function ensureDataFormat(
         "version again, or start this one on an empty directory and join it or restore a backup",
     );
   }
-  // Early data directories have format 1 but no format.json.
+  // Without format.json, the directory is new or was written before that file existed, in format 1.
   let current = found?.format ?? (migrations.length === 0 ? format : 1);
   while (current < format) {
     const migration = migrations.find(({ from }) => from === current);

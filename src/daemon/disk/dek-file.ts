@@ -29,7 +29,7 @@ export function nextDek(dek: Uint8Array): Uint8Array {
   return Buffer.concat([randomBytes(DEK_BYTES), dek]);
 }
 
-/** Whether a change of the unlock key was interrupted, which leaves two entries in the file. */
+/** Whether a change of the unlock key was interrupted, which leaves two wraps in the file. */
 export async function isBetweenKeys(raftDir: string): Promise<boolean> {
   const path = join(raftDir, FILE);
   const stored = await readFile(path);
@@ -37,8 +37,8 @@ export async function isBetweenKeys(raftDir: string): Promise<boolean> {
 }
 
 /**
- * Reads the key, or creates it together with the directory. Throws data_loss, or unauthenticated
- * for a wrong unlock key.
+ * Reads the DEKs, the current one first. If the file is missing, creates it with a new DEK. Throws data_loss
+ * for a damaged file, and unauthenticated for a wrong unlock key.
  */
 export async function loadDek(raftDir: string, unlockKey: string | null): Promise<Uint8Array> {
   await mkdir(raftDir, { recursive: true, mode: 0o700 });
@@ -52,10 +52,11 @@ export async function loadDek(raftDir: string, unlockKey: string | null): Promis
     await wrapDek(raftDir, dek, [unlockKey]);
     return dek;
   }
+  // A file of exactly one key's length is the raw key. Any other file is JSON.
   return stored.length === DEK_BYTES ? stored : unwrap(path, parse(path, stored), unlockKey);
 }
 
-/** Atomically rewrites the file with one entry for each of `unlockKeys`. Null gives an unencrypted entry. */
+/** Atomically rewrites the file with one wrap for each of `unlockKeys`. Null gives an unencrypted wrap. */
 export async function wrapDek(
   raftDir: string,
   dek: Uint8Array,
@@ -94,7 +95,7 @@ function tryOpen(unlockKey: string | null, sealed: Uint8Array): Uint8Array | nul
   try {
     return sealerOf(unlockKey).open(sealed, ASSOCIATED_DATA);
   } catch {
-    // This entry belongs to the other unlock key of an interrupted change.
+    // The unlock key is wrong, or this wrap is for the other unlock key of an interrupted change.
     return null;
   }
 }

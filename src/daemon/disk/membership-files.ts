@@ -9,7 +9,11 @@ import { eraseLog, eraseWorker, raftDirOf } from "./folders.ts";
 import { eraseNewGroups } from "./new-group.ts";
 import { type NodeState, NodeStateFile } from "./node-state.ts";
 
-/** The files of a node's membership: certificate, `node.json`, log and worker data. */
+/**
+ * The files that make this node a member of a cluster: its certificate (`identity`), `node.json`
+ * (`stateFile`), the Raft log and the worker's data. A "new group" is a Raft log that a restore or
+ * `--force-new-cluster` has prepared, and that is not in use yet.
+ */
 export class MembershipFiles {
   readonly stateFile: NodeStateFile;
   readonly #dataDir: string;
@@ -57,8 +61,8 @@ export class MembershipFiles {
   }
 
   /**
-   * Removes the membership `state`, if there is one. If a crash interrupts this, `load` completes
-   * it.
+   * Removes all files of the membership. It first marks `state` as leaving, so that after a crash `load`
+   * completes the removal.
    */
   async forget(state: NodeState | null): Promise<void> {
     if (state !== null) await this.#markLeaving(state);
@@ -85,7 +89,7 @@ export class MembershipFiles {
    * `node.json`, which none of these explains.
    */
   async #clearLeftovers(state: NodeState | null): Promise<void> {
-    // An interrupted restore may have left a log but no certificate. That log contains a cluster's keys.
+    // An interrupted restore may have left a new group but no certificate. Its log has a cluster's keys.
     if (state === null && !this.#identity.present) return eraseNewGroups(this.#dataDir);
     if (state === null && existsSync(raftDirOf(this.#dataDir)))
       throw await incompleteMembership(this.#dataDir);

@@ -18,7 +18,7 @@ export interface NodeState {
   readonly dataPathInterface?: string;
   /** How the advertised address was chosen; absent if unknown. */
   readonly advertised?: AddressOrigin;
-  /** This manager's Raft id; 0 for workers. */
+  /** This manager's Raft id. 0 for workers, and for a new manager until it has chosen one. */
   readonly raftId: number;
   /** Whether this manager has joined the Raft group. From then on its log must exist. */
   readonly raftJoined: boolean;
@@ -30,7 +30,7 @@ export interface NodeState {
 
 /** How an address was chosen, so that each start can decide whether to resolve it again. */
 export interface AddressOrigin {
-  /** The daemon's setting at that time; empty for none. */
+  /** The daemon's `listen-addr` or `advertise-addr` setting when the address was chosen; empty for none. */
   readonly setting: string;
   /** Whether the user gave the address to `init`, `join` or `restore`. */
   readonly asked: boolean;

@@ -56,8 +56,8 @@ export interface GroupRecord {
 }
 
 /**
- * Corrects the group's record of this manager, if its address or version changed while it was down. A
- * leader of an older release takes the address and ignores the features.
+ * Corrects the group's record of this manager, if its address or features changed while it was down. A leader
+ * of an older release takes the address and ignores the features.
  */
 export async function announce(
   request: JoinGroupRequest,

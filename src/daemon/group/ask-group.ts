@@ -27,10 +27,12 @@ const ASK_EVERY_MS = 3_000;
 export type GroupVerdict = "member" | "retired" | "unknown";
 
 /**
- * Serves `Ask`, which tells another manager whether it is still a member. The verdict is "retired" if
- * the local state has reached the caller's commit index and does not list the caller. Then the caller
- * was removed, or this is a newer cluster made by force or from a backup, whose indexes begin above
- * those of the old cluster.
+ * Serves `Ask`, which tells another manager whether it is still a member. The verdict is:
+ * - "member" if the local state lists the caller.
+ * - "retired" if it does not, although it has reached the caller's commit index. Then the caller was removed,
+ *   or this is a newer cluster made by force or from a backup, whose indexes begin above those of the old
+ *   cluster.
+ * - "unknown" if the local state is behind the caller's, so that the caller may have joined since.
  */
 export function groupHandlers(deps: {
   readonly raft: RaftNode;

@@ -26,7 +26,10 @@ export const MEMBERSHIP_ACCESS: Readonly<Record<string, Access>> = {
   leave: "node",
 };
 
-/** Generous, because a slow host is busy starting for several seconds. The caller of `Join` waits longer. */
+/**
+ * The time in which a joining manager must answer the leader. It is long, because a slow host is busy
+ * starting for several seconds, but shorter than the joining manager's own wait for `Join`.
+ */
 const DIAL_BACK_TIMEOUT_MS = 10_000;
 
 export interface MembershipDeps {
@@ -49,6 +52,7 @@ export function membershipHandlers(deps: MembershipDeps): Handlers<typeof Member
   };
 }
 
+/** Adds the caller to the Raft group. A member also calls it to report a new address or new features. */
 async function join(
   deps: MembershipDeps,
   request: JoinGroupRequest,
@@ -61,14 +65,15 @@ async function join(
   }
   const member = deps.store.view.table("members").get(String(request.raftId));
   const changesAddress = member !== undefined && member.addr !== request.addr;
-  // Accept a new address only once the node's session comes from there: the dispatcher refuses clones.
-  // It recognises them by `machine`, a digest of the hardware, which not every node reports.
+  // A clone of a manager's disk must not take over its address in the group. The dispatcher refuses the
+  // sessions of clones, so a new address is accepted only once the node's session comes from there. This
+  // works only for nodes that report `machine`, a digest of the hardware by which clones are recognized.
   if (changesAddress && node.description?.machine && node.status.addr !== request.addr) {
     throw new SwarmError("unavailable", `node ${nodeId} is not connected from ${request.addr} yet`);
   }
   const { stateFeatures } = request;
-  // Refuses a release that lacks a feature which the state uses. Until `endAdmission`, writes must suit
-  // this release too.
+  // `admit` throws if the caller's release lacks a feature that the state uses. Until `endAdmission`, it also
+  // refuses writes that this release could not read.
   const endAdmission = deps.gate.admit(nodeId, stateFeatures);
   try {
     const peer = { raftId: request.raftId, nodeId, addr: request.addr };
@@ -117,6 +122,7 @@ async function dialBack(deps: MembershipDeps, peer: PeerInfo, signal: AbortSigna
   }
 }
 
+/** Removes the caller from the Raft group. With `forget`, its node is removed from the cluster too. */
 async function leave(
   deps: MembershipDeps,
   request: LeaveGroupRequest,

@@ -102,6 +102,7 @@ export class LeaderDuties {
     group.start("image copies", inner =>
       spreadImages({ store, clock, logger, carrier: dispatcher }, inner),
     );
+    // A manager whose disk refuses writes runs only the duties above, which can free space on it.
     if (!raft.readOnly) this.#startWriters(group, dispatcher, audit);
     this.#dispatcher = dispatcher;
     try {
@@ -129,11 +130,14 @@ export class LeaderDuties {
     const notifier = new Notifier({ ...this.#deps, ...options, carrier: dispatcher });
     const roles = new RoleManager({ store, raft, clock, logger });
     const succession = { ...this.#deps, leaderlessMs: this.#leaderlessMs };
+    // Finds out whether a restored cluster has replaced this one. It must start before the first write.
     group.start("succession", inner => watchSuccession(succession, inner));
     group.start("planners", inner => loop.run(inner));
     group.start("volume search", inner => new VolumeFinder(volumes).run(inner));
+    // Finds the volumes of hosts that have joined again.
     group.start("volumes of returning hosts", inner => followRejoins(volumes, inner));
     group.start("marks of volumes", inner => new VolumeMarker(volumes).run(inner));
+    // Checks the disks that have kept volumes.
     group.start("stamps of disks", inner => watchDisks(volumes, inner));
     const standbys = new Standbys({ ...volumes, raft, leaderlessMs: this.#leaderlessMs });
     group.start("standbys", inner => standbys.run(inner));
@@ -148,6 +152,7 @@ export class LeaderDuties {
     group.start("names of containers", inner =>
       nameLeases({ store, clock, logger, carrier: dispatcher }, inner),
     );
+    // After a takeover, raises an alarm if the old Docker swarm still gets deployments.
     group.start("old swarm", inner => watchOldSwarm(this.#deps, inner));
     const { probeNetwork } = this.#deps;
     if (probeNetwork !== undefined) {
@@ -155,6 +160,7 @@ export class LeaderDuties {
       group.start("network probes", inner => watchNetwork(watch, inner));
     }
     group.start("sites", inner => watchSites({ store, clock, logger, carrier: dispatcher }, inner));
+    // Fetches the images and creates the networks that automatic rollbacks need.
     group.start("rollbacks", inner => prepareRollbacks(volumes, inner));
     const incidents = new IncidentWatch({
       ...this.#deps,

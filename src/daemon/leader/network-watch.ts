@@ -17,8 +17,8 @@ const ROUND_MS = 20_000;
 /** The shorter interval between rounds while a link is suspect. */
 const RECHECK_MS = 3_000;
 /**
- * A link counts as broken after this many failed rounds in a row. A host that is busy, or has just made
- * its tunnels, may miss fewer.
+ * A link (one direction between two hosts) counts as broken after this many failed rounds in a row. Until
+ * then it is a "suspect". One or two failures are normal for a host that is busy or has just started.
  */
 const ROUNDS_UNTIL_BROKEN = 3;
 /** Limits on `network doctor`, which starts programs on each host and does work for each pair of hosts. */
@@ -69,8 +69,8 @@ function needsDoctor(view: StateView, round: number): boolean {
 }
 
 /**
- * Has nodes probe their links, and records the results, except for links that have not failed often
- * enough yet. Returns those suspects. `before` has the suspects of the previous round.
+ * Has nodes probe their links, and records the results, except for links that have not failed often enough
+ * yet. Returns those suspects. `before` has the suspects of the previous round.
  */
 async function probeRound(
   { store, carrier }: NetworkWatchDeps,

@@ -61,8 +61,8 @@ function parse(pem: string): X509Certificate | null {
 }
 
 /**
- * COMPAT(0.2): time for nodes to repeat a renewal if the last leader died before it answered. Nodes
- * notice a leader that lost power within 10 s.
+ * COMPAT(0.2): a node of that release may have missed the answer to its renewal because the last leader died.
+ * This is its time to ask again. Nodes notice a leader that lost power within 10 s.
  */
 const ASK_AGAIN_MS = 15_000;
 
@@ -87,7 +87,8 @@ export class RootRotation {
   async run(signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#deps;
     const [cluster] = store.view.table("cluster").all();
-    // A node that missed the answer to its renewal knows only the old root, and would be locked out.
+    // Wait before completing a rotation that an earlier leader began. A node that missed the answer to its
+    // renewal still knows only the old root, and would be locked out.
     if (cluster?.nextRoot) await sleep(clock, ASK_AGAIN_MS, signal);
     const duty: Duty = {
       tables: ["nodes", "cluster"],

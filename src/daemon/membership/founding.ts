@@ -31,7 +31,10 @@ import type { RunningNode } from "../node/running-node.ts";
  * writes its first rows once the new manager leads. That first manager is the founder.
  */
 
-/** For a takeover: the old swarm shares the VXLAN port and counts its VNIs from 4096, so start far above. */
+/**
+ * For the takeover of a Docker swarm, which keeps running beside the cluster. Both use the same VXLAN port,
+ * and the swarm counts its VXLAN ids (VNIs) from 4096, so the cluster's begin far above.
+ */
 const BESIDE_SWARM = { lastVni: 1_000_000 };
 
 export interface FoundingDeps {
@@ -87,6 +90,7 @@ async function givenRoot(
   }
   const root = { certPem, keyPem };
   checkDesiredRoot(root, clock.nowMs());
+  // A trial handshake shows now whether nodes with this root's certificates would accept each other.
   await tryRoot(root, { ids, sign: async (node, by) => signProbeNode(node, by, { clock, rng }) });
   return root;
 }
@@ -177,7 +181,8 @@ export function foundingRows(
   };
   return [
     cluster,
-    // Record the features now, so that the founder need not announce them to itself.
+    // `stateFeatures` lists what this release can read. Other managers report it to the leader when they
+    // join.
     { op: "create", table: "nodes", row: { ...node, stateFeatures: OWN_FEATURES } },
     ...createIngress(
       view,

@@ -49,6 +49,7 @@ function followListening(state: NodeState, setting: string, interfaces: Interfac
   return advertise(next, hostPrefix(advertiseAddr) + portOf(listenAddr));
 }
 
+/** Updates the advertised address, and the record of how it was chosen. */
 function followAdvertised(state: NodeState, setting: string, interfaces: Interfaces): NodeState {
   const { advertised, advertiseAddr: present } = state;
   const addr = currentAdvertiseAddr(state, setting, interfaces);
@@ -62,6 +63,7 @@ function followAdvertised(state: NodeState, setting: string, interfaces: Interfa
   return advertise({ ...state, listenAddr, advertised: { setting, asked: false } }, addr);
 }
 
+/** Updates the address for overlay traffic, if the user gave an interface for it. */
 function followDataPath(state: NodeState, interfaces: Interfaces): NodeState {
   const { dataPathInterface: name, dataPathAddr: present } = state;
   if (name === undefined) return state;
@@ -92,6 +94,7 @@ function portOf(addr: string): string {
   return addr.slice(addr.lastIndexOf(":") + 1);
 }
 
+/** The address that the node should advertise now, which may be the one that it has. */
 function currentAdvertiseAddr(state: NodeState, setting: string, interfaces: Interfaces): string {
   const { advertised, advertiseAddr, listenAddr } = state;
   const resolve = (): string => resolveAdvertiseAddr(setting, listenAddr, interfaces);
@@ -109,7 +112,7 @@ function keepOrResolve(present: string, resolve: () => string, interfaces: Inter
   if (isLocal(hostPart(present), interfaces)) return present;
   try {
     const addr = resolve();
-    // An interface may get its IPv6 address first, but hosts reach each other by IPv4.
+    // An interface that comes up may get its IPv6 address first. Wait for IPv4, which the other hosts use.
     return isIPv4(hostPart(present)) && !isIPv4(hostPart(addr)) ? present : addr;
   } catch (error) {
     // The host has several candidates, or none at the moment. Keep the old address, which may return.

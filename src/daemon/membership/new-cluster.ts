@@ -62,6 +62,7 @@ export async function forceNewGroup(
   await checkQuorumLost(manager, host, signal);
   const before = node.state;
   const state = { ...before, ...addresses };
+  // The node is started again in any case: in the new group if all went well, else in the old one.
   await host.stop();
   let next = before;
   let running: RunningNode;
@@ -87,6 +88,7 @@ export async function readRestorable(
   const backup = await loadBackup(file, request.passphrase, host);
   if (!request.force) await checkClusterGone(backup, host, signal);
   const managers = [addresses.advertiseAddr];
+  // The Raft id is chosen when the new group is prepared.
   const state: NodeState = { format: 1, ...addresses, raftId: 0, raftJoined: false, managers };
   const { dataDir } = host;
   return async () => {
@@ -139,7 +141,10 @@ async function requestedAddresses(
   };
 }
 
-/** Switches the node to the prepared group. The write of node.json is the commit point. */
+/**
+ * Switches the node to the prepared group. The switch takes effect with the write of node.json: its Raft id
+ * tells the next start to use the prepared log.
+ */
 async function adopt(
   { identity, stateFile }: NodeControl,
   { credentials, state }: PreparedGroup,

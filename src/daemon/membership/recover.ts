@@ -167,7 +167,7 @@ export async function checkClusterGone(
   const ask = { identity: { current: () => identity }, clock: deps.clock };
   const members = [...backup.view.table("members").all()];
   const addrs = members.map(member => member.addr);
-  // This node is no member, so it has no id to ask about. Only `hasLeader` matters in the answers.
+  // This node is not a member, so it has no id to ask about. Only `hasLeader` matters in the answers.
   const answers = await askAllMembers(addrs, { raftId: 0, commit: 0 }, ask, signal);
   const alive = answers.filter(answer => answer.hasLeader);
   if (alive.length === 0) return;
@@ -236,6 +236,7 @@ async function ownCredentials(
   return { certPem: signNodeCertificate(request, rootCa, rng), keyPem, caPem };
 }
 
+/** The node's row in the new group's state. The "founder" is the group's first and only member. */
 function founderRow(
   parts: {
     readonly nodeId: string;

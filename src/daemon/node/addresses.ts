@@ -6,7 +6,10 @@ import { DEFAULT_CLUSTER_PORT } from "../../model/service/defaults.ts";
 import type { DaemonConfig } from "../config.ts";
 import type { NodeState } from "../disk/node-state.ts";
 
-/** The host's network interfaces, by which addresses are resolved (moby daemon/cluster/listen_addr.go). */
+/**
+ * The host's network interfaces. An address can be given as an interface's name, or be detected from them
+ * (moby daemon/cluster/listen_addr.go).
+ */
 export interface Interfaces {
   /** Addresses by interface name, loopback included. */
   readonly [name: string]: readonly { readonly address: string; readonly internal: boolean }[];
@@ -20,6 +23,7 @@ const BAD_DATA_PATH =
   "data path address must be a non-zero IP address or network interface (without a port number)";
 /** `docker swarm init` and `swarmd init` send this if the user gives no listen address. */
 const CLIENTS_LISTEN_ADDR = `0.0.0.0:${DEFAULT_CLUSTER_PORT}`;
+/** Bridges and links of containers and virtual machines. Other hosts cannot reach their addresses. */
 const CONTAINER_INTERFACE = /^(docker|br-|veth|virbr)/;
 const LINK_LOCAL = /^(169\.254\.|fe80:)/i;
 
@@ -82,7 +86,7 @@ export function resolveAdvertiseAddr(
   const listen = split(listenAddr, BAD_LISTEN);
   if (text !== "") {
     const asked = split(text, BAD_ADVERTISE);
-    // A bare IPv6 address may also end in `:DIGITS`.
+    // Without a port of its own, use the listening port. A bare IPv6 address may also end in `:DIGITS`.
     const hasPort = /:\d+$/.test(text) && isIP(text) === 0;
     const port = hasPort ? asked.port : listen.port;
     const host = isIP(asked.host) !== 0 ? asked.host : addressOfInterface(asked.host, interfaces);
@@ -117,7 +121,8 @@ function soleAddress(interfaces: Interfaces): string {
     );
     for (const { address } of usable) candidates.push({ name, address });
   }
-  // Prefer IPv4, which hosts use between them. Even swarmd's own ingress link has an IPv6 address.
+  // Prefer IPv4. Otherwise there would nearly always be several candidates, because even swarmd's own ingress
+  // link has an IPv6 address.
   const v4 = candidates.filter(({ address }) => isIPv4(address));
   const choices = v4.length > 0 ? v4 : candidates;
   const [only, second] = choices;

@@ -98,7 +98,7 @@ export class ClusterNode {
     this.#record = new NodeRecord(options.state, deps.stateFile);
     const { identity, clock, rng, logger } = deps;
     this.#clients = new RpcClients({ own: options.state }, { identity, clock, logger });
-    // Whether this is the latest certificate that the cluster has issued to that node.
+    // Whether this is the latest certificate that the cluster has issued to that node. False on a worker.
     const isLast = (id: string, certificate: X509Certificate): boolean =>
       this.manager?.rights.isLast(id, certificate) ?? false;
     this.#raftClients = new RpcClients(
@@ -188,6 +188,7 @@ export class ClusterNode {
    * waiting for the result. A restarted node, or any node after `retryFromNowOn`, retries instead.
    */
   async run(signal: AbortSignal, start: StartMode): Promise<void> {
+    // After `init` ("bootstrap"), the node's row does not exist until `founded` is called.
     if (start !== "bootstrap") this.#registered.resolve();
     const group = new TaskGroup(signal);
     group.start("worker", inner => this.#runWorker(inner));
@@ -235,7 +236,8 @@ export class ClusterNode {
     const isAlone = raft !== null && raft.status().conf.voters.length < 2;
     const addrs = this.state.managers.filter(addr => addr !== this.state.advertiseAddr);
     if (identity.current().role !== "manager" || isAlone || addrs.length === 0) return;
-    // A clone has the original's identity, so its request would remove the original from the group.
+    // A clone (a host started from a copy of another's disk) has the original's identity, so its request
+    // would remove the original from the group.
     if (this.#worker?.isClone) return;
     const signal = timeoutSignal(clock, "leaving the group", LEAVE_GROUP_TIMEOUT_MS);
     try {
@@ -318,10 +320,13 @@ export class ClusterNode {
     return [advertiseAddr, ...managers.filter(addr => addr !== advertiseAddr)];
   }
 
-  /** Handles the leader's report of the managers' addresses and of this node's role. */
+  /**
+   * Handles the leader's report of the managers' addresses and of this node's role. If the role differs from
+   * the certificate's, the renewer gets a new certificate.
+   */
   #onManagers(addrs: readonly string[], role: NodeRole | null): void {
     if (role !== null) this.#renewer.roleIs(role);
-    // Of the order, only the first address matters, because it is tried first.
+    // A list in another order is not saved again, unless the first address, which is tried first, differs.
     const same =
       addrs.length === this.state.managers.length &&
       addrs[0] === this.state.managers[0] &&

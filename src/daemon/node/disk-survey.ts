@@ -12,7 +12,7 @@ import { isReplacedName } from "../../model/volumes/homes.ts";
 
 /** Long, because the Engine visits every file of every volume. */
 const SURVEY_TIMEOUT_MS = 10 * MS_PER_MINUTE;
-/** After a survey, the next one waits this many times as long as the survey took. */
+/** A survey loads the disk, so the next one waits at least this many times as long as the last one took. */
 const BACKOFF_FACTOR = 20;
 
 /** The fields of `GET /system/df` that swarmd reads. An unknown size is -1. */
@@ -49,7 +49,10 @@ export class DiskSurvey {
     this.#deps = deps;
   }
 
-  /** Returns the last survey's result. Starts a new survey if `disk` has changed since, or after an hour. */
+  /**
+   * Returns the last survey's result at once. Starts a new survey in the background if `disk` has changed
+   * since, or after an hour. `onChange` announces its result.
+   */
   holdersOf(disk: Disk | null): readonly DiskHolder[] {
     if (disk === null || !isUnderPressure(disk)) {
       this.#holders = [];
@@ -93,6 +96,7 @@ function holdersIn({
   const idle = Images?.filter(image => image.Containers === 0);
   const unused = sum(
     "unused-images",
+    // Layers that other images share do not count, because removing this image would not free them.
     idle?.map(image => image.Size - Math.max(0, image.SharedSize)),
   );
   const volumes = (Volumes ?? [])

@@ -46,6 +46,7 @@ export function newRaftId(rng: Rng): number {
   return (rng.uint32() & RAFT_ID_HIGH_MASK) * RAFT_ID_LOW_BITS + rng.uint32() || 1;
 }
 
+/** The error that requests get while the disk is read-only or full. */
 function refusalOf(error: unknown, dataDir: string): SwarmError {
   if (isReadOnlyDisk(error)) {
     return new SwarmError(
@@ -84,6 +85,7 @@ export class ManagerSide {
   #retriesFailures = true;
   /** The error to report while the disk refuses writes; null once the manager works again. */
   #diskRefusal: SwarmError | null = null;
+  /** The notifications that were sent. Kept here so that they outlive a manager that is opened again. */
   readonly #sentNotifications = new Map<string, Delivery>();
   #opened: Deferred<Manager> = newDeferred();
   readonly #ready: Deferred<void> = newDeferred();
@@ -142,6 +144,8 @@ export class ManagerSide {
     // A crash may have interrupted the cleanup after a demotion.
     if (identity.current().role === "worker") await this.#forgetGroup(signal);
     while (!signal.aborted) {
+      // Each pass is one period as a manager. It ends with a demotion, or with a removal from the group, in
+      // which case `retiredBy` is the address of the manager that reported it.
       await this.#untilRole("manager", signal);
       const retiredBy = await this.#manageThroughDiskFaults(signal, mode);
       if (retiredBy !== null) await this.#learnRole(retiredBy, signal);
@@ -182,8 +186,8 @@ export class ManagerSide {
         if (this.#diskRefusal !== null) await record.save({});
         return await this.#manageUntilDemoted(signal, mode);
       } catch (error) {
-        // This member has lost entries that it acknowledged, so it must not keep its Raft id. The
-        // leader still has those entries.
+        // This member has lost entries that it acknowledged, for example because its disk was restored from a
+        // snapshot. So it must not keep its Raft id. The leader still has those entries.
         if (isSwarmError(error, "data_loss") && error.details["isBehindLeader"] === true) {
           logger.warn(
             "the disk has gone back in time, so this manager joins again as a new member",
@@ -201,6 +205,7 @@ export class ManagerSide {
     }
   }
 
+  /** Runs a read-only manager until the disk accepts writes again. */
   async #readUntilSpace(refusal: SwarmError, signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#deps;
     const group = new TaskGroup(signal);
@@ -246,7 +251,7 @@ export class ManagerSide {
       const manager = await this.#openManager(start);
       const asking = this.#membershipQuery(manager);
       const retiredBy = await this.#retiredWhileAway(asking, signal);
-      // Run the manager even if it was removed, because only `run` closes its files.
+      // A removed manager is run too, with an aborted signal, because only `run` closes its files.
       const aborted = (): AbortSignal => AbortSignal.abort(new SwarmError("canceled", "no member"));
       group.start("manager", inner => manager.run(retiredBy === null ? inner : aborted()));
       if (retiredBy !== null) return retiredBy;
@@ -297,7 +302,7 @@ export class ManagerSide {
    */
   async #retiredWhileAway(asking: GroupAsking, signal: AbortSignal): Promise<string | null> {
     if (!this.#state.raftJoined) return null;
-    // This fails only at a shutdown. The manager must still run to close its files.
+    // The question fails only at a shutdown. Continue then, because the manager must run to close its files.
     return askBeforeStart(asking, signal).catch(() => null);
   }
 
@@ -400,7 +405,10 @@ export class ManagerSide {
     while (!isMember()) await sleep(clock, CATCH_UP_POLL_MS, signal);
   }
 
-  /** Corrects the group's record of this manager under each new leader. */
+  /**
+   * Checks what the group has recorded about this manager (its address and features), and corrects it. This
+   * is repeated under each new leader.
+   */
   async #keepAnnounced(manager: Manager, signal: AbortSignal): Promise<void> {
     for (;;) {
       const changed = nextLeader(manager.raft, signal);
