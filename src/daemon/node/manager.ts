@@ -76,6 +76,7 @@ import { tokenSource } from "./token-source.ts";
 
 /** Time for calls in progress when the daemon stops. */
 const SERVER_GRACE_MS = 1_000;
+/** Who may call each method of the Raft service on the cluster port. */
 export const RAFT_ACCESS = {
   stream: "known manager",
   installSnapshot: "known manager",
@@ -92,7 +93,7 @@ export interface ManagerOptions {
   /** For a new manager: the members that the leader reported. */
   readonly knownPeers: readonly PeerInfo[];
   readonly tickMs: number;
-  /** See `DriverOptions.readOnly`. */
+  /** If set, the log is opened for reading only, and this error says why (`DriverOptions.readOnly`). */
   readonly readOnly?: SwarmError | null;
 }
 
@@ -161,6 +162,8 @@ export class Manager {
         takeState: signal => takeBackup(backupOptions, { raft, store, clock }, signal),
       },
     );
+    // Some parts need each other. So they get functions, which may name a part that is built further down,
+    // such as `service` here.
     const managers: NotifyDeps["managers"] = () => service.status().managers;
     this.#notify = { nodeId, store, managers, call: callWebhook, clock, logger };
     this.#planFile = new PlanFile(join(options.runDir, "plan"), logger);
@@ -226,7 +229,8 @@ export class Manager {
     const leaderAddr = (): string | null => leaderAddrOf(raft, view);
     const rights = new NodeRights(store, {
       isCurrent: () => raft.status().role === "leader" && leadership.dispatcher !== null,
-      // This holds only for a voter: a learner would not notice that its leader is silent.
+      // Only a voter's view of the leader counts. A learner (a manager without a vote) would not notice
+      // that its leader has gone silent.
       hasKnownLeader: () =>
         leaderAddr() !== null && raft.status().conf.voters.includes(raft.raftId),
     });
@@ -299,8 +303,8 @@ export class Manager {
   }
 
   /**
-   * Before a stop, waits briefly for the leader to disarm the standbys that depend on this manager's
-   * vote.
+   * Before this manager stops, waits briefly for the leader to disarm the standbys of other hosts, if the
+   * quorum is at risk. A task with an armed standby stops answering when the cluster has no leader.
    */
   prepareStop(sayStopping: () => void): Promise<void> {
     const { nodeId } = this.#options.self;

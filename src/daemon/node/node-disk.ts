@@ -29,7 +29,10 @@ export class NodeDisk {
   readonly #survey: DiskSurvey;
   readonly #dataDir: string;
   readonly #deps: NodeDiskDeps;
-  /** The disk usage in the node's description. `steadied` keeps it through small changes. */
+  /**
+   * The disk usage in the node's description. Small changes leave it as it is (`steadied`), because each
+   * new description is a write to the cluster's state.
+   */
   #reported: Disk | null = null;
 
   constructor(dataDir: string, deps: NodeDiskDeps) {
@@ -40,8 +43,8 @@ export class NodeDisk {
     const onRemoved = async (name: string, signal: AbortSignal): Promise<void> => {
       // An image with this tag holds the files of a project, whose unpacked copy can now go too.
       if (name.includes(`:${FILES_TAG}`)) await deps.projectFiles.sweep(signal);
-      // Report the exact figure: the leader orders no spare images while the last report is even
-      // slightly above the limit.
+      // Report the exact usage after a removal, however small the change. While the last report is even
+      // slightly above the limit, the leader has this node fetch no spare images.
       this.#reported = (await this.measure()) ?? this.#reported;
       deps.onChange();
     };
@@ -57,6 +60,7 @@ export class NodeDisk {
         const description = { ...(await agent.describe()), ...(await standbys.describe()) };
         this.#reported = steadied(this.#reported, await this.measure());
         const diskHolders = await this.#holders();
+        // `roomRequest` is above 0 while an image waits for disk space, and changes with each such image.
         const { request: roomRequest } = this.#deps.images.room;
         return {
           ...description,

@@ -9,7 +9,10 @@ import { effectiveRole } from "./member-rows.ts";
 
 /** The largest assumed difference between the clocks of successive leaders, which issue certificates. */
 const CLOCK_SKEW_MS = 10 * 60_000;
-/** A certificate that became valid this long before the state's time must already be in the state. */
+/**
+ * If a certificate became valid at least this long before the last change that a manager has applied, the
+ * change that recorded the certificate is among the applied ones too.
+ */
 const SURELY_RECORDED_MS = CERT_BACKDATE_MS + CLOCK_SKEW_MS;
 
 /**
@@ -68,7 +71,10 @@ export class NodeRights {
     });
   }
 
-  /** Whether the node was removed. Only the leader answers true, because the node then stops its tasks. */
+  /**
+   * Whether the node was removed. A node that is told so stops its tasks, so only the leader ever answers
+   * true: a follower may merely not know the node yet.
+   */
   isRemoved(nodeId: string): boolean {
     return this.#freshness.isCurrent() && this.#store.view.table("nodes").get(nodeId) === undefined;
   }
@@ -81,10 +87,12 @@ export class NodeRights {
     if (node === undefined && this.#removed.has(nodeId)) return true;
     // Without a leader, trust the caller: it may be the leader, with the entries that made it a manager.
     if (!this.#freshness.hasKnownLeader()) return false;
-    // An unknown node was removed if its certificate is so old that the state would have its row.
+    // The state has no row of this node: it was removed, or has only just joined. An old certificate rules
+    // out the latter.
     if (node === undefined) return certificate.notBeforeMs + SURELY_RECORDED_MS < this.#stateTimeMs;
     if (effectiveRole(view, nodeId) === "manager" || node.certificatePem === "") return false;
-    // The state says worker. That is stale only if the certificate is newer than the recorded one.
+    // The state says that the node is a worker. If its certificate is newer than the recorded one, it was
+    // promoted since, and this follower lags behind.
     const { notBeforeMs } = validityOf(new X509Certificate(node.certificatePem));
     return certificate.notBeforeMs <= notBeforeMs;
   }

@@ -184,7 +184,8 @@ export class WorkerSide {
       { nodeId, clusterId, hostname: hostname(), bootedAtMs },
       { executor, store, reporter: outbox, networks: dataPath, clock, rng, logger, onChange },
     );
-    // Wait for the session first: opening it needs the Engine, which is slow while it creates a bridge.
+    // Create the Engine's gateway bridge only after the session with the leader is open. Opening the
+    // session needs answers from the Engine, which is slow while it creates a bridge.
     this.#makeBridge = async signal => {
       await this.#session.whenOpen(signal).catch(() => undefined);
       await ensureGatewayBridge(engine, deps, signal);
@@ -403,7 +404,8 @@ export class WorkerSide {
       leases: this.#session,
       onCapability: () => void this.#session.describeNow(),
     });
-    // Connects while the host is examined. The hello waits for the result.
+    // The session connects while `networksReady` is still pending. Only its first message, which describes
+    // the node, waits until the host has been examined.
     group.start("session", async inner => {
       await withSignal(this.#registered, inner);
       await this.#session.run(inner);
@@ -436,15 +438,16 @@ export class WorkerSide {
   }
 
   /**
-   * Called before the daemon stops. A gate blocks the network of a task with a standby unless the daemon
-   * keeps renewing it, so this opens all gates permanently. If the host shuts down, it first sends the
-   * last writes to the standbys.
+   * Called before the daemon stops. A task with a standby has a *gate*, which blocks its network unless the
+   * daemon keeps renewing it. So this opens all gates permanently. If the whole host shuts down, it first
+   * sends the last writes to the standbys.
    */
   async settleStandbys({ shutsDown }: { readonly shutsDown: boolean }): Promise<void> {
     if (shutsDown) await this.#standbys.sendLastRounds();
     await this.#standbys.stop();
   }
 
+  /** Tells the leader that this node's daemon, a manager, is about to stop. */
   sayStopping(): void {
     this.#session.sayStopping();
   }
@@ -494,7 +497,10 @@ function memoryFolder(path: string, commands: Commands): MemoryFolder {
   });
 }
 
-/** Returns a memory-backed folder for the mesh key; null if the host cannot provide one. */
+/**
+ * Returns a folder in memory for this host's WireGuard key, which encrypted networks use. Null if the host
+ * cannot provide one.
+ */
 async function overlayMemoryDir(
   runDir: string,
   { commands, logger }: WorkerSideDeps,
