@@ -10,7 +10,10 @@ import { PendingNodeUpdates, type Round } from "./core/pending-updates.ts";
 import type { NodeSession } from "./node-session.ts";
 import type { TaskEnds } from "./task-ends.ts";
 
-/** A round yields to the event loop after this long. */
+/**
+ * A *round* sends the changes of one or more commits to all nodes that they concern. It yields to the event
+ * loop after this long.
+ */
 const MAX_SLICE_MS = 10;
 /** After a round, the feed waits this multiple of its duration, so that the next covers more commits. */
 const PAUSE_PER_WORK = 2;
@@ -39,6 +42,7 @@ export class AssignmentFeed {
   #pending = new PendingNodeUpdates();
   #timer: Timer | null = null;
   #isSending = false;
+  /** The working time of the present round, without the times in which it has yielded. */
   #tookMs = 0;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
   #stopped = false;
@@ -55,6 +59,7 @@ export class AssignmentFeed {
   onCommit(commit: Commit): void {
     const { ends, tables, sites, view } = this.#deps;
     for (const event of commit.events) {
+      // A release names the containers of its project, so its change may rename those of existing tasks.
       if (event.table === "releases") {
         for (const { id, nodeId } of renamedTasks(view, event.before, event.after))
           if (nodeId !== "") this.#pending.addTask(id, nodeId);
@@ -113,6 +118,7 @@ export class AssignmentFeed {
     if (session === undefined) return;
     try {
       const sequence = session.sendIncremental(view, tasksOf(nodeId), network, edge);
+      // The node was sent network changes. The tasks in `ending` keep running until it has confirmed them.
       if (sequence !== null) ends.sent(ending, session.id, sequence);
     } catch (error) {
       logger.error("could not send a node its tasks", {

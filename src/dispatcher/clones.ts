@@ -22,7 +22,7 @@ export interface Arrival {
   readonly description: NodeDescription;
   /** The address that the daemon connects from; null if a manager relays the connection. */
   readonly ip: string | null;
-  /** Another process has the node's session. */
+  /** Whether another daemon process, the *rival*, has an open session as this node. */
   readonly hasRival: boolean;
 }
 
@@ -40,6 +40,7 @@ export function mayBeClone(node: Node | undefined, arrival: Arrival): boolean {
   return arrival.hasRival || (node !== undefined && isOtherServer(node, arrival));
 }
 
+/** Whether both the hardware and the address differ from those that the node's row records. */
 function isOtherServer(node: Node, arrival: Arrival): boolean {
   const known = node.description?.machine;
   const { machine } = arrival.description;
@@ -65,8 +66,9 @@ export async function refuseClone(arrival: Arrival, deps: CloneCheckDeps): Promi
 }
 
 /**
- * Whether the daemon is a clone. Other hardware may replace a server only if it has that server's
- * address, or if that server is gone. Throws `unavailable` while that is unknown.
+ * Whether the daemon is a clone. It is one if the node's original server still exists. A daemon on other
+ * hardware is accepted as that server's replacement if it has the same address, or if that server is gone.
+ * Throws `unavailable` while that is unknown.
  */
 async function isClone(node: Node, arrival: Arrival, deps: CloneCheckDeps): Promise<boolean> {
   const { self, carrier, signal } = deps;
@@ -79,7 +81,8 @@ async function isClone(node: Node, arrival: Arrival, deps: CloneCheckDeps): Prom
   if (!isOtherServer(node, arrival)) return false;
   // This server was already recognized as a clone.
   if (node.clone?.machine === arrival.description.machine) return true;
-  // The leader's own server has been replaced, or the cluster was restored from a backup.
+  // Two cases need no proof that the original is gone: the node is the leader itself, which now runs on
+  // other hardware, or the cluster was restored from a backup, which leaves its nodes `unknown`.
   if (node.id === self || node.status.state === "unknown") return false;
   // If the node's known address still answers, the original exists. If it does not and the node is down, the
   // original is gone.
@@ -95,8 +98,9 @@ async function isClone(node: Node, arrival: Arrival, deps: CloneCheckDeps): Prom
 }
 
 /**
- * Whether the daemon has the node's known address: it connects from it, or has the same overlay address,
- * working (`problem` is empty) and without NAT.
+ * Whether the daemon has the node's known address: it connects from that address, or reports the same
+ * address for overlay networks as before. The latter counts only if its overlay networks work (`problem` is
+ * empty) and it is not behind NAT (`translated`).
  */
 function hasAddress(
   { status, description }: Node,

@@ -186,7 +186,7 @@ export class Dispatcher {
     this.#ends.sessionEnded(id);
     if (this.#sessions.get(nodeId) !== session) return;
     this.#sessions.delete(nodeId);
-    // Give the node's renewal slot to another node.
+    // Only a few nodes renew their certificates at a time. If this node was one, let another take its turn.
     if (!this.isOver && this.#renewals.has(nodeId)) this.#renewals.review(this.#deps.store.view);
     this.#updatePace();
     this.logs.onSessionEnd(nodeId);
@@ -234,7 +234,8 @@ export class Dispatcher {
     const body = message.body;
     if (body === undefined || session.closed) return;
     const { nodeId } = session;
-    // A hello may come from a clone, which must not keep a dead node alive.
+    // Any message is a sign of life, except for the hello that opens a session. That may come from a clone
+    // of the node's server, which must not keep a dead node alive.
     if (!session.leaving && body.$case !== "hello") this.#presence.heard(nodeId);
     switch (body.$case) {
       case "hello":
@@ -243,6 +244,7 @@ export class Dispatcher {
         this.#endOnFailure(session, this.#welcome(session, body.value));
         return;
       case "heartbeat":
+        // A daemon that is about to restart says so in a heartbeat.
         if (body.value.restarts) {
           session.leaving = true;
           this.#endOnFailure(session, this.#restarts(session));
@@ -262,6 +264,7 @@ export class Dispatcher {
         this.#endOnFailure(session, this.#presence.left(nodeId));
         return;
       case "programmed":
+        // The node has applied the network changes up to this sequence number.
         session.programmed = body.value.sequence;
         this.#ends.programmed(session.id, body.value.sequence);
         return;
@@ -318,7 +321,8 @@ export class Dispatcher {
     // `via` is the address of a manager that relays the session, which hides the node's own address.
     const ip = via ? null : canonicalIp(session.remoteIp);
     const arrival = { nodeId, description: decodeDescription(descriptionJson), ip, hasRival };
-    // Await only if needed, so that the arrival is normally in the log before the node's next message.
+    // `refuseClone` is awaited only in doubtful cases. Without an await, the node's arrival is submitted to
+    // the log before its next message is handled.
     if (mayBeClone(view.table("nodes").get(nodeId), arrival)) {
       const { signal } = this.#controller;
       await refuseClone(arrival, { ...this.#deps, self: this.#self, carrier: this, signal });
@@ -381,7 +385,7 @@ export class Dispatcher {
   #onCommit(commit: Commit): void {
     for (const event of commit.events) {
       if (event.table === "nodes") this.#onNode(event.id, event.before, event.after);
-      // Nodes must learn of a shorter period, or they would seem silent.
+      // The cluster's row has the heartbeat period. Nodes that missed a shorter one would seem silent.
       else if (event.table === "cluster" && this.#presence.paceChanged()) this.#announcePace();
     }
     if (commit.events.some(mayEndRenewal)) this.#renewals.review(this.#deps.store.view);

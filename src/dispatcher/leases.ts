@@ -11,8 +11,8 @@ import type { StateStore } from "../state/ports.ts";
 const ALLOCATION_TIMEOUT_MS = 5_000;
 const POLL_MS = 20;
 /**
- * Limit of leases of one node in each IP family, so that one worker cannot take the addresses of all
- * networks.
+ * The most leases that one node may have in each IP family, so that a single worker cannot use up the
+ * addresses of a network.
  */
 export const LEASES_PER_NODE_MAX = 256;
 
@@ -30,8 +30,9 @@ export interface LeasesDeps {
 }
 
 /**
- * Leases addresses on attachable networks to standalone containers. Each address is held by a task
- * without a service on the container's node, so every node that has the network knows it.
+ * Gives standalone containers (`docker run --network`) addresses on attachable networks. Such a *lease* is
+ * stored as a task without a service, on the container's node. So the allocator gives it an address as for
+ * any task, and every node that has the network learns of it.
  */
 export class Leases {
   readonly #deps: LeasesDeps;
@@ -124,6 +125,7 @@ function isLease({ serviceId, networks }: Task, family: IpFamily): boolean {
 
 type NewTask = Omit<Task, "version" | "createdAtMs" | "updatedAtMs">;
 
+/** The task that stands for a lease. It counts as running from the start, and has no address yet. */
 function attachmentRow(
   id: string,
   nodeId: string,

@@ -18,7 +18,7 @@ import type { NodeSession } from "./node-session.ts";
 const MAX_QUEUED_MESSAGES = 1_000;
 const MAX_QUEUED_BYTES = 1024 * 1024;
 const MAX_SUBSCRIPTIONS = 500;
-/** Errors that are reported to the reader. */
+/** The most errors that are reported to one reader. */
 const MAX_PROBLEMS = 50;
 
 /** A node's part of a subscription: the tasks requested from it, and its open streams. */
@@ -26,10 +26,11 @@ interface NodePart {
   readonly taskIds: Set<string>;
   /** Requests that the node has not finished answering. It sends each answer in a stream. */
   pending: number;
-  /** Streams whose lines wait for room in the queue. */
+  /** How many of the node's streams are in `publish` now, where they may wait for room in the queue. */
   waiting: number;
 }
 
+/** One client that reads logs, such as `docker service logs`. Comments call that client the *reader*. */
 interface Subscription {
   readonly id: string;
   readonly request: LogRequest;
@@ -128,7 +129,8 @@ export class LogBroker {
       this.#finishIfDone(subscription);
       return true;
     }
-    // Refuse streams beyond those requested, whose waiting lines would fill the memory.
+    // Each request allows the node one stream. Refuse any more, because their waiting lines would fill the
+    // memory.
     if (part.waiting >= part.pending) return false;
     part.waiting += 1;
     try {
@@ -164,7 +166,10 @@ export class LogBroker {
     }
   }
 
-  /** Requests all lines since the earliest of these tasks' last lines. `isRepeated` drops the overlap. */
+  /**
+   * Continues the logs of tasks whose node has reconnected. One request has one start time, so it asks from
+   * the task whose last line is the oldest. `isRepeated` drops the lines that the reader already has.
+   */
   #resume(subscription: Subscription, tasks: readonly Task[]): void {
     const { request, lastNs, resumedNs } = subscription;
     let sinceMs = Number.POSITIVE_INFINITY;

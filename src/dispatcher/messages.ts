@@ -15,13 +15,13 @@ import type { NodeLogLine } from "../rpc/log-lines.ts";
 
 /** Limit of status updates in one message. A node that works correctly never sends more. */
 const MAX_UPDATES_PER_MESSAGE = 1_000;
-/** Managers keep the description of every node in memory. */
+/** The limit of a node's description. Managers keep that of every node in memory. */
 const DESCRIPTION_MAX_BYTES = 256 * 1024;
-/** A task with thousands of published ports has a long status. */
+/** The limit of a task's status. It is high, because a task may have thousands of published ports. */
 const STATUS_MAX_BYTES = 1024 * 1024;
 const ANSWER_MAX_BYTES = 512 * 1024;
 const ADDR_MAX_BYTES = 512;
-/** Attributes that a log driver adds to a line. */
+/** The most attributes that a log driver may add to a line. */
 const MAX_LOG_ATTRS = 100;
 /** Nanoseconds since 1970, with at most as many digits as clients can show. */
 const LOG_TIMESTAMP = /^\d{1,19}$/;

@@ -18,15 +18,23 @@ import type { Witnesses } from "./witnesses.ts";
 const GRACE_PERIODS = 2;
 /** A restart may take this long on a busy host. */
 const RESTART_GRACE_MS = 30_000;
-/** Silence after which the leader asks other nodes, in heartbeat periods. */
+/**
+ * After a silence of this many heartbeat periods, the leader asks other nodes whether they reach the host.
+ * The *period* is the cluster's setting. Nodes send their heartbeats more often than that, every `beatMs`.
+ */
 const ASK_PERIODS = 0.5;
-/** That silence is also at least this many heartbeats, so that two are missing in large clusters too. */
+/**
+ * The leader also waits for this many `beatMs`, so that two heartbeats are missing even in a large cluster,
+ * where nodes send fewer.
+ */
 const ASK_BEATS = 2.2;
 /** Time-out of that request, in heartbeat periods. */
 const ANSWER_PERIODS = 0.4;
 /** Longest time between checks. While all nodes are heard, a check waits until a node could be silent. */
 const LONGEST_CHECK_MS = 1_000;
+/** Shortest time between checks. */
 const LIVENESS_CHECK_MS = 250;
+/** A longer time between two checks means that this process hung, which must not count against the nodes. */
 const MAX_CHECK_GAP_MS = 2_000;
 /** A host whose daemon is silent is probed this often, and counts as off after three failures in a row. */
 const HOST_PROBE = { everyMs: 3_000, timeoutMs: 1_000, failures: 3 } as const;
@@ -42,6 +50,7 @@ export interface NodePresenceDeps {
   readonly witnesses: Pick<Witnesses, "recruit" | "isUnreached" | "isReached">;
   /** Time between two heartbeats of a node. */
   readonly beatMs: () => number;
+  /** This manager has known no other leader since it started, as after a power cut of all hosts. */
   readonly isColdStart: boolean;
 }
 
@@ -192,7 +201,10 @@ export class NodePresence {
     await this.#patch(nodeId, { description, ...this.#troubledUntil(node) });
   }
 
-  /** Notes the time if the node was down or sick, so that errors until now are not blamed on a release. */
+  /**
+   * If the node was down or sick before this write, returns a field that records the present time. Errors
+   * of sites up to that time are then not blamed on a release.
+   */
   #troubledUntil({ status, description }: Node): Pick<Node, "troubledUntilMs"> {
     const isTroubled =
       status.state === "down" || Object.keys(description?.failedProbes ?? {}).length > 0;
@@ -278,6 +290,7 @@ export class NodePresence {
   /** Probes a silent node's host until the node is heard again or the host counts as off. */
   async #probeHost(nodeId: string): Promise<void> {
     const { witnesses, clock, signal } = this.#deps;
+    // `heardForMs` is 0 for a node that is down, or that this leader has never heard.
     const isSilent = (): boolean =>
       this.#node(nodeId) !== undefined &&
       (this.#liveness.heardForMs(nodeId, clock.monoMs()) === 0 ||

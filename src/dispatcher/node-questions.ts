@@ -21,7 +21,9 @@ interface Open {
   readonly answer: Deferred<unknown>;
 }
 
-/** Sends requests to nodes over their sessions, and matches the answers. */
+/**
+ * Sends *questions*, requests that a node answers once, over the nodes' sessions, and matches the answers.
+ */
 export class NodeQuestions {
   readonly #deps: NodeQuestionsDeps;
   readonly #open = new Map<string, Open>();

@@ -54,8 +54,9 @@ export class NodeSession {
   leaving = false;
   /** How far the node's clock is behind the one of this manager. */
   clockBehindMs = 0;
-  /** The sequence number of the last assignments that the node's data path has applied. */
+  /** The sequence number up to which the node has applied the network changes to its kernel. */
   programmed = 0;
+  /** The sequence number of the last assignment message. */
   #sequence = 0;
   #networkSequence = 0;
   #completeSent = false;
@@ -128,7 +129,11 @@ export class NodeSession {
     return this.#sequence;
   }
 
-  /** Each message names the sequence number that it follows and its own, so that the node notices a gap. */
+  /**
+   * Sends the changes in one or more messages. Each has its own sequence number (`resultsIn`) and that of
+   * the one before it (`appliesTo`), so that the node notices a gap. A complete set follows no message, and
+   * has 0 there.
+   */
   #sendAssignments(
     changes: readonly AssignmentChange[],
     { complete }: { readonly complete: boolean },

@@ -3,7 +3,10 @@ import { type ErrorCode, SwarmError } from "../base/errors.ts";
 import type { Change } from "../model/state/change.ts";
 import type { StateStore } from "../state/ports.ts";
 
-/** Maximum writes in one transaction. It is small, because all their callers resume in the same tick. */
+/**
+ * The most writes in one transaction. It is small, because at the commit all their callers continue at
+ * once, and block the event loop meanwhile.
+ */
 const MAX_BATCH_WRITES = 32;
 /** Writes that may wait for the log. Beyond that, nodes must connect again later. */
 const MAX_WAITING_WRITES = 16_384;
@@ -81,6 +84,7 @@ export class NodeWrites {
         waiting.resolve();
       }
     } catch (error) {
+      // One refused change fails the whole transaction. Write each alone, so that only that one fails.
       if (batch.length > 1 && isRefusal(error)) {
         for (const waiting of batch) await this.#commit([waiting]);
         return;

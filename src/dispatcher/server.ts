@@ -63,6 +63,7 @@ function serveSession(
     return { onMessage: () => undefined, onHalfClose: () => undefined, onEnd: () => undefined };
   }
   const close = (error?: unknown): void => {
+    // If the session ends because this manager no longer leads, tell the node where to go next.
     if (error === undefined && dispatcher.isOver) redirect();
     call.end(error === undefined ? undefined : toSwarmError(error));
   };

@@ -9,7 +9,7 @@ const MAX_BATCH_UPDATES = 200;
 const MAX_BATCH_BYTES = 1024 * 1024;
 /** Full transactions that are written at the same time. */
 const MAX_BATCHES_IN_FLIGHT = 8;
-/** States of all nodes that may wait for the log. Beyond that, nodes must connect again later. */
+/** The most task statuses that may wait for the log. Beyond that, nodes must connect again later. */
 const MAX_PENDING_UPDATES = 50_000;
 
 interface Waiting {
@@ -19,9 +19,9 @@ interface Waiting {
 }
 
 /**
- * Writes reported states of all nodes in few transactions. While one is in the log, further reports
- * wait and share the next; only full transactions are written at the same time. The log keeps their
- * order. A report is acknowledged after its commit.
+ * Writes the task statuses that nodes report, in few transactions. While one transaction is being
+ * committed, further reports wait and share the next. If enough wait to fill a transaction, it begins at
+ * once, and the log keeps the order. A report is acknowledged after its commit.
  */
 export class StatusBatcher {
   readonly #store: StateStore;
@@ -33,7 +33,8 @@ export class StatusBatcher {
   constructor(deps: { readonly store: StateStore; readonly signal: AbortSignal }) {
     this.#store = deps.store;
     this.#signal = deps.signal;
-    // Use one listener for all submissions, because Node.js scans the list for each one that is added.
+    // Use one abort listener for all submissions, because Node.js scans a signal's listeners each time one
+    // is added.
     deps.signal.addEventListener("abort", () => this.#giveUp(), { once: true });
   }
 

@@ -10,9 +10,15 @@ import type { NodeSession } from "./node-session.ts";
  * long is down.
  */
 export const DRAIN_TIMEOUT_MS = 10_000;
-/** A placeholder session for the nodes of an earlier leader. Only the time-out ends a wait for it. */
+/**
+ * The id of a session that does not exist. A drain that a new leader has found waits for it, and so lasts
+ * until its time-out: this leader cannot know which nodes still send the task connections.
+ */
 const NEW_TERM = "new-term";
-/** A placeholder session that holds a drain until its changes have been sent to all nodes. */
+/**
+ * Another such id. A new drain waits for it until the task's removal has been sent to all nodes. Otherwise
+ * the drain would have nothing to wait for, and would end at once.
+ */
 const UNSENT = "untold";
 
 export interface TaskEndsDeps {
@@ -68,7 +74,8 @@ export class TaskEnds {
       this.#drains.forget(after?.id ?? before?.id ?? "");
       return false;
     }
-    // No node has sent connections to a new task, and a task is drained only once.
+    // No drain begins for a task that was only just created, because nobody sends it connections, or for
+    // one whose drain has begun earlier.
     if (before === null || mustDrain(before)) return false;
     this.#begin(after, UNSENT);
     return true;

@@ -4,9 +4,9 @@ import type { ReachReport } from "../model/node/questions.ts";
 
 /** Number of nodes to ask about a silent node. */
 const WITNESSES = 3;
-/** Candidates tried for each node. A firewall may block all of them. */
+/** The search for a node's witnesses pauses after this many candidates: a firewall may block them all. */
 const MAX_TRIED = 9;
-/** A witness is asked again after this time, because a firewall may have been changed. */
+/** After this time, a witness must show again that it reaches the host: a firewall may have changed. */
 const TRUST_MS = 300_000;
 /** Share of the request's time-out after which the witness stops trying to connect. */
 const CONNECT_SHARE = 0.75;
@@ -47,7 +47,10 @@ export class Witnesses {
     this.#deps = deps;
   }
 
-  /** Looks for missing witnesses of one node; each call takes the next node. */
+  /**
+   * Looks for witnesses of a live node that has too few, by having other nodes connect to it. Each call
+   * takes the next node in turn.
+   */
   async recruit(timeoutMs: number): Promise<void> {
     if (this.#isRecruiting) return;
     const sessions = [...this.#deps.sessions.values()];
@@ -77,7 +80,9 @@ export class Witnesses {
   async isUnreached(nodeId: string, timeoutMs: number): Promise<boolean> {
     const { sessions, self } = this.#deps;
     const session = sessions.get(nodeId);
-    // A node without a session may be the last leader. Ask any nodes, and count only those that it served.
+    // A node without a session has no known witnesses. It may be the previous leader, though. So ask any
+    // nodes, and count the failures of those that had a session with it (`wasServed`): they could reach it
+    // before.
     const asked =
       session === undefined
         ? [...sessions.values()].filter(other => other.nodeId !== self).slice(0, WITNESSES)

@@ -77,13 +77,17 @@ function withTaskDefaults(view: StateView, task: Task, spec: ServiceSpec): Assig
   };
 }
 
-/** Whether the task of a compose service must end, and the service now needs another container. */
+/**
+ * Whether a task of a compose service must end because the service has changed and needs another container.
+ * The node then skips the `pre_stop` commands, as docker compose does.
+ */
 function isReplaced(view: StateView, task: Task, spec: ServiceSpec): boolean {
   if (isWanted(task.desiredState) || !keepsContainers(spec)) return false;
   const service = view.table("services").get(task.serviceId);
   return service !== undefined && !service.pendingDelete && !sameContainers(spec, service.spec);
 }
 
+/** What the node was last told about a task. */
 interface SentTask {
   readonly fingerprint: string;
   readonly dependencies: readonly string[];
@@ -123,8 +127,9 @@ function dependenciesOf(task: Task, spec: ServiceSpec): Dependencies {
 export class NodeAssignments {
   readonly #nodeId: string;
   readonly #tasks = new Map<string, SentTask>();
+  /** By `dependencyKey`: how many of the sent tasks use the secret or config. */
   readonly #dependencyUsers = new Map<string, number>();
-  /** Whether a task must end, but other nodes may still send it connections. */
+  /** Whether a task is *draining*: it must end, but other nodes may still send it connections. */
   #draining: (taskId: string) => boolean = () => false;
 
   constructor(nodeId: string) {
@@ -173,6 +178,7 @@ export class NodeAssignments {
         task.nodeId !== this.#nodeId ||
         !belongsToAssignments(task)
       ) {
+        // The task is gone, or is not for this node. Withdraw it if the node was sent it.
         if (sent === undefined) continue;
         this.#tasks.delete(taskId);
         this.#release(sent.dependencies, released);
@@ -228,6 +234,7 @@ export class NodeAssignments {
       : { action: "update", kind: "config", item };
   }
 
+  /** Counts one user less of each dependency, and adds those without a user to `released`. */
   #release(keys: readonly string[], released: Set<string>): void {
     for (const key of keys) {
       const users = (this.#dependencyUsers.get(key) ?? 0) - 1;

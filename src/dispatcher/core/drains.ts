@@ -14,7 +14,10 @@ export function mustDrain(task: Task): boolean {
 interface Drain {
   readonly nodeId: string;
   readonly deadlineMs: number;
-  /** For each session, the sequence number of the assignments that it must confirm. */
+  /**
+   * The sessions that the drain still waits for. Each has the sequence number of the message that removed
+   * the task from its node's load balancer.
+   */
   readonly waits: Map<string, number>;
 }
 
@@ -25,9 +28,9 @@ export interface FinishedDrains {
 }
 
 /**
- * Tasks that must end but may still get connections from other nodes. The task's own node learns of
- * the end when all other nodes have confirmed that they removed the task, or after a time-out: a
- * hanging node must not keep a task alive. Times are monotonic ms.
+ * Tracks drains. A *drain* is the wait before a task is told to stop, while other nodes may still send it
+ * connections. It ends when all those nodes have confirmed that their load balancers no longer have the
+ * task, or after a time-out: a hanging node must not keep a task alive. Times are monotonic ms.
  */
 export class Drains {
   readonly #drains = new Map<string, Drain>();

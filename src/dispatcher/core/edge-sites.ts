@@ -47,7 +47,10 @@ export type Digest = (text: string) => string;
 
 const SALT_CHARS = 16;
 const NO_LOGINS: SiteLogins = { salt: "none", hashes: [] };
-/** COMPAT(0.7): its nodes do not know `isDown`, but answer with 503 for a route that admits no user. */
+/**
+ * A route that answers 503, for a service that `compose down` has removed.
+ * COMPAT(0.7): its nodes do not know `isDown`. They answer 503 because `users` admits nobody.
+ */
 const DOWN_ROUTE = { port: 0, protocol: "http", isDown: true, users: NO_LOGINS } as const;
 
 /**
@@ -62,7 +65,10 @@ export class EdgeSites {
   /** Variants of `#items` for drained and for old nodes, built on demand. */
   #variants: { drained?: Items; old?: Items } = {};
   #isOnEdge: NodeTest = () => false;
-  /** Sick hosts. Their health path fails like that of a drained host, so that visitors go elsewhere. */
+  /**
+   * The sick hosts that visitors should avoid. Their proxies, like those of drained hosts, answer 503 at
+   * the URL that external load balancers poll.
+   */
   #diverted: ReadonlySet<string> = new Set();
   /** By host name: the routes of the services that `compose down` has just removed. */
   #down: ReadonlyMap<string, readonly EdgeRoute[]> = new Map();
@@ -93,8 +99,8 @@ export class EdgeSites {
   }
 
   /**
-   * Recomputes `#diverted` and returns whether it changed. It is empty if no other host can take
-   * visitors.
+   * Recomputes `#diverted` and returns whether it changed. If no healthy host could take the visitors, no
+   * host is diverted.
    */
   #updateDiverted(view: StateView): boolean {
     const before = this.#diverted;
@@ -119,7 +125,8 @@ export class EdgeSites {
       return true;
     }
     const names = events.flatMap(event => this.#namesIn(event, view));
-    // Another service may take over a name that is down, also with a wildcard.
+    // Releases record `compose down`, so they decide which names are down. While any name is down, other
+    // changes matter too: another service may take over that name, also with a wildcard.
     const concernsDown =
       events.some(({ table }) => table === "releases") || (this.#down.size > 0 && names.length > 0);
     const hasChanged = this.#rebuild(
@@ -211,15 +218,16 @@ export class EdgeSites {
   }
 
   /**
-   * Routes that answer 503 for services that are down. They only replace a 404, which would tell
-   * crawlers and senders of webhooks to give up.
+   * Routes that answer 503 for the services that `compose down` has removed. They cover only paths that no
+   * other service serves. Those would get 404, which tells crawlers and senders of webhooks to give up.
    */
   #downRoutes(all: HostRoutes, host: string): readonly SiteRoute[] {
     const down = this.#down.get(host);
     if (down === undefined) return [];
     const own = all.at(host);
     const served = (own.length > 0 ? own : all.at(wildcardOf(host))).map(({ route }) => route);
-    // A route of the full name would hide those of its wildcard.
+    // Only a wildcard such as `*.example.com` serves this name now. Any route for the name itself would
+    // take all of its requests away from the wildcard.
     if (own.length === 0 && served.length > 0) return [];
     const paths = new Set(down.map(({ path }) => path));
     return [...paths]
@@ -241,7 +249,9 @@ export class EdgeSites {
         ...this.#rules(view, service, route),
       };
     }
-    // Keep the old route until a later commit allocates the port, or hosts would drop the certificate.
+    // The proxy reaches a service at a port that the allocator gives out, and this service has none. If the
+    // allocator has yet to run, keep the previous route: without one the site would vanish for a moment,
+    // and the hosts would drop its certificate.
     return service.allocated
       ? undefined
       : routesOf(this.#items.get(host)).find(other => other.path === path);
@@ -274,8 +284,8 @@ export class EdgeSites {
 }
 
 /**
- * Whether a sick host has at least half of the kept volumes, on a working disk. Other hosts cannot
- * reach that data, so they would serve no better.
+ * Whether a sick host has at least half of the cluster's kept volumes, on a working disk. Visitors are not
+ * diverted from such a host: the others need it for that data, so they would serve no better.
  */
 function isCutOffWithData(view: StateView, nodeId: string): boolean {
   if (hasCondition(view.table("nodes").get(nodeId), "disk")) return false;

@@ -21,7 +21,10 @@ export interface LivenessOptions {
   readonly maxCheckGapMs: number;
 }
 
-/** If more nodes are silent at once, the leader's own link may be broken: each gets its full grace. */
+/**
+ * The most silent nodes about which the leader asks others. If more are silent at once, the leader's own
+ * link may be broken, so each gets its full grace.
+ */
 const MAX_ASKED = 3;
 
 interface Heard {
@@ -99,7 +102,7 @@ export class Liveness {
     return silent;
   }
 
-  /** The time until a node can become silent; 0 if one is. */
+  /** The time until the first node would count as silent, if no more messages came. 0 if one does already. */
   quietMs(monoMs: number): number {
     let firstMs = Number.POSITIVE_INFINITY;
     for (const { atMs } of this.#nodes.values()) firstMs = Math.min(firstMs, atMs);
@@ -117,7 +120,10 @@ export class Liveness {
     });
   }
 
-  /** Shortens the grace of a node that other nodes do not reach, unless it was heard after `atMs`. */
+  /**
+   * Shortens the grace of a node whose host other nodes do not reach. `atMs` is the start of the silence
+   * that they were asked about: if the node has been heard since, nothing changes.
+   */
   unreached(nodeId: string, atMs: number, monoMs: number): void {
     const node = this.#nodes.get(nodeId);
     if (node?.atMs !== atMs || this.silent(monoMs).size > MAX_ASKED) return;

@@ -166,7 +166,8 @@ export class NetworkTables {
       yield* this.#replace(before, event.after === null ? [] : endpointsOf(event.after, view));
       const task = event.after ?? event.before;
       if (task?.stateful !== true) return;
-      // A stateful task shares its addresses with its successor, which may get its endpoints now.
+      // The tasks of one slot of a stateful service have the same addresses, so a new task is hidden while
+      // the old one holds them (`isWaitingSuccessor`). This change may have ended that wait.
       const successors = slotMates(task, view.tasksOfService(task.serviceId));
       yield* this.#replace(
         [],
@@ -188,7 +189,10 @@ export class NetworkTables {
     }
   }
 
-  /** Updates the services whose clients begin or cease to wait for a task that is being replaced. */
+  /**
+   * While a task is being replaced, new connections to its service may be made to wait instead of being
+   * refused. This updates the services for which such a wait begins or ends.
+   */
   *#observeWaits({ events }: Commit, view: StateView): Generator<readonly [string, OverlayChange]> {
     const serviceIds = events.flatMap(({ table, before, after }) =>
       table === "tasks" && changesWait(before, after) ? ((after ?? before)?.serviceId ?? []) : [],
@@ -276,7 +280,7 @@ export class NetworkTables {
    * addresses stay.
    */
   #serviceItems(service: Service, view: StateView): OverlayService[] {
-    // A removed service is still needed, and keeps its addresses, while its dependents are ending.
+    // A removed service loses its addresses, unless tasks that depend on it are still ending (`isNeeded`).
     if (service.pendingDelete && service.isNeeded !== true) return removedItems(service);
     const { endpoint } = service;
     const { name, networks, publishAddresses, usesVips } = readService(service.spec);
@@ -400,7 +404,10 @@ function publishedPort(port: PortConfig, addresses: PublishAddresses): OverlayPo
   return [at.length === 0 ? found : { ...found, at }];
 }
 
-/** Publishes a service's edge ports at host-local addresses, which even older releases do not expose. */
+/**
+ * The ports through which the reverse proxy reaches the service. They are published only at loopback
+ * addresses, so that even a node of an older release does not expose them.
+ */
 function edgePorts({ id, endpoint }: Service): OverlayPort[] {
   return (endpoint.edge ?? []).map(port => {
     return { protocol: "tcp", ...port, at: [SHARED_EDGE_ADDRESS, edgeAddress(id, port.target)] };
@@ -445,7 +452,8 @@ function possibleEndpointsOf(task: Task, view: StateView): OverlayEndpoint[] {
   return task.networks.flatMap(({ networkId, addresses, mac, aliases }) => {
     const own = byFamily(addresses);
     if (addressesOf(own).length === 0) return [];
-    // Eject the task only from ingress, where visitors arrive. It may still serve other services well.
+    // An *ejected* task gets no visitors of its sites for now. They arrive on the ingress network, so it
+    // stops serving only there: it may still serve other services well.
     const isEjected =
       Boolean(task.ejection) &&
       isServing(view, task) &&
@@ -479,9 +487,12 @@ function isLastResort(view: StateView, task: Task): boolean {
   const hasStarted = status.pid > 0 && isWanted(desiredState) && !isServing(view, task);
   if (!hasStarted) return false;
   const node = view.table("nodes").get(nodeId) ?? null;
-  // Only the daemon may be down: a database keeps answering without it, and no other host can replace it.
+  // If just the node's daemon is down and its host is on, the task stays a last resort: a database keeps
+  // answering without the daemon, and no other host can replace it.
   if (isDown(node)) return carriesTraffic(node) && status.state === "running" && isFit(status);
-  // A site may call itself to answer its check, and may serve on one port while another is awaited.
+  // The task has started, and waits only for a check of its sites or for one of its ports to open. It needs
+  // connections meanwhile: it may call its own service to answer the check, or already serve on another
+  // port.
   const isHeldBack =
     status.isAwaitingSites === true ||
     (task.awaitedPorts !== undefined && status.state === "starting");

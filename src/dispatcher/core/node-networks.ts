@@ -13,7 +13,10 @@ export class NodeNetworks {
   #known = new Set<string>();
   /** The last sent keys of the mesh, which carries encrypted networks, as JSON; null if none were sent. */
   #mesh: string | null = null;
-  /** Whether the node has a network only because interrupted services may return to it. */
+  /**
+   * Whether the node has a network that none of its tasks uses, because a move or restore has stopped a
+   * service on it for a while. If so, each update checks whether that network can go.
+   */
   #keepsUnused = false;
 
   constructor(nodeId: string) {
@@ -39,7 +42,7 @@ export class NodeNetworks {
     tasksTouched: boolean,
   ): OverlayChange[] {
     const before = this.#known;
-    // A changed network is known but was removed, or exists but is not known to the node.
+    // Whether the update concerns a network that the node has but that is gone, or one that the node lacks.
     const networksChanged = [...update.changes.keys()].some(
       id => before.has(id) !== tables.has(id),
     );
@@ -66,7 +69,7 @@ export class NodeNetworks {
     return [{ action: "update", kind: "mesh", item }];
   }
 
-  /** Whether all known networks still exist, the ingress network among them. */
+  /** Whether the node has the ingress network, and all networks that it has still exist. */
   #isSettled(tables: NetworkTables): boolean {
     const { ingressId } = tables;
     if (ingressId !== null && !this.#known.has(ingressId)) return false;
@@ -95,8 +98,8 @@ function neededNetworksOf(view: StateView, task: Task): readonly string[] {
 }
 
 /**
- * Whether a service that a move or restore will resume uses the network. Rebuilding it would add
- * downtime.
+ * Whether the network is used by a service that a move or restore has stopped and will start again.
+ * Removing the network and building it again would lengthen that service's downtime.
  */
 function isNeededSoon(view: StateView, networkId: string): boolean {
   return view

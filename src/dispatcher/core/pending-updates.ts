@@ -13,7 +13,10 @@ export interface Round {
   readonly edge: boolean;
   /** The nodes that have changed tasks; null if the round concerns all nodes. */
   readonly nodeIds: readonly string[] | null;
-  /** Tasks that must end. Their own nodes learn of it after all other nodes. */
+  /**
+   * Tasks that must end. Their own nodes are told only after the others have stopped sending them
+   * connections.
+   */
   readonly ending: readonly string[];
 }
 
@@ -23,6 +26,7 @@ class Items {
 
   add(change: OverlayChange): void {
     const key = `${change.kind}:${change.action === "update" ? change.item.id : change.id}`;
+    // Delete first, so that the item moves to the end of the map's order.
     this.#items.delete(key);
     this.#items.set(key, change);
   }
