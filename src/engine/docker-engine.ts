@@ -17,8 +17,8 @@ import { readJsonLines } from "./json-lines.ts";
 import { type EngineRequest, Modem } from "./modem.ts";
 
 /**
- * The API versions that swarmd uses: from that of Engine 20.10 to the newest one with options for
- * tasks.
+ * The range of API versions that swarmd speaks: from that of Engine 20.10 to the newest one that has added
+ * an option which tasks use.
  */
 const OLDEST_API: ApiVersion = { major: 1, minor: 41 };
 const NEWEST_API: ApiVersion = { major: 1, minor: 52 };
@@ -81,10 +81,11 @@ export class DockerEngine {
   }
 
   /**
-   * Returns the body of the response as a stream. The caller must read it to its end or destroy it.
+   * Makes the request of `ask`, and returns the body of the response as a stream. The caller must read it
+   * to its end or destroy it.
    *
-   * @param limitMs - time-out for the response's head. Absent: none, because the head may only be sent
-   * with the first content, such as the first line of a log.
+   * @param limitMs - time-out for the status and headers. Absent: none, because the Engine may send them
+   * only with the first content, such as the first line of a log.
    */
   stream(ask: Ask, signal: AbortSignal, limitMs = Number.POSITIVE_INFINITY): Promise<Readable> {
     return ask(clientOf(request => this.#open(request, signal, limitMs))) as Promise<Readable>;
@@ -93,7 +94,8 @@ export class DockerEngine {
   async #open(call: EngineRequest, signal: AbortSignal, limitMs: number): Promise<Readable> {
     const never = new AbortController().signal;
     const deadline = startDeadline(this.#clock, nameOf(call), limitMs, never);
-    // The stream listens to this signal for as long as it is open.
+    // The deadline applies only until the response begins. The caller's signal must also abort the stream
+    // later, so the two stay linked until it closes.
     const either = new LinkedController(signal, deadline.signal);
     try {
       const stream = await this.#withVersion(either.signal, ({ prefix }) =>

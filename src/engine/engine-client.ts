@@ -92,7 +92,8 @@ export class EngineClient {
     try {
       const { headers } = await this.request("GET", "/_ping", { timeoutMs: PING_TIMEOUT_MS });
       const header = (name: string): string => String(headers[name] ?? "");
-      // This header contains the Engine's release, so an upgraded Engine is asked again.
+      // The `Server` header names the Engine's release. If it has changed, the Engine was upgraded, and its
+      // oldest API version is read again.
       const server = header("server");
       const nowMs = this.#clock.monoMs();
       if (this.#minimum?.server !== server || nowMs >= this.#minimum.untilMs) {

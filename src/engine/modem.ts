@@ -37,6 +37,7 @@ export class Modem {
     const agent = new http.Agent({ keepAlive: false, maxSockets: MAX_SOCKETS });
     const settings = { socketPath, agent };
     const { modem } = withoutDockerHost(() => new Docker(settings));
+    // docker-modem has no setting for `HTTP_OPTIONS`, so wrap its private method that makes each request.
     const send: (options: object, ...rest: unknown[]) => void = Reflect.get(modem, "buildRequest");
     Reflect.set(modem, "buildRequest", (options: object, ...rest: unknown[]) =>
       send.call(modem, { ...options, ...HTTP_OPTIONS }, ...rest),
@@ -54,7 +55,8 @@ export class Modem {
     abortSignal: AbortSignal,
   ): Promise<http.IncomingMessage> {
     const { method, path, options } = request;
-    // Add the "?" that dockerode omits for an image's inspection, which would lose its query.
+    // docker-modem sends `options` as the query only if the path has a "?". dockerode omits it when it
+    // inspects an image.
     const mark = method === "GET" && options && !path.endsWith("?") ? "?" : "";
     const own = {
       path: `${prefix}${path}${mark}`,

@@ -46,6 +46,7 @@ export class Sink {
   readonly #to: Write;
   readonly #resume: () => void;
 
+  /** The socket option that makes Node.js read into buffers of the pool instead of new ones. */
   readonly onread: OnRead = {
     buffer: (): Buffer => this.#chunks.take(),
     callback: (bytes: number, buffer: Uint8Array): boolean => this.#write(bytes, buffer as Buffer),
@@ -77,8 +78,8 @@ function writerTo(side: () => Duplex | null): Write {
 }
 
 /**
- * Takes the handle out of a socket. In Node.js, this is the only way to give an accepted socket its
- * own buffers.
+ * Takes the native handle out of a socket, for a new socket to use. Node.js accepts `onread` only when a
+ * socket is constructed, so an accepted socket cannot get it otherwise. Null if that is not possible.
  */
 function takeHandle(socket: net.Socket): object | null {
   // The data of a TLS socket is encrypted below its handle.
@@ -86,7 +87,7 @@ function takeHandle(socket: net.Socket): object | null {
   const handle: unknown = Reflect.get(socket, "_handle");
   if (typeof handle !== "object" || handle === null || !("useUserBuffer" in handle)) return null;
   Reflect.set(socket, "_handle", null);
-  // The server no longer counts the old socket.
+  // Without its handle, this closes no connection. It only makes the server stop counting the old socket.
   socket.destroy();
   return handle;
 }
