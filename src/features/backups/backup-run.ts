@@ -46,7 +46,8 @@ import { failure } from "./restic.ts";
 
 /**
  * One backup or check of a repository, which `Backups` starts on the leader. It has the volume's node do
- * the work, and records the result in the table `backups`.
+ * the work, and records the result in the table `backups`, which has a row for each volume. The work *item*
+ * names the volumes that are copied together.
  *
  * A project's backup can be *prepared* ahead of a release: the nodes copy what they can without a pause,
  * and wait until the release *claims* the backup. If no release does, the backup is *dropped*. A *held*
@@ -60,7 +61,10 @@ export interface BackupRunDeps extends Omit<MoverDeps, "sendRound"> {
 
 const RETRY_MS = 1_000;
 
-/** The result of a backup, with the order of its receipt (core/receipts.ts). */
+/**
+ * The result of a backup. `order` is the sequence number of its *receipt*, the file in the bucket that
+ * marks it as complete (core/receipts.ts).
+ */
 type Confirmed = BackupResult & { readonly order?: number };
 /** Returns the fields to change in a row. `index` is the row's position in the work item. */
 type Edit = (row: Backup, index: number) => Partial<BackupFields>;
@@ -160,7 +164,8 @@ export class BackupRun {
       const generation = this.#rows[i]?.generation ?? 0;
       const { bytes, pauseMs, order } = result;
       const last = { atMs, bytes: bytes[i] ?? 0, pauseMs, generation, ...(order && { order }) };
-      // The data now counts as being in the bucket, unless a user has given it up during the backup.
+      // With `isAwaited`, tasks wait for a restore if the volume is lost. A backup sets it, unless a user
+      // has given up the data meanwhile, which begins a new generation.
       const isAwaited =
         row.id !== CLUSTER_BACKUP && (row.generation === generation || row.isAwaited);
       // Keep the recorded copy, unless the node has restarted and made a new one.
@@ -189,7 +194,7 @@ export class BackupRun {
     const [first] = this.#rows;
     if (bucket.isPaused) throw failure("backups are paused");
     if (blocker !== null) throw failure(blocker);
-    // Throws while it is in doubt whether this node has the right data.
+    // Throws while a hold forbids backups of the volumes, because this node may have outdated data.
     const checkNotBlocked = (): void => {
       const reason = whyHeld(store.view, names, "backup");
       if (reason !== null) throw failure(reason);
@@ -200,7 +205,8 @@ export class BackupRun {
     await catalog.prepare(bucket, expected, signal);
     this.#hasReachedBucket = true;
     const record = async (order: number): Promise<void> => {
-      // Check again, because an overdue backup can begin before a new leader has noticed the replacement.
+      // A recovery on other hosts may have replaced this cluster. Check that again, because an overdue
+      // backup can begin before a new leader has noticed it.
       if (bucketOf(this.#deps.store.view)?.replacedAtMs)
         throw failure("another cluster has replaced this one");
       // A standby may have shown during the upload that the data is outdated.
@@ -291,7 +297,8 @@ export class BackupRun {
         volumes: job.volumes.filter(({ name }) => name === row.id),
         heldAtMs: atMs,
       };
-      // Skip a copy on a lost former home, so that it does not block the new home's backups.
+      // The copy may be on a node that the volume has left since. If that node is gone, give the copy up,
+      // or it would block all further backups.
       const report =
         isGone(nodeOf(view, nodeId)) && nodeId !== this.#item.nodeId
           ? null
@@ -378,8 +385,8 @@ export class BackupRun {
   }
 
   /**
-   * Whether the bucket may be full. Providers report that differently, so any repeated, unexplained
-   * failure counts.
+   * Whether a full bucket may be why the backup has failed. Providers report that in different ways, so it
+   * is assumed after any repeated failure that no deployment, restart or missing node explains.
    */
   #mayBeShortOfSpace(): boolean {
     const { view } = this.#deps.store;
@@ -412,6 +419,7 @@ export class BackupRun {
       logger.warn("old backups are removed later", { volumes: this.#item.names, error: problem });
     }
     await this.#write(({ cleanUp }) => {
+      // A clean-up for a full bucket does not repack, so it does not postpone the daily one.
       const isComplete = problem === null && !mayBeFull;
       return {
         cleanUp: { atMs: isComplete ? clock.nowMs() : cleanUp.atMs, problem: problem ?? "" },

@@ -30,7 +30,11 @@ export class Backups {
   readonly #read: ReadDueTimes = newDueTimesReader();
   /** The running items, each with the project's backup of which it is a part. */
   readonly #running = new Map<WorkItem, JointBackup | undefined>();
-  /** By node id: the joined names of the shadow copies that it was last told to keep; `?` if that failed. */
+  /**
+   * By node id: the volumes whose shadow copies (local copies that backups read) the node was last told to
+   * keep, joined by commas. After a failure it is `?`, which equals no list, so that the node is told
+   * again.
+   */
   readonly #shadowCopies = new Map<string, string>();
   #wake: () => void = () => undefined;
 
@@ -64,14 +68,16 @@ export class Backups {
       const row = backupOf(view, id);
       if (row === undefined) return [{ op: "create", table: "backups", row: newBackup(id, nowMs) }];
       if (!hasMovedDuringRun(view, row)) return [];
-      // Record the move at once, because the volume may move back before the job ends.
+      // The volume has moved during its backup. Request a new backup now: the volume may move back before
+      // the job ends, and nothing would then show that the job has read a stale copy.
       return [{ op: "patch", table: "backups", id, fields: START_AGAIN, ifVersion: row.version }];
     });
     if (changes.length > 0) {
       await store.submit(changes.slice(0, MAX_CHANGES_PER_TRANSACTION), group.signal);
       return 0;
     }
-    // Let a prepared backup go on to pause its containers once a release has claimed it.
+    // A backup that was started ahead of a release waits before it pauses any container. Let it go on once
+    // the release has claimed it, which clears `isUnclaimed`.
     for (const [{ names }, joint] of this.#running) {
       const rows = names.flatMap(name => backupOf(view, name) ?? []);
       if (rows.some(({ run, isUnclaimed }) => run && !isUnclaimed)) joint?.claim();
@@ -109,7 +115,8 @@ export class Backups {
     const isCopying = [...this.#running].some(([{ names, nodeId }, joint]) => {
       if (joint === undefined || joint.work.stack === work.stack) return false;
       const isShared = work.parts.some(part => part.nodeId === nodeId);
-      // A part records its local copy with the moment of the backup when it has finished copying.
+      // The other backup is still copying on that node until its row has a `copy` with that backup's
+      // `moment`.
       return isShared && backupOf(store.view, names[0] ?? "")?.copy?.moment !== joint.moment;
     });
     if (isCopying && !work.isRequested) return;

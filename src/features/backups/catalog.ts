@@ -51,6 +51,11 @@ interface Uploaded {
  * Knows which backups a bucket has, and which cluster may write to it. An upload counts as a backup only
  * once it has a receipt (core/receipts.ts). Only the leader creates repositories, writes receipts and
  * removes backups, so an upload by a node that was cut off never counts.
+ *
+ * A *receipt* is a small file whose name has an *order*, a sequence number across the bucket, and a
+ * *writer*, the time at which the writing cluster was created or restored. Each repository has the receipts
+ * of its backups, and `WRITER_DIR` has the bucket's last one. A backup is *foreign* if another cluster has
+ * made it since this one began.
  */
 export class Catalog implements BucketCatalog {
   readonly #cacheDir: string;
@@ -141,7 +146,8 @@ export class Catalog implements BucketCatalog {
   takeOver(bucket: BucketClaim, force: boolean, outer: AbortSignal): Promise<number> {
     return this.#quickly(bucket, outer, async signal => {
       const files = openFiles(bucket, this.#clock, signal);
-      // Only a restored cluster is paused. Any other just checks that it is still the writer.
+      // Backups are paused in a restored cluster until it takes over. A cluster that is not paused has
+      // nothing to take over, and just checks that it is still the writer.
       if (!force && !bucket.isPaused)
         return (await this.#ownReceipts(files, bucket))[0]?.order ?? 0;
       const receipts = receiptsIn(await files.list(WRITER_DIR));
@@ -157,7 +163,8 @@ export class Catalog implements BucketCatalog {
       }
       const order = Math.max(last?.order ?? 0, this.#lastOrder()) + 1;
       await write(files, { order, writer, atMs: this.#clock.nowMs() }, [], receipts);
-      // Leave a marker, from which the other cluster learns that this one has now replaced it.
+      // Another cluster had replaced this one, and the user has chosen this one after all. Leave a marker,
+      // from which the other cluster learns that it is now the replaced one.
       if (bucket.replacedAtMs)
         await files.put([`${WRITER_DIR}/${recoveryName(this.#clock.nowMs())}`]);
       return order;
@@ -267,7 +274,9 @@ export class Catalog implements BucketCatalog {
       );
       const needed = new Set(kept.flatMap(snapshot => tagValues(snapshot, "needs")));
       const released = new Set([...old].flatMap(snapshot => tagValues(snapshot, "needs")));
-      // In a clean-up after a failed backup, keep the images that it has uploaded for the next attempt.
+      // An image goes if no remaining backup needs it. After a failed backup (`mayBeFull`), it goes only if
+      // a removed backup needed it: the others were uploaded by the failed backup, and its retry needs
+      // them.
       const isUnused = (name: string): boolean =>
         !needed.has(name) && (!pruning.mayBeFull || released.has(name));
       const unused = contents.all.filter(snapshot => tagValues(snapshot, "image").some(isUnused));
@@ -288,6 +297,7 @@ export class Catalog implements BucketCatalog {
     const repository = this.#repository(bucket, name, signal);
     const contents = await repository.contents();
     const orphans = await repository.orphanedReceipts(contents);
+    // A receipt without its snapshot proves a loss. A user has accepted the losses up to `acceptedOrder`.
     const lost = orphans.filter(({ order }) => order > (bucket.acceptedOrder ?? 0));
     if (lost[0] !== undefined) {
       throw deleted(`${plural(lost.length, "backup")}, the last one of ${timeText(lost[0].atMs)}`);
