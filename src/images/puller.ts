@@ -39,6 +39,7 @@ export interface ImagePullerDeps {
 interface Wanted {
   readonly image: string;
   readonly registryAuth: string;
+  /** Why the image is fetched. This decides how much of the disk it may take (core/limits.ts). */
   readonly purpose: Purpose;
   /** Absent: this node's platform. */
   readonly platform?: string;
@@ -54,6 +55,9 @@ interface Wanted {
  *
  * A pull has no time-out: the Engine loads few layers at a time, and sends nothing while an image waits
  * for its turn. The Engine itself reports registries that do not answer.
+ *
+ * An image *of the cluster* is one that no registry has, so managers hand it out (taker.ts). A *copy* is a
+ * registry's image that a manager hands out in the same way, to a node whose own pull fails.
  */
 export class ImagePuller {
   readonly #deps: ImagePullerDeps;
@@ -75,6 +79,8 @@ export class ImagePuller {
    * `unavailable` if the Engine does not answer.
    */
   async pull(image: string, registryAuth: string, signal: AbortSignal): Promise<void> {
+    // The state names the image by now, so its reservation can end. This also waits for a removal in
+    // progress.
     await this.#deps.reservations.settle(image);
     await this.#join({ image, registryAuth, purpose: "need" }, signal);
   }
@@ -105,7 +111,11 @@ export class ImagePuller {
     return volumesOf(pulled);
   }
 
-  /** Pulls the image if it is missing. `lack` says why it still is, or is empty. A slow pull continues. */
+  /**
+   * Answers a manager's request to get an image, and pulls it if it is missing. `lack` says why it is still
+   * missing, and is empty on success. A slow pull continues after the answer. The image is reserved, which
+   * protects it from removal for a while, unless it is only a spare for a failover.
+   */
   async statusOf(
     { image, registryAuth, isSpare, skipsRegistry }: QuestionFields<"get-image">,
     signal: AbortSignal,
@@ -124,7 +134,10 @@ export class ImagePuller {
     );
   }
 
-  /** Starts the transfer, or joins a running one of the same image. */
+  /**
+   * Starts the transfer, or joins a running one of the same image. Several callers may share a transfer, so
+   * it gets a signal of its own, `own`.
+   */
   #join(wanted: Wanted, signal: AbortSignal): Promise<void> {
     const key = [wanted.image, wanted.registryAuth, wanted.platform].join(" ");
     return this.#transfers.join(key, wanted.purpose, own => this.#get(wanted, own), signal);
@@ -142,7 +155,7 @@ export class ImagePuller {
       };
       const pull = known === null ? this.#fetch(wanted, own) : this.#refresh(wanted, known, own);
       await pull.then(record, async (error: unknown) => {
-        // Record the image anyway: a pull that was stopped at its very end has stored it.
+        // A pull that was canceled for lack of space may have stored the image just before, so record it.
         if (isDiskFull(error)) await record();
         throw error;
       });
@@ -166,6 +179,7 @@ export class ImagePuller {
   async #refresh(wanted: Wanted, known: ImageAnswer, own: AbortSignal): Promise<void> {
     const { clock, engine } = this.#deps;
     const { image } = wanted;
+    // containerd's store may have only a part of an image (`isPartial`), which must then be pulled again.
     const cannotChange = isPinned(image) && !known.isPartial;
     if (cannotChange && known.Architecture === (await engine.architecture(own))) return;
     const registry = registryOf(image);
@@ -218,7 +232,10 @@ export class ImagePuller {
     return this.#deps.taker.copyOf(image, signal);
   }
 
-  /** Gets an image from the managers. `isRequired` tells the task that no local image can stand in. */
+  /**
+   * Gets an image from the managers. After a failed pull, a task normally tries the image that its node
+   * already has. `isRequired` in the error makes the task fail instead.
+   */
   async #take(image: string, purpose: Purpose, signal: AbortSignal): Promise<void> {
     try {
       await this.#deps.taker.take(image, signal, purpose);

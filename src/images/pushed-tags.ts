@@ -20,8 +20,10 @@ interface Pushed extends Tag {
 type Listed = readonly Pick<ImageAnswer, "Id" | "RepoTags">[];
 
 /**
- * Remembers the tags that pushes have brought to this Engine, the only user tags that swarmd may
- * remove. A tag that no service has used yet is kept, because its release may come days later.
+ * Remembers the tags that pushes have brought to this Engine. A *push* uploads an image from a user's
+ * computer to the cluster, under the user's tag, such as `app:2`. When a service uses the image, swarmd
+ * adds a tag of its own, and later removes both together. It never removes any other tag of a user. A
+ * pushed tag that no service has used yet is kept, because its release may come days later.
  */
 export class PushedTags {
   readonly #file: ListFile<Pushed>;
@@ -42,6 +44,7 @@ export class PushedTags {
     );
     const existed = ({ name, id }: Tag): boolean => ids.get(name) === id;
     await this.#file.change(known => {
+      // A tag that existed still counts if an earlier push has brought it.
       const brought = loaded.filter(
         tag => !existed(tag) || known.some(pushed => isSame(pushed, tag)),
       );
@@ -70,14 +73,17 @@ export class PushedTags {
     );
   }
 
-  /** The pushed tags to remove together with swarmd's own name for an image. They may have moved since. */
+  /**
+   * The pushed tags to remove together with `name`, swarmd's own tag of an image. The caller must check
+   * that they still point to that image.
+   */
   async goingWith(name: string): Promise<readonly Tag[]> {
     return (await this.#file.read()).filter(({ ownName }) => ownName === taggedNameOf(name));
   }
 
   /** Forgets the tags that were removed, or have moved to another image. */
   async forgetGone(list: () => Promise<Listed>): Promise<void> {
-    // Read the list first, so that a push that ends during the listing is not forgotten.
+    // Read the file before listing the images. Otherwise a tag that is pushed in between would seem gone.
     const known = await this.#file.read();
     if (known.length === 0) return;
     const tags = new Map((await list()).map(({ Id, RepoTags }) => [Id, RepoTags]));

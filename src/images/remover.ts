@@ -37,14 +37,19 @@ interface Candidate {
   /** The name of an image, or the id of a pulled one that has lost its name. */
   readonly name: string;
   readonly rank: keyof Surplus;
-  /** The names of this rank and of the lower ones. An image with any other name stays. */
+  /**
+   * The names that may be removed: those of this rank and the earlier ones. Any other name keeps its image.
+   */
   readonly allowed: ReadonlySet<string>;
 }
 
 /**
- * Removes the images that the leader names (disk-relief.ts), for as long as this node lacks room. It goes
- * through the ranks of `Surplus` in order: unneeded images, those of old releases, and spares, which other
- * nodes have too. It skips images that are in use or have a user's tag.
+ * Removes images for as long as this node lacks disk space. The leader lists them in an *order*
+ * (disk-relief.ts), in three *ranks* that are removed one after the other: unneeded images, those of old
+ * releases, and *spares*, which are kept for a failover or rollback and which other nodes have too.
+ *
+ * It skips images that are in use, have a user's tag, or are *reserved* for a deployment or move that is
+ * about to begin.
  */
 export class ImageRemover {
   readonly #deps: ImageRemoverDeps;
@@ -58,7 +63,8 @@ export class ImageRemover {
     "find-images": async ({ images, reserves }, signal) => {
       const found: string[] = [];
       for (const image of images) {
-        // Even a reservation of 0 ms protects the image from orders that have already arrived.
+        // The manager may rely on this answer, so an order that arrived earlier must not remove the image.
+        // A reservation of 0 ms is enough for that.
         await this.#deps.reservations.reserve(image, reserves ? RESERVED_MS : 0);
         const { store, archives } = this.#deps;
         if ((await store.has(image, signal)) || (await archives.has(image))) found.push(image);
@@ -74,6 +80,8 @@ export class ImageRemover {
   ): Promise<AnswerTo<"remove-images">> {
     const { room, pulled, reservations, measure, clock, logger } = this.#deps;
     const orderedAtMs = clock.monoMs();
+    // The transfers that wait for disk space now are woken at the end. Later ones get an order of their
+    // own.
     const wakeTransfers = room.waiting();
     const surplus = { unneeded: [...(await pulled.nameless()), ...unneeded], old, spare };
     const allowed = new Set<string>();
@@ -92,7 +100,8 @@ export class ImageRemover {
     }
     const disk = await measure();
     const needsMore = disk !== null && room.isShort("spare", disk);
-    // If room is still short, the leader sends a second order, with spares. Transfers wait for that.
+    // The leader's first order lists no spares. If room is still short, it sends a second one that does,
+    // and the transfers keep waiting for that.
     const isLastOrder = !needsMore || spare !== undefined;
     if (isLastOrder) wakeTransfers();
     return { needsMore };

@@ -33,10 +33,13 @@ export interface ImageRescueDeps {
   readonly logger: Logger;
 }
 
-/** Recovers an image that all managers have lost, as after a prune, from a worker or the bucket. */
+/**
+ * Runs on a manager, and recovers an image that no registry has and all managers have lost, as after a
+ * prune. It asks the workers first, and then the bucket with the cluster's backups.
+ */
 export class ImageRescue {
   readonly #deps: ImageRescueDeps;
-  /** For each image, the time until which it is searched again only if a task needs it. */
+  /** For each image that was not found, the time until which only a task's need causes another search. */
   readonly #restingUntilMs = new Map<string, number>();
 
   constructor(deps: ImageRescueDeps) {
@@ -89,7 +92,11 @@ export class ImageRescue {
     return [...workers, ["the bucket", bucket]];
   }
 
-  /** A worker without the image refuses the tunnel. COMPAT(0.7): its nodes always refuse it. */
+  /**
+   * A worker as a source, which is reached through a tunnel of its session. A worker without the image
+   * refuses the tunnel.
+   * COMPAT(0.7): its nodes always refuse it.
+   */
   #worker(nodeId: string): ImageSource {
     return async (image, load, signal) => {
       const { openTunnel, logger } = this.#deps;
@@ -104,7 +111,10 @@ export class ImageRescue {
   }
 }
 
-/** The worker's end of such a transfer. Throws `not_found` unless it has the image. */
+/**
+ * The worker's side of a rescue. Once the tunnel is open, `join` writes the image's archive into it. Throws
+ * `not_found` unless this node has the image.
+ */
 export async function reachImage(
   store: Pick<ImageStore, "find" | "writeArchive">,
   image: string,
@@ -114,6 +124,7 @@ export async function reachImage(
   if (found === null) throw new SwarmError("not_found", "this node lacks the image");
   const join = (stream: Duplex): void => {
     const closed = new AbortController();
+    // Read and drop any input, because a stream that nobody reads does not notice its end.
     stream.on("close", () => closed.abort()).resume();
     store.writeArchive(image, found, stream, closed.signal).then(
       () => stream.end(),

@@ -21,9 +21,11 @@ import type { Surplus } from "./core/ranks.ts";
 export const WATCH_MS = 25;
 /** Longest wait for the leader to free space, because there may be no leader. */
 export const RELIEF_WAIT_MS = 20_000;
-/** The Engine has the archive and the unpacked layers on its disk for a moment. */
+/**
+ * An image needs this multiple of its size, because the Engine briefly has both its archive and its layers.
+ */
 const SPACE_FACTOR = 2;
-/** An image that did not fit is tried again with this much more room, or on the next day. */
+/** A precaution that did not fit is tried again when the room has grown by this factor, or after a day. */
 const RETRY_FACTOR = 1.5;
 
 export interface ImageDisk extends Disk {
@@ -60,6 +62,9 @@ interface Want {
  * Keeps image transfers from filling the disk. Every image arrives through `transfer`, with a purpose
  * that sets its limit (core/limits.ts). If the image does not fit, this asks the leader to free space,
  * and waits. It watches the disk during the transfer, and cancels it at the limit.
+ *
+ * A *precaution* is an image that no task needs yet: a `spare` for a failover, or the `history` of an older
+ * release for a rollback. It is fetched only if plenty of space remains afterwards.
  */
 export class ImageRoom {
   readonly #deps: ImageRoomDeps;
@@ -78,7 +83,10 @@ export class ImageRoom {
     this.#deps = deps;
   }
 
-  /** A number for the leader that changes with each transfer that waits for room. 0 if none waits. */
+  /**
+   * The node reports this number to the leader, which frees disk space whenever it changes. It changes with
+   * each transfer that begins to wait for room, and is 0 if none waits.
+   */
   get request(): number {
     return this.#wants.size > 0 ? this.#requests : 0;
   }
@@ -100,8 +108,9 @@ export class ImageRoom {
   }
 
   /**
-   * Whether images of this rank must be removed. A *spare* is an image that is only kept for a failover.
-   * While one waits for room, all unneeded images go, but never another spare.
+   * Whether images of this rank must be removed, because the disk is too full or a transfer waits for
+   * space. If the waiting transfer is a spare, all unneeded images are removed, but never another spare,
+   * because the two would keep displacing each other.
    */
   isShort(rank: keyof Surplus, disk: Disk): boolean {
     const isUnmet = ({ purpose, freeBytes }: Want): boolean => {
@@ -143,6 +152,8 @@ export class ImageRoom {
       } catch (error) {
         if (!isDiskFull(error)) throw error;
       }
+      // The image does not fit. A skipped attempt keeps the old entry, so that its day does not begin
+      // again.
       if (isWorthTrying || !declined)
         this.#declined.set(key, { bytes: isWorthTrying ? bytes : 0, untilMs: nowMs + MS_PER_DAY });
       // Ask the leader for room only once, and never for an image of an older release.
@@ -196,6 +207,8 @@ export class ImageRoom {
       ended.abort();
       await watching;
       this.#running -= 1;
+      // A canceled transfer leaves partial layers, which can be deleted only while no other one runs. New
+      // transfers wait for `#discarding`.
       if (this.#hasPartial && this.#running === 0) {
         this.#hasPartial = false;
         this.#discarding = this.#deps.discardPartial();
@@ -204,7 +217,11 @@ export class ImageRoom {
     }
   }
 
-  /** Polls the disk, and reports each percent above the limit, so that old images are removed meanwhile. */
+  /**
+   * Measures the disk again and again until the transfer ends, and passes each result to `check`. While the
+   * disk is too full, each further percent is reported, so that the leader has old images removed
+   * meanwhile.
+   */
   async #watch(ended: AbortSignal, check: (disk: Disk) => void): Promise<void> {
     const { clock, measure, report } = this.#deps;
     let reportedPercent = 0;

@@ -27,6 +27,7 @@ export function orderImage(
   );
 }
 
+/** The orders for all services, each under a key that is the same for equal orders. */
 function wantedOrders(view: StateView): ReadonlyMap<string, ImageOrder> {
   const orders = view
     .table("services")
@@ -39,14 +40,16 @@ function wantedOrders(view: StateView): ReadonlyMap<string, ImageOrder> {
 }
 
 /**
- * Runs on the leader, and makes the managers pull the images of services while the credentials are
- * valid. Each manager pulls one image at a time.
+ * Runs on the leader, and makes the managers pull the images of services right after a deployment, while
+ * the registry's credentials are still valid. A node whose own pull fails later can then get the image from
+ * a manager. An *order* asks one manager to pull one image, and each manager pulls one at a time.
  */
 export async function spreadImages(
   deps: DutyDeps & { readonly carrier: QuestionCarrier },
   signal: AbortSignal,
 ): Promise<void> {
   const { store, carrier, clock, logger } = deps;
+  // For each order that was answered: when to send it again, and how often it has failed in a row.
   const asked = new Map<string, { readonly dueMs: number; readonly failures: number }>();
 
   /** Sends one order. Returns false if the manager is still pulling, so that its next order must wait. */
@@ -70,8 +73,8 @@ export async function spreadImages(
   /** Sends the orders that are due. Returns the delay until the next; null if there are no orders. */
   const step = async (): Promise<number | null> => {
     const orders = wantedOrders(store.view);
-    // Remember failures for a while: a pull that fills the disk drops its order briefly, and that must
-    // not reset the backoff.
+    // Forget orders that are no longer wanted, but keep failed ones for a while. A manager whose disk a
+    // pull has filled gets no orders for a moment, and that must not reset the backoff.
     for (const [key, { dueMs, failures }] of asked) {
       const isRemembered = failures > 0 && clock.monoMs() < dueMs + MS_PER_HOUR;
       if (!orders.has(key) && !isRemembered) asked.delete(key);

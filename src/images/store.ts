@@ -79,6 +79,13 @@ export interface ImageArchive extends EngineBody {
  * digest of its content. The Engine does not know that digest, so the image has a tag of swarmd's own
  * there, `nameOnNode`. `givenName` is the user's name, `app:2`. A parameter `found` is the Engine's
  * description of the image.
+ *
+ * To *offer* an image is to give it that tag and describe it, so that services can use it and other nodes
+ * can fetch it. Managers also hand out a registry's images in this way, as *copies* for nodes whose own
+ * pull fails (core/registry-copies.ts).
+ *
+ * An Engine keeps its images in one of two stores, the *classic* one or containerd's. containerd's has each
+ * layer as a compressed file, a *blob*, whose digest differs from that of the layer.
  */
 export class ImageStore {
   readonly #engine: DockerEngine;
@@ -86,6 +93,7 @@ export class ImageStore {
   readonly #images: EngineImages;
   readonly #pushed: PushedTags | null;
   readonly damaged: DamagedCopies;
+  /** Remembers the image that each service last ran, even after the service's removal. */
   readonly last?: LastImages | undefined;
 
   /** @param pushed - records the tags of pushes. Without it, they are never removed. */
@@ -149,7 +157,7 @@ export class ImageStore {
     return offerOf(image, found);
   }
 
-  /** Offers this node's copy of an image of the cluster, unless another image has the name here. */
+  /** Like `offerContent`, but null if the user's name, such as `app:2`, exists on this Engine. */
   async offerCopy(image: string, signal: AbortSignal): Promise<OfferedImage | null> {
     if ((await this.#images.inspect(givenName(image), signal)) !== null) return null;
     return this.offerContent(image, signal);
@@ -161,7 +169,10 @@ export class ImageStore {
     return found === null ? null : offerOf(image, found);
   }
 
-  /** For each service, newest first: the image that it last ran under this registry name, if it is here. */
+  /**
+   * Finds the images that a registry's name, such as `nginx:1`, last stood for, and that this node still
+   * has. The keys are the names of the services that ran them, the newest first.
+   */
   async offerLast(name: string, signal: AbortSignal): Promise<ReadonlyMap<string, OfferedImage>> {
     const offers = new Map<string, OfferedImage>();
     const all = (await this.last?.named(name)) ?? [];
@@ -332,8 +343,10 @@ export class ImageStore {
   }
 
   /**
-   * The first layers that a new image can use. containerd's store may have a pulled layer only unpacked,
-   * and an image with that layer could not be given to other nodes.
+   * Those first layers of an image on which a pushed image can build, so that the push need not send them.
+   * In the classic store these are all layers, each as null. containerd's store may have a pulled layer
+   * only unpacked, without its blob. The list ends there, because an image with that layer could not be
+   * given to other nodes.
    */
   async #heldLayers(found: ImageAnswer, signal: AbortSignal): Promise<KnownLayers> {
     const content = await this.#images.contentOf(found, signal);
@@ -356,7 +369,8 @@ export class ImageStore {
   }
 
   /**
-   * Answers a manager with a page of this node's images. With `keep`, removes all others and lists those.
+   * Answers a manager with a page of the names from `held`. If the manager sends `keep`, the images of the
+   * page that are not in that list are removed, and the answer lists the removed ones.
    */
   async answer(
     { keep, after = "" }: Question<"images">,
@@ -523,6 +537,7 @@ export class ImageStore {
     for (const message of await this.#images.load(archive, signal)) {
       const failure = loadFailure(message);
       if (failure === null) continue;
+      // With `errorDetail`, the Engine has refused the archive.
       if (message.errorDetail !== undefined) throw new SwarmError("failed_precondition", failure);
       // The Engine has kept an image that lacks a layer, so remove it.
       await this.release(nameOnNode(image), signal);

@@ -38,6 +38,7 @@ const SILENCE_MAX_MS = 30_000;
 export interface ImageTakerDeps {
   readonly store: ImageStore;
   readonly room: Pick<ImageRoom, "transfer">;
+  /** Archive files of some images, from which this node can load them again after a prune. */
   readonly archives?: Pick<ImageArchives, "reload">;
   /** On a manager: gets an image that no manager has. Returns false if it cannot. */
   readonly rescue?: (image: string, purpose: Purpose, signal: AbortSignal) => Promise<boolean>;
@@ -49,7 +50,7 @@ export interface ImageTakerDeps {
   readonly logger: Logger;
 }
 
-/** An image has up to 127 layers, and two digests for each. */
+/** The headers of a manager's answer list two digests for each of an image's up to 127 layers. */
 const HEADERS_MAX_BYTES = 64 * 1024;
 
 /**
@@ -58,7 +59,11 @@ const HEADERS_MAX_BYTES = 64 * 1024;
  */
 type Outcome = "taken" | "absent" | "later";
 
-/** Downloads images of the cluster from managers, whose side is giver.ts. It runs on every node. */
+/**
+ * Downloads images of the cluster, those that no registry has, from managers by HTTP. It runs on every
+ * node, and giver.ts is the managers' side. A HEAD request tells the image's size and layers. A GET request
+ * then fetches its archive, without the first layers if this node has them.
+ */
 export class ImageTaker {
   readonly #deps: ImageTakerDeps;
   readonly #transfers = new SharedTransfers();
@@ -73,8 +78,10 @@ export class ImageTaker {
   }
 
   /**
-   * Tries to recover an image that this manager lacks and a node asks for. For a worker, which cannot
-   * search beyond the managers, it also runs the rescue. The image may still be missing afterwards.
+   * Runs on a manager that lacks an image for which another node asks, and tries to load it from its
+   * archive file. If a worker asks and no other manager has the image, this also runs `rescue`, because
+   * workers ask only managers. A manager that asks runs its own rescue. The image may still be missing
+   * afterwards.
    */
   async recover(image: string, isForWorker: boolean, signal: AbortSignal): Promise<void> {
     const isReloaded = await this.#deps.archives?.reload(image, "need", signal);
@@ -155,7 +162,10 @@ export class ImageTaker {
     }
   }
 
-  /** Gets the image from this node's archive, else from a manager, else by `rescue`. */
+  /**
+   * Gets the image from this node's archive file, else from a manager, else by `rescue`. The managers are
+   * asked again for as long as one says `later`, and for `SILENCE_MAX_MS` while one does not answer.
+   */
   async #fetch(image: string, purpose: Purpose, signal: AbortSignal): Promise<void> {
     const { archives, rescue, managers, clock } = this.#deps;
     if (await archives?.reload(image, purpose, signal)) return;

@@ -14,8 +14,9 @@ import { type MetricsTls, TlsFiles } from "./tls-files.ts";
 /** Maximum number of connections that have sent a request. Few clients read metrics. */
 const MAX_CLIENTS = 32;
 /**
- * Maximum number of connections that have not sent a request yet. With TLS, only these can lack a
- * certificate. They have their own limit, so that they can never displace a real client.
+ * Maximum number of connections that have not sent a request yet. Anybody can open those, even without a
+ * client certificate. At a limit the oldest connection is closed, so they are counted separately and can
+ * never displace a real client.
  */
 const MAX_PENDING = 128;
 const TIMEOUTS = {
@@ -50,7 +51,12 @@ interface Answer {
   readonly body: string;
 }
 
-/** Serves metrics and health checks. The metrics are computed for each request. */
+/**
+ * Serves metrics, which are computed for each request, and three health checks:
+ * - `/livez`: the process answers.
+ * - `/healthz`: the node is a member of a cluster, and is connected to a manager.
+ * - `/readyz`: it is healthy, its Engine answers, and its host has no fault such as a read-only disk.
+ */
 export class MetricsServer {
   readonly #options: MetricsServerOptions;
   readonly #deps: MetricsServerDeps;
@@ -114,6 +120,7 @@ export class MetricsServer {
   }
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    // With its first request, a connection moves from the pending ones to the clients.
     const client = this.#pending.take(request.socket);
     if (client !== null) this.#clients.add(client);
     try {

@@ -36,7 +36,9 @@ export class TlsFiles {
   /** The last fault that was logged; null if there is none. */
   #loggedFault: string | null = null;
 
-  /** Throws invalid_argument if a file cannot be read, or if the three do not match. */
+  /**
+   * Throws invalid_argument if a file cannot be read or is invalid, or if the key is not the certificate's.
+   */
   constructor({ cert, key, clientCa }: MetricsTls, deps: { readonly logger: Logger }) {
     this.#paths = { cert, key, ca: clientCa };
     this.#logger = deps.logger;
@@ -91,8 +93,8 @@ export class TlsFiles {
 }
 
 /**
- * Throws if the three do not match. An empty file of authorities is refused here, because Node.js
- * would accept those of all public web sites instead.
+ * Throws if a file is invalid, or if the key is not the certificate's. An empty CA file is refused, because
+ * Node.js would then trust its built-in public CAs instead.
  */
 function checkContents(contents: TlsContents): void {
   readCertificates(contents.ca, `--${FLAGS.ca}`);

@@ -2,6 +2,7 @@ import type { LoopHealth } from "../../base/loop-health.ts";
 import { MS_PER_S } from "../../base/units.ts";
 import { counter, type Family, family, gauge } from "./exposition.ts";
 
+/** An *audit* compares the kernel with the wanted networks. It counts as a repair if they differed. */
 export interface OverlayFacts {
   readonly networks: number;
   /** Tasks and containers of this node on overlay networks. */
@@ -83,6 +84,10 @@ function loopFamilies({ meanMs, p99Ms, maxMs, stalls, longestStallMs }: LoopHeal
   ];
 }
 
+/**
+ * The Prometheus metrics that every node serves about itself. A *family* is one metric with its name, help
+ * text and samples. Names that begin with `swarm_` are those of Docker's swarm mode.
+ */
 export function nodeFamilies(facts: NodeFacts): Family[] {
   const { nodeId, clusterId, process } = facts;
   const member =

@@ -2,7 +2,10 @@ import { lagOf } from "../../raft/core/lag.ts";
 import type { RaftStatus } from "../../raft/core/types.ts";
 import { counter, type Family, family, gauge } from "./exposition.ts";
 
-/** Counters of the driver since its start, and some current sizes. */
+/**
+ * The counts of this manager's Raft since the daemon's start, and the lengths of its queues. The help texts
+ * in `raftFamilies` explain each.
+ */
 export interface RaftCounts {
   readonly proposed: number;
   readonly proposalsRefused: number;
@@ -46,6 +49,10 @@ function peerFamilies({ status, names, reachable }: RaftFacts): Family[] {
   ];
 }
 
+/**
+ * The Prometheus metrics of a manager's Raft. A *family* is one metric with its name, help text and
+ * samples.
+ */
 export function raftFamilies(facts: RaftFacts): Family[] {
   const { status, counts } = facts;
   const { voters, learners } = status.conf;

@@ -71,7 +71,8 @@ function serviceFamilies(view: StateView, { byService }: ClusterCounts): Family[
   for (const [id, { name, tasks: counts, others }] of byService) {
     const labels = { service: name, service_id: id };
     const service = view.table("services").get(id);
-    // Only a replicated service has a fixed number. For others, and removed ones, the tasks are counted.
+    // Only a replicated service has a fixed number of replicas. For other services and removed ones, the
+    // tasks that should run are counted instead.
     const fixed = service === undefined || service.pendingDelete ? null : fixedReplicas(service);
     wanted.push({ labels, value: fixed ?? counts.wanted });
     const states = [["running", counts.ready], ["not_ready", counts.notReady], ...others] as const;
@@ -99,7 +100,7 @@ function scheduleFamily(view: StateView): Family {
 }
 
 function certificateFamilies(view: StateView): Family[] {
-  // Report only certificates that are imported or in use. Others are stored, but their expiry is harmless.
+  // Leave out stored certificates that no service uses and no user has imported: their expiry is harmless.
   const names = wantedNames(view);
   const rows = [...view.table("certificates").all()].filter(
     ({ id, imported }) => imported === true || names.has(id),
@@ -133,6 +134,10 @@ export function siteFamily(view: StateView, nowMs: number): Family {
   return family("gauge", "swarmd_site_up", help, samples);
 }
 
+/**
+ * The Prometheus metrics that depend only on the replicated state, so that the caller can cache them until
+ * it changes. A *family* is one metric with its name, help text and samples.
+ */
 export function stateFamilies(view: StateView): Family[] {
   const counts = countTasks(view);
   const tables = ["services", "networks", "secrets", "configs"] as const;

@@ -20,7 +20,7 @@ export interface LoggedRequest {
   readonly route: string;
   /** The name of the object, or its id if the manager does not know the name. Empty: none. */
   readonly object: string;
-  /** The HTTP status. 0 if the connection was passed on to the container or its Engine. */
+  /** The HTTP status. 0 if the connection was handed over to a container or its Engine, as for `exec`. */
   readonly status: number;
 }
 
@@ -62,8 +62,9 @@ export interface AuditLogPage extends RequestPage<HostRequest> {
 export const PAGE_REQUESTS = 2_000;
 
 /**
- * Merges the pages of several managers that begin at the same time. The result ends with the page that
- * ends first, or after `limit` requests, so that it has no gaps.
+ * Merges the pages of several managers that begin at the same time. If one page is complete only until
+ * 10:00, later requests of the others are left for the next page, so that the result has no gaps. The
+ * result also ends after `limit` requests.
  */
 export function joinPages<Request extends LoggedRequest>(
   pages: readonly RequestPage<Request>[],
@@ -76,7 +77,9 @@ export function joinPages<Request extends LoggedRequest>(
   return { requests: until === null ? all : all.filter(({ time }) => time <= until), until };
 }
 
-/** What follows the service in a task's name, such as `shop.1.ID`. A project's name may have dots too. */
+/**
+ * The `.1.ID` in a task's name such as `shop.1.ID`. Cutting at a dot would not do: projects may have dots.
+ */
 const TASK_SUFFIX = /\.[0-9a-z]+\.[0-9a-z]{25}$/;
 
 export function matchesFilter(

@@ -30,7 +30,10 @@ export function isLimited(person: Person | null): person is Person {
   return person !== null && !isAdmin(person);
 }
 
-/** The greatest role that the person has for an object with this name; null without any. */
+/**
+ * The greatest role that the person has for an object with this name; null without any. Each of a person's
+ * *rights* grants one role in one project, and a greater role includes the lesser ones.
+ */
 export function roleOn({ rights }: Person, name: string): Role | null {
   return greatest(rights.filter(({ project }) => owns(project, name)).map(({ role }) => role));
 }
@@ -57,9 +60,9 @@ function greatest(roles: readonly Role[]): Role | null {
 const MADE_BY_COMPOSE = /:swarmd-(?:build|files)(?:$|[.@])/;
 
 /**
- * Whether the user may use an image that no registry has. `shop:2`, `shop_web:2` and `shop/web:2`
- * belong to the project `shop` if any user has a right in it. Images that `swarmd compose` has made
- * always belong to their project. Everybody may use images that belong to no project.
+ * Whether the user may use an image that no registry has. An image of a project needs the role `operate`
+ * there, and everybody may use other images. `shop:2`, `shop_web:2` and `shop/web:2` count as images of the
+ * project `shop` only if some user has a right in that project, or if `swarmd compose` has made them.
  */
 export function mayUseImage(person: Person, image: string): boolean {
   const ownerName = ownerNameOf(image);
@@ -76,7 +79,10 @@ export function ownerNameOf(image: string): string {
   return path.replace(/^library\//, "").split("/", 1)[0] ?? "";
 }
 
-/** A name, perhaps of a task (`web.1`), that is not a part of an image, a path or an address. */
+/**
+ * Matches a word that may name a service: `web` alone or in `web.1`, but not in `web:2`, `/web` or
+ * `web.com`.
+ */
 const NAME = /(?<![\w./:@-])[a-zA-Z0-9][\w-]*(?![\w/@-]|:\S|\.[a-zA-Z])/g;
 
 /**

@@ -1,6 +1,9 @@
 import type { Snapshot } from "../node/backup-work.ts";
 
-/** The API's answers about the bucket, its backups and restores (docs/design/bucket.md). */
+/**
+ * The API's answers about backups and restores (docs/design/bucket.md). The *bucket* is the storage outside
+ * the cluster that has the backups. A *check* restores a backup as a test.
+ */
 
 /** The backup schedule of one volume, and its last results. */
 export interface BackupView {
@@ -56,8 +59,9 @@ export interface ListedBackup extends Snapshot {
 
 /** A restore that would start, or has started. */
 export interface RestoreView {
-  /** The id of the restore's move. Empty if it was only planned. */
+  /** A restore is stored like a move of volumes, and this is that row's id. Empty if it was only planned. */
   readonly id: string;
+  /** The host that gets the data. */
   readonly to: string;
   readonly volumes: readonly (Snapshot & {
     readonly name: string;
@@ -86,7 +90,7 @@ export interface RestoredCluster {
 export interface RecoveryView {
   /** The hosts that have not come back. */
   readonly removed: readonly string[];
-  /** The kept volumes of those hosts. */
+  /** The volumes of those hosts whose tasks wait for their data, instead of starting without it. */
   readonly lost: readonly {
     readonly name: string;
     /** False if labels exclude the volume from backups. */

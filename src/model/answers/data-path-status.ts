@@ -21,7 +21,8 @@ export interface ServiceStatusOnNetwork {
   readonly id: string;
   readonly name: string;
   /**
-   * CIDR, or one for each family with a comma between them. Empty if the name leads to the tasks.
+   * The service's virtual address as CIDR; with IPv4 and IPv6, both with a comma between them. Empty if the
+   * service has none, because its name resolves to its tasks.
    */
   readonly vip: string;
   /** The ports that this network publishes, such as "8080->80/tcp". */
@@ -30,6 +31,7 @@ export interface ServiceStatusOnNetwork {
   readonly serving: number;
 }
 
+/** An *endpoint* is a task or container on the network. It is `serving` while it gets new connections. */
 export interface EndpointStatus {
   readonly taskId: string;
   readonly name: string;
@@ -55,8 +57,8 @@ export interface NodeOnNetwork {
   readonly hostname: string;
   readonly endpoints: readonly EndpointStatus[];
   /**
-   * Numbers of the last assignment that was sent to the node, and of the last one that its kernel
-   * has. Null without a session.
+   * The leader numbers the updates that it sends to a node. These are the last one sent, and the last one
+   * that the node has applied to its kernel. Null if the node has no session with the leader.
    */
   readonly sequence: { readonly sent: number; readonly programmed: number } | null;
   /** Null if the node did not answer. */
@@ -65,6 +67,10 @@ export interface NodeOnNetwork {
   readonly problems: readonly string[];
 }
 
+/**
+ * What a test concerns: a host itself, a manager's cluster port (`control`), the unencrypted tunnel
+ * (`vxlan`), the size of packets (`mtu`), or the encrypted tunnel (`wireguard`).
+ */
 export type ProbedThing = "node" | "control" | "vxlan" | "mtu" | "wireguard";
 
 /** A fault that a connection test has found on one host, or between two. */
@@ -77,7 +83,7 @@ export interface DoctorFinding {
   readonly advice: string;
 }
 
-/** The state of a change of the encryption keys. */
+/** The state of a rotation of the keys of the *mesh*, the WireGuard tunnels that carry encrypted networks. */
 export interface MeshStatus {
   /** Present if all networks are encrypted. */
   readonly encryptsAll?: true;

@@ -34,7 +34,10 @@ const POSSIBLE_CAUSES: readonly IncidentKind[] = [
   "problem",
 ];
 
-/** Groups incidents into episodes. `incidents` must be sorted, the oldest first. */
+/**
+ * Groups incidents into episodes. `incidents` must be sorted, the oldest first. Short backup pauses get no
+ * episode, and neither do problems that only follow from a host's problem at the same time.
+ */
 export function episodesOf(incidents: readonly IncidentView[]): readonly Episode[] {
   const hostProblems = incidents.filter(isHostProblem);
   const candidates = incidents.filter(incident => POSSIBLE_CAUSES.includes(incident.kind));
@@ -58,7 +61,10 @@ export function episodesOf(incidents: readonly IncidentView[]): readonly Episode
     .map(({ parts, others }) => episodeOf(parts, others));
 }
 
-/** The candidates that overlap a time when a site of the group was slow or failed. Keeps the newest few. */
+/**
+ * The possible causes of a group's trouble: the newest few candidates that overlap a time when one of its
+ * sites was slow or failed. A problem of another service is no possible cause.
+ */
 function concurrentWith(
   parts: Group,
   candidates: readonly IncidentView[],

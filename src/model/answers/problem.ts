@@ -1,11 +1,11 @@
 import { groupBy } from "../../base/group-by.ts";
 
-/** Something that needs attention. The page, `swarmd status`, `swarmd top` and notifications show it. */
+/** Something that needs attention. The web UI, `swarmd status`, `swarmd top` and notifications show it. */
 export interface Problem {
   /** Identifies the problem for as long as it lasts, such as `host/ID`. */
   readonly key: string;
   readonly kind: ProblemKind;
-  /** A note is temporary or intended. It is not sent to receivers, and does not make `swarmd status` fail. */
+  /** A note is temporary or intended. It causes no notification, and does not make `swarmd status` fail. */
   readonly level: "urgent" | "warning" | "note";
   readonly text: string;
   /** The reason. It can contain errors of tasks, but no variables and no log lines. */
@@ -16,7 +16,10 @@ export interface Problem {
   readonly link: string;
   /** The name of the service, stack or volume. Empty for problems of the whole cluster. */
   readonly owner: string;
-  /** Set if the problem is only a consequence of a host that is down, sick or drained. */
+  /**
+   * Set if the problem only follows from a host that is down, drained or *sick*. A sick host still answers,
+   * but has a fault such as a hanging Engine, which a problem of the kind `condition` reports.
+   */
   readonly cause?: "down" | "sick" | "drain";
 }
 
@@ -66,7 +69,7 @@ const CAUSES: Readonly<Record<string, readonly ProblemKind[]>> = {
  * service that lacks tasks because a host is down is listed under that host.
  */
 export function byCause(problems: readonly Problem[]): readonly Problem[] {
-  // For each cause, the first problem that reports it.
+  // The *root* of a cause is the first problem that reports it. It gets all consequences of that cause.
   const roots = new Map(
     Object.entries(CAUSES).map(([cause, kinds]) => [
       cause,

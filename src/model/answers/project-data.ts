@@ -19,7 +19,7 @@ export interface ProjectBackup {
 
 export interface ListedProjectBackup extends ProjectBackup {
   readonly bytes: number;
-  /** The release before which this backup was made. 0: none. */
+  /** If the backup was made just before a deployment, the number of that release. Otherwise 0. */
   readonly precedes: number;
 }
 
@@ -36,7 +36,7 @@ export interface ProjectVolume extends Pick<BackupView, "name" | "last"> {
 
 export interface RestoreProgress {
   readonly id: string;
-  /** The release to which the restore returns, as stored in its moves. */
+  /** The number of the release whose services are restored together with the data. */
   readonly returnsTo?: number;
   /** `torn`: the restore failed after it may have replaced some volumes, and the services are stopped. */
   readonly state: "running" | "done" | "failed" | "torn";
@@ -52,7 +52,7 @@ export interface RestoreProgress {
   readonly release: number;
   /** Whether `rollback --data` can undo it. */
   readonly isUndoable: boolean;
-  /** The volumes with the earlier data, as `HOST/NAME`. */
+  /** The volumes in which the restore has set aside the data that it replaced, as `HOST/NAME`. */
   readonly keptAs: readonly string[];
 }
 
@@ -60,7 +60,11 @@ export interface ProjectData {
   readonly volumes: readonly ProjectVolume[];
   /** The restores of the last hour, the oldest first. */
   readonly restores: readonly RestoreProgress[];
-  /** The services that make no dump for a backup, because they do not run. COMPAT(0.5): absent. */
+  /**
+   * The services whose command before a backup, such as a database dump, cannot run because they have no
+   * running task. The backup then has an old dump.
+   * COMPAT(0.5): absent.
+   */
   readonly oldDumps?: readonly string[];
 }
 
@@ -90,14 +94,14 @@ export interface ProjectRestoreView {
   /** Hosts that are down, and may still run services of the project. */
   readonly silentHosts: readonly string[];
   /**
-   * Set if this undo has already been done, so nothing starts. COMPAT(0.5): this and the next two
-   * fields are absent.
+   * Set if the user asks for a `rollback --data` that has already been done, so nothing starts.
+   * COMPAT(0.5): this and the next two fields are absent.
    */
   readonly isDone?: boolean;
   /** The volumes and paths of the services that keep their present data. */
   readonly staying?: readonly string[];
-  /** The jobs whose work the data may lack. The next deployment runs them. */
+  /** The jobs, such as migrations, whose work the restored data may lack. The next deployment runs them. */
   readonly unseenJobs?: readonly string[];
-  /** Code besides that of the restored release that had run on the data, such as `release 4`. */
+  /** Set if the code of another release than the restored one had run on the data, such as `release 4`. */
   readonly otherCode?: string;
 }

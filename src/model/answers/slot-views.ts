@@ -21,14 +21,16 @@ export interface VolumeView {
    * started on another node without it.
    */
   readonly state: "in use" | "left" | "left behind";
-  /** For a `left` volume: set if no other copy has replaced it, so a service that returns gets this one. */
+  /**
+   * For a `left` volume: set if no other copy has replaced it, so a service that is created again gets it.
+   */
   readonly isLatest?: true;
   readonly standby?: StandbyView;
-  /** Whether it has the last writes before a failover. Then no clean-up may remove it. */
+  /** Whether it has writes that its standby lacked at a failover. Then no clean-up may remove it. */
   readonly hasLostWrites?: boolean;
 }
 
-/** The copy of a volume on another node. */
+/** A *standby*: a copy of a volume on another node that is updated every few seconds, for a failover. */
 export interface StandbyView {
   /** Empty until the first copy has arrived. */
   readonly hostname: string;
@@ -93,7 +95,10 @@ export interface MoveOffer {
 export interface PlannedMove extends MoveOffer {
   /** Empty if it was only planned. */
   readonly id: string;
-  /** About how long the last copy takes if all files have changed. The tasks are stopped meanwhile. */
+  /**
+   * A move copies while the tasks run, then stops them, and copies what has changed. This is about how long
+   * that last copy takes if all files have changed.
+   */
   readonly lastCopyMs: number;
   /** The longest stop grace period that its services set, or 0. COMPAT(0.5): absent. */
   readonly stopGraceMs?: number;
@@ -111,13 +116,17 @@ export interface MoveView extends MoveOffer {
   readonly keptAs?: readonly string[];
 }
 
-/** The reason why a slot stays on a node. */
+/**
+ * A replica (a *slot*) that can run only on one node, because its volumes or its last container are there.
+ */
 export interface SlotTie {
   /** `SERVICE.SLOT` */
   readonly replica: string;
   readonly nodeId: string;
   readonly hostname: string;
-  /** Names of its volumes there. They stay when the slot is released. */
+  /**
+   * Its volumes on that node. They stay there if `swarmd service release` lets the replica start elsewhere.
+   */
   readonly volumes: readonly string[];
   /** Whether the node is down, and may still run a container of the slot. */
   readonly mayRun: boolean;

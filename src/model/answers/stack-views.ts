@@ -36,11 +36,14 @@ export interface ReleaseView
   readonly overdue?: { readonly service: string; readonly reason: string };
   /** Set if the release is deployed, but one of its sites is worse than before. COMPAT(0.6): absent. */
   readonly blame?: Blame;
-  /** The release whose data was saved just before this one, for `rollback --data`. */
+  /**
+   * Set if the data was backed up just before this release: the number of the release that ran then.
+   * `rollback --data` can return to it.
+   */
   readonly hasDataOf?: number;
   /** The time of that data. COMPAT(0.5): absent. */
   readonly savedAtMs?: number;
-  /** Code besides that release's own that had run on the data, such as `release 4`. */
+  /** Set if the code of another release than `hasDataOf` had run on that data, such as `release 4`. */
   readonly otherCode?: string;
   /** The time of the data that the release has restored, if it restored any. */
   readonly dataAtMs?: number;
@@ -69,7 +72,11 @@ export interface StackStatus {
   readonly services: readonly ServiceProgress[];
   /** The jobs for which a deployment or rollback waits. COMPAT(0.3): absent. */
   readonly runningJobs?: readonly string[];
-  /** Whether the leader stops a service only after its stopped dependents. COMPAT(0.7): absent. */
+  /**
+   * Whether the leader keeps the order when several services are stopped: a service stops only after those
+   * that depend on it.
+   * COMPAT(0.7): absent.
+   */
   readonly stopsInOrder?: boolean;
   /**
    * The specs of the services, if requested. All images have their digests, even those that no registry
@@ -107,14 +114,15 @@ export interface OldDirectory {
   readonly service?: string;
 }
 
+/** The result of a deployment, or of its *plan*: a dry run that says what the deployment would do. */
 export interface DeployOutcome extends StackOutcome {
   /** What must be copied before the deployment. COMPAT(0.5): absent. */
   readonly directories?: readonly OldDirectory[];
-  /** The `inputs` of the last release that has recorded any. */
+  /** The env files, and the names of the variables from them, of the last release that has recorded any. */
   readonly inputs?: readonly string[] | undefined;
   /**
-   * The `advice` of the last release that has recorded any. COMPAT(0.6): absent, so each plan with
-   * changes has all advice.
+   * Fingerprints of the advice that the user has already seen, from the last release that has recorded any.
+   * COMPAT(0.6): absent, so each plan with changes has all advice.
    */
   readonly advice?: readonly string[] | undefined;
   /** Those `warnings` that are advice, and do not concern this deployment. COMPAT(0.6): absent. */
@@ -123,7 +131,10 @@ export interface DeployOutcome extends StackOutcome {
   readonly objects: readonly string[];
   /** The host of each kept volume. Empty for a new one. */
   readonly volumes: Readonly<Record<string, string>>;
-  /** The host that was chosen for the services in `OnOneHost`. Empty if there are none. */
+  /**
+   * The host that was chosen for the services that must share one, for example because they mount its paths
+   * (`OnOneHost` in the request). Empty if there are none.
+   */
   readonly host: string;
   /** The directories that are created on that host. */
   readonly newPaths: readonly string[];
@@ -134,9 +145,16 @@ export interface DeployOutcome extends StackOutcome {
   readonly obstacles?: readonly string[];
   /** In a plan, if they were asked for: the services that change. COMPAT(0.3): absent. */
   readonly steps?: readonly ServiceStep[];
-  /** In a plan: a backup of the project should come first. COMPAT(0.4): absent. */
+  /**
+   * In a plan: the deployment runs a job or changes the image of a service with data, so a backup of the
+   * project should come first.
+   * COMPAT(0.4): absent.
+   */
   readonly needsBackup?: boolean;
-  /** In a plan: other new code will run, so a backup should come first if possible. COMPAT(0.5): absent. */
+  /**
+   * In a plan: the deployment runs new code of any kind, so a backup should come first if that is possible.
+   * COMPAT(0.5): absent.
+   */
   readonly wantsBackup?: boolean;
   /** In a plan: that backup can be prepared while the images are sent. COMPAT(0.6): absent. */
   readonly canPrepareBackup?: boolean;

@@ -29,6 +29,14 @@ import {
 /**
  * The objects of Docker's API, each field described once (docker-api-v1.56.yaml; Go names of moby).
  * Durations are nanoseconds, memory is bytes, CPU is 10^-9 CPUs.
+ *
+ * The first argument of `struct`, `named` and `oneOf` is the type's name in Go, which errors quote. These
+ * wrappers from shape.ts annotate a field:
+ * - `since(44, …)`: it came with API version 1.44.
+ * - `pointer`: zero differs from an absent field.
+ * - `shown`: answers contain it even if it is zero.
+ * - `usually(VALUE, …)`: this value means the same as an absent field.
+ * - `unused`: it is checked, but has no effect.
  */
 
 export const DRIVER = struct("swarm.Driver", { Name: STRING, Options: STRING_MAP });

@@ -31,9 +31,10 @@ interface Annotations {
   /** The minor version of the API that introduced the field. From older clients it is ignored. */
   readonly since?: number;
   /**
-   * `value`: zero is a value and differs from a missing field (a pointer in Go). `shown`: zero
-   * means the same as a missing field, and answers contain it (no `omitempty` in Go). If absent,
-   * answers leave zero out.
+   * How the field treats Go's zero values (0, false and the empty string):
+   * - `value`: zero differs from a missing field (a pointer in Go).
+   * - `shown`: zero means the same as a missing field, and answers contain it (no `omitempty` in Go).
+   * - absent: zero means the same as a missing field, and answers leave it out.
    */
   readonly zero?: "value" | "shown";
   /** The default value, which means the same as an absent field. */
@@ -83,6 +84,7 @@ export function named(go: string): Shape<string> {
   return { kind: "string", go };
 }
 
+/** The allowed values of a string field. */
 export interface Words<T extends string = string> {
   readonly values: readonly T[];
 }

@@ -12,11 +12,14 @@ import type { Config, NodeDescription, Secret, Task, TaskStatus } from "../state
 export interface AssignedTask {
   readonly task: Task;
   readonly spec: ServiceSpec;
-  /** The cluster's `logLimitBytes`. */
+  /** The cluster's limit for the size of a container's log. */
   readonly logLimitBytes?: number;
   /** The `container_name` of its service, unless another project has it. */
   readonly containerName?: string;
-  /** The task stops because its service has changed. As in docker compose, `pre_stop` does not run then. */
+  /**
+   * Set if the task stops because its service has changed. As in docker compose, its `pre_stop` hook does
+   * not run then.
+   */
   readonly isReplaced?: true;
 }
 
@@ -64,7 +67,7 @@ export interface LogMessage {
   readonly attrs: Readonly<Record<string, string>>;
 }
 
-/** The agent, as a session uses it (implemented in `worker/agent`). */
+/** What a node's session with the leader needs from the agent, which runs its tasks (`worker/agent`). */
 export interface AgentPort {
   describe(): Promise<NodeDescription>;
   /**
@@ -72,7 +75,7 @@ export interface AgentPort {
    * set of assignments, and not only what has changed.
    */
   applyAssignments(changes: readonly AssignmentChange[], complete: boolean): Promise<void>;
-  /** Resolves when the data path has applied all assignments so far. */
+  /** Resolves when the node's routes, tunnels and firewall rules match all assignments so far. */
   programmed(): Promise<void>;
   /** Yields the log messages of a subscription until it ends or the signal aborts. */
   readLogs(subscription: LogSubscription, signal: AbortSignal): AsyncIterable<LogMessage>;

@@ -8,6 +8,10 @@ import type { PooledStage } from "./standby-work.ts";
  * A backup of a whole project is a *joint* backup. It consists of several jobs, its *parts*, which must
  * pause their containers at the same instant. The leader coordinates the parts with *cues*: `pause` when
  * all are ready, and `resume` when all have paused (docs/design/undo.md).
+ *
+ * A node first makes a local *shadow copy* of each volume, and then uploads that as a restic *snapshot*. It
+ * can *hold* the local copy afterwards, so that a restore needs no download. A *receipt* is a file with
+ * which the leader marks a backup in the bucket as complete.
  */
 
 /** One restic repository. Each has its own password. */
@@ -66,8 +70,10 @@ export interface PauseCue {
   readonly release: number;
   readonly record?: ProjectRecord;
   /**
-   * `hold`: stay paused until the next cue. `only`: there is no other part. `apart`: another part is
-   * missing.
+   * How this part pauses its containers:
+   * - `hold`: until the cue `resume`, so that all parts copy the same instant.
+   * - `only`: by itself, because it is the whole project.
+   * - `apart`: by itself, because another part is missing or not ready. The copies show different instants.
    */
   readonly way: "hold" | "only" | "apart";
   /**
@@ -102,7 +108,10 @@ export function decodeJointReport(value: unknown): JointReport | null {
       };
 }
 
-/** Some files of a backup, or all if there are no `paths`. The sizes are those of the whole backup. */
+/**
+ * Selects files of one snapshot, or all if there are no `paths`. The sizes are those of the whole snapshot.
+ * This is unrelated to the parts of a joint backup.
+ */
 export interface BackupPart extends Pick<Snapshot, "bytes" | "length"> {
   readonly repository: Repository;
   readonly snapshot: string;
@@ -131,7 +140,7 @@ export type BucketJob =
   | { readonly action: "expire" }
   /** Releases the held copies of that time, because the bucket has them now. */
   | { readonly action: "release-copies"; readonly names: readonly string[]; readonly atMs: number }
-  /** Removes the shadow copies of all volumes except these. */
+  /** Removes the shadow copies (called "stills" in messages) of all volumes except these. */
   | { readonly action: "keep-stills"; readonly names: readonly string[] };
 
 type Job<Action extends BucketJob["action"]> = Extract<BucketJob, { readonly action: Action }>;
@@ -170,7 +179,10 @@ export interface Snapshot {
    * release have none.
    */
   readonly length?: number | undefined;
-  /** When the volume's data had last been replaced. The last backup of each generation is kept. */
+  /**
+   * The time when the volume's data had last been replaced, by a restore or an empty start. Backups with
+   * the same value form a *generation*, and the last backup of each generation is kept.
+   */
   readonly generation: number;
   /** Whether it was copied while containers could write. */
   readonly isLive: boolean;

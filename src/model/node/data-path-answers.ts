@@ -9,7 +9,10 @@ import type {
   WayReport,
 } from "./data-path.ts";
 
-/** Decoders of nodes' answers about their data path. A node may be compromised. */
+/**
+ * Decodes the nodes' answers about their overlay networks and connection tests; data-path.ts explains the
+ * fields. A node may be compromised, so lists and texts are cut, and invalid values become empty or 0.
+ */
 
 const MAX_ROWS = 1_024;
 const MAX_TEXT_BYTES = 1_024;

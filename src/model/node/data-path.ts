@@ -5,6 +5,9 @@ import type { OverlayEndpoint, OverlayService } from "../state/overlay.ts";
  * The requests with which managers test the connections between hosts and inspect overlay networks, and
  * the nodes' answers. The data path is everything that carries packets between containers. In the names of
  * fields, `plain` means the tunnels without encryption, and `sealed` those through WireGuard.
+ *
+ * A *probe* sends test packets through the tunnels to another host. The *underlay* is the hosts' real
+ * network, which carries the tunnels. An *endpoint* is a task or container on an overlay network.
  */
 
 /** Limit of hosts that one host probes. In a larger cluster, each host probes this many others. */
@@ -86,7 +89,10 @@ export interface HeardReport {
   readonly sealed: readonly number[];
 }
 
-/** Counts and a digest of one network's rows. Equal rows have equal digests. */
+/**
+ * Counts and a digest of the services and endpoints of one network. The leader compares a node's digest
+ * with its own, to see whether the node has the current ones.
+ */
 export interface TableSummary {
   readonly services: number;
   readonly endpoints: number;
@@ -110,7 +116,10 @@ export interface ProgramSummary {
   readonly backends: number;
 }
 
-/** A difference that the audit found in the kernel, because another program made a change. */
+/**
+ * A change that another program has made to a network, found by the node's regular comparison with the
+ * kernel.
+ */
 export interface AuditFinding {
   readonly atMs: number;
   readonly what: string;
@@ -157,5 +166,8 @@ export function summarize(
   return { ...counts, digest: [sum, xor].map(part => part.toString(16).padStart(8, "0")).join("") };
 }
 
-/** The limit for each of the three phases of a probe. A phase takes a second, or 20 on a very slow host. */
+/**
+ * The time-out for each phase of a connection test: opening the ports, sending, and closing the ports. A
+ * phase takes a second, or 20 on a very slow host.
+ */
 export const PROBE_PHASE_MS = 60_000;

@@ -31,7 +31,9 @@ export interface EdgeRequestsQuestion {
   /** Only requests after this time. */
   readonly afterMs: number;
   readonly count: number;
-  /** Continues before the last page: only requests up to this time, without the newest `skip`. */
+  /**
+   * Asks for an older page: only requests up to `atMs`, without the newest `skip`, which were read already.
+   */
   readonly until?: { readonly atMs: number; readonly skip: number };
 }
 
@@ -48,7 +50,11 @@ export function lastPage(requests: readonly EdgeRequest[]): readonly EdgeRequest
   return requests.slice(Math.max(0, first));
 }
 
-/** The query for the page before `all`; null if the last page was not full, or there are enough requests. */
+/**
+ * The query for the next older page. `first` is the original query, `lastRead` the page that has just
+ * arrived, and `all` the requests read so far, the oldest first. Null if `lastRead` was not full, or if
+ * there are enough requests.
+ */
 export function olderRequests<Q extends Pick<EdgeRequestsQuestion, "count" | "until">>(
   first: Q,
   lastRead: readonly EdgeRequest[],

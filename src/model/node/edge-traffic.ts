@@ -30,7 +30,10 @@ export interface Failure {
   /** A hash of the visitor's address. */
   readonly client: number;
   readonly path: string;
-  /** Whether the proxy reached no task, or lost the connection. That says nothing about the program. */
+  /**
+   * Whether the proxy reached no task or lost the connection, so that the error is not the program's
+   * answer.
+   */
   readonly isOfProxy: boolean;
 }
 
@@ -52,7 +55,10 @@ export interface TrafficDetails {
   readonly total: Traffic;
   /** The newest recent failures, a few for each client. */
   readonly failures: readonly Failure[];
-  /** Whether requests came from several clients recently. Behind an untrusted proxy, all look like one. */
+  /**
+   * Whether requests came from several addresses recently. Behind another proxy whose forwarding headers
+   * the edge does not trust, all visitors have that proxy's address.
+   */
   readonly hasClients: boolean;
   /** Whether more requests are open than at the previous reading. */
   readonly isPilingUp: boolean;
@@ -61,7 +67,10 @@ export interface TrafficDetails {
 }
 
 export interface TrafficQuestion {
-  /** Without it, the failures of the last few seconds may be missing. COMPAT(0.6): such hosts ignore it. */
+  /**
+   * Asks for the failures up to this moment. Otherwise those of the last few seconds may be missing.
+   * COMPAT(0.6): such hosts ignore it.
+   */
   readonly isUpToNow?: boolean;
 }
 

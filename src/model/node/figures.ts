@@ -51,8 +51,8 @@ export const FIGURES = {
     figure("diskFree", "Free space", "MiB", "min"),
   ],
   /**
-   * A row without figures. It shows that the host was counting, so that sites without a row had no
-   * requests.
+   * The reverse proxy has no figures. Its row only shows that the host was counting in that minute, so that
+   * a site without a row had no requests, rather than an unknown number.
    */
   proxy: [],
 } as const satisfies Readonly<Record<string, readonly Figure[]>>;
@@ -79,7 +79,7 @@ export interface Period {
 }
 
 export interface FiguresQuestion extends Period {
-  /** The length of a step. `sinceMs` is a multiple of it. */
+  /** The answer combines the minutes into *steps* of this length. `sinceMs` is a multiple of it. */
   readonly stepMs: number;
   /** The kind of subject. Empty: all kinds. */
   readonly subjects: string;

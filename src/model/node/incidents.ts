@@ -35,8 +35,8 @@ export interface Occurrence {
   /** The name of the service, stack or volume. Empty for a host or the whole cluster. */
   readonly owner: string;
   /**
-   * The number of failed tasks or requests. For other kinds it is a severity, and the incident keeps the
-   * description of its most severe occurrence.
+   * For the kinds `task` and `errors`, the number of failed tasks or requests. For other kinds it is a
+   * severity, and the incident keeps the description of its most severe occurrence.
    */
   readonly amount: number;
 }

@@ -27,8 +27,11 @@ import type { TaskState } from "../state/task-state.ts";
 import { canonicalIp, parseCidr, parseIp } from "../text/ip.ts";
 
 /**
- * Reads a node's report about itself and its tasks. The dispatcher uses it for new reports. The API
- * uses it for stored rows, because the first versions of swarmd stored malformed parts.
+ * Decodes a node's report about itself and its tasks; state/rows.ts explains the fields. A node may be
+ * compromised, so nothing here throws: long values are cut, and invalid ones become empty or are left out.
+ *
+ * The dispatcher uses this for new reports. The API uses it for stored rows, because the first versions of
+ * swarmd stored malformed parts.
  */
 
 /** The largest process id and exit code on any platform. */
@@ -37,7 +40,7 @@ const ID_MAX_BYTES = 256;
 const CERTIFICATE_MAX_BYTES = 16 * 1024;
 /** The WireGuard key of a node: 32 bytes in base64. */
 const WIREGUARD_KEY = /^[A-Za-z0-9+/]{43}=$/;
-/** A node has a key of the present generation, and one of the generation before it. */
+/** While the WireGuard keys are rotated, a node has the new key and the one before it. */
 const MAX_MESH_KEYS = 2;
 /** Limits a node's addresses, because they are sent to every other node. */
 const MAX_OWN_ADDRS = 32;
@@ -217,6 +220,7 @@ function overlayOf(value: unknown): { readonly overlay?: OverlayCapability } {
   };
 }
 
+/** Decodes how far the node is with the rotation of its WireGuard keys. */
 function meshOf(fields: Fields): Partial<OverlayCapability> {
   const meshKeys = itemsOf(fields["meshKeys"], MAX_MESH_KEYS, meshKeyOf);
   const lagging = itemsOf(fields["lagging"], MESH_LAGGING_MAX, id => boundedText(id, ID_MAX_BYTES));

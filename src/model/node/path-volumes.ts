@@ -10,13 +10,16 @@ import type { FileEntry } from "./file-entry.ts";
 export interface PathVolumeFacts {
   /** The path as users write it. COMPAT(0.3): empty for a volume that such a node has created. */
   readonly path: string;
-  /** `files` (a directory) and `file` (a single file) follow the project. */
+  /** The volume follows the project if it holds `files` (a directory) or `file` (a single file). */
   readonly holds: "files" | "file" | "data" | "nothing";
-  /** The paths in it that have become data. */
+  /** The paths in the volume that count as data, although the rest may follow the project. */
   readonly data: readonly string[];
   /** The services whose users own its files, if the node knows any. */
   readonly owners?: readonly string[];
-  /** Set if the node understands `CODE_LABEL`. COMPAT(0.6): its nodes do not. */
+  /**
+   * Set if the node can update directories that git ignores, such as `vendor` (`CODE_LABEL`).
+   * COMPAT(0.6): its nodes cannot.
+   */
   readonly knowsCode?: true;
 }
 
@@ -32,7 +35,10 @@ export interface PathState {
 /** A subdirectory that also has a volume of its own, such as `uploads` in the volume of `./app`. */
 export interface InnerPath {
   readonly path: string;
-  /** When its own volume was created. Older files are copies that a move from docker compose has left. */
+  /**
+   * When its own volume was created. Older files at this path of the outer volume are only leftovers from
+   * the migration from docker compose.
+   */
   readonly sinceMs: number;
 }
 

@@ -20,11 +20,12 @@ export interface PayloadFile {
 }
 
 export interface PayloadContext {
+  /** The values that a template can read, such as `.Service.Name` and `.Task.Slot`. */
   readonly placeholders: GoStruct;
   /** The variables in the spec of the service (`NAME=value`). */
   readonly env: readonly string[];
   readonly decode: (base64: string) => Uint8Array;
-  /** Default: one for each template. */
+  /** Limits the work of all templates together. Without it, each template has a limit of its own. */
   readonly budget?: TemplateBudget;
 }
 
@@ -87,6 +88,7 @@ export class Payloads {
   }
 }
 
+/** Makes a template function that takes one name, as in `{{ secret "password" }}`. */
 function lookup(find: (name: string) => string): TemplateFunction {
   return args => {
     const [name] = args;

@@ -78,6 +78,12 @@ import {
 /**
  * The requests ("questions") that the leader sends to nodes, as JSON over their sessions. `ask.ts`
  * sends them, and `src/daemon/node/node-answers.ts` lists their handlers.
+ *
+ * Terms in the requests about volumes:
+ * - A *stage* is a hidden volume that receives new data before it replaces the real volume.
+ * - A *standby* is a copy of volumes on another node. Each *round* sends it one snapshot, and nodes keep
+ *   these snapshots in their *pool*, a btrfs file system (standby-work.ts).
+ * - The *gate* is a firewall rule that cuts off the volumes' containers before their standby may take over.
  */
 
 export interface QuestionKind<Fields, Answer> {
@@ -111,7 +117,7 @@ export const IMAGES_PAGE = 1_000;
 const IMAGES_MAX = 10_000;
 
 const CONTAINER_NAMES_MAX = 16;
-/** Without dots, so that a node cannot answer for the internet's names on other hosts. */
+/** A container's name must have no dots, or a node could make other hosts resolve `example.com` to it. */
 const SINGLE_LABEL = /^[\w-]{1,63}$/;
 
 export interface ReachReport {
@@ -135,7 +141,9 @@ const KINDS = {
       return typeof reached === "boolean" ? { reached, wasServed: wasServed === true } : null;
     },
   }),
-  /** The node connects to a manager, and to its Engine or a port in a container. */
+  /**
+   * The node opens a tunnel: it connects to a manager, and joins that to its Engine or a container's port.
+   */
   connect: kind<Omit<ConnectQuestion, "kind">, Nothing>({ timeoutMs: 10_000, decode: nothing }),
   /** Which of these volumes the node's Engine has. */
   "find-volumes": kind<
@@ -147,15 +155,16 @@ const KINDS = {
       volumes: itemsOf(fieldsOf(value)["volumes"], question.names.length, decodeFoundVolume),
     }),
   }),
-  /** The node writes these marks beside the data of its volumes. */
+  /** The node writes a mark beside each volume's data, which says whether that copy is the current one. */
   "mark-volumes": kind<
     { readonly marks: readonly { readonly name: string; readonly mark: VolumeMark }[] },
     Nothing
   >({ timeoutMs: 10_000, decode: nothing }),
   /**
-   * The node replaces its disk stamp with `nextMs`, unless the stamp is older than `expectedMs`. It
-   * answers with its stamp, or 0. The stamp is a time in a file beside the volumes: an older one shows
-   * that the disk was reset to a snapshot.
+   * Detects a disk that was reset to a snapshot. The *stamp* is a time in a file beside the volumes, and
+   * the leader expects the last one that it has stored. If the stamp is older than `expectedMs`, the disk
+   * was reset, and the node leaves it as it is. Otherwise it writes `nextMs`. It answers with its stamp, or
+   * 0.
    */
   "stamp-disk": kind<
     { readonly expectedMs: number; readonly nextMs: number },
@@ -172,7 +181,10 @@ const KINDS = {
     timeoutMs: 15_000,
     decode: decodeVolumeReport,
   }),
-  /** The progress of a job, within a second. With `start`, the node starts the job unless it knows the id. */
+  /**
+   * The node reports the progress of a job, and answers within a second. With `start`, it first starts the
+   * job unless it knows the id.
+   */
   "volume-job": kind<{ readonly id: string; readonly start?: LocalJob }, JobReport>({
     timeoutMs: 10_000,
     decode: decodeJobReport,
@@ -182,7 +194,7 @@ const KINDS = {
     timeoutMs: 15_000,
     decode: nothing,
   }),
-  /** A manager starts two jobs, and connects them. */
+  /** A manager starts a sending job and a receiving job on two nodes, and passes the data between them. */
   "relay-volume": kind<{ readonly from: JobOnNode; readonly to: JobOnNode }, Nothing>({
     timeoutMs: 20_000,
     decode: nothing,
@@ -192,7 +204,10 @@ const KINDS = {
     {
       readonly names: readonly string[];
       readonly order?: GateOrder;
-      /** Whether the leader can take a last round, so that a shutdown of the host should wait for one. */
+      /**
+       * Whether a host that shuts down should wait until the leader has sent its last writes to the
+       * standby.
+       */
       readonly wantsLast?: boolean;
     },
     GateReport
@@ -231,14 +246,17 @@ const KINDS = {
     decode: nothing,
   }),
   /**
-   * Sends a cue to one part of a project's backup. The node answers when the part has left `stage`, or
-   * after a second.
+   * Tells one job of a project's backup to pause or resume its containers (the `cue`). Here `stage` is how
+   * far the job was at its last report. The node answers when the job has got further, or after a second.
    */
   "joint-backup": kind<
     { readonly id: string; readonly stage: JointStage; readonly cue?: Cue },
     JointReport
   >({ timeoutMs: 10_000, decode: decodeJointReport }),
-  /** Which of these paths the host has, and which of those are not empty directories. */
+  /**
+   * Which of these paths the host has (`present`), and which of those are not empty directories (`filled`).
+   * With `creates`, the node first creates the missing ones as directories.
+   */
   "host-paths": kind<
     { readonly paths: readonly string[]; readonly creates: boolean },
     { readonly present: readonly string[]; readonly filled: readonly string[] }
@@ -270,7 +288,9 @@ const KINDS = {
   }),
   /** Starts the copy unless the node knows its id, and reports its progress within a second. */
   "copy-directory": kind<DirectoryCopy, JobReport>({ timeoutMs: 10_000, decode: decodeJobReport }),
-  /** Whether the volume of a project's path follows the project, and what is in it. */
+  /**
+   * Whether deployments update the volume that holds a project's path such as `./conf`, and what is in it.
+   */
   "path-volume": kind<PathVolumeQuestion, PathVolumeAnswer>({
     timeoutMs: 45_000,
     decode: decodePathVolume,
@@ -280,7 +300,7 @@ const KINDS = {
       join: (all, page) => ({ ...page, content: [...all.content, ...page.content] }),
     },
   }),
-  /** At most one path below `subpath`, which has all files that were written to the volume lately. */
+  /** One path below `subpath` that contains all files written within `withinMs`. The list may be empty. */
   "recent-writes": kind<
     { readonly name: string; readonly subpath: string; readonly withinMs: number },
     { readonly paths: readonly string[] }

@@ -11,13 +11,17 @@ import type { Permitted } from "./permitted.ts";
  */
 
 /**
- * A timestamp from the home, from which a lease is counted. The leader fetches it before a commit, and
- * sends it back afterwards, so a delayed order cannot make the lease longer.
+ * A timestamp that the home issues, and from which its *lease* is counted: the time for which its gate
+ * stays open. The leader fetches a ticket, commits the round to the state, and then sends the ticket back
+ * in an order. The lease begins at the ticket's time, so a delayed order cannot make it longer.
  */
 export interface Ticket {
   /** Changes when the daemon restarts. */
   readonly process: string;
-  /** The number of `limit` orders that the node had carried out when it issued the ticket. */
+  /**
+   * The number of `limit` orders that the node had carried out when it issued the ticket. The node refuses
+   * an `open` order if another `limit` has come since then.
+   */
   readonly limits: number;
   /** On the node's monotonic clock. */
   readonly atMs: number;
@@ -26,10 +30,11 @@ export interface Ticket {
 }
 
 /**
- * - `limit` precedes the commit of an armed round: all containers get a gate that closes by itself.
- * - `renew` follows that commit: the gate stays open for a lease after the ticket. It also follows
- *   a last round that is not armed, because the home waits for it.
- * - `open` follows a commit that is not armed: the gate is removed.
+ * The leader's commit of a round also records whether the standby is armed. The orders around it are:
+ * - `limit`, before a commit that arms the standby: all containers get a gate that closes by itself.
+ * - `renew`, after that commit: the gate stays open for one lease from the ticket's time. A home that shuts
+ *   down waits for this order after its last round, so it gets one even if the standby is not armed.
+ * - `open`, after a commit that leaves the standby unarmed: the gate is removed.
  */
 export interface GateOrder {
   readonly action: "limit" | "renew" | "open";
@@ -76,11 +81,14 @@ export interface PoolReport {
   readonly pooled: "all" | "some" | "none";
   /** Why the node lacks the data of one of the volumes; empty if it has all. */
   readonly lack: string;
-  /** Changes after an unclean boot of the host. COMPAT(0.4): empty from that release. */
+  /**
+   * An id that changes when the host boots after a crash or power cut, in which it may have lost writes.
+   * COMPAT(0.4): empty from that release.
+   */
   readonly epoch: string;
   /** What a snapshot would leave out of the volumes; empty if nothing, or if it was not asked for. */
   readonly omitted: string;
-  /** Set if the round in `since` contains everything that was written to the volumes before the request. */
+  /** Set if nothing was written to the volumes after the round that the request names in `since`. */
   readonly isUnchanged?: true;
 }
 
@@ -131,7 +139,7 @@ export type RoundJob = {
       readonly names: readonly string[];
       /** An earlier round that both nodes have, or empty. */
       readonly parent: string;
-      /** The round that the state records. It is not removed, in case its node becomes the standby again. */
+      /** The last committed round. The sender keeps it, as a base in case it becomes the standby again. */
       readonly recorded?: string;
       /** Whether this is the last round, during which no container may run on the volumes. */
       readonly isLast: boolean;
@@ -141,9 +149,9 @@ export type RoundJob = {
 );
 
 /**
- * Tells a node to create a stage in its pool, because the volume has a standby. The tasks then need not
- * wait for a second copy. COMPAT(0.6): its nodes ignore this, and copy the volume when they create its
- * container.
+ * Tells a node that receives a volume with a standby to create the *stage*, the hidden volume for the new
+ * data, in its pool. The tasks then need not wait for a second copy into the pool.
+ * COMPAT(0.6): its nodes ignore this, and copy the volume when they create its container.
  */
 export interface PooledStage {
   /** The volumes that fail over together, and so share a subvolume. */
@@ -167,7 +175,10 @@ export interface PoolJob {
   readonly isLast: boolean;
 }
 
-/** Gives volumes the data of a snapshot, or of a later one. Volume `as` gets the data of `name`. */
+/**
+ * Fills volumes from the snapshot of `round`, or from a later one, as in a failover. The volume `as` gets
+ * the data that the volume `name` has in the snapshot.
+ */
 export interface PromoteJob {
   readonly action: "promote";
   readonly stageId: string;

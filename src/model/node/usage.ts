@@ -77,7 +77,7 @@ export interface TaskMetric {
   readonly value: number;
 }
 
-/** Null unless the value is a number that is not negative. */
+/** Decodes one item of a node's answer. Null if its `value` is negative or not a number. */
 export function decodeTaskMetric(item: unknown): TaskMetric | null {
   const { taskId, value } = fieldsOf(item);
   return amountOf(value) === value ? { taskId: boundedText(taskId), value: amountOf(value) } : null;

@@ -14,6 +14,9 @@ import type { PooledStage, RoundJob, StandbyJob } from "./standby-work.ts";
  * The requests and jobs that managers send to nodes about their volumes (docs/design/volumes.md). New data
  * is first written to a *stage*, a hidden volume. A later job *installs* it: it swaps the stage with the
  * real volume in one step.
+ *
+ * A move copies a volume while its tasks run, and then stops them for the *last copy*, which sends the
+ * rest.
  */
 
 /** A volume on the Engine that was asked. */
@@ -129,13 +132,17 @@ export type CopyJob = { readonly id: string; readonly name: string } & (
   | {
       readonly action: "receive";
       readonly stageId: string;
-      /** Files that changed after this time are compared again in the next copy. Null in the last copy. */
+      /**
+       * When the sender wrote the volume's cached data to disk, by its clock. Files that changed later are
+       * compared again in the next copy. Null in the last copy.
+       */
       readonly flushedAtMs: number | null;
       readonly hasList?: boolean;
       readonly pooled?: PooledStage | undefined;
     }
+  /** Sends the volume's files as an archive. `import` receives such an archive into a stage. */
   | { readonly action: "export" }
-  /** Downloads the files into the stage, and exports that. */
+  /** Downloads files of a backup into the stage, and sends them from there like `export`. */
   | { readonly action: "export-backup"; readonly stageId: string; readonly part: BackupPart }
   | { readonly action: "import"; readonly stageId: string }
 );

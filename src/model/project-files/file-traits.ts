@@ -1,9 +1,10 @@
 import type { FileTraits } from "../node/file-entry.ts";
 
 /**
- * The labels of a mount that describe a project's files, apart from their content: which are data, which
- * git tracks, and their owners and modes. These facts are not in the image of the files, so that checkouts
- * with other owners, or without git, still produce the same image (docs/design/project-files.md).
+ * The files that a compose project mounts, such as `./conf`, travel to the nodes as an image, and are
+ * copied into a volume there. The labels of the mount carry the files' *traits*: which are data, which git
+ * tracks, and their owners and modes. These are not in the image, so that checkouts with other owners, or
+ * without git, still produce the same image (docs/design/project-files.md).
  */
 
 /** The project's path that this volume holds, as users write it. The Engine's volume keeps this label. */
@@ -13,11 +14,11 @@ export const DATA_PATHS_LABEL = "swarmd.files.data";
 /** The folders in the volume that git ignores, one on each line. */
 export const IGNORED_LABEL = "swarmd.files.ignored";
 /**
- * The directories that deployments update although git ignores them, such as `vendor`. `.` appears only in
- * the release that turns a data volume into one that deployments update.
+ * The directories that deployments update although git ignores them, such as `vendor`. The line `.` turns a
+ * whole data volume into one that deployments update. Only the release that makes this change has it.
  */
 export const CODE_LABEL = "swarmd.files.code";
-/** `file` if the mount's subpath is data and is not a directory. For the value `seed`, see `isSeed`. */
+/** `file`: the mount's subpath is a single file with data, not a directory. `seed`: see `isSeed`. */
 export const KIND_LABEL = "swarmd.files.kind";
 /** Whether git tracks each entry of the image, in the order of their paths, as `encodeRuns` writes it. */
 export const TRACKED_LABEL = "swarmd.files.tracked";
