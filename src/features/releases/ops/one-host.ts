@@ -38,7 +38,14 @@ function boundPaths(specs: readonly NamedSpec[], { onlyWritable = false } = {}):
     .map(({ Source = "" }) => Source);
 }
 
-/** Chooses the host for the services that need one. `volumes` has the host of each persistent volume. */
+/**
+ * Chooses the host for the services that need one. `volumes` has the host of each persistent volume.
+ *
+ * - Services that are tied to a host stay there while it meets their constraints, or while they wait for it
+ *   after its removal. Only newly mounted paths are then looked up.
+ * - Otherwise they go to the host of their volumes. Volumes on several hosts are refused.
+ * - Without such volumes, the data in their host paths decides.
+ */
 export async function chooseHost(
   ctx: OperationContext,
   { Services, OnOneHost = [], HostPaths = [] }: NamedRequest,
@@ -48,6 +55,7 @@ export async function chooseHost(
   const specs = Services.filter(spec => OnOneHost.includes(spec.Name));
   if (specs.length === 0) return { host: "", newPaths: [] };
   const names = specs.map(spec => spec.Name).join(", ");
+  // The specs that are deployed now, whereas `specs` are those of the request.
   const present = OnOneHost.flatMap(name => view.serviceByName(name)?.spec ?? []);
   const fits = (node: Node): boolean =>
     specs.every(spec => readService(spec).placement.meets(node));
@@ -133,6 +141,7 @@ export function pathNotes(
   ];
 }
 
+/** The name of the host to which a constraint ties the deployed services, if any. */
 function earlierHost(present: readonly NamedSpec[]): string | undefined {
   return present
     .flatMap(spec => readService(spec).placement.constraints ?? [])
@@ -149,6 +158,7 @@ async function byPaths(
   const ids = paths.length === 0 ? [] : nodes.map(({ id }) => id);
   const question = { kind: "host-paths", paths, creates: false } as const;
   const { answers, silent } = await askAll(askerOf(ctx), ids, question, ctx.signal);
+  // Of the paths, `present` are those that exist on the host, and `filled` those that have data.
   const hosts = nodes.map(node => {
     const { present = [], filled = [] } = answers.get(node.id) ?? {};
     return { name: hostnameOf(node), id: node.id, present, filled, isUsable: takesTasks(node) };

@@ -40,7 +40,7 @@ export async function pathVolumesOf(
     .filter(name => name.startsWith(prefix) && PATH_NAME.test(name.slice(prefix.length)))
     .filter(name => content === "" || name === content);
   const homes = [...new Set(names)].sort().flatMap(name => homesOf(ctx.view, name).slice(0, 1));
-  // An `offset` asks for the content.
+  // A node returns the content only if the request has an `offset`. 0 starts at the beginning.
   const asked = content === "" ? {} : { offset: 0 };
   const first = await Promise.all(homes.map(home => viewOf(ctx, home, asked)));
   // Collect the paths whose volumes are empty or no longer mounted. Their data may be in the volume of an

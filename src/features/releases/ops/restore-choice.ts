@@ -176,8 +176,11 @@ function releaseNotes(releases: readonly Release[], backup: Listed): readonly st
 }
 
 /**
- * Chooses the data for `compose rollback --data`. `to` is a release number; 0 means the one before the
- * last.
+ * Chooses the data for `compose rollback --data`. Without `atMs`, it takes the obvious save point, or
+ * throws an error that lists the choices.
+ *
+ * @param to - a release number. 0 means the release before the last.
+ * @param isLastMeant - the user wants to undo exactly the last release, whatever had run before it.
  */
 export async function chooseByRelease(
   ctx: OperationContext,
@@ -204,7 +207,8 @@ export async function chooseByRelease(
     atMs: Math.floor(other.data.atMs),
   }));
   const [point] = preferred(points, atMs);
-  // Do not read the bucket if `atMs` names a save point, which may not need it.
+  // If `atMs` is exactly the time of a save point, the bucket is not read: the data may still be on its
+  // nodes. Otherwise the newer of the last save point and the last backup until `atMs` is taken.
   const backup =
     point && isNamedBy(atMs, point.atMs)
       ? undefined
@@ -261,8 +265,8 @@ async function fromPoint(
 }
 
 /**
- * A note that points to an earlier, untouched save point. If a migration has failed half-way, the
- * backup before its retry has data that is already damaged.
+ * A note that points to an earlier save point, on whose data no other code has run. If a migration has
+ * failed half-way, the backup before its retry has data that is already damaged.
  */
 function furtherBack(
   releases: readonly Release[],
@@ -284,7 +288,10 @@ export function stillUploading(name: string): SwarmError {
   return new SwarmError("failed_precondition", text, { refusal: "backup-running" });
 }
 
-/** The error that lists the user's choices, if no save point is the obvious one. */
+/**
+ * The error that lists the user's choices, if no save point is the obvious one. `changed` is the release
+ * whose code another client has replaced since, if that has happened.
+ */
 async function listChoices(
   ctx: OperationContext,
   stack: string,
@@ -303,7 +310,8 @@ async function listChoices(
     const what = `release ${data.release} as it was before ${otherCodeText([precedes])}`;
     return { ...data, what, others };
   });
-  // Offer a backup only if it beats each save point: it is newer, or only the point has other code's work.
+  // A backup is offered only if it is better than each save point in some way: it is newer, or other code
+  // (such as a failed release) has run on the data of the save point and not on that of the backup.
   const backups = (target ? await backupOffers(ctx, target) : []).filter(({ atMs, others }) =>
     points.every(point => point.atMs < atMs || (point.others?.length && !others?.length)),
   );

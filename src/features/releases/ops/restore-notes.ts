@@ -18,7 +18,12 @@ import { unseenText } from "../../backups/core/undone-jobs.ts";
 import type { Step } from "../core/steps.ts";
 import type { Choice } from "./restore-choice.ts";
 
-/** The notes in the plan of a project's restore: what is not restored, and what may not fit the data. */
+/**
+ * The notes in the plan of a project's restore: what is not restored, and what may not fit the data.
+ *
+ * The *history* of saved data records which code had run on it. A job such as a migration is *unseen* if
+ * the history does not show its work.
+ */
 
 /** Sockets and devices have no data. */
 const WITHOUT_DATA = /\.sock$|^\/(dev|proc|sys)(\/|$)/;
@@ -56,7 +61,8 @@ export function describeRestore(
   const added = [
     ...writablePlaces([...present, ...later.flatMap(release => release.services)]),
   ].filter(place => isNotRestored(place) && !staying.includes(place));
-  // Saved data without a history is from the end of its release, when its jobs had run.
+  // If data that was saved for a release has no history, it dates from the end of that release. All its
+  // jobs had run by then, so none is unseen.
   const unseen = target && !history ? [] : jobsMissingFromData(view, specs, history);
   const notes = [
     ...choice.notes,
@@ -78,7 +84,7 @@ export function describeRestore(
   };
 }
 
-/** The names of the jobs among these services whose work is not in the history. */
+/** The names of the services that run once (the role `step`), and whose work is not in the history. */
 export function jobsMissingFromData(
   view: StateView,
   specs: readonly NamedSpec[],

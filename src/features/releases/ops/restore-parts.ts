@@ -70,7 +70,8 @@ export async function partsFor(
       nodes.set(name, node);
       continue;
     }
-    // Lost volumes that belong together go to one node.
+    // This source is a backup in the bucket. Volumes that are mounted together must be on one node, so if
+    // one of the group already has a node, this volume goes there too.
     const group = groupOf(view, [name], other => isKept(view, other)).names;
     const bytes = sources.reduce(
       (sum, other) => sum + ("bytes" in other && group.includes(other.name) ? other.bytes : 0),
@@ -107,6 +108,7 @@ async function partFor(ctx: OperationContext, node: Node, own: readonly Source[]
         ...source,
         bytes: backupOf(view, source.name)?.last?.bytes ?? foundOf(source.name)?.size?.bytes ?? 0,
       };
+    // The remaining kind is data that an earlier restore has set aside, and which must still be there.
     const replaced = foundOf(source.keptAs);
     const stillHasData = replaced?.isEmpty === false;
     if (source.keptAs !== "" && !stillHasData)

@@ -79,7 +79,8 @@ export async function restoreProject(
   const lastUndo = partialRestoreOf(view, stack)
     ? undefined
     : undoInEffect(releasesOf(view, stack), dataHistory(view, stack, ctx.nowMs));
-  // Detect a repeated undo before choosing, because the undo may have pushed its target out of the history.
+  // The user may repeat an undo that is already done. Check that before choosing the data: the undo has
+  // added a release, so its target may have dropped out of the limited list of releases.
   const isSameData = args.atMs === null || isNamedBy(args.atMs, lastUndo?.restored?.atMs ?? 0);
   if (lastUndo?.returnsTo === to && isSameData) return repeatedUndo(lastUndo, lastRelease);
   const isLastMeant = args.lastRelease > 0;
@@ -167,8 +168,8 @@ function checkNoNewRelease(view: StateView, stack: string, lastRelease: number):
 }
 
 /**
- * Refuses a data-only restore during a deployment. It would replace the release, which then could not
- * roll back automatically.
+ * Refuses a restore of only the data while `compose up` is deploying. The restore would become the newest
+ * release, and the unfinished one could then no longer be rolled back automatically.
  */
 function checkNotDeploying(view: StateView, stack: string): void {
   const releases = releasesOf(view, stack);
@@ -193,7 +194,8 @@ async function checkedSteps(
   for (const { before, after } of [...stops, ...steps]) {
     if (isLimited(person)) checkReturn({ view, nowMs, person }, before?.spec, after);
   }
-  // Only for its refusals. A planner makes the changes later, when the data is in place.
+  // The result is discarded: the call only throws if a change would be refused. A planner makes the changes
+  // later, when the data is in place.
   await checkedChanges(ctx, steps, { ids: idsFrom(id), rollback: "" });
   return steps;
 }
@@ -215,7 +217,11 @@ function backupField(source: Source): NonNullable<MoveFields["backups"]>[number]
   return { snapshot: source.id, ...(source.length && { length: source.length }), keptAs: "" };
 }
 
-/** The transaction that starts the restore. It creates one move for each part. */
+/**
+ * The transaction that starts the restore. It creates one move for each part, which is the volumes of one
+ * node. `fenced` makes it fail if the volumes' records have changed since `askGuard` allowed replacing
+ * them.
+ */
 function startChanges(
   ctx: OperationContext,
   { name: stack, id, interruptsJobs, user = "" }: ProjectRestoreArgs,
@@ -261,7 +267,10 @@ function startChanges(
   );
 }
 
-/** Records what a user allows after the start of a restore. */
+/**
+ * Records what a user allows after the start of a restore. `mixedData` accepts the data that a restore has
+ * left when it failed half-way (`isTorn`). `interruptJobs` lets a running restore stop waiting for jobs.
+ */
 export async function recordConsent(
   ctx: OperationContext,
   args: { readonly name: string; readonly mixedData: boolean; readonly interruptJobs: boolean },

@@ -55,21 +55,25 @@ function previousOf({ view, nowMs }: OperationContext, stack: string): Release |
   const releases = releasesOf(view, stack);
   const current = currentOf(releases);
   if (current === undefined) return undefined;
+  // Changes of other clients that precede a release are recorded just before it, as a release with the
+  // origin `outside`. Its `watched` names the services that did not work then.
   const outside = releases.find(
     release => release.origin === "outside" && release.number === current.number - 1,
   );
-  // Unproven changes from outside that precede the release, and that the release has not touched.
+  // The *unproven* specs: those that did not work then, and that are still deployed unchanged.
   const unproven = (outside?.services ?? []).filter(spec => {
     const service = view.serviceByName(spec.Name);
     return outside?.watched.includes(spec.Name) && service && sameService(service.spec, spec);
   });
-  // A new version of an external secret is a change from outside, but a rollback does not undo it.
+  // Whether there is an outside change for the rollback to take back. Not every one counts: a new version
+  // of an external secret, for example, stays in any case.
   const isChanged =
     outsideChanges(view, stack) !== null &&
     stepsBackTo(view, current, nowMs).some(
       ({ after }) => !unproven.some(spec => spec.Name === after?.Name),
     );
-  // Return to the release from outside only if that starts nothing unproven.
+  // Return to the `outside` release only if all its services that did not work still have those specs.
+  // Otherwise the rollback would deploy a spec that has never worked.
   if (!isChanged && unproven.length === outside?.watched.length) return outside;
   // Skip restores, which have changed no service.
   const lastChange = releases.findLast(

@@ -118,7 +118,11 @@ function historyOf({ view, nowMs }: OperationContext, { name }: Named): StackHis
   };
 }
 
-/** The services that may have broken a site: all that have changed, because a proxy only passes errors on. */
+/**
+ * The services that may have broken a site, which is a host name of the reverse proxy. These are all that
+ * the release has changed (`watched`), because the site's own service may only pass on the errors of a
+ * backend.
+ */
 function suspectsOf(view: StateView, release: Release): Pick<ReleaseView, "suspects"> {
   const { failure, sites, watched } = release;
   // `blame`: a site has broken, but not in a way that causes a rollback.
@@ -347,6 +351,7 @@ export const STACK_OPERATIONS = {
   }),
 };
 
+/** The ids of the tasks that should be running, but no longer match the spec of their service. */
 function outdatedTasksOf(view: StateView, service: Service): readonly string[] {
   const check = new DirtyCheck(view, service);
   return view

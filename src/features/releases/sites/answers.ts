@@ -91,7 +91,8 @@ export async function askService(
     .filter(({ spec }) => isAsked(spec))
     .slice(0, TASKS_ASKED)
     .map(({ task, spec }) => {
-      // Prefer the service's current spec, because host names change without new tasks.
+      // A service can get other host names without new tasks. So if the task's spec differs from the
+      // current one only in such settings, the current one says which sites the task serves.
       const own = sameTasks(spec, service.spec) ? service.spec : spec;
       // Of the sites that this task's version serves, ask those that the current spec still checks.
       const wanted = siteChecks(view, service.spec, siteKeys(view, own)).map(({ site }) => site);
@@ -111,7 +112,10 @@ export async function askService(
   );
 }
 
-/** The sites that count as answered. One check stands for all names with the same port and path. */
+/**
+ * The sites that count as answered. Host names of a service that lead to the same port and path share one
+ * check, so its answer counts for all of them.
+ */
 export function answeredSites(
   view: StateView,
   { spec }: Service,

@@ -39,13 +39,14 @@ export class PageWatch {
   }
 
   hasSucceeded(stack: string, site: string): boolean {
+    // For a site that this leader has not checked yet, use what the last release has recorded.
     const { succeeded = [] } = releasesOf(this.#deps.store.view, stack).at(-1)?.sites ?? {};
     return this.#pages.get(site)?.hasSucceeded ?? succeeded.includes(site);
   }
 
   /**
-   * Polls the sites of a service until none is starting. A lockout found here is cleared by
-   * `checkLockout`.
+   * Polls the sites of a service until none is starting, and neither its spec nor its tasks' last start has
+   * changed meanwhile. This class only sets `lockout`. `checkLockout` clears it when the site works again.
    */
   async check(id: string, signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#deps;

@@ -37,6 +37,8 @@ import type { JudgeDeps } from "./update-judge.ts";
  * with those from before the release. Each result that matters is a `Finding`, whose effect is to `wait`,
  * to `warn`, to `fail` the release so that it is rolled back, or to `blame` it, which reports a failure
  * without a rollback (docs/design/sites.md).
+ *
+ * A site that misses its deadline while data may be migrating is `overdue`, and the release keeps waiting.
  */
 
 const CHANGED_SUFFIX = ", unlike before the release";
@@ -67,7 +69,8 @@ export class ReleaseEnding {
     const { clock } = this.#deps;
     const startedAtMs = this.#sinceMs ?? clock.monoMs();
     this.#sinceMs = startedAtMs;
-    // A site that has only become slower must not fail the release.
+    // Notes mean that the previous check left the release waiting. Sites then get longer to answer, so that
+    // one that has only become slower does not fail the release.
     const longerLimit = before.notes?.length ? { limitMs: SLOW_ANSWER_MS } : {};
     const all = await askStack({ ...this.#deps, ...longerLimit }, release.stack, signal);
     const waitedMs = clock.monoMs() - startedAtMs;
@@ -145,7 +148,8 @@ export class ReleaseEnding {
         mayBeMigrating: mayBeMigrating(view, release.stack),
       },
     });
-    // `compose up` itself waits until a new site listens.
+    // Nothing is reported for a site that did not answer before the release either, such as a new one.
+    // `compose up` itself waits until that listens.
     if (effect === "succeed" || (baseline === "failed" && status === NO_ANSWER)) return null;
     const suffix = state === "broken" || isAnswer(status) ? CHANGED_SUFFIX : "";
     return {
@@ -171,7 +175,11 @@ function errorsOf(traffic: SeenTraffic | null, ageMs: number, shareBefore?: numb
     : errorsSince(traffic, { ageMs, shareBefore });
 }
 
-/** How the site behaved before the release, which decides how bad its present answer is. */
+/**
+ * How the site behaved before the release, which decides how bad its present answer is: it gave 2xx
+ * (`succeeded`), gave another answer (`answered`), or gave none (`failed`). Before a rollback or a restore,
+ * sites are not checked (`returning`).
+ */
 function baselineOf(release: Release, site: string, status: number): Baseline {
   const { answered = [], succeeded = [] } = release.sites ?? {};
   if (succeeded.includes(site) && isAnswer(status)) return "succeeded";

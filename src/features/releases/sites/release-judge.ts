@@ -38,7 +38,8 @@ export async function judgeRelease(
     const release = store.view.table("releases").get(id);
     if (release === undefined || !awaitsJudgement(store.view, release)) return;
     const { stack, sites: before } = release;
-    // The first check sets `sites`. The second waits until the services work, and no restore stops them.
+    // The first check stores its result in `sites`, so `before` is undefined until then. The second check
+    // waits until the services work, and no restore is stopping them.
     const awaitsServices =
       before &&
       (stopsServices(store.view, stack) || !isWorking(store.view, release, clock.nowMs()));
@@ -95,6 +96,7 @@ async function askBaseline(
   const answered = inherited?.answered ?? answeredBeforeDown(deps.store.view, releases);
   const succeeded = inherited?.succeeded ?? [];
   const answering = sitesWith(isAnswer);
+  // Sites that give no answer now, but whose last known answer was 2xx.
   const earlier = lastSucceeded(deps, release).filter(site => !answering.includes(site));
   return {
     answered: [...new Set([...answered, ...answering])],
@@ -120,7 +122,8 @@ function lastSucceeded(
  */
 function answeredBeforeDown(view: StateView, releases: readonly Release[]): readonly string[] {
   const downNumber = lastDownOf(releases)?.number ?? 0;
-  // This matters only if a rollback would return to a release from before the `down`.
+  // If a release since the `down` has worked, a rollback returns to that one, and the sites from before the
+  // `down` do not matter.
   if ((fallbackOf(releases)?.number ?? downNumber) >= downNumber) return [];
   const judged = releases.findLast(
     ({ number, state, sites }) => number < downNumber && state === "deployed" && sites,

@@ -35,7 +35,10 @@ import { askService } from "./answers.ts";
 /** Longer than the nodes may take to ask a task and to read their traffic. */
 const SITES_TIMEOUT_MS = SLOW_ANSWER_MS + 15_000;
 
-/** The keys that link a service to those it may depend on: its stack, or else its own id and its networks. */
+/**
+ * Services that share one of these keys may depend on each other. The key is the stack's name. A service
+ * outside any stack has its own id and its networks as keys.
+ */
 function groupsOf({ id, spec }: Service): readonly string[] {
   const stack = stackOf(spec.Labels);
   return stack === ""
@@ -74,6 +77,7 @@ async function withVisitorErrors(
       trafficOf(view, service, bySite),
       nowMs - lastStartMs(view, service),
     );
+    // `usual` means here that visitors get errors, without a comparison with an earlier time.
     const named = errors.extent === "usual" && {
       visitorErrors: visitorErrorsText(name, errors.paths),
     };

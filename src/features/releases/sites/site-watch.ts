@@ -25,6 +25,10 @@ const RETRY_MS = 1_000;
  * Runs on the leader, and starts all checks of sites: for releases, updates, unhealthy tasks, replicas and
  * traffic (docs/design/sites.md). A check starts as soon as its change is committed, because the old
  * version must be asked before its tasks stop.
+ *
+ * A *site* is a host name that the reverse proxy routes to a service. A replica is *ejected* if it gets no
+ * traffic because it fails its checks. In a *lockout*, a site answers but serves almost none of its
+ * visitors.
  */
 export async function watchSites(deps: SitesDeps, signal: AbortSignal): Promise<void> {
   const { store, clock, logger } = deps;
@@ -96,6 +100,7 @@ export async function watchSites(deps: SitesDeps, signal: AbortSignal): Promise<
     }
   });
   group.start("traffic", inner => traffic.run(inner));
+  // A new leader also takes up the checks that are due from before its term.
   for (const release of view.table("releases").all()) onRelease(release);
   for (const service of view.table("services").all()) {
     onService(service);

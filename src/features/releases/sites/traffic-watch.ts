@@ -73,6 +73,7 @@ export class TrafficWatch {
     for (const [id, atMs] of this.#replicasCheckedAtMs)
       if (this.#polledAtMs - atMs >= BACKLOG_CHECK_INTERVAL_MS)
         this.#replicasCheckedAtMs.delete(id);
+    // Check the replicas of each service whose count of errors has changed, or whose open requests pile up.
     for (const [id, { total, isPilingUp }] of this.#traffic) {
       const service = view.table("services").get(id);
       const hasErrors = total.errors !== (before?.get(id)?.total.errors ?? 0);
@@ -87,6 +88,10 @@ export class TrafficWatch {
     if (changes.length > 0) await store.submit(changes, signal);
   }
 
+  /**
+   * Starts a check for a *lockout*, in which nearly all visitors of a site get 400 or an endless redirect.
+   * Services with a recorded lockout are checked too, so that its end is noticed.
+   */
   #checkLockouts(reports: readonly SiteReport[], routes: HostRoutes): void {
     const bySite = [...groupBy(reports, ({ site }) => site)];
     const responses = new Map(

@@ -29,7 +29,10 @@ export interface JudgeDeps extends SitesDeps {
   readonly pages: Pick<PageWatch, "hasSucceeded">;
 }
 
-/** Whether the service has, or is about to get, tasks of a version that is not proven. */
+/**
+ * Whether a service with sites is changing its version: its update runs, a new task is held back, or it has
+ * tasks of another spec and the update has not begun yet.
+ */
 export function hasNewVersion(view: StateView, service: Service): boolean {
   const { id, spec, updateStatus, pendingDelete } = service;
   if (pendingDelete || siteKeys(view, spec).length === 0) return false;
@@ -71,8 +74,9 @@ export class UpdateJudge {
   constructor(service: Service, deps: JudgeDeps) {
     this.#serviceAtStart = service;
     this.#deps = deps;
-    // The baseline is how the sites behaved before the update. Prefer the release's, which an earlier
-    // leader may have recorded before a migration.
+    // The *baseline* is how the sites behaved before the update. If a release is deploying, take the one
+    // that it has recorded: asking now could be too late, because a migration may have broken the old
+    // version since.
     const release = releasesOf(deps.store.view, stackOf(service.spec.Labels)).at(-1);
     const sites = release?.state === "deploying" ? release.sites : undefined;
     this.#answered = sites?.answered ?? null;
@@ -111,7 +115,8 @@ export class UpdateJudge {
     const answered = this.#answered;
     const { awaitedAnswers = [] } = task;
     if (answered === null) return;
-    // The user may have turned the check off since, or closed the site.
+    // Stop waiting for the sites that the old version did not answer, and for those that are no longer
+    // checked because the user has turned the check off or closed the site.
     const due = siteChecks(store.view, service.spec, answered).map(({ site }) => site);
     const checks = awaitedAnswers.filter(({ site }) => due.includes(site));
     if (checks.length < awaitedAnswers.length)
