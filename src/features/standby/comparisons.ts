@@ -64,14 +64,17 @@ export class Comparisons {
   async #compare(signal: AbortSignal): Promise<void> {
     const { rounds, lease, clock, logger } = this.#deps;
     const startMs = clock.monoMs();
-    // Start between two rounds. Once they have this request, the nodes keep the round for the comparison.
+    // Start the digests while no round is being sent, because a new round removes the previous one. Once a
+    // node has the request, it keeps that round until its digest is done.
     const { names, homeId, copy } = await rounds.between(async () => {
       const row = this.#row;
       const { nodeId = "", round = "" } = row.copy ?? {};
       await Promise.all([row.homeId, nodeId].map(id => this.#ask(id, round, signal)));
       return row;
     }, signal);
-    // The result counts for a *chain*: a series of rounds, each sent as the changes since the one before.
+    // The result counts for the round's whole *chain*: a series of rounds, each sent as the changes since
+    // the one before. If a new chain begins meanwhile, the result is worthless, and the loop below gives
+    // up.
     if (copy?.chain === undefined) return;
     const { id: chainId } = copy.chain;
     // Poll until both digests are done. Each request waits on its node for a moment.

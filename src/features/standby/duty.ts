@@ -21,7 +21,10 @@ import { Upkeep } from "./upkeep.ts";
 
 /** The time between two checks of a gate, and so about how long a container's start waits for it. */
 const CHECK_MS = 1_000;
-/** Arming is sampled several times per round, so that the samples do not all hit the same step of a round. */
+/**
+ * How often to note whether a standby is armed. That is several times per round, so that the samples do not
+ * all hit the same step of a round.
+ */
 const LAPSE_SAMPLE_MS = ROUND_MS / 5;
 const REASON_CHARS = 500;
 
@@ -46,7 +49,13 @@ interface Loop {
   readonly work: () => Promise<void>;
 }
 
-/** Runs on the leader. It creates the standbys of volumes and keeps them current (docs/design/standby.md). */
+/**
+ * Runs on the leader. It creates the standbys of volumes and keeps them current (docs/design/standby.md).
+ *
+ * A *round* sends one snapshot from the volumes' home to the standby. An *armed* standby fails over by
+ * itself. So that the old home then no longer answers clients, its *gate* blocks its containers' traffic
+ * when the *lease* runs out, which each round renews.
+ */
 export class Standbys {
   readonly #deps: StandbyDeps;
   readonly #runs = new Map<string, Run>();
@@ -185,7 +194,8 @@ export class Standbys {
       const tookMs = clock.monoMs() - startMs;
       // Retry soon after a failure, before the lease runs out.
       const waitMs = error === null ? intervalAfter(tookMs) - tookMs : everyMs / 4;
-      // Only the regular wait of a frequent check may be inexact.
+      // A `routine` timer may fire early, which saves wake-ups. That suits the regular wait of a frequent
+      // check, but not a round or a retry.
       const timing = error === null && everyMs < ROUND_MS ? "routine" : "exact";
       const wait = wake
         ? waitAtMost(clock, Math.max(0, waitMs), wake(), signal)
@@ -195,7 +205,10 @@ export class Standbys {
     }
   }
 
-  /** Samples whether the standby is unarmed although it should be armed, and records a lasting lapse. */
+  /**
+   * Notes whether the standby is unarmed although it should be armed. If it was so for most of the recent
+   * time, the row gets `hasLapsed`, which `swarmd status` reports.
+   */
   async #sample(id: string, lapses: Lapses, signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#deps;
     const row = standbyRow(this.#deps, id);

@@ -64,10 +64,16 @@ export function standbyRow({ store }: Pick<StandbyDeps, "store">, id: string): S
 }
 
 /**
- * The leader's side of one standby's gate: it arms, disarms and promotes the standby. host/gates.ts is
- * the home's side, and defines the gate's states and the ticket. The gate is limited before the row is
- * armed, and opened only after the row is disarmed. Each write is conditional on the row version that the
- * decision was based on. docs/design/standby.md shows why two homes can never both answer.
+ * The leader's side of one standby's gate: it arms, disarms and promotes the standby. An *armed* standby
+ * takes over by itself, and a *round* sends it one snapshot from the volumes' home.
+ *
+ * The home's *gate* (host/gates.ts) is *open*, or *limited*: it then blocks the containers' traffic when
+ * the lease runs out. At a shutdown it is *sealed*, and the home waits to send a last round. Each answer of
+ * the home has a *ticket* with its time, from which a lease counts.
+ *
+ * The gate is limited before the row is armed, and opened only after the row is disarmed. Each write is
+ * conditional on the row version that the decision was based on. docs/design/standby.md shows why two homes
+ * can never both answer.
  */
 export class Lease {
   readonly #id: string;
@@ -106,7 +112,9 @@ export class Lease {
   /** Commits the round, and renews the home's lease with it if the standby may be armed. */
   record(arrived: ArrivedRound, signal: AbortSignal): Promise<void> {
     const { homeId, names, ticket, missingImage } = arrived;
-    // Take `isLast` from the ticket only: a repeated snapshot may have been the last one before a reboot.
+    // `isLast` says that the copy has all writes, because the home is shutting down. Take it only from the
+    // new ticket: an unchanged snapshot is recorded again, and may still have the flag from before a
+    // reboot.
     const { isLast: _, ...snapshot } = arrived.copy;
     const copy = { ...snapshot, ...(ticket.isLast && { isLast: ticket.isLast }) };
     return this.#lock.use(signal, async () => {
@@ -120,7 +128,8 @@ export class Lease {
         this.#whyNotArmed(next, id => raft.reachable(id)) ??
         new Places(store.view, names).objection(copy.nodeId) ??
         missingImage;
-      // Ask the home even with a blocker. If it has died meanwhile, this throws and the row stays armed.
+      // A *blocker* is a reason not to arm. Even with one, ask the home before the commit: if it has died
+      // meanwhile, this throws, so the row stays armed and can still fail over.
       const order = blocker === null ? ({ action: "limit", ticket } as const) : undefined;
       const gate = await this.#ask(next, order, signal);
       const reason = blocker ?? gate.refusal;
@@ -155,7 +164,8 @@ export class Lease {
       const mayPromote = sinceMs >= promoteAfterMs(store.view, row);
       if (isGone(nodeOf(store.view, row.homeId))) {
         if (mayPromote) await this.#promote(row, signal);
-        // Probe early, so that the first attempt to promote does not depend on a single probe.
+        // The result is not needed yet, but `#isHostOn` remembers when it last reached the host. So the
+        // first attempt to promote does not depend on a single probe.
         else if (row.isArmed && sinceMs < PROMOTE_AFTER_MS) await this.#isHostOn(row, signal);
         return;
       }
@@ -227,7 +237,10 @@ export class Lease {
     if (gate.isLimited || row.isArmed) await this.#open(row, gate, null, signal);
   }
 
-  /** Disarms and opens the gate. It commits even if the row is not armed, to fence off an earlier leader. */
+  /**
+   * Disarms and opens the gate. It commits even if the row is not armed: that changes the row's version, so
+   * a write of an earlier leader that would arm it fails.
+   */
   async #open(
     row: Standby,
     { ticket }: GateReport,

@@ -17,6 +17,9 @@ import { type StandbyDeps, standbyRow } from "./lease.ts";
  * Cleans up after one standby, on the leader: the volumes on the old home of a failover, and the
  * snapshots on nodes that no longer hold the copy. Data is removed only if that is provably safe.
  * Otherwise it is kept as ordinary volumes under a new name.
+ *
+ * A *round* is a snapshot that the volumes' home has sent to the standby. `mayDestroy` gives a *permit* to
+ * replace data, and `fenced` makes a commit fail if the rows behind that permit have changed.
  */
 export class OldCopies {
   readonly #id: string;
@@ -145,7 +148,9 @@ export class OldCopies {
     const { rounds } = await this.#jobs.ask(nodeId, question, signal);
     const row = this.#row;
     const isInUse = nodeId === row.homeId || nodeId === row.copy?.nodeId;
-    // First judge by the cluster's state alone, and only then ask for the home's rounds.
+    // The rounds can go if the cluster's state shows that they were sent to this node, or if the home has
+    // one of them too. The first test needs no request, so it is tried first, with an empty list for the
+    // home.
     if (isInUse || mayDropRounds(store.view, row, { nodeId, rounds }, [])) return rounds;
     const home = isGone(nodeOf(store.view, row.homeId))
       ? null
@@ -211,7 +216,8 @@ export class OldCopies {
       const { copy, homeId } = this.#row;
       // The present copy and its home keep their rounds.
       if (copy !== null && (copy.nodeId === nodeId || homeId === nodeId)) continue;
-      // The commit proves that no later leader has recorded one of the listed rounds.
+      // This empty commit succeeds only if this manager is still the leader. So no later leader has
+      // recorded one of the listed rounds as the copy.
       await store.submit([patchOf("standbys", this.#row, {})], signal);
       if (rounds)
         await this.#jobs.run(nodeId, { action: "drop-rounds", standbyId, rounds }, signal);

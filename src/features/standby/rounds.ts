@@ -67,6 +67,10 @@ function homeIsBehind(): SwarmError {
  * Sends the *rounds* of one standby: snapshots that go from the volumes' home to another node. It runs on
  * the leader, which chooses that node, connects the two, and has `Lease` record the result. A round
  * contains only the changes since its *parent*, an earlier round that both nodes have.
+ *
+ * Rounds that build on each other form a *chain*. A node's *epoch* changes when it boots after a crash,
+ * which begins a new chain. Before each snapshot, the leader gets a *ticket* with the home's time. From
+ * that time counts the lease, for which the home may go on answering clients.
  */
 export class Rounds {
   readonly #id: string;
@@ -86,7 +90,7 @@ export class Rounds {
   #busyRounds = 0;
   /** The rounds that have stalled since the last good one. */
   #stalls = 0;
-  /** The bytes that the present step has sent. Null if it has sent no snapshot. */
+  /** The bytes that were sent since the last call of `intervalAfter`. Null if no snapshot was sent. */
   #sentBytes: number | null = null;
 
   constructor(id: string, deps: StandbyDeps & { readonly lease: Lease }) {
@@ -96,7 +100,7 @@ export class Rounds {
     this.#jobs = new NodeJobs({ ...deps, view: deps.store.view }, { awaitsLostNodes: false });
   }
 
-  /** The time from the start of a step to the next one. */
+  /** The time from the start of one regular round to the start of the next. */
   intervalAfter(tookMs: number): number {
     const intervalMs = roundInterval(tookMs, this.#sentBytes);
     this.#sentBytes = null;
@@ -219,7 +223,8 @@ export class Rounds {
     }
     const ticket = await lease.ticket(signal);
     const atMs = clock.nowMs();
-    // The lease tells the records of one snapshot apart by their times.
+    // `Lease` sees that a snapshot was recorded again only by its later `atMs`. If the clock has not
+    // advanced, as after it was set back, send a new snapshot instead.
     if (atMs <= copy.atMs) return false;
     const question = { kind: "pool", standbyId: this.#id, names: [] } as const;
     const [homePool, standbyPool] = await Promise.all([
@@ -328,8 +333,9 @@ export class Rounds {
   }
 
   /**
-   * Whether a full copy must replace a copy that differs. If the repair differs too, the next waits for
-   * a backoff. Changes are sent meanwhile, because such a copy may still be better than none.
+   * Whether to send a full copy, because a comparison has shown that the copy differs from its source. If
+   * the copy from such a repair differs too, the next repair waits for `RETRY_AFTER_MS`. Changes are sent
+   * meanwhile, because a damaged copy may still be better than none.
    */
   #needsRepair({ copy }: Standby): boolean {
     if (copy?.chain?.differs !== true) return false;

@@ -44,6 +44,9 @@ interface UpkeepDeps extends StandbyDeps {
  * Manages the life cycle of one standby on the leader: it moves the volumes into the pool, has `Rounds`
  * send their snapshots, and removes the standby when no service wants it. Before each round it makes sure
  * that the home still has its data, so that an empty or outdated home never overwrites the copy.
+ *
+ * The *pool* is a node's btrfs file system, which can take snapshots. A *round* sends one snapshot from the
+ * volumes' home to the standby's node.
  */
 export class Upkeep {
   readonly #id: string;
@@ -75,7 +78,8 @@ export class Upkeep {
     this.#wasUnwanted = state === "unwanted";
     if (mayBeBrief) return;
     if (state === "stale") return this.#old.removeAll(signal);
-    // The copy already has all writes. Another round could only find a reason to disarm.
+    // The home has sent its last round at a shutdown, so the copy has all writes. Another round could only
+    // disarm the standby, and so prevent the failover.
     if (hasAllWrites(row)) return;
     const home = nodeOf(store.view, row.homeId);
     const moves = names.flatMap(name => moveOf(store.view, name) ?? []);
@@ -144,7 +148,15 @@ export class Upkeep {
     return standbyRow(this.#deps, this.#id);
   }
 
-  /** The standby's purpose. If only some of its volumes are unused, it becomes `unwanted` after a while. */
+  /**
+   * What the standby is for now:
+   * - `wanted`: services ask for it.
+   * - `unused`: its services were removed, and may return. If only some were, it is `unwanted` after a
+   *   while.
+   * - `unwanted`: its services no longer ask for it.
+   * - `merged`: its volumes belong to another standby now.
+   * - `stale`: its volumes were removed, or have another home.
+   */
   #purpose(): Purpose {
     const { store, clock } = this.#deps;
     const purpose = purposeOf(store.view, this.#row);
@@ -213,7 +225,8 @@ export class Upkeep {
    */
   async #protectCopy(missing: string | null, isOlder: boolean, signal: AbortSignal): Promise<void> {
     const { copy, homeId, names, isHomeEmpty = false, isHomeOlder = false } = this.#row;
-    // Stop the services only if the user has a choice, which needs the standby's node to be up.
+    // If the home has older data, its services stop (`isHomeOlder`) until the user chooses between it and
+    // the copy. That wait begins only while the standby's node is up, because otherwise there is no choice.
     const mustWait =
       isOlder && (isHomeOlder || !isGone(nodeOf(this.#deps.store.view, copy?.nodeId ?? "")));
     const keep = `swarmd volume use ${hostOf(this.#deps.store.view, homeId)}/${names[0]}`;
@@ -283,7 +296,8 @@ export class Upkeep {
     const question = { kind: "pool", standbyId, names: this.#row.names } as const;
     const { rounds, lack: whyNoData } = await this.#jobs.ask(homeId, question, signal);
     if (rounds.length === 0 || whyNoData !== "") return;
-    // The commit proves that no later leader has recorded one of them as the copy.
+    // Record first that the home will lack the copy's round, so that this is not mistaken for an older
+    // disk. The commit also proves that no later leader has recorded one of these rounds as the copy.
     await this.#deps.lease.write(detached, signal);
     if (this.#row.homeId === homeId && this.#isPinningHome())
       await this.#jobs.run(homeId, { action: "drop-rounds", standbyId, rounds }, signal);

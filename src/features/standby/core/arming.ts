@@ -68,7 +68,10 @@ export interface ArmingFacts {
   readonly votes: (raftId: number) => boolean;
 }
 
-/** The time from the last round to a promotion. With several services, the longest setting wins. */
+/**
+ * The time from the last round to a promotion. With several services, the longest setting wins. A home that
+ * has shut down cleanly (`hasAllWrites`) gets longer, because it may only be rebooting.
+ */
 export function promoteAfterMs(view: StateView, row: Standby): number {
   const users = row.names.flatMap(name => usersOf(view, name));
   return Math.max(
@@ -86,7 +89,8 @@ export function whyNotIntended(
   if (hasFewManagers(view)) return FEW_MANAGERS;
   if (row && promoteAfterMs(view, row) === Number.POSITIVE_INFINITY)
     return `${FAILOVER_LABEL} is never`;
-  // A failover after a clean shutdown has lost nothing, and needs no rest.
+  // After a failover the standby *rests*: it stays unarmed for `REST_AFTER_FAILOVER_MS`. That does not
+  // apply if the failover followed a clean shutdown, and so has lost nothing.
   const isResting =
     row?.failover &&
     !row.failover.isLossless &&
@@ -109,8 +113,9 @@ export function whyNotArmed(
     return "its standby is down: start that host, or add one that can run the services";
   if (standbyNode?.spec.Availability !== "active")
     return "its standby takes no tasks: make that node active, or add another";
-  // The Engine may still start a container after its node has stopped waiting for the start. A starting
-  // task that has a process does not count: it only waits for its checks, which can take minutes.
+  // A container that starts now would have no gate. The home cannot rule that out alone, because its Engine
+  // may still start one after the daemon has stopped waiting. A starting task with a process (`pid`) does
+  // not count: it only waits for its checks, which can take minutes.
   const tasks = tasksMounting(view, row.homeId, row.names);
   if (tasks.some(({ status }) => status.state === "starting" && status.pid === 0)) return STARTING;
   return mismatchOf(view, row) ?? (row.copy && whyUnreliable(row.copy));

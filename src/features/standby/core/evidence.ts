@@ -52,7 +52,7 @@ export interface RoundFacts {
 export function chainOf(before: StandbyCopy | null, next: RoundFacts): CopyChain | undefined {
   // COMPAT(0.4): nodes of that release have no epoch, and cannot compare.
   if (next.epochs.includes("")) return undefined;
-  // Sorted, because a move swaps the roles of the two nodes.
+  // The epochs are sorted, so that the chain continues when a move swaps the roles of the two nodes.
   const epochs = next.epochs.toSorted().join();
   const buildsOn = before?.nodeId === next.nodeId && before.round === next.parent;
   return buildsOn && before.chain?.epochs === epochs ? before.chain : { id: next.round, epochs };
@@ -91,7 +91,8 @@ export interface Comparison {
 }
 
 export function compare(original: Reading, copy: Reading): Comparison {
-  // Do not mark the copy as different: with an unreadable original, it may be the only good data.
+  // Do not mark the copy as different, because it would then be replaced. With an unreadable original, it
+  // may be the only good data.
   if (original.state !== "done") {
     const failure = `the original on ${original.host} cannot be read: ${original.error}`;
     return { failure, differs: false };

@@ -32,7 +32,8 @@ export class Places {
 
   constructor(view: StateView, names: readonly string[]) {
     this.#view = view;
-    // Only the users of these volumes count, and not the users of their other volumes.
+    // The *users* are the services that mount these volumes. `() => false` keeps their other volumes, and
+    // the users of those, out of the group.
     const group = groupOf(view, names, () => false);
     this.#demand = demandOfUsers(group);
     this.#spread = group.users.flatMap(({ service }) =>
@@ -41,7 +42,9 @@ export class Places {
     this.#cluster.reset();
     this.#cluster.read(view, Number.POSITIVE_INFINITY);
     const [own] = standbysOf(view, names);
-    // Standbys of the same home fail over together, so reserve room for those with a lower id.
+    // If the home is lost, all its standbys fail over at once, and their services compete for CPU and
+    // memory. So first reserve what the other armed standbys need. Only those with a lower id count, so
+    // that two standbys do not push each other off a node.
     for (const row of view.table("standbys").unordered()) {
       if (row.isArmed && row.copy !== null && row.homeId === own?.homeId && row.id < own.id)
         holdRoom(this.#cluster, comingTo(view, row.copy.nodeId, row));
@@ -85,7 +88,10 @@ export class Places {
     );
   }
 
-  /** Whether the copy's host is down or rebooting, and a whole copy to another host would be premature. */
+  /**
+   * Whether to wait for the host that has the copy, because it is down or rebooting and the copy is still
+   * recent. Any other host would need a full copy.
+   */
   isAwaited({ nodeId, atMs }: StandbyCopy, nowMs: number): boolean {
     const node = nodeOf(this.#view, nodeId);
     return (

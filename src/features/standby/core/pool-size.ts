@@ -71,12 +71,19 @@ export function exitRoomOf(space: PoolSpace): number {
   return Math.max(0, space.diskFree + cut - SPARE_BYTES);
 }
 
-/** The room below which no copy is accepted. Below twice as much, each copy may grow only by its share. */
+/**
+ * The room below which no copy is accepted. While the room is less than twice this floor, host/arrivals.ts
+ * limits how much each copy may grow.
+ */
 export function floorOf(diskTotal: number): number {
   return shareOf(diskTotal, FLOOR);
 }
 
-/** The free space that the pool should have. When room is short, the rest of the disk gets half of it. */
+/**
+ * The free space that the pool should have: the incoming data, plus the reserve or the expected burst,
+ * whichever is larger. When room is short, the reserve takes at most half of it, so that other files on the
+ * disk can still grow.
+ */
 export function wantedFree(space: PoolSpace, demand: PoolDemand): number {
   const rest = Math.max(0, freeOf(space) + space.diskFree - SPARE_BYTES - demand.incoming);
   const usual = demand.isLive ? shareOf(rest, RESERVE) : COPIES_RESERVE_BYTES;
@@ -85,8 +92,8 @@ export function wantedFree(space: PoolSpace, demand: PoolDemand): number {
 }
 
 /**
- * How long the first write into an idle pool may go unnoticed. It is longer with more free space, and
- * longest without live volumes, because copies wait for the pool to grow.
+ * How long the next size check of an idle pool may wait. More free space lasts longer if a program starts
+ * to write. A pool with only copies can wait longest, because copies wait for the pool to grow.
  */
 export function safeForMs(free: number, isLive: boolean): number {
   const ms = isLive ? SIZE_CHECK_MS * Math.max(1, free / RESERVE.min) : MS_PER_S;
@@ -115,7 +122,8 @@ export function cutOf(space: PoolSpace, demand: PoolDemand): number {
  */
 export function mayGoOnShrinking(space: PoolSpace, demand: PoolDemand, incoming: number): boolean {
   const forMetadata = Math.max(0, space.unallocated) + space.metadataGaps;
-  // Stop only if the pool can grow. On a full disk, only the compaction can make room for metadata.
+  // If metadata is running out of space, stop shrinking so that the pool can grow. On a full disk it
+  // cannot, so the shrink continues: its compaction is then the only way to make room for metadata.
   const mustGrow = forMetadata < STEP_BYTES / 2 && growthOf(space, demand) > 0;
   return freeOf(space) >= incoming + wantedFree(space, demand) / 4 && !mustGrow;
 }

@@ -14,10 +14,13 @@ import type { PoolSizer } from "./pool-sizer.ts";
 const PORTION_BYTES = 4 * MIB;
 /** The part of the free space above the floor that one copy may take when space gets short. */
 const SHARE = 1 / 4;
-/** For this long after a round ran out of room, each round of its standby may bring only one portion. */
+/**
+ * After a round has run out of room half-way, its standby *rests* for this long: its rounds are cut off
+ * after one portion, so that a large transfer is not wasted again and again.
+ */
 const REST_MS = 2 * MS_PER_MINUTE;
 
-/** A round that another node is sending to this one. */
+/** A *round*, which is a snapshot of volumes, that another node is sending to this one. */
 export interface Arrival {
   readonly standbyId: string;
   /** The folder with the standby's complete snapshots. */
@@ -126,8 +129,9 @@ export class Arrivals {
   }
 
   /**
-   * Drops the share if there is room again. Otherwise corrects `grown`, an overestimate, by measuring the
-   * copy before that estimate could stop a round.
+   * Runs before each round, and drops the share if there is room again. Otherwise it corrects `grown`,
+   * which also counts bytes that only replaced older data. It measures the copy when half of the share
+   * seems used, so that the overestimate stops no round.
    */
   async #reviewShare({ standbyId, dir }: Arrival, signal: AbortSignal): Promise<void> {
     const space = await this.#deps.sizer.measure();

@@ -21,7 +21,10 @@ import type { GateRules, Writer } from "./gates.ts";
  * which drops the container's output after a certain time, even if the daemon has died.
  */
 export class KernelGateRules implements GateRules {
-  /** A directory with an empty file for each volume whose gate is limited. Removing a file needs no space. */
+  /**
+   * A directory with an empty file for each volume whose gate is *limited*, which means that it closes at a
+   * set time. Opening a gate only removes a file, and so works on a full disk too.
+   */
   readonly #dir: string;
   readonly #deps: { readonly engine: Engine; readonly clock: Clock };
 
@@ -64,7 +67,8 @@ export class KernelGateRules implements GateRules {
 
   async #scriptUntil(untilMs: number, signal: AbortSignal): Promise<string> {
     const { clock } = this.#deps;
-    // Read the kernel's time first, so that any delay from here on can only shorten the lease.
+    // The gate closes at the kernel's time of day plus the time that is left. Read the time of day first,
+    // so that any delay from here on makes the gate close earlier, and never later.
     const kernelMs = kernelTimeOf(await outputOf(["date", "+%s"], signal), clock.nowMs());
     return gateScript(kernelMs, untilMs - clock.monoMs());
   }
@@ -82,8 +86,9 @@ export class KernelGateRules implements GateRules {
 }
 
 /**
- * Runs the script in the writer's network namespace. The namespace is opened first and checked
- * afterwards, because a gate in the host's own namespace would cut the host off.
+ * Runs the script in the network namespace of the *writer*, a container that mounts the volumes. Its pid
+ * may have been reused, and a gate in the host's own namespace would cut the host off. So the namespace is
+ * opened first, and the checks then apply to what was opened.
  */
 async function applyIn({ id, pid }: Writer, script: string, signal: AbortSignal): Promise<void> {
   const namespace = await orMissing(open(`/proc/${pid}/ns/net`), ["ENOENT", "ESRCH"]);

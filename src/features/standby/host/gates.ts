@@ -25,7 +25,10 @@ const OPEN_WAIT_MS = 10_000;
 const FORGOTTEN_MS = 2 * LEASE_MS;
 /** How long a shutdown waits for the last rounds. The node may first need a new session. */
 const LAST_ROUND_WAIT_MS = 60_000;
-/** How long a leader's request for a last round stays valid. That is longer than an election. */
+/**
+ * How long a leader's request for a *last round* stays valid, which is longer than an election. A last
+ * round is the snapshot that the home sends while its host shuts down.
+ */
 const ASKED_MS = 8_000;
 const SHUTS_DOWN = "its host shuts down";
 
@@ -69,15 +72,18 @@ interface Gate {
 
 /**
  * The gates of the volumes whose home is this node (docs/design/standby.md). A gate keeps a home that is
- * cut off from answering clients after its standby has taken over. It has three states:
+ * cut off from answering clients after its standby has taken over. A standby is *armed* if it may take over
+ * by itself, and a *round* sends it one snapshot. A gate has three states:
  *
  * - *open*: nothing is blocked, and the standby is not armed. Containers start only in this state.
  * - *limited*: the traffic of the *writers* (the containers that mount the volumes) is blocked as soon as
- *   the lease runs out. Each recorded round renews it. The standby may be armed only in this state.
+ *   the *lease* of `LEASE_MS` runs out. Each round that the leader has recorded renews the lease. The
+ *   standby may be armed only in this state.
  * - *sealed*: closed permanently at a shutdown, so that the last round has all acknowledged writes.
  *
- * Each answer to the leader has a *ticket* with this node's time, which the leader returns with its next
- * order. A lease counts from the ticket's time, so a delayed order cannot extend it.
+ * The leader's orders are `limit`, `renew` and `open`. Each answer to the leader has a *ticket* with this
+ * node's time, which the leader returns with its next order. A lease counts from the ticket's time, so a
+ * delayed order cannot extend it.
  */
 export class Gates {
   readonly #process: string;
@@ -190,8 +196,9 @@ export class Gates {
   }
 
   /**
-   * Forgets stale requests for a last round. Those of limited gates are kept longer, because an armed
-   * standby fails over even if the load of a shutdown has cost its home the session.
+   * Forgets stale requests for a last round. Those of limited gates are kept longer: a host that shuts down
+   * can be too busy to keep its session with the leader, but its armed standby will fail over all the same,
+   * and needs the last writes.
    */
   #forgetUnasked(): void {
     for (const [key, { names, atMs }] of this.#asked) {
@@ -314,8 +321,8 @@ export class Gates {
       for (const gate of gates) gate.untilMs = untilMs;
       return null;
     }
-    // The order is `open`. Refuse a stale one: the commit behind it may be older than a commit that has
-    // armed the standby.
+    // The order is `open`, which the leader sends after it has committed "not armed". Refuse it if a
+    // `limit` has come since its ticket, because the standby may have been armed again after that commit.
     if (gates.some(({ limits }) => limits > ticket.limits)) return "the gate was limited meanwhile";
     await rules.set(isKnown ? known : await this.#writersOf(names, signal), null, signal);
     await rules.save(names, false);

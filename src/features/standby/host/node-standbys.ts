@@ -41,6 +41,10 @@ export interface NodeStandbysDeps extends Omit<PoolingDeps, "pool">, PoolDeps {
 /**
  * Everything that a node does for standbys, both as a home and as the holder of a copy. It connects the
  * parts in this directory to the leader's requests and to the node's tasks (docs/design/standby.md).
+ *
+ * A *round* is a snapshot that the home sends to the standby. Snapshots need the volumes in the *pool*, a
+ * btrfs file system (pool.ts). A *gate* silences the containers of a home that is cut off (gates.ts). The
+ * *epoch* is an id that changes when the host boots after a crash.
  */
 export class NodeStandbys implements PoolWorker, TaskStandbys {
   readonly answers: Answerers<"gate" | "pool" | "round-digest">;
@@ -229,6 +233,8 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
     const omitted = canSend ? ((await omittedFrom(volumes, signal)) ?? "") : "";
     const pooled = pooledPart(volumes);
     const subvolume = whyNoData === "" && pooled === "all" ? subvolumeOf(volumes) : undefined;
+    // `since` is the id of a round. If nothing was written after it, the leader need not have a new one
+    // sent.
     const isUnchanged =
       since !== undefined &&
       subvolume !== undefined &&
@@ -241,6 +247,7 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
   async #enterPool(names: readonly string[], ownId: string, signal: AbortSignal): Promise<boolean> {
     const { engine, ids, clock, logger, perform } = this.#deps;
     const strays = straysOf(await placesOf(this.#deps, names, signal));
+    // The *strays* are the volumes that are not yet in the subvolume that the group shares in the pool.
     if (strays.length === 0 || this.#failedEntries.has(strays.join())) return false;
     const filters = { volume: [...strays], status: ["created", "running", "paused", "restarting"] };
     const users = await engine.docker(signal).listContainers({ all: true, filters });

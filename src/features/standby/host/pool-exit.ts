@@ -77,6 +77,8 @@ export class PoolExit {
       if (volume === undefined) continue;
       if (labels[CLUSTER_LABEL] === undefined)
         throw refusal(volumes, `container ${name} uses ${volume.name}: stop it first`);
+      // The container is a task. It may have writes that its standby lacks, so only `--force` lets it
+      // leave.
       if (!force) throw wouldFailOver(volume.name);
     }
     let bytes = 0;

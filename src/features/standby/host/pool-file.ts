@@ -12,7 +12,10 @@ import { type PoolSpace, SMALLEST_BYTES, SPARE_BYTES } from "../core/pool-size.t
 const BLOCK_BYTES = 512;
 /** btrfs never uses the start of a device. */
 const HEAD_BYTES = MIB;
-/** `skip_balance` keeps a balance that a power cut has interrupted from resuming unwatched. */
+/**
+ * A *balance* is how btrfs compacts its data. `skip_balance` keeps one that a power cut has interrupted
+ * from resuming at the mount, when nothing watches the free space.
+ */
 const MOUNT_OPTIONS = "loop,noatime,nodiscard,skip_balance";
 /** The btrfs counters that a write passes through: space is promised, then reserved, then used. */
 const DATA_COUNTERS = ["data/bytes_may_use", "data/bytes_reserved", "data/bytes_used"];
@@ -56,8 +59,9 @@ export async function mountPoolFile(
 }
 
 /**
- * Measures and resizes a pool that is mounted. At every moment, the file on the disk is at least as large
- * as the file system in it. The caller makes one change at a time.
+ * Measures and resizes a mounted *pool*, a btrfs file system in a file on a loop device. At every moment,
+ * the file on the disk is at least as large as the file system in it. The caller makes one change at a
+ * time.
  */
 export class PoolFile {
   readonly paths: PoolPaths;
@@ -150,7 +154,10 @@ export class PoolFile {
     return run(["btrfs", "filesystem", "sync", this.paths.mount], signal);
   }
 
-  /** Moves the content of the chunks that are used to at most this percentage into the gaps of others. */
+  /**
+   * btrfs allocates space in large *chunks*. This frees the chunks that are used to at most this
+   * percentage, by moving their content into the unused parts of others.
+   */
   compact(kind: "data" | "metadata", percent: number, signal: AbortSignal): Promise<void> {
     const filter = `${kind === "data" ? "-d" : "-m"}usage=${percent}`;
     return run(["btrfs", "balance", "start", filter, this.paths.mount], signal);

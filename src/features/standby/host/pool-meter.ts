@@ -28,7 +28,10 @@ const STEP_OF_DISK = 0.01;
 const PAUSE_FACTOR = 10;
 const ROUNDS_PREFIX = "rounds-";
 
-/** Tells the leader how large the pool of this node is, and what fills it. */
+/**
+ * Tells the leader how large the pool of this node is, and what fills it. The *pool* is the btrfs file
+ * system for standbys, and its *room* is its free space plus what it could gain by growing.
+ */
 export class PoolMeter {
   readonly #deps: PoolDeps & { readonly pool: Pool };
   #volumes: readonly string[] = [];

@@ -20,7 +20,10 @@ import {
 } from "../core/pool-size.ts";
 import { noRoom, type PoolFile } from "./pool-file.ts";
 
-/** The window for measuring a burst. Programs are expected to write twice that amount next. */
+/**
+ * A *burst* is what programs are expected to write next: twice as much as in the last period of this
+ * length.
+ */
 const BURST_MS = 2 * MS_PER_S;
 /** The pool keeps a surplus this long, because snapshots and logs come and go. */
 const SURPLUS_KEPT_MS = MS_PER_MINUTE;
@@ -66,11 +69,17 @@ export class PoolSizer {
   fullAtMs = Number.NEGATIVE_INFINITY;
   readonly #deps: PoolSizerDeps;
   readonly #lock = new Semaphore({ slots: 1 });
-  /** Caps on the reserve, one for each operation that needs the space on the disk instead. */
+  /**
+   * Caps on the *reserve*, the free space that the pool keeps. There is one for each operation that needs
+   * that space on the disk instead.
+   */
   readonly #reserveLimits = new Set<{ readonly bytes: number }>();
   /** The pool's use at the last checks, from which a burst is estimated. */
   #recent: readonly { readonly atMs: number; readonly used: number }[] = [];
-  /** The sum of all reservations. Such data waits for the growth, so it is not part of a burst. */
+  /**
+   * All bytes that were ever passed to `reserve`. They are subtracted from the pool's use, so that they do
+   * not look like a burst: their writer has already waited for the pool to grow.
+   */
   #reserved = 0;
   #shrinking: Shrinking | null = null;
   /** The size to which btrfs is shrinking. It allocates nothing past that, but still reports the old size. */
@@ -88,7 +97,10 @@ export class PoolSizer {
     this.#deps = deps;
   }
 
-  /** How long a write may go unnoticed. While the pool shrinks, its last free space does not count. */
+  /**
+   * How long the next `check` of an idle pool may wait. During a shrink `#free` is outdated, so the pool is
+   * treated as having no free space.
+   */
   get safeForMs(): number {
     return safeForMs(this.#shrinking === null ? this.#free : 0, this.isLive);
   }
@@ -216,7 +228,8 @@ export class PoolSizer {
     if (!this.#hasSurplus(space)) this.#surplusSinceMs = null;
     else this.#surplusSinceMs ??= nowMs;
     if (this.#surplusSinceMs === null || this.#sends > 0 || nowMs < this.#retryAtMs) return false;
-    // The compaction backoff does not delay a plain cut, because btrfs frees deleted blocks late.
+    // After a compaction that has left gaps, wait before the next one. But shrink if there is something to
+    // cut off without compacting, as when btrfs has only now freed deleted blocks.
     if (nowMs < this.#compactAtMs && cutOf(space, this.#demand()) === 0) return false;
     const isDiskShort = space.diskFree - SPARE_BYTES < freeOf(space) / 2;
     const keptMs = isDiskShort ? SURPLUS_KEPT_BRIEFLY_MS : SURPLUS_KEPT_MS;

@@ -34,7 +34,10 @@ import { PoolRest } from "./pool-rest.ts";
 import { PoolSizer } from "./pool-sizer.ts";
 
 const CHECK_MS = 1_000;
-/** A resting pool is checked too: its disk may fill up, and fstrim may make holes in its file. */
+/**
+ * A pool *rests* while nothing is written to it, and is then checked less often. It still needs checks: its
+ * disk may fill up, and fstrim may make holes in its file.
+ */
 const RESTING_SIZE_CHECK_MS = 2_000;
 const RESTING_CHECK_MS = 4_000;
 const STAGE_PREFIX = "swarmd-stage-";
@@ -62,7 +65,10 @@ export interface PooledVolume {
   readonly place: PoolPlace;
 }
 
-/** The Engine's volumes that link into the pool, by name. Stages are left out. */
+/**
+ * The Engine's volumes that link into the pool, sorted by name. *Stages*, the temporary volumes of a copy
+ * in progress, are left out.
+ */
 export async function pooledVolumes(
   engine: Engine,
   signal: AbortSignal,
@@ -150,9 +156,9 @@ export class Pool {
   }
 
   /**
-   * Takes a snapshot of the subvolume, for one backup at a time. The caller removes it; failing that,
-   * the next daemon does, unless it is held for upload. The path is always the same, because restic
-   * finds the previous backup by path.
+   * Takes a snapshot of the subvolume, for one backup at a time. The caller removes it; failing that, the
+   * next daemon does, unless it is held for upload. The path is always the same, because restic finds the
+   * previous backup by path. With `around`, the caller can pause containers while the snapshot is taken.
    */
   async snapshotForBackup(
     subvolume: string,

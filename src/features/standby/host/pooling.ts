@@ -114,7 +114,9 @@ export class Pooling {
     await pool.find(signal);
     if (await this.#stages.exists(stageId, name, signal)) return;
     await pool.use(async (mount, { sizer }) => {
-      // Prefer a new subvolume, so that the snapshots of the present data do not include the stage.
+      // `staying` are the volumes of the group that keep their data. If one of them is in the pool, the
+      // stage must share its subvolume. Otherwise it gets a new one, so that snapshots of the present data
+      // do not include it.
       const own = join(mount, `data-${hashOf(`${stageId} ${group}`).slice(0, HASH_CHARS)}`);
       const subvolume = subvolumeOf(await placesOf(this.#deps, staying, signal)) ?? own;
       await ensureSubvolume(subvolume, signal);
@@ -136,7 +138,8 @@ export class Pooling {
     const { engine, pool } = this.#deps;
     let bytes = 0;
     for (const name of names) {
-      // Count only empty stages. An earlier round has filled the others, and the tasks may be waiting.
+      // Only empty stages need space: an earlier pass has filled the others. Measuring those again would
+      // delay the last pass, for which the tasks have stopped.
       if (await isEmptyFolder(await this.#stages.open(job.stageId, name, signal)))
         bytes += await bytesOf(await folderOf(engine, name, signal), signal);
     }
@@ -153,7 +156,9 @@ export class Pooling {
         const to = await this.#stages.open(stageId, name, signal);
         const copy = { from, to, runDir: this.#runDir };
         if (!isLast || (await isEmptyFolder(to))) await copyFolder(copy, "any", signal);
-        // `finishCopy` needs no `prepareNextRound` after the first copy above, which ran without any writer.
+        // An early pass ends with `prepareNextRound`, which makes the next pass copy again the files that
+        // were written meanwhile. If the last pass is also the first, its `copyFolder` ran without writers,
+        // and needs no such step.
         if (!isLast) await prepareNextRound(to, flushedAtMs, signal);
         else await finishCopy(copy, flushedAtMs, signal);
         if (isLast) await copyManifest(from, to);

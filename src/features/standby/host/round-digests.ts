@@ -6,6 +6,7 @@ import { MS_PER_MINUTE } from "../../../base/units.ts";
 import type { Question } from "../../../model/node/questions.ts";
 import type { Digest, DigestReport } from "../../../model/node/standby-work.ts";
 
+/** A request waits this long for the digest, and is otherwise answered with `running`. */
 const REPORT_AFTER_MS = 1_000;
 /** A digest is dropped after this long without a request: the leader has changed or does not need it. */
 const FORGET_MS = 2 * MS_PER_MINUTE;
@@ -29,8 +30,9 @@ interface Run {
 }
 
 /**
- * Computes the digest of one round per standby in the background, for the leader's `Comparisons`. The
- * leader polls for the result, and the work is canceled if it stops asking.
+ * Computes the digest of one *round* (a snapshot of the volumes) per standby in the background. The
+ * leader's `Comparisons` compares the digests of the home and the standby. It polls for the result, and the
+ * work is canceled if it stops asking.
  */
 export class RoundDigests {
   readonly #deps: RoundDigestsDeps;

@@ -82,7 +82,8 @@ export class Snapshots {
   /** Removes these rounds and all incomplete ones, except a round whose digest is being computed. */
   async drop(standbyId: string, rounds: readonly string[], signal: AbortSignal): Promise<void> {
     const all = await this.#all(standbyId, signal);
-    // Cancel the digest if all rounds are dropped, because no later call would remove the skipped round.
+    // The loop below skips a round whose digest is being computed, and leaves it to a later call. If all
+    // rounds are dropped, no later call comes, so cancel the digest instead.
     if ((await this.list(standbyId, signal)).every(round => rounds.includes(round)))
       this.digests.cancel(standbyId);
     for (const [round, path] of all) {
@@ -96,7 +97,9 @@ export class Snapshots {
     return this.#deps.pool.use(async (mount, { sizer, arrivals }) => {
       const dir = roundsIn(mount, job.standbyId);
       if ((await orMissing(stat(dir))) === null) await btrfs(["subvolume", "create", dir], signal);
-      // Remove what failed rounds have left. A home has the data itself, so it needs only possible parents.
+      // Remove what failed rounds have left. A standby keeps all complete rounds. A home has the data
+      // itself, so it keeps only the parent (the round whose changes are sent now), the round that the
+      // leader has recorded, and one whose digest is being computed.
       for (const [round, path] of await this.#all(job.standbyId, signal)) {
         const isNeeded =
           job.action === "send-round"
@@ -116,7 +119,10 @@ export class Snapshots {
     }, signal);
   }
 
-  /** Installs a writable clone of a round as volumes. The round is unchanged, so a failure can be retried. */
+  /**
+   * Installs a writable clone of a round as volumes, by way of *stages* (temporary volumes). The round is
+   * unchanged, so a failure can be retried.
+   */
   async promote(job: PromoteJob, signal: AbortSignal): Promise<void> {
     const { pool, ids } = this.#deps;
     const { stageId, standbyId } = job;

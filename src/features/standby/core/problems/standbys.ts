@@ -27,7 +27,13 @@ const COMMON = { kind: "standby", command: "swarmd volume ls", link: "#/storage"
 
 type Finding = Pick<Problem, "level" | "text" | "detail"> & Partial<Problem>;
 
-/** What `swarmd status` says about each standby: whether it can fail over, and a failed verification. */
+/**
+ * What `swarmd status` says about each standby: whether it can fail over, and a failed verification.
+ *
+ * A standby is a copy of volumes on another node than their *home*. If it is *armed*, it takes over by
+ * itself when the home is lost. The home's *gate* then blocks its containers' traffic unless the leader
+ * keeps renewing it.
+ */
 export function standbyProblems(
   view: StateView,
   nowMs: number,
@@ -80,6 +86,7 @@ function copyFinding(view: StateView, row: Standby, nowMs: number): Finding | nu
       command: `swarmd volume use --force ${copy.hostname}/${row.names[0]}`,
     };
   }
+  // `hasLapsed`: the standby was unarmed for most of the recent time, although it may be armed now.
   if (hasLapsed) {
     const minutes = LAPSE_WINDOW_MS / MS_PER_MINUTE;
     return {
@@ -97,7 +104,8 @@ function copyFinding(view: StateView, row: Standby, nowMs: number): Finding | nu
   const isSerious = ageMs > BEHIND_MS || copy.omitted !== undefined;
   // Its services were removed, so there is nothing to fail over.
   if (!isSerious && purposeOf(view, row).state === "unused") return null;
-  // After a colon, the age of a fresh copy would read like the reason.
+  // The text uses a colon only for an old copy. A fresh copy's age after a colon would read like the reason
+  // why it cannot fail over, so it follows "although".
   const text = `${name} cannot fail over by itself${ageMs > BEHIND_MS ? ":" : ", although"} ${where}`;
   return { level: isSerious ? "warning" : "note", text, detail: copy.omitted ?? reason };
 }
