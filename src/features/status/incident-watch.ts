@@ -35,7 +35,10 @@ export interface IncidentWatchDeps extends DutyDeps {
   readonly carrier: QuestionCarrier;
 }
 
-/** Finds the incidents of the cluster, and sends them to each manager to store. Runs on the leader. */
+/**
+ * Finds the *incidents* of the cluster, which are events with a start and an end, such as a problem or a
+ * release. It sends them to each manager to store in its history. Runs on the leader.
+ */
 export class IncidentWatch {
   readonly #deps: IncidentWatchDeps;
   readonly #journal: IncidentJournal;
@@ -76,6 +79,7 @@ export class IncidentWatch {
     }
   }
 
+  /** Records the time without a leader before this one, unless it was short. Nobody could record it then. */
   #noteElection(): void {
     const { leaderlessMs, clock } = this.#deps;
     if (leaderlessMs < ROUND_MS || !Number.isFinite(leaderlessMs)) return;
@@ -105,6 +109,7 @@ export class IncidentWatch {
     this.#problems = [...problems.map(ofProblem), ...siteOutages(sites, store.view)];
   }
 
+  /** Tells the journal that the last problems found still exist. One that is no longer among them ends. */
   #noteProblems(): void {
     const nowMs = this.#deps.clock.nowMs();
     for (const problem of this.#problems) {

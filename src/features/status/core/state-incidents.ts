@@ -68,7 +68,10 @@ export function siteOutages(sites: readonly SiteView[], view: StateView): readon
   );
 }
 
-/** Whether the site starts for the first time, or its visitors only wait for a replacement. */
+/**
+ * Whether the site starts for the first time, or the reverse proxy holds its visitors' requests until a
+ * replacement task is ready (`clientWait`).
+ */
 function isRoutineStart(tasks: readonly Task[]): boolean {
   const isAlive = (task: Task): boolean =>
     isWanted(task.desiredState) && !isTerminal(task.status.state);

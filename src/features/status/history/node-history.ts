@@ -96,8 +96,8 @@ export class NodeHistory {
       (await this.#readFigures({ ...hour, subjects: "", of: "" }, signal)).subjects;
     for (const subject of await this.#orNothing(past, signal)) this.#unusual.learn(subject);
     for (;;) {
-      // Sleeps until the next full minute. The extra second skips a minute that an early timer has just
-      // recorded.
+      // Sleeps until the next full minute, but for at least a second. A timer that fired slightly early
+      // would otherwise record the same minute twice.
       await sleep(
         clock,
         MS_PER_MINUTE + MS_PER_S - ((clock.nowMs() + MS_PER_S) % MS_PER_MINUTE),
@@ -114,8 +114,9 @@ export class NodeHistory {
     const sinceMs = untilMs - MS_PER_MINUTE;
     const parts = await Promise.all(sources.map(source => this.#orNothing(source, signal)));
     const all = parts.flat();
-    // If subjects are cut, drops the proxy's row too, so that omitted sites show a gap instead of
-    // seeming idle.
+    // A minute has room for only `SUBJECTS_MAX` subjects (sites, services and the host). The row `proxy`
+    // means that sites without a row had no requests. So it is dropped if subjects are left out, and those
+    // sites show a gap instead of seeming idle.
     this.last =
       all.length > SUBJECTS_MAX
         ? all.filter(({ kind }) => kind !== "proxy").slice(0, SUBJECTS_MAX)
@@ -184,7 +185,8 @@ export class NodeHistory {
   async #readFigures(question: FiguresQuestion, signal: AbortSignal): Promise<FiguresPage> {
     const reader = new PageReader(question);
     const until = new Date(question.untilMs + RUN_MS).toISOString();
-    // Starts early, because a line may use subjects that were defined up to `RUN_MS` before it.
+    // Lines name their subjects by numbers, which an earlier line defines, at most `RUN_MS` before. So the
+    // reading starts that much earlier.
     const sinceMs = question.sinceMs - RUN_MS;
     const prefix = prefixFor(question);
     for await (const lines of this.#figures.read(sinceMs, () => until, signal, prefix)) {

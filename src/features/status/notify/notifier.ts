@@ -62,7 +62,10 @@ export class Notifier {
   readonly #deliveries = new Map<string, Delivery>();
   /** The current problems that have lasted long enough to be sent. */
   #lasting: readonly Problem[] = [];
-  /** What the receivers knew in the last round. */
+  /**
+   * The problems that receivers had been *told* of, as of the last round. Each receiver's row lists in
+   * `told` the problems that were sent to it and not yet resolved.
+   */
   #told: readonly ToldProblem[] = [];
   #roundDueMs = Number.NEGATIVE_INFINITY;
   #traffic: TrafficBySite = new Map();
@@ -143,8 +146,8 @@ export class Notifier {
     const hidden = told.filter(problem =>
       mayLastUnlisted({ ...facts, view: store.view, listed, traffic: this.#traffic }, problem),
     );
-    // A quorum problem that another manager has just recorded counts as present, so its quiet time begins
-    // now.
+    // While there was no leader, another manager may have sent that problem, and has only now recorded it.
+    // Count it as present once, so that the damper's wait before "Resolved" begins now.
     const recorded = unknownTo(this.#told, told).filter(({ kind }) => kind === "quorum");
     this.#told = told;
     this.#damper.observe(problems, [...hidden, ...recorded], clock.monoMs());
@@ -197,7 +200,7 @@ export class Notifier {
     const { told, ...changes } = isTestRequested
       ? { begun: [], ended: [], told: receiver.told }
       : changesFor(store.view, receiver, this.#lasting, moment);
-    // A problem that has eased is recorded without a message.
+    // There is nothing to send. `told` can still change, if a problem has become less severe.
     if (!isTestRequested && changes.begun.length + changes.ended.length === 0)
       return deepEqual(told, receiver.told) ? {} : { told };
     // Confirms leadership first. A cut-off leader would report the other hosts as down but could not

@@ -41,7 +41,9 @@ export async function watchQuorum(
   const { store, clock, logger, nodeId } = deps;
   const damper = new Damper(clock.monoMs());
 
-  // COMPAT(0.3): such a leader refuses `receiver.record`. Then `tell` sends the end of the problem.
+  // Writes what this manager has sent into the receiver's row, so that the leader sends the end of the
+  // problem.
+  // COMPAT(0.3): a leader of that release refuses this. Then `tell` sends the end itself.
   const record = async ({ id: name }: Receiver): Promise<void> => {
     const delivery = deliveries.get(name);
     if (delivery === undefined || delivery.told.length === 0) return;
@@ -76,8 +78,8 @@ export async function watchQuorum(
 
   const step = async (): Promise<number | null> => {
     const table = store.view.table("receivers");
-    // Keeps a delivery with unrecorded problems: a manager that has just opened its log may still lack
-    // the row.
+    // Forgets removed receivers, unless something that was sent to them is still unrecorded. The row may
+    // only seem to be gone, on a manager that has just opened its log.
     for (const [name, { told }] of deliveries) {
       if (told.length === 0 && table.get(name) === undefined) deliveries.delete(name);
     }

@@ -29,6 +29,7 @@ function periodOf({ nowMs }: OperationContext, { sinceMs, untilMs }: Period): Pe
   );
 }
 
+/** Each node stores its own history. `silent` has the host names of those that have not answered. */
 async function askEveryNode<K extends QuestionName>(
   ctx: OperationContext,
   question: Question<K>,

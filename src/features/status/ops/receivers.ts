@@ -139,8 +139,8 @@ export const RECEIVER_OPERATIONS = {
   "receiver.add": operation({ ...WRITE, run: addReceiver }),
   "receiver.remove": operation({ ...WRITE, run: removeReceiver }),
   /**
-   * Records the problems that a manager sent while it could not write, so that the leader sends their
-   * end.
+   * Adds to `told`, the problems that a receiver knows of. A manager calls it for those that it sent while
+   * it could not write to the state, so that the leader sends their end.
    */
   "receiver.record": operation({ ...WRITE, repeatable: true, run: recordTold }),
   /** Sends a message and a heartbeat now. The result has their failures. */

@@ -20,6 +20,7 @@ import { spaceProblem } from "./disk-space.ts";
  */
 
 const ENGINE_LOST = waitReason("engineLost", {});
+/** A clone is reported until it has not been seen for this long, so one missed sighting does not end it. */
 const CLONE_SHOWN_MS = 2.5 * CLONE_NOTED_EVERY_MS;
 
 interface ConditionTexts {
@@ -64,7 +65,8 @@ const TEXTS: Readonly<Record<ProbedCondition, (host: string) => ConditionTexts>>
 
 /** One problem for each root cause among the node's conditions. `networkProblems` covers "network". */
 export function conditionProblems(view: StateView, node: Node): readonly Problem[] {
-  // COMPAT(0.2): only the tasks of such a node tell that its Engine has stopped.
+  // COMPAT(0.2): a node of that release does not report that its Engine has stopped. Only the errors of its
+  // tasks show it.
   const hasStuckTasks = view
     .tasksOfNode(node.id)
     .some(({ status }) => status.err === ENGINE_LOST && !isTerminal(status.state));

@@ -20,7 +20,8 @@ const SHOWN_SHARE = 0.01;
 type Advice = Pick<Problem, "detail" | "command">;
 
 function holderText(host: string, { kind, name }: DiskHolder, hasUnsentCopy: boolean): string {
-  // Such a copy may be the only one of the data before a release.
+  // An *unsent* copy is a backup that has not been uploaded yet. It may be the only copy of the data from
+  // before a release, so no command to remove it is suggested.
   if (kind === "backup-copy" && hasUnsentCopy)
     return "a local copy for backups (keep it, because the bucket may not have it yet)";
   const docker = `swarmd host ssh ${host} docker`;

@@ -17,7 +17,10 @@ export interface CertificateSpan {
 
 const KEY_WARNING_MS = 14 * MS_PER_DAY;
 const CERTIFICATE_WARNING_MS = 30 * MS_PER_DAY;
-/** Nodes renew their certificates well before this share of the validity is left. */
+/**
+ * A warning also needs less than this share of the validity to be left. Nodes renew their certificates well
+ * before that, so short-lived certificates cause no warning.
+ */
 const LAST_SHARE = 0.1;
 
 function expiresSoon(fromMs: number, untilMs: number, warningMs: number, nowMs: number): boolean {

@@ -47,10 +47,13 @@ export function hostProblems(
   const affected = ofServices.filter(({ cause }) => cause === "down").map(({ owner }) => owner);
   const problems = [quorumProblem(view, managers), fewManagers(view, voters.length)];
   for (const node of view.table("nodes").all()) {
+    // A host can be absent in two ways: its manager is unreachable in Raft (`isAway`), or its node has no
+    // session with the leader (not `isReady`).
     const isAway = away.has(node.id);
     const isReady = node.status.state === "ready";
     const conditions = isReady ? conditionProblems(view, node) : [];
-    // A manager that is connected through a relay is not reported as absent: `linkProblems` covers it.
+    // A node that reaches the leader only through another manager is not reported as absent. `linkProblems`
+    // reports its broken link instead.
     const isRelayed = node.status.detour !== undefined;
     if (isReady && (!isAway || isRelayed)) {
       const reboot = unfinishedReboot(view, node) ?? neededReboot(view, node);

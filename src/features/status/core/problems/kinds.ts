@@ -24,7 +24,10 @@ interface Observation extends Pick<ProblemFacts, "managers" | "nowMs"> {
   readonly traffic: TrafficBySite;
 }
 
-/** The parts of a problem's key, such as `disk` and the id of a node. */
+/**
+ * A problem's key, split at its slashes. The first part is the *topic*, such as `disk`, and the second is
+ * usually the id of a node or a service. One kind of problem can have several topics.
+ */
 type KeyParts = readonly string[];
 
 interface KindRules {
@@ -163,7 +166,8 @@ function mayMissTasks(now: Observation, [, id = ""]: KeyParts): boolean {
 /** Whether a failed release has not yet been followed by one that works. */
 function hasNoWorkingSuccessor(now: Observation, [, stack = "", number]: KeyParts): boolean {
   const since = releasesOf(now.view, stack).filter(release => release.number >= Number(number));
-  // A release counts as deployed even if its site refuses all visitors.
+  // A later release has been deployed. That state does not rule out a `lockout`, in which a site refuses
+  // nearly all visitors, so the problem lasts while the stack has one.
   if (since.some(({ state }) => state === "deployed"))
     return servicesOfStack(now.view, stack).some(({ lockout }) => lockout);
   return isListed(now, `release/${stack}/`) || since.at(-1)?.state === "deploying";

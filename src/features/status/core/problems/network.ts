@@ -47,6 +47,8 @@ export function networkProblems(
   managers: readonly ManagerHealth[],
 ): readonly Problem[] {
   const nodes = view.table("nodes");
+  // An unreachable manager, and a node that reaches the leader through another manager (`detour`), have
+  // problems of their own.
   const isReportedElsewhere = ({ way, fromId, toId }: Link): boolean =>
     way === "control" &&
     (managers.some(manager => manager.nodeId === toId && !manager.reachable) ||
@@ -98,6 +100,8 @@ function describeLinks(
 
 /** Advice for a host whose address may have changed; null if nothing suggests that. */
 function addressAdvice(node: Node | undefined): string | null {
+  // `addr` is the address to which other hosts send. `translated` means that the host does not have it
+  // itself, and `seenFrom` has other addresses from which the host has connected.
   const { addr, translated } = node?.description?.overlay ?? {};
   const newAddr = node?.seenFrom?.at(-1);
   if (newAddr === undefined && !translated) return null;

@@ -58,6 +58,8 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
     homesOf(view, name).some(({ nodeId }) => lacksOnlyDaemon(view.table("nodes").get(nodeId)));
   const restorable = backups.filter(({ name }) => !withStandby.has(name) && !mayRun(name));
   const hasLeader = facts.managers.some(({ leader }) => leader);
+  // Add advice to the problems of services: for a crash loop the release that may have caused it, and for
+  // missing tasks the restore of their volumes.
   const ofServices = serviceProblems(view, nowMs).map(problem => {
     if (problem.kind === "crash-loop") return withSuspectedRelease(view, problem);
     const isOwn = (volume: string): boolean =>

@@ -71,7 +71,10 @@ function failedRun(view: StateView, { id, spec, schedule }: Service): Finding | 
   };
 }
 
-/** Reports a run that has made the schedule skip a later run, until it ends. */
+/**
+ * Reports a run that has lasted so long that the schedule had to skip the next one. The problem ends with
+ * that run.
+ */
 function heldUpSchedule({ spec, schedule }: Service): Finding | null {
   const run = schedule?.runs.find(({ endedAtMs }) => endedAtMs === 0);
   const skipped = schedule?.skipped;

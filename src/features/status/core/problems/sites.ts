@@ -90,6 +90,8 @@ export function siteProblems(
     // Server errors are reported only if neither an ejection nor a lockout accounts for them.
     const checksErrors = service !== undefined && ejected.length === 0 && lockouts.length === 0;
     const ofVisitors = checksErrors ? errorProblems(view, service, seen, nowMs) : lockouts;
+    // If the stack lacks tasks because a host is down, the visitors' errors are marked as a consequence of
+    // that. So are the other problems, if this service itself has a problem with its tasks.
     const withCause = (problem: Problem): Problem => {
       const mayBeConsequence = isExplained || ofVisitors.includes(problem);
       const isConsequence = mayBeConsequence && stacksOnDownHosts.has(stackAt(problem.owner));
@@ -152,7 +154,8 @@ function levelOfFault(view: StateView, site: SiteView, nowMs: number): Problem["
   const tasks = view.tasksOfService(site.serviceId);
   const starting = tasks.find(({ status }) => status.state === "starting");
   if (starting === undefined) return "note";
-  // A new task may have waited long while the old one still served.
+  // Count from the end of the last old task if that is later: a new task may have waited long while the old
+  // one still served, and visitors noticed nothing then.
   const sinceMs = Math.max(starting.createdAtMs, ...tasks.map(({ endedAtMs }) => endedAtMs));
   return nowMs - sinceMs >= LASTING_ERRORS_MS ? "warning" : "note";
 }
@@ -286,6 +289,7 @@ function failedReturnNotes(
 ): readonly string[] {
   const release = releasesOf(view, stackOf(service.spec.Labels)).at(-1);
   if (release?.state !== "rolled back") return [];
+  // Only errors younger than `ageMs` count: they came after the rolled-back tasks had time to settle.
   const ageMs = nowMs - Math.max(release.updatedAtMs, lastStartMs(view, service)) - SETTLING_MS;
   if (!seen.failures.some(({ agoMs }) => agoMs < ageMs)) return [];
   return [
@@ -306,7 +310,8 @@ function releaseToBlame(
   if (suspect === null) return null;
   const { release } = suspect;
   if (release.sites === undefined) return null;
-  // An older release is suspected only if it has had many errors all along.
+  // A recent release is always a suspect. An older one is only if its share of errors since its deployment
+  // is comparable to the present share, so that the errors are not new.
   const isSuspect =
     nowMs - release.createdAtMs < SUSPECTED_MS ||
     shareOf(release.traffic ?? NO_TRAFFIC) >= SUSPECTED_SHARE * shareOf(seen);

@@ -109,7 +109,8 @@ function shortage(view: StateView, service: Service, verdict: Verdict): Finding 
   // Whether a drain has left the service no host, which lasts until a user acts. A reboot ends its own drain.
   const isDrainedOut =
     running === 0 && cause === "drain" && notServing.every(findsNoHost) && !hosts.some(isRebooting);
-  // Whether a task waits for a removed host. That host is no longer reported, so this problem must be.
+  // Whether a task waits for a removed host that had its data. `swarmd status` no longer lists that host,
+  // so the shortage must be more than a note.
   const isStranded = notServing.some(task => taskBlocker(task) === "removed-home");
   const severity = running === 0 ? "urgent" : "warning";
   return {
@@ -127,7 +128,10 @@ function findsNoHost(task: Task): boolean {
   return blocker === "home" || blocker === "unavailable";
 }
 
-/** The finding for a global service, which wants no task while it has no host. */
+/**
+ * The finding for a global service that no host can run. It then wants no tasks, so it would not show up as
+ * a shortage.
+ */
 function withoutHost(
   view: StateView,
   { spec }: Service,
@@ -151,7 +155,7 @@ function hostsOf(
   tasks: readonly Task[],
   notServing: readonly Task[],
 ): readonly (Node | undefined)[] {
-  // A task of a host that is down stays wanted until its replacement has a host.
+  // A replacement may have no host yet. Its slot's newest task that has one then shows which host was lost.
   const placed = groupBy(
     tasks.filter(task => task.nodeId !== ""),
     slotOrNode,

@@ -67,7 +67,11 @@ export function prefixFor({ subjects }: FiguresQuestion): string {
   return subjects === "" ? "" : `["${subjects}"`;
 }
 
-/** Combines rows into one, each figure by its own rule. The first element of a row is not a figure. */
+/**
+ * Combines rows into one: those of several minutes, or those of several hosts. `FIGURES` says for each
+ * figure whether that takes the sum, the mean, the minimum or the maximum. The first element of a row is
+ * not a figure, and is left out of the result.
+ */
 export function joinRows(
   kind: SubjectKind,
   over: "overTime" | "overHosts",

@@ -30,14 +30,18 @@ export function isProblem({ kind }: Occurrence): boolean {
 }
 
 /**
- * Whether the text is part of the incident's identity, because different problems share a topic. Hosts
- * are the exception: first unreachable and then down is one outage.
+ * Whether the text is part of the incident's identity. One topic, such as the tasks of a service, can have
+ * different problems, and each is an incident of its own. Hosts are the exception: a host that is first
+ * unreachable and then down has one outage.
  */
 function isKnownByText(occurrence: Occurrence): boolean {
   return isProblem(occurrence) && !occurrence.topic.startsWith("host/");
 }
 
-/** A key that is the same for all parts of one incident. It ignores counts and ages in the text. */
+/**
+ * A key that is the same for all parts of one incident. It ignores counts and ages in the text. A problem's
+ * `amount` is 1 if it is urgent, so a problem that becomes urgent is a new incident.
+ */
 export function identityOf(occurrence: Occurrence): string {
   const { topic, amount, text } = occurrence;
   return isKnownByText(occurrence) ? `${topic} ${amount} ${text.replace(/ \d\S*/g, "")}` : topic;

@@ -65,7 +65,10 @@ const RULES: Readonly<Record<SubjectKind, Readonly<Record<string, Rule>>>> = {
   proxy: {},
 };
 
-/** The time constants of the moving average. Unusual values move it much more slowly than usual ones. */
+/**
+ * Each minute moves the average by 1/N of its distance from the value, with these N. So unusual values move
+ * it much more slowly than usual ones, and a long incident does not soon count as usual.
+ */
 const MINUTES = { usual: 30, unusual: 2_000 };
 const REMEMBERED_MAX = 2 * SUBJECTS_MAX;
 
@@ -102,7 +105,8 @@ export class Unusual {
       const value = values[i] ?? null;
       if (rule === undefined || value === null) return;
       const known = usuals[i];
-      // The first memory value counts as usual, because any amount may be normal.
+      // Without an average yet, a value is compared with 0, so only `least` decides. Memory (in MiB) is the
+      // exception: its first value counts as usual, because any amount may be normal.
       const usual = known ?? (unit === "MiB" ? value : 0);
       const isUnusual = value >= Math.max(rule.least, rule.factor * usual);
       // Moves the average towards the value, or starts it with the first value that is not unusual.

@@ -15,7 +15,10 @@ export function gradeOf({ kind, level }: Problem): number {
   return kind === "crash-loop" ? WORST_GRADE : Number(level === "urgent");
 }
 
-/** The key of a problem at one grade. Each grade begins and ends separately. */
+/**
+ * The key of a problem at one grade. Each grade begins and ends separately, and a problem counts as present
+ * at its own grade and at all lower ones.
+ */
 function keyAt(key: string, grade: number): string {
   return grade === 0 ? key : `${key} ${grade}`;
 }
@@ -24,6 +27,7 @@ function keysUpTo(key: string, grade = 0): readonly string[] {
   return Array.from({ length: grade + 1 }, (_, lower) => keyAt(key, lower));
 }
 
+/** When a problem was first and last seen at one grade. */
 interface Episode {
   readonly firstMs: number;
   readonly lastMs: number;
