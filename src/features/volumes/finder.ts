@@ -29,7 +29,10 @@ const ROUNDS_MAX = 8;
 /** A node that has not answered by then is ignored. The time is long enough for an Engine to restart. */
 const ANSWER_WAIT_MS = 30_000;
 const RETRY_MS = 1_000;
-/** After this time, users see which nodes have not answered. Tasks without kept volumes go on. */
+/**
+ * After this time, users see which nodes have not answered. Tasks go on without those answers, unless they
+ * have *kept* volumes, whose data they must not start without.
+ */
 const SLOW_MS = 2_000;
 /** Tasks whose changes are computed in one turn of the event loop. */
 const TASKS_PER_TURN = 50;
@@ -74,6 +77,10 @@ export class VolumeFinder {
     }
   }
 
+  /**
+   * Queues a task that seeks its volumes. If its stack is still being created, it waits for the other
+   * services first, because their needs decide where a new volume goes.
+   */
   #add(task: Task | null | undefined, group: TaskGroup): void {
     if (!task || !isSeeking(task) || this.#sought.has(task.id)) return;
     const { store, clock } = this.#deps;

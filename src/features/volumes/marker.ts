@@ -38,7 +38,10 @@ export class VolumeMarker {
     return onChanges({ tables: ["volumes", "nodes", "moves"], failure, step }, this.#deps, signal);
   }
 
-  /** Reads the nodes' marks and updates the trust of homes. Returns the ids of nodes that did not answer. */
+  /**
+   * Reads the nodes' marks, and records for each home whether it is verified or outdated (its *trust*).
+   * Returns the ids of the nodes that did not answer.
+   */
   async #read(signal: AbortSignal): Promise<ReadonlySet<string>> {
     const { store, carrier, logger } = this.#deps;
     for (const id of this.#heard) {
@@ -67,7 +70,8 @@ export class VolumeMarker {
     const { store, carrier, logger } = this.#deps;
     const due = dueMarks(store.view);
     if (due.size === 0) return true;
-    // Never overwrite a mark before it has been read. A node may have connected during `#read`.
+    // After a restore, the old marks are the evidence, so a node gets new ones only after its marks were
+    // read. The query is made again, because a node may have connected during `#read`.
     const unread = new Set([...silent, ...nextTrustQuery(store.view, this.#heard).nodeIds]);
     const nodeIds = [...due.keys()].filter(id => this.#heard.has(id) || !unread.has(id));
     const batchOf = (id: string) => due.get(id)?.slice(0, MARKS_MAX) ?? [];

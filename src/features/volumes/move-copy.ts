@@ -67,7 +67,10 @@ export async function copyToTarget(move: OpenMove, isLast: boolean): Promise<voi
     await withRetries(move, () => copyVolumes(move, part, isLast));
 }
 
-/** Copies the volumes in turn. In the last round, no container may use any of them from the first copy on. */
+/**
+ * Copies the volumes in turn. In the last round, no container may use any of them from the start of the
+ * first copy on. `sinceMs` passes that start to the later copies.
+ */
 async function copyVolumes(
   move: OpenMove,
   names: readonly string[],
@@ -103,8 +106,8 @@ async function withRetries(move: OpenMove, copy: () => Promise<void>): Promise<v
 }
 
 /**
- * Copies volumes into or out of their node's pool. The last job also installs the copy, and survives a
- * change of leader.
+ * Copies volumes into or out of their node's *pool*, the btrfs file system for standbys. The last job also
+ * installs the copy. It has a fixed id, so that a new leader waits for it instead of starting another.
  */
 export function copyInPlace(isPooled: boolean): Copy {
   return async ({ id, row, jobs, signal }, isLast) => {

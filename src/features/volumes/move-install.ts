@@ -73,7 +73,15 @@ export async function overwritingOlderState(move: OpenMove): Promise<Orders> {
   }));
 }
 
-/** Prepares the orders that set the current data aside. Its new name is recorded before the rename. */
+/**
+ * Prepares the orders that replace the target's data, as in an import, a restore or a failover. For each
+ * volume, `keptAs` is the name under which the old data is set aside. `isRecorded` says whether this
+ * attempt creates the record for that name, which precedes the rename.
+ *
+ * - In a failover, an older state of the same data is overwritten, and nothing is set aside.
+ * - Other data is set aside and recorded.
+ * - An empty volume needs no record, and after an earlier attempt the records exist already.
+ */
 export async function replacingPresentData(move: OpenMove): Promise<Orders> {
   const { store, clock } = move.deps;
   const { view } = store;
@@ -95,7 +103,7 @@ export async function replacingPresentData(move: OpenMove): Promise<Orders> {
         const isRefused = typeof answer === "string";
         if (!isRefused) return { permit: answer, keptAs: "", isRecorded: false };
       }
-      // Whoever has started the move has decided to replace the data.
+      // `force` is set, because whoever has started the move has already decided to replace the data.
       const permit = permitFor(move, { ...copy, action: "replace", force: true });
       const keptAs =
         earlier?.[i] || backups?.[i]?.keptAs || freeReplacedName(view, toId, name, clock.nowMs());

@@ -76,7 +76,8 @@ export function runMove(
     const move = new OpenMove(id, deps, signal);
     try {
       // `endWait` clears what an earlier leader was waiting for. The images are awaited twice, because a
-      // release during the copy may change them.
+      // release during the copy may change them. A move that is a part of a project's restore has steps of
+      // its own.
       const live = [endWait, awaitImages, ...copying, awaitImages, finishWork, stopTasks];
       const first = move.row.phase === "copying" ? live : [];
       const steps = project ? PROJECT_STEPS : [...first, awaitStop, ...stopped, commit];
@@ -141,7 +142,7 @@ async function stopWorkers(move: OpenMove): Promise<void> {
   const worker = tasks.find(isSlow)?.serviceName;
   // If only slow workers are interrupted, there is no other service to keep running meanwhile.
   if (worker === undefined || tasks.every(isSlow)) return;
-  // This value holds the slow workers, so the orchestrator stops them (`stopsWorkers`).
+  // `waitsFor: "workers"` is also what makes the orchestrator stop the slow workers (`stopsWorkers`).
   await move.patch({ waitsFor: "workers", message: `lets ${worker} finish its work first` });
   await move.until(
     row => !interruptedTasks(view, row).some(isSlow) || runningJob(view, row) !== undefined,
@@ -162,7 +163,8 @@ function awaitStop(move: OpenMove): Promise<void> {
 
 async function commit(move: OpenMove): Promise<void> {
   const { view } = move.deps.store;
-  // First forget that tasks ran on the abandoned copies, which may take several transactions.
+  // First mark the old tasks that ran on the abandoned copies, so that they no longer make their nodes a
+  // home of the volumes. That may take several transactions.
   const nextBatch = (): readonly Change[] =>
     forgetChanges(view, move.row).slice(0, MAX_CHANGES_PER_TRANSACTION);
   while (nextBatch().length > 0) await move.write(nextBatch);

@@ -18,8 +18,8 @@ import { pooledStageOf } from "./core/pooled-stage.ts";
 const RESTARTED = "its daemon has restarted";
 const RETRY_MS = 250;
 /**
- * How many polls may find the job unknown. The far end of a tunnel starts its job shortly after the relay
- * has answered.
+ * How many polls may find a job unknown. The *relay*, the manager that connects two nodes for a copy,
+ * answers slightly before the job at the far end of its tunnel has started.
  */
 const START_POLLS = 4;
 /** How long a request is retried. Within this time a node reconnects or is marked as down. */
@@ -134,8 +134,9 @@ export class NodeJobs {
     } as const;
     const endOn = await this.connect({ from, to }, onProgress, signal);
     const { bytes } = await endOn(move.toId);
-    // Only the source knows whether a container has run meanwhile. COMPAT(0.3): its nodes do not watch
-    // for that.
+    // After the last round, wait for the source's result too: only it knows whether a container has run
+    // meanwhile.
+    // COMPAT(0.3): nodes of that release, which lack `listsFiles`, do not watch for that.
     if (!isLast || !listsFiles(move.fromId)) return { bytes, sinceMs };
     const { startedAtMs } = await endOn(move.fromId);
     return { bytes, sinceMs: sinceMs ?? startedAtMs };
@@ -149,6 +150,7 @@ export class NodeJobs {
   ): Promise<(nodeId: string) => Promise<JobReport>> {
     const { carrier, view, clock, nodeId: leader } = this.#deps;
     // Make sure that both nodes and the relay are connected, because the relay request cannot be retried.
+    // `probe` only asks for the job's state, and starts nothing.
     const probe = { kind: "volume-job", id: from.job.id } as const;
     for (const nodeId of [from.nodeId, to.nodeId]) await this.ask(nodeId, probe, signal);
     const relayId = await this.#relayOf({ fromId: from.nodeId, toId: to.nodeId }, probe, signal);

@@ -87,7 +87,8 @@ export function mayDestroy(view: StateView, request: Request): Permit | string {
     name: name as Permitted,
     fence: [
       ...records.flatMap(record => (record ? patchOf("volumes", record, {}) : [])),
-      // Fence the standby too: a failover starts without the lock, but it writes the standby's row.
+      // Fence the standby too. A failover starts without the volume's lock, but it writes the standby's
+      // row, so this commit then fails.
       ...(moveId === undefined ? fenceStandbys(view, [name]) : []),
     ],
   };
@@ -187,7 +188,11 @@ function usedByContainer(_: StateView, { name, found }: Request): string | null 
     : `container ${container} uses volume ${name}: stop it first`;
 }
 
-/** Objects while the volume is on hold, because a copy that is recorded as left may have the newest data. */
+/**
+ * Objects while the volume is on hold, because a copy that is recorded as left may have the newest data.
+ * The home itself is exempt. So is a `replace`, which only sets data aside, if it is forced or the copy is
+ * empty or missing.
+ */
 function possiblyNewest(view: StateView, request: Request): string | null {
   const { nodeId, name, found } = request;
   const record = recordOn(view, nodeId, name);

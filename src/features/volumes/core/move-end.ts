@@ -88,8 +88,9 @@ function abandonsCopyOn({ kind, fromId, toId }: VolumeMove, nodeId: string): boo
 }
 
 /**
- * Forgets that tasks ran on the abandoned copies. These changes are committed before `commitChanges`,
- * because there may be many, and they do no harm if the move fails.
+ * Forgets that tasks ran on the abandoned copies, so that those tasks do not draw their slots back there.
+ * These changes are committed before `commitChanges`, because there may be many, and they do no harm if the
+ * move fails.
  */
 export function forgetChanges(view: StateView, move: VolumeMove): readonly Change[] {
   const nodes = [...view.table("nodes").all()].filter(({ id }) => abandonsCopyOn(move, id));
@@ -111,7 +112,14 @@ function endSilentTasks(
     );
 }
 
-/** The single transaction that makes the target the home. */
+/**
+ * The single transaction that makes the target the home. There are three cases:
+ *
+ * - A move into or out of the pool works `in place`, and changes no record of a volume.
+ * - A copy from the old home (`wasCopied`) gives both copies the same lineage.
+ * - Otherwise, as in a restore or a failover, the target has other data than the old homes. The backups
+ *   begin a new generation, and the tasks on old homes that are down are given up.
+ */
 export function commitChanges(view: StateView, move: VolumeMove): readonly Change[] {
   const done = [...standbysAfter(view, move), patchMove(move, { phase: "done", message: "" })];
   const { result } = MOVE_KINDS[move.kind];

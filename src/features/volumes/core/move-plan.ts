@@ -127,11 +127,13 @@ export class MoveTargets {
     const objections = new Map(
       candidates.map(node => [node.id, this.#objection(node, group, demand, size)]),
     );
+    // An objection of null means that the node fits. Nodes that are no candidates have no entry, and are
+    // unfit.
     const unfit = this.#cluster.ids.filter(id => objections.get(id) !== null);
     const preferred = this.#preferredFor(group, candidates).find(id => objections.get(id) === null);
     const avoided = preferred ? this.#cluster.ids.filter(id => id !== preferred) : unfit;
-    // The scheduler makes the choice. It takes a last resort only if no other node fits, so such a result
-    // means that the group has no target.
+    // The scheduler's `Survey` makes the choice. The nodes to avoid are passed as its *last resorts*, which
+    // it takes only if no other node fits. So if it returns one of them, the group has no target.
     const lastResorts = new Map(avoided.map(id => [id, 1]));
     const survey = new Survey(
       { serviceId: "", demand, avoided: new Set<string>(), lastResorts },
@@ -162,7 +164,10 @@ export class MoveTargets {
     ];
   }
 
-  /** The projects of the group's services, except those whose replicas have a volume each and spread. */
+  /**
+   * The projects whose volumes should stay together with this group. A service whose replicas each have
+   * their own volume is meant to spread over the nodes, and adds no project.
+   */
   #projectsOf({ users }: VolumeGroup): readonly string[] {
     return users
       .filter(({ service }) => this.#needs.nodesOfProject(service).length > 0)

@@ -72,8 +72,9 @@ export function oldCopyProblems(view: StateView): readonly Problem[] {
 }
 
 /**
- * One problem for each host whose disk went back in time. It offers the choice for one volume at a
- * time. Volumes whose standby offers a failover are left out.
+ * One problem for each host whose disk went back in time, as when the server was reset to a snapshot. Its
+ * advice names only the first affected volume, and the next one after that is settled. Volumes whose
+ * standby has the newer data are left out, because the standby's problem offers a failover.
  */
 export function olderDiskProblems(view: StateView): readonly Problem[] {
   const held = [...homesOnHold(view, "behind-backup"), ...homesOnHold(view, "older-disk")].filter(

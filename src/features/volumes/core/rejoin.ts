@@ -59,7 +59,9 @@ export function possibleRejoins(view: StateView): readonly Rejoin[] {
 export function rejoinChanges(view: StateView, { volume, node }: Rejoin): readonly Change[] {
   const { version, createdAtMs, updatedAtMs, hostname, ...fields } = volume;
   const { newerOn, ...rest } = fields;
-  // After a state restore, the supposedly newer copy was this same volume. Have it verified again.
+  // After a restore of the state, `newerOn` names a node that seemed to have a newer copy. If that is this
+  // node, the copy is the volume itself under the host's new node id. So drop that result, and have it
+  // verified again.
   const known = newerOn === node.id ? { ...rest, trust: "unverified" as const } : fields;
   const row = { ...known, id: slotVolumeId(node.id, volume.name), nodeId: node.id };
   return [
@@ -70,10 +72,13 @@ export function rejoinChanges(view: StateView, { volume, node }: Rejoin): readon
 }
 
 /**
- * Recognizes an outdated copy that a removed host brings back, so that no task takes it for the home. The
- * state keeps a hidden (*dormant*) record of such a copy, and this transfers it to the node that has
- * reported the copy. The copy is recognized by its mark, even on a renamed host, or else by the host name,
- * because volumes of docker compose have no mark.
+ * Recognizes an outdated copy that a removed host brings back, so that no task takes it for the *home*, the
+ * copy that tasks use. The state keeps a hidden (*dormant*) record of such a copy, and this transfers it to
+ * the node that has reported the copy.
+ *
+ * The copy is recognized by its *mark*, even on a renamed host. That is a file beside the data, with the
+ * index of the state at which the copy became the home or was left. Volumes of docker compose have no mark,
+ * and are recognized by the host name.
  */
 export function returnedCopyChanges(
   view: StateView,

@@ -29,7 +29,10 @@ export interface VolumeSearch {
   readonly service: Pick<Service, "id" | "spec">;
   /** The names of the slot's volumes on this node. */
   readonly namesOn: (node: Node) => ReadonlySet<string>;
-  /** The records of the homes that already tie the task to a node. */
+  /**
+   * The records that already tie the task to a node, because that node is the *home* of one of its volumes:
+   * it has the copy that tasks use.
+   */
   readonly ties: readonly SlotVolume[];
   /** The nodes to ask: those of the recorded volumes, or all if a volume is not recorded. */
   readonly nodes: readonly Node[];

@@ -35,11 +35,15 @@ export function unusedDataNote(
   const copiesOf = (isMeant: (copy: Copy) => boolean): readonly string[] =>
     others.flatMap(node => copyText(findings, node, copiesOn(node.id).filter(isMeant)) ?? []);
   const [anyNode] = view.table("nodes").all();
+  // Templates can make the volumes' names depend on the node. Without a home, any node serves to compute
+  // them.
   const sample = home ?? nodes[0] ?? anyNode;
   const names = sample === undefined ? [] : [...namesOn(sample)];
   const isGlobal = (name: string): boolean =>
     nodes.some(({ id }) => foundOn(answers, id, name)?.isGlobal);
   const isComplete = names.every(name => has.has(name) || isGlobal(name));
+  // If the slot finds all its volumes, the note only names further copies. Otherwise it says that the slot
+  // starts empty, and where its data may be.
   if (isComplete) {
     const copies = copiesOf(() => true);
     if (copies.length === 0 || home === undefined) return null;

@@ -82,7 +82,10 @@ export function searchPolicyOf({ stateful }: Task): SearchPolicy {
   return stateful === true ? STATEFUL : SHARED;
 }
 
-/** The *kept* volumes of the slot and its companions: those with `swarmd.data=keep`. Others are `plain`. */
+/**
+ * The *kept* volumes, those with `swarmd.data=keep`, of the slot and of its *companions*: the services
+ * whose tasks run beside its own. Other volumes are `plain`.
+ */
 export function keptNamesOfSlot(
   view: StateView,
   service: Mounting,
@@ -99,7 +102,8 @@ function recordOf(
   owner: OwnerKind,
 ): VolumeFields {
   const known = recordOn(view, node.id, name);
-  // A mark without a record shows that the state has lost a part of the volume's history.
+  // A *mark* is a file that swarmd writes beside each recorded copy. A copy with a mark but no record shows
+  // that the state has lost a part of the volume's history, so the copy must be verified.
   const needsCheck = known === undefined ? mark !== undefined : mayBeOutdatedHome(known);
   return {
     id: slotVolumeId(node.id, name),
@@ -221,7 +225,9 @@ function chooseCopies(
   const fitting = all.filter(({ node }) => meets(node));
   const bestFirst = (fitting.length > 0 ? fitting : all).toSorted(compareCopies);
   const owner = isKept(view, name) ? "kept" : "plain";
-  // The newest copy may be an accidentally created empty database. So for kept data, the user chooses.
+  // For a plain volume, the best copy becomes the home. For kept data that is too risky, because the newest
+  // copy may be an accidentally created empty database. So all candidates are recorded as homes, and if
+  // there are several, the task waits until the user chooses.
   const chosen = new Set(owner === "kept" ? bestFirst : bestFirst.slice(0, 1));
   return all.map(copy => ({
     ...recordOf(findings, copy, owner),

@@ -64,6 +64,7 @@ function searchOf(view: StateView, task: Task, answering: readonly Node[]): Volu
   const home = view.table("nodes").get(ties[0]?.nodeId ?? "") ?? (ties[0] && answering[0]);
   const tiedNames = new Set(ties.map(({ name }) => name));
   const tiedNodes = new Set(ties.map(({ nodeId }) => nodeId));
+  // If every volume has a record, only the nodes of those records are asked. Otherwise all nodes are.
   const isRecorded = home !== undefined && [...namesOn(home)].every(name => tiedNames.has(name));
   const nodes = isRecorded ? answering.filter(({ id }) => tiedNodes.has(id)) : answering;
   return { task, service, namesOn, ties, nodes };
@@ -130,7 +131,8 @@ function searchEnd(
   task: Task,
   result: Pick<Partial<Task>, "nodeId" | "knownVolumes" | "volumeNote">,
 ): Change {
-  // A new task may wait for other services or for an address, and then says so.
+  // Clear the text that said that the task waits for the search. A task in the state `new` keeps its text,
+  // which is about something else, such as other services or an address.
   const err = task.status.state === "new" ? task.status.err : "";
   const fields = { ...result, seeksVolumes: false, status: { ...task.status, err } };
   return patchOf("tasks", task, fields);

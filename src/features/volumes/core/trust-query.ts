@@ -115,7 +115,8 @@ function firstVerdict(
   others: readonly Copy[],
 ): VolumeFields {
   const isLeft = own?.mark?.isLeft === true;
-  // If the node says that its copy was left, the recorded mark tells since when it had been the home.
+  // `since` is the index at which this copy became the home. A `left` mark does not tell that, so the mark
+  // in the restored record is used instead.
   const mark = isLeft ? recorded : own?.mark;
   const since = Math.max(mark?.index ?? 0, recorded?.index ?? 0);
   const newer = laterHome(others, since) ?? laterData(others, since, own?.changedAtMs ?? 0);
@@ -126,6 +127,8 @@ function firstVerdict(
 /**
  * Checks a home again when further nodes answer, or while its own node is away. The times of its files are
  * not compared, because tasks may have written to it by now. Null if nothing changes.
+ *
+ * If a node with a newer copy is already known (`knowsNewer`), the verdict stays.
  */
 function revisedVerdict(
   home: VolumeFields,
@@ -135,6 +138,7 @@ function revisedVerdict(
   if (knowsNewer) return null;
   const since = home.mark?.index ?? 0;
   const isOutdated = readVolume(home).trust === "outdated";
+  // For a home that is already known to be outdated, a copy with data and no mark is a candidate too.
   const unmarked = isOutdated ? others.filter(({ mark }) => mark === undefined) : [];
   const newer = laterHome(others, since) ?? laterData(unmarked, since, 0);
   return newer === undefined ? null : { ...home, trust: "outdated", newerOn: newer.nodeId };

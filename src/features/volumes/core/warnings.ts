@@ -125,7 +125,8 @@ export function copiesWarning(
   volumes: readonly VolumeDetails[],
   nowMs: number,
 ): string | null {
-  // An empty volume counts as one file, its own directory. A lineage shows that a move made or left a copy.
+  // A *rival* is a copy that may have other data. It is not empty (an empty volume counts as one file, its
+  // own directory), and it has no lineage, which only copies that a move has made or left have.
   const isRival = ({ nodeId, size }: VolumeDetails): boolean =>
     size?.files !== 1 && lineageOn(view, nodeId, name) === null;
   const copies = volumes.filter(

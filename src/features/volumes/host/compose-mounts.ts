@@ -68,7 +68,8 @@ export class ComposeMounts {
     present.push(...ofTasks);
     const own = present.filter(mount => mount.project === project);
     const services = new Set(own.map(({ service }) => service));
-    // Whether a remembered mount is not replaced by one that was just found.
+    // A remembered mount stays, unless a container of the same project and service was just found, whose
+    // mounts replace it.
     const isOnlyRemembered = (mount: ComposeMount): boolean =>
       mount.project !== project || !services.has(mount.service);
     const remembered = (await this.#seen.read()).filter(

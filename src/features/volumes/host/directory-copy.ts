@@ -66,6 +66,8 @@ export async function copyDirectory(
   if (isFile) await outputOf(["cp", "--archive", "--", from, join(to, SINGLE_FILE)], signal);
   else await copyFolder({ from, to, runDir }, toleratedErrors, signal);
   const changed = isLast ? await changedSince(from, startedAtMs, signal) : null;
+  // `changed` is a file that was written during the last round, which therefore fails and may be repeated.
+  // `prepareNextRound` makes sure that the next round notices the writes since this one began.
   const needsAnotherRound = !isLast || changed !== null;
   if (needsAnotherRound) await prepareNextRound(to, startedAtMs, signal);
   if (changed !== null)

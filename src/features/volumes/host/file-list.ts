@@ -112,7 +112,7 @@ export class FileLists {
     await source(list => pipeline(list, createWriteStream(present)));
     const room = ["--buffer-size=32M", "--temporary-directory", dirname(copy)];
     await outputOf(["sort", "-z", ...room, "-o", present, present], signal);
-    // Without a list, no file is known to be unchanged.
+    // Create an empty list of copied files if there is none, so that every file counts as changed.
     await appendFile(lists.#copied, "");
     return lists;
   }
@@ -142,8 +142,9 @@ export class FileLists {
   }
 
   /**
-   * Sets the mtime of changed files in the copy to `LOST_TIME_S`, so that rsync compares their content.
-   * They count as changed until `accept` is called.
+   * Sets the mtime of changed files in the copy to `LOST_TIME_S`, so that rsync compares their content. It
+   * also takes them off the list of copied files, so they still count as changed if rsync fails before
+   * `accept`.
    */
   async markChanges(): Promise<Holes> {
     const holes = await this.visitChanges(file => this.#invalidateMtime(file));
@@ -176,7 +177,8 @@ export class FileLists {
       const found = await lstat(file);
       // rsync notices another type or size by itself.
       if (!found.isFile() || found.size !== size) return;
-      // The copy may still have a link where the source has a directory, and that may lead anywhere.
+      // Touch the file only if no part of its path is a symbolic link. The copy may still have a link where
+      // the source now has a directory, and that link may lead to any file of the host.
       if (file.equals(await realpath(file, "buffer"))) await utimes(file, found.atime, LOST_TIME_S);
     } catch (error) {
       if (!NOT_IN_COPY.includes(errnoOf(error))) throw error;

@@ -48,7 +48,7 @@ export async function isEmptyFolder(path: string): Promise<boolean> {
 
 /** Whether `find` or `du` has failed only because files vanished while it read the folder. */
 export function onlyFilesVanished({ code, stderr }: ProgramEnd): boolean {
-  // The last line is empty, or was cut off.
+  // Drop what follows the last newline: it is empty, or a line that the limit on stderr has cut off.
   const lines = stderr.split("\n").slice(0, -1);
   return code === 1 && lines.length > 0 && lines.every(line => VANISHED.test(line));
 }

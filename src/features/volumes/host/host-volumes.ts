@@ -152,9 +152,9 @@ export class HostVolumes {
   }
 
   /**
-   * Removes the stages that `isOver` selects, and returns whether that succeeded. Stages with a recent
-   * job stay: their move may have begun after the leader sent its list, and an import has no move until
-   * its archive is unpacked.
+   * Removes the stages that `isOver` selects, and returns whether that succeeded. Stages with a recent job
+   * stay, even if the leader's list of stages to keep lacks them. Their move may have begun after the
+   * leader sent that list, and an import has no move until its archive is unpacked.
    */
   async #sweep(isOver: Parameters<Stages["discard"]>[0], signal: AbortSignal): Promise<boolean> {
     try {
@@ -171,7 +171,9 @@ export class HostVolumes {
     }
   }
 
-  /** Runs a job that this node has ordered itself, and waits for its end. */
+  /**
+   * Runs a job that this node has ordered itself, and waits for its end. Each `report` waits for a moment.
+   */
   async perform(id: string, job: LocalJob, signal: AbortSignal): Promise<void> {
     this.#start(id, job);
     for (;;) {
@@ -186,7 +188,7 @@ export class HostVolumes {
    * end, whose `join` starts it. Rejects with an error for the user.
    */
   async reach(job: StreamJob, signal: AbortSignal): Promise<TunnelEnd> {
-    // Only the jobs that send or receive a standby's data have a `round`.
+    // A job with a `round` sends or receives a standby's snapshot. All others copy or archive a folder.
     if (!("round" in job)) return this.#reachCopy(job, signal);
     const isSource = job.action === "send-round";
     const join = (stream: Duplex): void =>
@@ -245,7 +247,8 @@ export class HostVolumes {
     const send = (): Promise<void> =>
       sendFolder(transfer, { isLive: !isLast, hasList }, this.#options.runDir);
     if (!isLast) return send();
-    // The last round counts only if no container uses the volumes, from its start to its end.
+    // A copy takes several rounds of rsync. The last one counts only if no container uses the volumes from
+    // its start to its end, which `check` proves from the Engine's events.
     const sendAlone = async ({ users: [user], check }: UserWatch): Promise<void> => {
       if (user !== undefined)
         throw new SwarmError(
@@ -310,6 +313,7 @@ export class HostVolumes {
   }
 
   #start(id: string, job: LocalJob): void {
+    // `keep-stills` removes the shadow copies that are no longer needed.
     const usesShadowCopies = job.action === "backup" || job.action === "keep-stills";
     const sharedStageId = usesShadowCopies ? SHADOW_COPIES : null;
     let result: BackupResult | undefined;

@@ -12,7 +12,10 @@ const FORGOTTEN_AFTER_MS = 3_600_000;
 
 export interface JobOrder {
   readonly id: string;
-  /** Jobs of one stage run one after another. Null if the job uses none. */
+  /**
+   * The *stage*, a temporary volume, on which the job works. Jobs of one stage run one after another. Null
+   * if the job uses none.
+   */
   readonly stageId: string | null;
   /**
    * The only volumes that the job touches. Jobs with disjoint `names` run concurrently. While one of them
@@ -72,8 +75,9 @@ export class Jobs {
     const conflicts = ({ order: other }: Job): boolean =>
       names === undefined || (other.names?.some(name => names.includes(name)) ?? true);
     const earlier = stageId === null ? [] : this.#ofStage(stageId).filter(conflicts);
-    // Only backups have `names`. The backups of one project wait for each other, so a job that is queued
-    // between two of them would deadlock. Such a job fails instead.
+    // Only backups have `names`. The backups of one project wait for each other, to pause their services
+    // together. If a job without `names` were queued between two of them, it would wait for the first and
+    // hold up the second for ever. So it fails instead.
     const isBackupRunning = earlier.some(({ order: other, end }) => end === null && other.names);
     if (names === undefined && isBackupRunning) {
       this.start({ ...order, stageId: null, run: () => Promise.reject(BUSY) });

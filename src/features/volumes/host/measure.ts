@@ -105,6 +105,7 @@ export class VolumeMeter {
     }
   }
 
+  /** Requests for one folder share a measurement, so a later request gets what an earlier one gave up on. */
   #sizeOf(dir: string): Promise<VolumeSize | null> {
     return remembered(this.#sizes, dir, () => this.#measure(dir));
   }

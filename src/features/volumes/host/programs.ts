@@ -19,8 +19,9 @@ const GRACE_MS = 2_000;
 
 /**
  * A prefix for a command of `runProgram` that kills the command when the daemon dies, so that it cannot
- * overlap with a command of the next daemon. A shell in the process group waits for EOF on file
- * descriptor 4. (`setpriv --pdeathsig` would do, but RHEL 8 lacks it.)
+ * overlap with a command of the next daemon. File descriptor 4 is a pipe from the daemon, to which nothing
+ * is written. A background shell waits for its EOF, and then kills the process group. (`setpriv
+ * --pdeathsig` would do, but RHEL 8 lacks it.)
  */
 export const WITH_DAEMON = [
   "sh",
@@ -97,7 +98,8 @@ export async function runProgram(
     const [stdout, stderr] = await output;
     const broken = await pipes;
     signal.throwIfAborted();
-    // If the program has failed by itself, that is why its pipes broke.
+    // `broken` is the error of `write` or `read`. If the program has exited with an error of its own, that
+    // is the real cause, and the caller gets the exit code instead.
     if (broken !== null && !child.exitCode) throw broken;
     return { code: child.exitCode, stdout, stderr };
   } catch (error) {
@@ -130,7 +132,9 @@ async function serve(
     if (read && stdout) await read(stdout.pipe(new PassThrough()));
     return null;
   } catch (error) {
-    // Let an interrupted program clean up, unless it could see EOF on its input meanwhile.
+    // After an abort, the program has got SIGINT and may clean up. But kill it at once if its stdin is
+    // already closed, because it would take that EOF for the end of a complete input. Any other error kills
+    // it too.
     if (!signal.aborted || stdin?.writable === false) killGroup(child);
     return toSwarmError(error);
   } finally {

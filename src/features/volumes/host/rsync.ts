@@ -29,7 +29,10 @@ numeric ids = yes
 munge symlinks = no
 `;
 
-/** Connects rsync's socket with the stream, and closes it when the stream ends. */
+/**
+ * The shell command that rsync runs in place of a TCP connection. It connects rsync (on stdin and stdout)
+ * with the stream (file descriptor 3), and ends when the stream ends.
+ */
 const CONNECT = "exec 4<&0 2>/dev/null; cat <&4 >&3 & cat <&3; kill $!";
 
 const COPY_FLAGS = [
@@ -160,7 +163,8 @@ export async function finishCopy(
     lists = await FileLists.of(to, listOfFolder(from, isLive, signal), signal);
     let hasOldTime = false;
     const holes = await lists.visitChanges(({ modifiedAtMs }) => {
-      // rsync could miss only files with an old mtime: `prepareNextRound` has marked the newer ones.
+      // The early rsync could miss only a changed file with an mtime from before the flush.
+      // `prepareNextRound` has made it compare the content of the newer ones.
       hasOldTime ||= modifiedAtMs <= flushedAtMs - COARSE_TIME_MS;
     });
     const isEarlyRunEnough = !hasOldTime && holes.added < HOLE_BYTES_MIN;
@@ -192,8 +196,8 @@ async function update(
   if (await isEmptyFolder(dir)) await lists.forget();
   else {
     const { all, added } = await lists.markChanges();
-    // Writers wait for the last copy, so only new holes count there. Holes that the copy already has
-    // are kept, except around changes.
+    // `--sparse` is slow, and writers wait for the last round (tolerance `none`). So there, only newly
+    // added holes justify it. Holes that the copy already has are kept without it, except around changes.
     isSparse = (tolerance === "none" ? added : all) >= HOLE_BYTES_MIN;
   }
   await fetchInto(dir, { tolerance, isSparse }, options);

@@ -121,13 +121,15 @@ export class Stages {
   ): Promise<void> {
     const swaps: (readonly [string, string])[] = [];
     const names: string[] = [];
-    // Where the new data is now. Synced even without a swap: an interrupted attempt may not have done so.
+    // The folders that have the new data now. They are synced even if no swap is left to do, because an
+    // interrupted attempt may have swapped them without syncing.
     const changed: string[] = [];
     for (const volume of volumes) {
       const { name, labels, needsEmpty, keptAs } = volume;
       const holder = await this.#holderOf(stageId, volume, signal);
       if (holder === null) throw goneError(name);
-      // Links into the pool are exchanged like folders.
+      // For a volume in the pool (the btrfs file system for standbys), this path is a symbolic link. Links
+      // are exchanged like folders.
       const fresh = holder.Mountpoint;
       changed.push(fresh);
       // An earlier attempt has installed this volume.
@@ -148,6 +150,7 @@ export class Stages {
     }
     await checkUnused(this.#engine, names, signal);
     // Do everything that can fail before the first swap, because the volumes must change together.
+    // `packManifest` puts the record of a project's files into the folder, so that it stays with the data.
     for (const dir of new Set(swaps.flat())) await packManifest(dir);
     for (const [a, b] of swaps) await exchangeFolders(a, b);
     for (const dir of new Set([...changed, ...swaps.flat()])) await syncDir(dirname(dir));

@@ -27,7 +27,8 @@ const EXTRACT = [
   ...XATTR_NAMESPACES.map(namespace => `--xattrs-include=${namespace}.*`),
   "--warning=no-timestamp",
   "--warning=no-unknown-keyword",
-  // Only with this flag does tar report whether the archive has its end mark.
+  // Only with this flag does tar print `END_MARK` at the archive's end, so that a cut-off archive is
+  // noticed.
   "--block-number",
 ];
 const END_MARK = "** Block of NULs **";

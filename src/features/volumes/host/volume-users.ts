@@ -90,9 +90,9 @@ export async function watchUsers<T>(
       for (const { id, name } of users.filter(({ isPaused }) => isPaused)) {
         if ((await inspect(engine, id, signal))?.isPaused !== true) throw notPaused(name);
       }
-      // Fetch the events again, because the last ones may not have arrived in the stream yet. The
-      // deadline is needed because the Engine answers until `until`, which is far away if the clock is
-      // set back.
+      // Fetch the events up to now again, because the last ones may not have arrived in the stream yet. The
+      // Engine keeps that response open until the time `until`, which is far away if the clock is set back
+      // meanwhile. Hence the deadline.
       await withDeadline(clock, "the list of events", EVENTS_TIMEOUT_MS, signal, async limit =>
         collect(await ask({ until: (clock.nowMs() + 1) / MS_PER_S }, limit)),
       ).catch((error: unknown) => {
@@ -117,9 +117,9 @@ function checkEvent(
   endMs: number,
 ): void {
   const user = users.find(({ id }) => id === ID);
-  // Events after the end do not matter, with one exception. The Engine records an event after the fact, so
-  // a container that was paused when the watch began may have been resumed before the event's time. For
-  // the other containers, the caller finds that out itself when it resumes them.
+  // Events after `endMs` do not matter, unless the container was already paused when the watch began. The
+  // Engine records an event after the fact, so such a container may have been resumed before the end. If
+  // the caller has paused a container itself, it finds that out when it resumes it.
   if (timeNano >= endMs * NS_PER_MS && !user?.isPaused) return;
   if (user !== undefined) throw notPaused(user.name);
   const container = Attributes?.container?.slice(0, SHORT_ID_CHARS);

@@ -169,7 +169,9 @@ function promote(
   const host = nodeHostname(view, node.id);
   const home = nodeHostname(view, homeId);
   const isLost = isGone(nodeOf(view, homeId));
-  // Ignore the hold of a lost home, which is never verified. Newer data on the standby's node is kept.
+  // After a restore of the state, a home is `unverified` until its node has answered, and a failover must
+  // wait for that. A lost home will never answer, so it does not count. That is safe, because any newer
+  // data on the standby's node is set aside, and not overwritten.
   const isUnverified = homesOf(view, name).some(row => readVolume(row).trust === "unverified");
   const held = !isLost && isUnverified ? whyHeld(view, [name], "move") : null;
   if (held !== null) refuse(held);
@@ -254,7 +256,10 @@ async function prepareExport(
   return { nodeId: node.id };
 }
 
-/** Throws if the import is not allowed. `needsEmpty`: tasks run, so it may only fill an empty volume. */
+/**
+ * Throws if the import is not allowed. `needsEmpty` is set if tasks run on the volume, which is empty now.
+ * The import then fails if they have written to it by the time that it is installed.
+ */
 async function checkImport(
   ctx: OperationContext,
   node: Node,

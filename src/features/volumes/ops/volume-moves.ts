@@ -114,8 +114,9 @@ async function startMoves(ctx: OperationContext, moving: Moving): Promise<readon
     const moves = groups.flatMap((group, i) => {
       const cannot = `volume ${group.names[0]} cannot leave node ${host}`;
       const blocker = blockerAtSource(view, group, source);
-      // A *hold* is a doubt about which copy has the right data.
-      // A hold still refuses the drain: the user can end it, and draining would stop the services.
+      // A drain skips volumes that cannot move, with a warning. The exception is a *hold*, a doubt about
+      // which copy has the right data. It refuses the whole drain, because the user can end it, and
+      // draining would stop the services.
       if (blocker !== null && drains && whyHeld(view, group.names, "move") === null) {
         ctx.warn(`${cannot}: ${blocker}`);
         return [];
@@ -230,7 +231,9 @@ function listMoves({ view }: OperationContext): readonly MoveView[] {
   return moves.map(move => {
     const { id, phase, copiedBytes, message, asideNames } = move;
     const listed = { ...offerOf(view, move), id, phase, copiedBytes, message };
-    // Say more only if the node was ordered to install other data, and to set the present data aside.
+    // Say more only for a move that replaces data, such as a restore, and only once the node has been
+    // ordered to install the new data. `asideNames` then has the names under which the old data is set
+    // aside.
     if (asideNames === undefined || isRoutine(move)) return listed;
     // The node may have carried out the order, and failed before it could say so.
     const open = phase === "failed" ? `; node ${listed.to} may have the new data already` : "";
@@ -246,7 +249,8 @@ function cancellation(
   { view, by }: OperationContext,
   parts: readonly VolumeMove[],
 ): readonly Change[] {
-  // A part that has its data but has not installed it is stuck if it reports a message or has lost its node.
+  // Each part is the move of one node. One that has its data but has not installed it (`filled`) is stuck
+  // if it reports a message or has lost its node.
   const isStuck = parts.some(
     move => move.step === "filled" && (move.message !== "" || lossOf(view, move) !== null),
   );

@@ -84,7 +84,10 @@ const WARNING_WAIT_MS = 1_000;
 /** At most this many volumes are compared. A service with more has separate volumes for each replica. */
 const COMPARED_MAX = 10;
 
-/** Warns of other copies when a service starts to keep its data: it may be on an accidentally empty copy. */
+/**
+ * When a service gets `swarmd.data=keep`, warns if several nodes have its volumes. The service is about to
+ * be tied to the copy that it uses now, which may be an accidentally created empty one.
+ */
 export const checkCopies: ServiceCheck = async (ctx, service, before) => {
   if (!keepsData(service) || readService(before).data === "keep" || ctx.asker === null) return [];
   const names = [...mountedNames(service).keys()].slice(0, COMPARED_MAX);

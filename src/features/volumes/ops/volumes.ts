@@ -161,7 +161,7 @@ async function removeVolume(
   { node, name }: { readonly node: string; readonly name: string },
 ): Promise<None> {
   const { view } = ctx;
-  // The record of a kept volume outlives its node.
+  // `node` may be the id of a removed node, because the record of a kept volume outlives its node.
   const nodeId = recordOn(view, node, name)?.nodeId ?? findNode(view, node).id;
   const volume = recordOn(view, nodeId, name);
   const host = volume === undefined ? nodeHostname(view, nodeId) : hostOfVolume(view, volume);
@@ -185,7 +185,10 @@ async function removeVolume(
   return {};
 }
 
-/** Drops the record of a removed copy. Its standby stays if a failover has begun during the removal. */
+/**
+ * Drops the record of a removed copy. If that was the home, the volume's data is given up, together with
+ * its standby. That does not happen if a move, such as a failover, has begun during the removal.
+ */
 function withoutRecord(
   { view, nowMs }: OperationContext,
   nodeId: string,

@@ -62,6 +62,7 @@ export const VOLUME_ARCHIVE_ROUTES = [
       const closed = new Promise(resolve => stream.once("end", resolve).once("close", resolve));
       exchange.request.pipe(stream.resume());
       await closed;
+      // Discard the rest of the body, so that a client that is still sending can get the error.
       exchange.request.unpipe(stream).resume();
       stream.destroy();
       await endOf(exchange, job);
