@@ -34,10 +34,10 @@ export class ArchiveFlow extends EventEmitter implements EngineBody {
   }
 
   /**
-   * Requests the archive, and returns the HTTP status. Rejects with `unavailable` if there is no
-   * response.
+   * Requests the archive, and returns the HTTP status. Rejects with `unavailable` if there is no response.
    *
-   * @param dial - opens a connection that reads with these functions.
+   * @param dial - opens a connection with this `onread` option of Node.js, so that it reads into our
+   * buffers.
    */
   async ask(dial: (onread: OnRead) => Promise<Duplex>, path: string): Promise<number> {
     const { onread } = this.#sink;
@@ -76,6 +76,7 @@ export class ArchiveFlow extends EventEmitter implements EngineBody {
     return end < 0;
   }
 
+  /** Passes bytes on to the receiver, and calls `done` when their buffer may be reused. */
   #write(bytes: Buffer, done: () => void): boolean {
     const receiver = this.#receiver;
     if (receiver === null || receiver.destroyed) return false;

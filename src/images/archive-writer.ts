@@ -28,8 +28,9 @@ export interface ArchiveFile {
 }
 
 /**
- * Writes a tar archive from files of this host. It reuses one buffer, which tar-stream cannot (see
- * ArchiveFlow). Small files that share the buffer are read concurrently.
+ * Writes a tar archive from files of this host. It reuses one buffer, because the garbage of a new buffer
+ * for each chunk, as with tar-stream, would stall the daemon. Small files that share the buffer are read
+ * concurrently.
  */
 export class ArchiveWriter extends EventEmitter implements EngineBody {
   readonly #files: readonly ArchiveFile[];
@@ -113,6 +114,7 @@ async function readInto(place: Buffer, path: string | Buffer, position: number):
   }
 }
 
+/** The header blocks of a file. tar-stream only formats them: the entry never gets its content. */
 function headerOf(name: string, size: number): Buffer {
   const archive = pack();
   // The pax record is for files above 8 GiB, whose size does not fit in the header.

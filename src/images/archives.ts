@@ -64,8 +64,9 @@ export class ImageArchives {
   }
 
   /**
-   * Throws if the archive would crowd the disk, which Raft needs too. Images of project files get a
-   * looser limit: they are small, and a service cannot restart without them.
+   * Throws if the archive would crowd the disk, which Raft needs too. The purpose only selects a limit of
+   * core/limits.ts. Images of project files get the looser one, that of `inspection`: they are small, and a
+   * service cannot restart without them.
    */
   async #checkRoom(image: string, found: ImageAnswer, signal: AbortSignal): Promise<void> {
     const disk = await this.#deps.readDisk(this.#dir);

@@ -141,10 +141,10 @@ async function blobsOf(content: ContainerdContent, id: string): Promise<Blobs> {
   let mediaType = "";
   const pending = [id];
   for (let digest = pending.pop(); digest !== undefined; digest = pending.pop()) {
-    // An image has manifests for other processors, whose content is absent.
+    // An index also lists the manifests of other platforms, which the store may not have.
     if (!(await noteIfStored(digest))) continue;
     const manifest = (await read(digest)) as Manifest;
-    // The field is optional, but containerd loads no image without a type.
+    // `mediaType` is optional in a manifest, but containerd loads no image without it, so derive it.
     const type = manifest.manifests === undefined ? "manifest" : "index";
     if (digest === id) mediaType = manifest.mediaType ?? `${OCI}.${type}.v1+json`;
     pending.push(...(manifest.manifests ?? []).map(child => child.digest));

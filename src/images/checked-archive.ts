@@ -74,6 +74,7 @@ async function rewrite(
   const numbers = new Map<string, string>();
   const links = new Map<string, string>();
   const blobs = known.filter(blob => blob !== null);
+  // If the archive omits layers that containerd has, `PartialLayout` adds the files that refer to them.
   const layout = blobs.length > 0 ? new PartialLayout(blobs) : null;
   let manifest = "";
   let count = 0;
@@ -140,6 +141,7 @@ function eachEntry(
   take: (header: Headers, content: Readable) => Promise<void>,
 ): Promise<void> {
   const entries = extract();
+  // The bytes that have arrived since tar-stream last gave out an entry or content, and that it buffers.
   let unreadBytes = 0;
   const onRead = (): void => {
     unreadBytes = 0;

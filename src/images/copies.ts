@@ -34,10 +34,10 @@ export interface ManagerCopiesDeps {
 }
 
 /**
- * Runs on each manager. It fetches a copy of each image that services need, if there is room, and
- * protects it from a prune with a *hold* (holds.ts). So the cluster survives the loss of the host that
- * built an image. *Essential* images (core/ranks.ts) come before those of older releases. Rejects when
- * the signal aborts.
+ * Runs on each manager. It fetches a copy of each image that services need, if there is room, and protects
+ * it from a prune with a *hold*, a container that never starts (holds.ts). So the cluster survives the loss
+ * of the host that built an image. *Essential* images, those of current services and of their rollbacks,
+ * come before those of older releases. Rejects when the signal aborts.
  */
 export async function keepCopies(deps: ManagerCopiesDeps, signal: AbortSignal): Promise<void> {
   const { store, clock } = deps;
@@ -115,7 +115,10 @@ class Copies {
     return this.#failures.size > 0;
   }
 
-  /** Ends the reservations of the images that have been deployed or replaced since the last call. */
+  /**
+   * A *reservation* protects an image from removal until the state names it. This ends the reservations of
+   * the images that have become essential since the last call, or are no longer essential.
+   */
   async follow(essential: ReadonlyMap<string, string>): Promise<void> {
     const before = this.#essential;
     this.#essential = essential;
@@ -125,7 +128,8 @@ class Copies {
   }
 
   /**
-   * Fetches an image as a spare. If that does not fit and too few managers have it, it may fill the disk.
+   * Fetches an image with the purpose `spare`, which must leave much of the disk free. If it does not fit
+   * and too few managers have it, it is fetched as a `need`, which may take nearly all free space.
    */
   async #takeEssential(image: string, signal: AbortSignal): Promise<void> {
     const { taker } = this.#deps.images;

@@ -69,7 +69,10 @@ export async function relieveDisks(deps: ReliefDeps, signal: AbortSignal): Promi
   await onChanges(duty, deps, signal);
 }
 
-/** Has one node remove images: first unneeded and old ones, and then those that other nodes have too. */
+/**
+ * Has one node remove images: first those that nothing names and those of older releases, and then, if it
+ * needs more room, those that other nodes have too.
+ */
 async function relieve(
   deps: ReliefDeps,
   nodeId: string,
@@ -115,10 +118,11 @@ async function keptElsewhere(
     view.table("nodes").get(id)?.description?.architecture;
   const isKept = (image: string): boolean => {
     const holders = [...answers].filter(([, answer]) => answer.images.includes(image));
-    // Require the same architecture, because a registry's name covers images for all of them.
+    // For an image from a registry, one other copy is enough. It must be for the same architecture, because
+    // one name stands for different images on different architectures.
     if (!isClusterImage(image))
       return holders.some(([id]) => architectureOf(id) === architectureOf(nodeId));
-    // Only managers give images to other nodes.
+    // An image that no registry has can be downloaded only from managers, so only their copies count.
     const givers = holders.filter(([id]) => managers.includes(id));
     return givers.length >= (managers.includes(nodeId) ? MANAGER_COPIES_MIN : 1);
   };

@@ -31,7 +31,7 @@ export interface EngineImagesDeps {
   readonly logger: Logger;
 }
 
-/** The images of this node's Engine, in either of its two stores. */
+/** The images of this node's Engine, in either of its two stores: the classic one, or that of containerd. */
 export class EngineImages {
   readonly #engine: DockerEngine;
   readonly #deps: EngineImagesDeps;
@@ -70,7 +70,8 @@ export class EngineImages {
       const unpacked = steps.reduce((sum, { Size }) => sum + Size, 0);
       return Math.max(found.Size, unpacked);
     } catch (error) {
-      // An image for another platform is not unpacked.
+      // The Engine refuses the history of an image for another platform, because it has not unpacked it. An
+      // error without an HTTP status has another cause.
       if (!isSwarmError(error) || error.details["status"] === undefined) throw error;
       return found.Size;
     }

@@ -17,7 +17,7 @@ const TRANSFERS_MAX = 2;
 export const IMAGE_PATH = "/image";
 export const SIZE_HEADER = "image-size";
 export const LAYERS_HEADER = "image-layers";
-/** The digests of the same layers in the archive. */
+/** The digests of the same layers as the archive has them, which differ if they are compressed. */
 export const BLOBS_HEADER = "image-blobs";
 /** Returns those of the images `name` that services need, one on each line. */
 export const NEEDED_PATH = "/needed";
@@ -35,7 +35,10 @@ export interface ImageGiverDeps {
   readonly logger: Logger;
 }
 
-/** The HTTP server on managers from which other nodes download images of the cluster (see taker.ts). */
+/**
+ * The HTTP server on managers from which other nodes download *images of the cluster*, those that are named
+ * by a digest of their content and need no registry. taker.ts is the client.
+ */
 export class ImageGiver {
   readonly #deps: ImageGiverDeps;
   readonly #server: Server;
@@ -100,7 +103,9 @@ export class ImageGiver {
       const copy = mayHaveCopy(image) ? await store.offerPulled(image, architecture, signal) : null;
       return reply(response, copy === null ? 404 : 200, copy ?? "this manager lacks it");
     }
-    // A *copy* of a registry's image is authorized by its name, so check that the digest belongs to it.
+    // A *copy* is a manager's copy of an image from a registry. `mayTake` allows it by its name alone, but
+    // the store finds images by digest. So check that the digest belongs to that name, or a node could get
+    // any image.
     const isGenuine =
       isClusterImage(image) && (!isCopy(image) || (await store.hasNamed(image, signal)));
     const found = isGenuine ? await this.#find(image, nodeId, signal) : null;

@@ -22,8 +22,9 @@ export class ImageHolds {
   }
 
   /**
-   * The ids of local images that may be this image under another name. A prune leaves a container's
-   * image only one of its tags, and the Engine then lists the container with the image's id.
+   * The ids of local images that may be this image, after it has lost its tag. A prune leaves an image that
+   * a container uses only one of its tags. If it removes the tag by which the container was created, the
+   * Engine lists the container with the image's id in place of a name.
    */
   async imageIdsFor(image: string, signal: AbortSignal): Promise<ReadonlySet<string>> {
     const all = await this.#engine.docker(signal).listContainers({ all: true });

@@ -104,7 +104,7 @@ export function layersOf({ GraphDriver, RootFS }: ImageAnswer): StoredLayers | n
   return { database, layers };
 }
 
-/** A file that is shorter than when the layer was unpacked; null if there is none. */
+/** A file that is shorter than when the layer was unpacked, as after a power cut. Null if there is none. */
 export async function truncatedFile(layer: Layer): Promise<string | null> {
   // Check the Engine's own metadata files first. They are never empty when intact.
   const files: FilePart[] = [{ path: join(dirname(layer.dir), "link"), length: 1 }];

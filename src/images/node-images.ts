@@ -37,7 +37,11 @@ export interface NodeImagesDeps
   readonly readDisk: (path: string) => Promise<Disk | null>;
 }
 
-/** @param dir - for archives, and the lists of the images that swarmd has brought. */
+/**
+ * Creates and connects the parts that handle the images of a node.
+ *
+ * @param dir - for archives, and the lists of the images that swarmd has brought.
+ */
 export function nodeImages(dir: string, deps: NodeImagesDeps): NodeImages {
   const { engine, clock, logger } = deps;
   const images = new EngineImages(engine, deps);

@@ -22,7 +22,10 @@ const COPY_WAIT_MS = 30_000;
 /** Limit of `#fresh`. Only single-service changes call `noteCopies`, so other offers would accumulate. */
 const FRESH_MAX = 100;
 
-/** The transfer of an uploaded archive, whose name and size are known only at its end. */
+/**
+ * Stands for an uploaded archive in the check for disk space. It has no image name, because the name and
+ * the size are known only at its end.
+ */
 const SENT: Transfer = { image: "", purpose: "need" };
 
 export const IN_REGISTRY = "a registry has an image with this name: choose another name";
@@ -112,7 +115,10 @@ export class ImageOffers {
     return offered;
   }
 
-  /** See `ImageStore.offerLast`. Only for admins, because no registry has confirmed the caller. */
+  /**
+   * Offers the image that each service has last run under this registry name, if this manager has it. Only
+   * for admins, because no registry has confirmed that the caller may have those images.
+   */
   offerLast(name: string, signal: AbortSignal): Promise<ReadonlyMap<string, OfferedImage>> {
     return this.#deps.store.offerLast(name, signal);
   }
@@ -147,8 +153,9 @@ export class ImageOffers {
   }
 
   /**
-   * See `ImageStore.bestBase`. A user who is not an admin can build on the images of their projects, and
-   * on those that a registry has `confirmed` for them.
+   * Finds a local image that shares the first of these layers, so that an upload can leave them out. A user
+   * who is not an admin can build only on the images of their projects, and on those that a registry has
+   * `confirmed` that they may pull.
    */
   bestBase(
     layers: readonly string[],

@@ -44,7 +44,10 @@ export class PulledImages {
     return (await this.#file.read()).flatMap(({ names }) => names).slice(0, IMAGES_PAGE);
   }
 
-  /** The ids of the images whose tags have moved on. */
+  /**
+   * The ids of the images that have lost all their names, because a later pull gave the tag to another
+   * image.
+   */
   async nameless(): Promise<readonly string[]> {
     return (await this.#file.read()).filter(({ names }) => names.length === 0).map(({ id }) => id);
   }
@@ -74,7 +77,8 @@ export class PulledImages {
       const names = images.find(image => image.id === id)?.names ?? [];
       return [...others, { id, names: [...without(names), name], usedAtMs }];
     }, mustSave);
-    // The list has outgrown what one answer to the leader can hold.
+    // The list has outgrown what one answer to the leader can hold, so drop the images that no longer
+    // exist.
     if (isNew && before.length >= IMAGES_PAGE)
       await this.#forgetGone(usedAtMs).catch(error => this.#warn(error));
   }

@@ -93,7 +93,10 @@ export function areLayers(digests: readonly string[]): (name: string) => boolean
   return name => names.has(name);
 }
 
-/** Reads a value from a pax header, such as a size above 8 GiB. Null if it is absent. */
+/**
+ * Reads a value from a pax header, such as a size above 8 GiB. Null if it is absent. After the header's own
+ * block, each value has a line `LENGTH KEY=VALUE`.
+ */
 function described(descriptions: Buffer, key: string): string | null {
   const text = `\n${descriptions.toString("latin1", BLOCK_BYTES)}`;
   return new RegExp(`\n\\d+ ${key}=(.*)\n`).exec(text)?.[1] ?? null;

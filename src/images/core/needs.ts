@@ -39,6 +39,7 @@ const ASKED_MAX = 3;
 
 /** The images that a move of volumes needs on its target node. */
 export function needsOfMove(view: StateView, move: MoveScope): readonly ImageNeed[] {
+  // By image: the newest registry credentials, which take precedence over those of a running task's spec.
   const newestAuth = imagesToTakeOver(view, move.names);
   const leaving = interruptedTasks(view, move).filter(({ nodeId }) => nodeId !== move.toId);
   return specsToRestart(view, leaving)
@@ -101,8 +102,9 @@ export function needsOfServiceRollback(
 }
 
 /**
- * The nodes to ask for an image. Managers count too, because a worker may fetch a manager's copy only
- * once it has the task. Until then, that copy is enough.
+ * The nodes to ask for an image. A worker may download a manager's copy only once it has a task that needs
+ * it, which is after the stop. For such a worker it is enough that a manager has the image, so managers are
+ * asked too.
  */
 export function nodesToAsk(view: StateView, { image, nodeIds }: ImageNeed): readonly string[] {
   const architectureOf = (id: string): string | undefined =>
@@ -144,7 +146,8 @@ function needsOn(
   const present = runningTasksOf(view, spec)
     .filter(({ nodeId }) => candidates.includes(nodeId))
     .flatMap(task => imagesOf(readService(specOfTask(view, task)?.spec)));
-  // COMPAT(0.3): its nodes do not support "get-image", which was added together with standbys.
+  // COMPAT(0.3): nodes of that release do not support "get-image". It was added together with standbys, so
+  // `keepsStandbys` shows that a node supports it.
   const nodeIds = candidates
     .filter(id => nodeOf(view, id)?.description?.keepsStandbys)
     .slice(0, ASKED_MAX);

@@ -48,7 +48,8 @@ function imagesIn(specs: readonly (ServiceSpec | undefined)[]): readonly string[
 }
 
 function liveImages(view: StateView, tasks: readonly Task[]): readonly string[] {
-  // Failed tasks that should run count too: in a paused update, their successors get the same version.
+  // Failed tasks that should run count too: while an update is paused, they are replaced by tasks of their
+  // own old version, which need the same image.
   const live = tasks.filter(
     task => task.desiredState === "running" || !isTerminal(task.status.state),
   );

@@ -38,6 +38,7 @@ export function mayTake(view: StateView, image: string, nodeId: string): boolean
   if (isMember(view, nodeId)) return true;
   // Without a digest, a name does not identify an image.
   if (!image.includes("@")) return false;
+  // The node may ask for the image of its spec, or for a manager's copy of that image from a registry.
   const isWantedImage = (own: string): boolean =>
     own === image || (mayHaveCopy(own) && copyNameOf(own) === givenName(image));
   const needsImage = (task: Task): boolean =>
@@ -63,8 +64,9 @@ export function arrivingImages(view: StateView, nodeId: string): readonly string
 }
 
 /**
- * The images of the cluster that a service needs: its own, the one to which it can roll back, and those
- * of tasks that a paused update has not reached. Their successors keep their version.
+ * The images of the cluster that a service needs: its own, the one to which it can roll back, and those of
+ * tasks that a paused update has not reached. If such a task fails, its replacement has the same old
+ * version.
  */
 export function imagesNeededBy(view: StateView, service: Service): ReadonlySet<string> {
   const { id, spec, previousSpec, pendingDelete } = service;
@@ -107,7 +109,10 @@ export function namedImages(view: StateView): ReadonlySet<string> {
   return new Set([...specs, ...released].flatMap(spec => imagesOf(readService(spec))));
 }
 
-/** The images of the cluster by their names on nodes (`nameOnNode`), and the copies (`neededAs`). */
+/**
+ * The names under which nodes keep needed images: those of the images of the cluster, and those of the
+ * managers' copies of images from registries.
+ */
 export function neededNames(view: StateView): ReadonlySet<string> {
   const copies = [...namedImages(view)].filter(mayHaveCopy).map(copyNameOf);
   return new Set([...[...neededImages(view)].map(nameOnNode), ...copies]);
@@ -157,8 +162,9 @@ export function imageInUse(view: StateView, name: string): string | null {
 }
 
 /**
- * The image whose layers a new image of this name may share. Jobs come after other services, because
- * a job has another image after a rollback. Services that `compose down` has removed come last.
+ * The image whose layers a new image of this name may share, so that an upload can leave them out. Services
+ * that are not jobs come first, because a rollback leaves a job with another image than theirs. Services
+ * that `compose down` has removed come last.
  */
 export function baseInUse(view: StateView, name: string): string | null {
   const services = view.table("services").unordered();
