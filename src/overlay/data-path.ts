@@ -10,7 +10,7 @@ import type { LeaseSource } from "./leases.ts";
 export interface ManagerLink {
   /** Leases addresses for standalone containers. */
   readonly leases: LeaseSource;
-  /** Called when `capability` has changed. */
+  /** Called when what this node reports about its networks (`capability`) has changed, such as its keys. */
   readonly onCapability: () => void;
 }
 
@@ -29,7 +29,7 @@ export interface DataPath extends TaskNetworks {
   readonly problem: string | null;
   /** Present faults of the networks. swarmd keeps trying to repair them. */
   troubles(): readonly string[];
-  /** What this host's networks lack although they work. */
+  /** Limits of networks that otherwise work, such as missing IPv6. */
   warnings(): readonly string[];
   /** Networks that managers have sent to this node. */
   networks(): readonly OverlayNetwork[];

@@ -9,7 +9,7 @@ import type { LocalState } from "./local-state.ts";
 import { addressKey } from "./names/naming.ts";
 import { PersistenceTracker } from "./upkeep/persistence-tracker.ts";
 
-/** Leaked address reservations are released after this time. */
+/** A lease that no container uses, or that only one side knows of, is repaired after this time. */
 export const IDLE_LEASE_MS = 60_000;
 
 export interface Lease {
@@ -48,19 +48,25 @@ export interface LocalLeasesDeps {
  */
 export class LocalLeases {
   readonly #deps: LocalLeasesDeps;
-  /** Addresses leased to bring a network to this node. The next container uses them. By network. */
+  /**
+   * By network: addresses that were leased before any container asked for one. Managers send a network to a
+   * node only once it has an address there (see `reserve`). The next container gets such an address.
+   */
   readonly #spare = new Map<string, Lease[]>();
   /** Tracks for how long each leased address has been unused. */
   readonly #idle = new PersistenceTracker({ leastMs: IDLE_LEASE_MS });
   /** Tracks for how long a row has lacked a container, or a container's lease has lacked a row. */
   readonly #mismatches = new PersistenceTracker({ leastMs: IDLE_LEASE_MS });
+  /** The connection to the managers. Null until the overlay has started. */
   source: LeaseSource | null = null;
 
   constructor(deps: LocalLeasesDeps) {
     this.#deps = deps;
   }
 
-  /** Makes the managers send the network's tables to this node. Returns the network's id. */
+  /**
+   * Leases a spare address, which makes the managers send the network to this node. Returns the network's id.
+   */
   async reserve(networkRef: string): Promise<string> {
     if ((this.#spare.get(networkRef) ?? []).length > 0) return networkRef;
     const lease = await this.#lease(networkRef, { family: "ipv4" });
@@ -116,8 +122,13 @@ export class LocalLeases {
   }
 
   /**
-   * Repairs differences between rows and containers that have lasted for a while. All calls to the
-   * managers run at the same time, because other audits wait, and each call may take 10 s.
+   * Repairs leases that have been wrong for `IDLE_LEASE_MS`:
+   * - No container uses a leased address: it is released.
+   * - The cluster has a row of which this node has no record: the row is released. If a container here has
+   *   its address, the record is restored instead, at once.
+   * - A container's lease has no row in the cluster: the address is leased again.
+   *
+   * The calls to the managers run concurrently, because each may take 10 s while other audits wait.
    */
   async audit(): Promise<void> {
     const { state, clock } = this.#deps;

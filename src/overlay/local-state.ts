@@ -36,13 +36,19 @@ interface Stored {
   readonly nameservers: readonly (readonly [string, readonly string[]])[];
   /** The ids of the rows that reserve addresses of standalone containers, by network/address. */
   readonly leases?: readonly (readonly [string, string])[];
-  /** Containers on the ingress network that also have host ports, with their UDP ports. */
+  /**
+   * Containers on the ingress network that also have host ports, and therefore use the Engine's bridge. Each
+   * is listed by network/address, with the UDP ports that it serves through the ingress network.
+   */
   readonly bridged?: readonly (readonly [string, readonly number[]])[];
 }
 
 export interface LocalStateOptions {
   readonly dir: string;
-  /** On a tmpfs. Null if there is none: then managers send the content again. */
+  /**
+   * A folder on a tmpfs, for the key of encrypted networks. Null if there is none: then the key is not saved,
+   * and managers send it again after a restart.
+   */
   readonly memoryDir: string | null;
 }
 
@@ -61,7 +67,7 @@ export class LocalState {
   readonly nameservers = new Map<string, readonly string[]>();
   readonly leases = new Map<string, string>();
   readonly bridged = new Map<string, readonly number[]>();
-  /** The file was missing: it is lost, or this node is new. */
+  /** Whether local.json was missing, because it was lost or this node is new. `recover` resets this. */
   isLost = false;
 
   private constructor({ dir, memoryDir }: LocalStateOptions) {
@@ -126,7 +132,10 @@ export class LocalState {
     this.isLost = false;
   }
 
-  /** Records a network and replaces older entries for it. An Engine that lost its data never deletes them. */
+  /**
+   * Records a network, and drops other entries for the same cluster network. Those remain if the Engine has
+   * lost its data, because it then never reports their removal.
+   */
   async keepNetwork(network: EngineNetwork): Promise<void> {
     for (const { id, networkId } of this.networks.values()) {
       if (networkId === network.networkId) this.networks.delete(id);

@@ -62,12 +62,15 @@ import type { StandInLink } from "./stand-in/link.ts";
 import { TaskNetworkAttachments } from "./task-attachments.ts";
 import { DataPathAuditor } from "./upkeep/data-path-auditor.ts";
 
-/** The tables are saved this long after a change, except for keys. Managers send lost tables again. */
+/**
+ * The leader's tables are saved this long after a change. Changes of hosts and keys are saved at once. A
+ * crash in between does no harm, because managers send the tables again.
+ */
 const SAVE_TABLES_DELAY_MS = 2_000;
 /** Time to repair existing networks before the Engine gets answers. */
 const START_TIMEOUT_MS = 10_000;
 
-/** Until the host has been examined. */
+/** The facts that are assumed until the host has been examined. */
 const UNKNOWN_HOST: HostFacts = {
   problem: null,
   ipv6: false,
@@ -111,6 +114,10 @@ export interface OverlayDeps extends Pick<ChangeMonitorsDeps, "subscribe"> {
  * - The Engine calls `PluginServer` to connect containers; the worker calls `TaskNetworkAttachments`.
  * - `Naming` answers DNS queries, and `Mesh` encrypts.
  * - `DataPathAuditor` repairs what other programs have changed.
+ * - `TunnelGuard` accepts tunnel packets only from known hosts.
+ * - The *stand-in* is a separate process that answers DNS queries while the daemon is stopped.
+ *
+ * To *program* a network is to put its tunnel, routes and rules into the kernel.
  */
 export class Overlay implements DataPath {
   readonly #options: OverlayOptions;
@@ -141,7 +148,9 @@ export class Overlay implements DataPath {
   /** Saved tables were found, so mesh devices of an earlier daemon may still be up. */
   #hasSavedTables = false;
   #onCapability: () => void = () => undefined;
-  /** Managers have sent all networks of this node, so all others can be removed. */
+  /**
+   * Whether managers have sent the complete list of this node's networks. Only then may others be removed.
+   */
   #confirmed = false;
   /** `starting`: the networks of an earlier daemon are still being taken over. */
   #phase: "starting" | "running" | "left" = "starting";
@@ -359,7 +368,10 @@ export class Overlay implements DataPath {
     return (this.#deps.underlayOf ?? underlayOf)(this.#options.addr);
   }
 
-  /** Follows changes of the host's device. An address that is gone for a moment changes nothing. */
+  /**
+   * Follows changes of the device that leads to other hosts (the *underlay*), such as a new MTU. If the
+   * device has lost the advertised address, nothing changes, because the address may be back in a moment.
+   */
   async #followUnderlay(): Promise<void> {
     const before = this.#local.underlay;
     const now = await this.#askUnderlay();
@@ -378,7 +390,7 @@ export class Overlay implements DataPath {
         if (!isDiskFull(error)) throw error;
         logger.warn("cannot record containers that have ended", { error: errorMessage(error) });
       });
-      // The rules that protect encryption come before anything else.
+      // Load the host's rules first: they keep the packets of encrypted networks from leaving unencrypted.
       const ready = this.#host.sync().then(() => {
         this.#program(this.#table.networkIds());
         return this.programmed();
@@ -443,6 +455,8 @@ export class Overlay implements DataPath {
 
   async capability(): Promise<OverlayCapability> {
     await this.#hostExamined;
+    // Mesh devices of an earlier daemon may be up. Wait until they are taken over, so as to report their
+    // keys.
     if (this.#hasSavedTables) await this.#started;
     const { addr } = this.#options;
     if (this.problem !== null) return { addr, publicKey: "", problem: this.problem };
@@ -502,6 +516,7 @@ export class Overlay implements DataPath {
     }
   }
 
+  /** Resolves when the kernel has all changes that were applied so far. A stand-in can then end. */
   async programmed(): Promise<void> {
     if (this.problem !== null) return;
     const settled = this.#meshSettled().then(() => this.#programs.settled());
@@ -573,7 +588,7 @@ export class Overlay implements DataPath {
     return planHostRules(plans, this.#options.addr);
   }
 
-  /** Null for no rules. "unknown" keeps the rules of an earlier daemon. */
+  /** The rules for `TunnelGuard`. Null removes them, and "unknown" keeps those of an earlier daemon. */
   #guardRules(): GuardRules | null | "unknown" {
     const { nodeId, allowedSources } = this.#options;
     if (this.#phase === "left") return null;

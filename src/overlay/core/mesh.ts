@@ -5,14 +5,17 @@ import { meshAddr, meshDevice, meshPort } from "./names.ts";
  * Rules of the *mesh*, the WireGuard tunnels between the hosts that carry encrypted networks. Its keys are
  * replaced in numbered *generations*. Each generation has its own device, so that hosts can move to the
  * new keys one by one without losing contact. mesh/mesh.ts applies the results.
+ *
+ * A host's *index* is a small number from the leader. Its *inner address* in the mesh is derived from it.
  */
 
 /** Size of the outer IP, UDP and WireGuard headers. */
 const OVERHEAD_V4 = 60;
 const OVERHEAD_V6 = 80;
 /**
- * Seconds. One host of each pair keeps the session alive. So the first packet need not wait for a
- * handshake, and two hosts do not start one at the same time, which costs WireGuard 5 s.
+ * The keepalive interval in seconds. Of each pair of hosts, the one with the lower index keeps the session
+ * alive. So the first packet need not wait for a handshake, and the two hosts do not both start one at the
+ * same time, which would delay them by 5 s.
  */
 const KEEPALIVE_S = 20;
 /** A session ends after this time (WireGuard, section 6.1: Reject-After-Time). */
@@ -75,9 +78,9 @@ export interface MeshChanges {
 }
 
 /**
- * Compares what `wg showconf` prints with the wanted configuration. WireGuard loses packets when
- * addresses of a peer or its own port are set again, even if they are the same (`wg syncconf` does
- * so). A daemon that starts must not disturb the tunnels that it finds.
+ * Compares what `wg showconf` prints with the wanted configuration, so that only differences are applied.
+ * `wg syncconf` would be simpler, but it sets the peers' addresses and the port again, and WireGuard then
+ * loses packets even if they are unchanged. A restart of the daemon must not disturb running tunnels.
  */
 export function meshChanges(present: string, wanted: string): MeshChanges {
   const before = partsOf(present);
@@ -101,8 +104,9 @@ function partsOf(config: string): ReadonlyMap<string, string> {
 export type MeshRoutes = ReadonlyMap<number, number>;
 
 /**
- * Chooses the newest generation with a handshake between the two hosts. Without any handshake the
- * present choice stays, else the newest generation that both hosts have.
+ * Chooses for each other host the generation whose device carries the packets to it. That is the newest one
+ * in which the two hosts have completed a handshake. If there is none, the present choice (`now`) stays. If
+ * there is no present choice either, it is the newest generation that both hosts have.
  */
 export function chooseRoutes(
   now: MeshRoutes,
@@ -124,7 +128,7 @@ export function chooseRoutes(
   return routes;
 }
 
-/** Ids of hosts of the mesh that cannot be reached with this generation. */
+/** The ids of the hosts in the mesh to which packets do not go through this generation yet. */
 export function laggingHosts(
   routes: MeshRoutes,
   generation: number,

@@ -14,8 +14,12 @@ const TTL_S = 1;
 const TASKS_PREFIX = "tasks.";
 
 /**
- * What a name can mean, in order of precedence, in one network and among several. "own": a service in the
- * stack of the container that asks. "removed": a removed service that still has tasks.
+ * What a name can mean, in order of precedence. The order applies within a network and across networks.
+ * - "own name", "own alias": a service in the same stack as the container that asks.
+ * - "name", "alias": any other service. The name of a task's container also counts as "name".
+ * - "removed": a removed service that still has tasks.
+ * - "hostname": the host name of a task.
+ * - "standalone": a container that belongs to no service.
  */
 const KINDS = [
   "own name",
@@ -161,7 +165,7 @@ export class NetworkNames {
   }
 }
 
-/** The beginnings of keys, one for each kind of key. */
+/** Prefixes of the keys in `#services` and `#endpoints`, so that one index can find rows in several ways. */
 const KEY = {
   name: "name:",
   formerName: "former:",

@@ -15,12 +15,15 @@ const HOST_NET_OFFSET = 64;
 const HOST_LINK_LOCAL = "fe80::53:ff:fe00:";
 /** 169.254.192.0 to 169.254.250.255: the hosts' addresses in the encrypted mesh. */
 const MESH_NET_OFFSET = 192;
-/** Higher than all slot numbers, which are marks too. */
+/**
+ * The packet mark of a host is this plus its index. The load balancer uses marks too, for the position of a
+ * backend in its list (nft.ts), and those stay below this number.
+ */
 const HOST_MARK_BASE = 0x10000;
 /** Number of the routing table and rule for the first host. */
 const HOST_TABLE_BASE = 10_000;
 
-/** The two ends of the link between a host and its ingress namespace. */
+/** The two ends of the link between a host and its ingress namespace, which serves published ports. */
 export const UPLINK = {
   hostDevice: "swin0",
   innerDevice: "up0",
@@ -80,7 +83,10 @@ export function meshAddr(index: number): string {
 export const MESH_PREFIX_BITS = 18;
 export const MESH_PREFIX = "swg";
 
-/** The slot of a key generation. Generations alternate, because two can exist at the same time. */
+/**
+ * Which of the two WireGuard devices a generation of keys uses. Keys are replaced in numbered generations,
+ * and the old and the new one exist together for a while, so they alternate between the devices.
+ */
 function meshSlot(generation: number): 0 | 1 {
   return generation % 2 === 1 ? 0 : 1;
 }
@@ -147,8 +153,9 @@ export function hostPrefix(addr: string): string {
 }
 
 /**
- * The two halves of an IPv6 subnet. Routes to them win over the route of the container's own
- * address. So all traffic uses the gateway, and the container looks for no neighbours.
+ * The two halves of an IPv6 subnet. A container has a direct route to the whole subnet, but no other
+ * container is on its link. Routes to the halves are more specific and win, so they can send all traffic to
+ * the gateway.
  */
 export function halvesOf(subnet: string): readonly string[] {
   const network = parseCidr(subnet);

@@ -18,14 +18,17 @@ import { hostGateway, hostMac, hostMark, NO_HOST, UPLINK } from "./names.ts";
  * - `self`: local addresses, to recognise a task that is balanced to itself.
  * - `target`: the container's port for each published port.
  * - `hosts`, `zones`: the mark and the conntrack zone for each host's MAC address.
- * - `waiting`, `members`: connections that are held back (client-waits.ts).
+ * - `waiting`, `members`: connections that are held back while a task is replaced (client-waits.ts).
+ *
+ * `vx0` is a namespace's VXLAN tunnel to the other hosts. `UPLINK` is the link between a host and its ingress
+ * namespace. The `swg*` devices are the *mesh*, the WireGuard tunnels of encrypted networks.
  */
 
 /** Table for virtual addresses, in a network's namespace. */
 export const VIP_TABLE = "sw";
 /** Table for published ports, in the ingress namespace. */
 export const INGRESS_TABLE = "swin";
-/** Table of the stand-in for a stopped daemon (stand-in/stand-in.ts), in a network's namespace. */
+/** Table of the *stand-in*, the process that serves a network while the daemon is stopped (stand-in.ts). */
 export const RETURN_TABLE = "swback";
 /** Table in the host's own namespace. */
 export const HOST_TABLE = "swarmd";
@@ -62,7 +65,9 @@ export function replaceTable(family: IpFamily, table: string, body: readonly str
   return `table ${name}\ndelete table ${name}\ntable ${name} {\n${lines}\n}\n`;
 }
 
-/** Routers suggest shorter routes, which are useless because all routes are given. */
+/**
+ * Drops the ICMPv6 redirects that the namespace would send as a router. Containers must keep their routes.
+ */
 const NO_REDIRECTS = [
   "chain redirects {",
   "  type filter hook output priority filter;",
@@ -86,9 +91,10 @@ function refuseChain(where: string): readonly string[] {
 }
 
 /**
- * Holds a new connection back by dropping its SYN. A dropped SYN is not tracked, so the retransmission
- * chooses a backend again. `refuse` jumps here if there is no backend, and `post` with the chosen
- * backend's address.
+ * Holds a new connection back by dropping its SYN, if its destination is in `waiting`. A dropped SYN is not
+ * tracked, so the retransmission chooses a backend again. The chain is entered in two ways: from `refuse`,
+ * with the virtual address of a service that has no backend, and from `post`, with the address of the chosen
+ * backend. A task's connections to its own service (`members`) are never held.
  */
 function holdChain({ ip, addr }: Words): readonly string[] {
   return [
@@ -113,9 +119,10 @@ const GONE = ["meta l4proto tcp reject with tcp reset", "reject"];
  * The table that balances virtual addresses. `gateway` replaces the client's address when a task
  * connects to itself.
  *
- * All connections are tracked, including those to real addresses, which could otherwise get the same
- * ports as a connection to a virtual address. Exempting connections from other hosts would be slower,
- * because the kernel would create and discard an entry for each packet.
+ * The table tracks all connections, although only those to virtual addresses are translated. Otherwise a
+ * direct connection to a task could have the same addresses and ports as a translated one. Exempting at least
+ * the connections from other hosts would be slower, because the kernel would create and discard an entry for
+ * each packet.
  */
 export function vipTable(gateway: string): string {
   const family = familyOf(gateway);
@@ -147,6 +154,10 @@ export function vipTable(gateway: string): string {
 }
 
 const HOSTS_MAP = "map hosts { type ether_addr : mark; }";
+/**
+ * Marks a connection from the tunnel with the host that sent it, and copies that mark to its answers. A
+ * routing rule for each mark then sends the answers back to that host (program.ts).
+ */
 const MARK_ENTRY = [
   "chain entry {",
   "  type filter hook prerouting priority mangle;",
@@ -167,6 +178,9 @@ export function returnTable(hosts: readonly number[], family: IpFamily): string 
  * entered, recognised by its MAC address. Answers return through that host, so the client's address is
  * preserved. A conntrack zone for each host separates connections of one client that enter through two
  * hosts.
+ *
+ * The chain `iso` isolates the tasks. New connections may go from the uplink or the tunnel to a task, and
+ * from a task to the uplink, but never from one task to another.
  */
 export function ingressTable(family: IpFamily): string {
   const { ip, addr, innerAddr } = WORDS[family];
@@ -233,8 +247,8 @@ export interface HostPort {
 /** The rules in the host's own namespace. */
 export interface HostRules {
   /**
-   * The source address for this host's own clients; null without an ingress network. It is used only
-   * if it is IPv4 and outside `subnets`.
+   * The source address that connections from this host itself to a published port get. Null without an
+   * ingress network. If it is not IPv4 or lies in `subnets`, the host's end of the uplink is used instead.
    */
   readonly addr: string | null;
   /**
@@ -274,7 +288,10 @@ export function guardScript(port: number): string {
  */
 const NOT_FOR_NEIGHBOURS = [`  iifname != "lo" ip daddr 127.0.0.0/8 accept`];
 
-/** Resets connections of outdated edge routes, which could reach a host program that has taken the port. */
+/**
+ * The reverse proxy ("edge") reaches tasks at addresses of `EDGE_NETWORK`, which other rules translate. If
+ * such a rule is gone, the connection is reset here, or it could reach a host program that has that port.
+ */
 const OUTDATED_ROUTES = [
   "chain outdated {",
   "  type filter hook output priority filter;",
@@ -312,8 +329,8 @@ function isIn(subnets: readonly string[], addr: string): boolean {
 
 /**
  * The IPv6 rules for published ports. Link-local destinations are skipped, because the kernel never
- * forwards such packets (RFC 4291 section 2.5.6). Clients that tasks could not answer get the address
- * of the host's end of the link, so their answers return through this host too.
+ * forwards such packets (RFC 4291 section 2.5.6). Tasks could not answer `::1` or the private address of a
+ * local container. So those clients get the address of the host's end of the uplink.
  */
 function publishChains6({ addr, ports }: HostRules): readonly string[] {
   if (addr === null) return [];
@@ -377,6 +394,10 @@ function matchesOf(family: IpFamily, ports: readonly HostPort[]): readonly strin
   return [`${notForEdge}${toPort} @pub`, ...(restricted ? [at] : [])];
 }
 
+/**
+ * The chains that send connections to published ports into the ingress namespace: `pre` for those from other
+ * hosts and from local containers, and `own` for those from the host's own programs.
+ */
 function publishHooks(
   matches: readonly string[],
   innerAddr: string,
@@ -403,8 +424,8 @@ function publishHooks(
 }
 
 /**
- * Packets of an encrypted network leave and enter only through the mesh (CVE-2023-28841). The mesh carries
- * nothing else, because it passes the host's firewall.
+ * Packets of an encrypted network leave and enter only through the mesh (CVE-2023-28841). In turn, the mesh
+ * accepts only those packets and ICMP, because the host's firewall lets its traffic pass.
  */
 function guardChains(port: number): readonly string[] {
   if (port === 0) return [];

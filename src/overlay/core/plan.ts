@@ -18,6 +18,9 @@ import type { NetworkTable, OverlayTable } from "./table.ts";
  * Computes what each network's namespace on this host must contain, from the tables that the leader has
  * sent (table.ts). program.ts turns a plan into commands. A *backend* is the address of a task that gets
  * the connections to a service's virtual address (`vip`) or published port.
+ *
+ * An *endpoint* is a container's connection to a network. A host's *index* is a small number from the leader.
+ * The *mesh* consists of the WireGuard tunnels that carry encrypted networks.
  */
 
 /** The VXLAN device of a network on this host. */
@@ -76,8 +79,8 @@ export interface PlanFacts {
   /** This host can publish ports, so it can have the ingress network. */
   readonly publishes: boolean;
   /**
-   * The host's own device, which carries the tunnels. `hasAddr`: it has the advertised address, without
-   * NAT.
+   * The host's network device that carries the tunnels. `hasAddr` is false if the advertised address is not
+   * on that device, because a NAT translates it on the way.
    */
   readonly underlay: { readonly mtu: number; readonly hasAddr: boolean };
   /** Address of each host in the encrypted mesh, by index. Null if this host has no mesh. */
@@ -243,7 +246,8 @@ function routesOf(
 }
 
 /**
- * Addresses of each service's backends, sorted. A moving container may appear twice for a moment.
+ * The addresses of each service's backends, sorted and without duplicates. An address can be in two endpoints
+ * for a moment, while it passes from one container to the next.
  */
 function backendsByService(endpoints: readonly EndpointAddress[]): ReadonlyMap<string, string[]> {
   const servers = new Map<string, string[]>();

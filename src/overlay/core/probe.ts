@@ -15,9 +15,10 @@ export const PROBE_PORT = 4_791;
 /** Inner IPv4 and UDP headers. */
 export const INNER_HEADERS = 28;
 const MAGIC = Buffer.from("SWDR");
+/** A packet begins with `MAGIC`, its kind (1 byte), the sender's index and a size (2 bytes each). */
 const HEADER_BYTES = MAGIC.length + 5;
 const SMALLEST_BYTES = 64;
-/** Number of sizes tried at the same time. */
+/** The number of sizes that a round of `SizeSearch` tries at the same time. */
 const STEPS = 16;
 
 /** A tunnel device for test packets. */
@@ -45,7 +46,10 @@ export function largestPacket(
 export const plainInnerAddr = hostGateway;
 export const sealedInnerAddr = meshAddr;
 
-/** `ip -batch` lines for the host's namespace, and then for the probe's. */
+/**
+ * The `ip -batch` lines that create a tunnel. `outside` runs first, in the host's namespace, so that the
+ * tunnel's socket belongs to the host. `inside` then runs in the probe's namespace.
+ */
 export function channelLines(
   channel: ProbeChannel,
   plan: ProbePlan,
@@ -62,7 +66,7 @@ export function channelLines(
       `link set ${device} address ${hostMac(plan.self.index)}`,
       `addr add ${own}/32 dev ${device}`,
       `link set ${device} up`,
-      // Locked, so that packets which are too long are lost instead of split.
+      // The MTU is locked, so that packets which are too long for the path are lost instead of fragmented.
       `route add ${innerNet(own)} dev ${device} src ${own} mtu lock ${mtu}`,
       ...plan.others.map(
         ({ index }) =>
@@ -133,7 +137,7 @@ export class SizeSearch {
     this.nextRound();
   }
 
-  /** Sizes to send until `acked`; empty at the end. */
+  /** The sizes of this round that are larger than any acknowledged one. Empty when the search is over. */
   get sizes(): readonly number[] {
     return this.#sizes;
   }

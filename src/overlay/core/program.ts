@@ -26,7 +26,9 @@ import { nextSlots } from "./slots.ts";
 /**
  * Computes the `ip`, `bridge` and `nft` commands that turn the present content of a network's namespace
  * into its plan (plan.ts). To *program* a network is to run them; kernel/network-programs.ts does that.
- * nft.ts explains slots and the names of the maps.
+ * A *slot* is the position of a backend in the list of its service. nft.ts explains the names of the maps.
+ *
+ * A host is identified by its *index*, a small number. A `vtep` is the outer address of a host's tunnel.
  */
 
 /** What this host has programmed in a namespace. */
@@ -116,7 +118,8 @@ export function diffNetwork(now: Programmed, plan: NetworkPlan, reload: boolean)
   const gone = [...now.routes.keys()].filter(
     addr => plan.routes.get(addr) !== now.routes.get(addr),
   );
-  // The default route comes after all others, because it resets connections. A replaced tunnel has lost it.
+  // The default route leads to `NO_HOST`, where connections are reset. So it is added last, when all existing
+  // addresses have their routes. It is set again when addresses leave, because a replaced tunnel has lost it.
   if (!plan.ingress && (reload || gone.length > 0)) {
     ipAdd.push(...plan.families.map(family => defaultRoute(NO_HOST, family)));
   }
@@ -197,7 +200,11 @@ function deleteReturnRoute(index: number): readonly string[] {
   return [`rule del pref ${table}`, `route del default table ${table}`];
 }
 
-/** The stand-in's routes, by which answers reach tasks on these hosts that the saved tables do not know. */
+/**
+ * Routes for the *stand-in*, the process that serves a network while the daemon is stopped. Tasks may start
+ * on other hosts meanwhile, and this host has no routes to them. These send each answer back to the host from
+ * which its connection came.
+ */
 export function returnRoutes(
   hosts: readonly number[],
   family: IpFamily,

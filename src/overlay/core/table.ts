@@ -31,11 +31,13 @@ export interface TableSnapshot {
   readonly endpoints: readonly OverlayEndpoint[];
 }
 
-/** The overlay networks as managers described them: the sum of all changes. */
+/** This node's copy of what the managers have sent about overlay networks. `apply` keeps it up to date. */
 export class OverlayTable {
   readonly #hosts = new Map<string, OverlayHost>();
   readonly #networks = new Map<string, Rows>();
-  /** Null until managers have sent an encrypted network. */
+  /**
+   * The settings of the WireGuard tunnels between hosts. Null until managers have sent an encrypted network.
+   */
   mesh: OverlayMesh | null = null;
 
   get hosts(): ReadonlyMap<string, OverlayHost> {

@@ -12,6 +12,7 @@ export const HOST_NAMESPACE = "";
 
 /** Constants of Linux: rtnetlink.h, nfnetlink.h and neighbour.h. */
 const [NETLINK_ROUTE, NETLINK_NETFILTER] = [0, 12];
+/** The numbers of netlink's multicast groups. Where there are two, they are for IPv4 and IPv6. */
 const GROUPS = {
   links: [1],
   neighbours: [3],
@@ -20,6 +21,7 @@ const GROUPS = {
   settings: [24, 25],
   nftables: [7],
 };
+/** RTM_NEWNEIGH and RTM_DELNEIGH. */
 const NEIGHBOUR_MESSAGES = [28, 29];
 const [NUD_FAILED, NUD_PERMANENT] = [0x20, 0x80];
 /** Offsets of the type and the neighbour state in a netlink message, in units of 16 bits. */
@@ -45,8 +47,9 @@ export interface ChangeMonitorsDeps {
 }
 
 /**
- * Tells which network namespaces may have changed, from netlink notifications. That is much cheaper
- * than reading a namespace, which runs several programs.
+ * Tells which network namespaces may have changed, from netlink notifications. An *audit* is the regular
+ * comparison of the kernel with the plan. Reading a namespace runs several programs, so an audit skips those
+ * for which the kernel has reported nothing.
  */
 export class ChangeMonitors {
   readonly #deps: ChangeMonitorsDeps;
@@ -62,6 +65,7 @@ export class ChangeMonitors {
   async mayHaveChanged(namespace: string): Promise<boolean> {
     await this.#ensureSubscribed(namespace);
     const monitored = this.#monitored.get(namespace);
+    // Without a subscription nothing is known, so the namespace is read every time.
     if (monitored === undefined || monitored.subscriptions.length === 0) return true;
     for (const { next } of monitored.subscriptions) {
       for (let report = next(); report !== null; report = next())
@@ -150,8 +154,8 @@ export class ChangeMonitors {
 }
 
 /**
- * Whether the message is about a dynamic neighbour. swarmd's entries are permanent, and "failed" if
- * deleted.
+ * Whether the message is about a neighbour entry that the kernel has learned by itself. Those change all the
+ * time and are ignored. swarmd's own entries are permanent, and are reported as "failed" when deleted.
  */
 function isDynamicNeighbour({ [TYPE_AT]: type = 0, [STATE_AT]: state = 0 }: Uint16Array): boolean {
   if (!NEIGHBOUR_MESSAGES.includes(type)) return false;

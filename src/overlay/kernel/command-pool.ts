@@ -23,7 +23,10 @@ export const IDLE_MS = 60_000;
 const MAX_REQUESTS = 2_000;
 const MAX_OUTPUT_CHARS = 64 * 1024;
 const MAX_QUOTED_CHARS = 1_000;
-/** All marks have the same number of digits, so the errors about them have the same length. */
+/**
+ * The digits of a *mark*, which ends each request (see `PooledProgram`). All marks have the same length, so
+ * that the errors about them do too.
+ */
 const MARK_DIGITS = 5;
 /** Marks that are sent at the start without commands, to learn the output of a success. */
 const OPENING_MARKS = 2;
@@ -41,9 +44,10 @@ export interface CommandPoolDeps {
 /**
  * One running program and its pending requests.
  *
- * A *mark* follows each request. It is an unknown command, whose error marks the end of the output.
- * The text of this error differs between versions. So the program first gets two marks in a row,
- * and the output between them is what it prints without any failure.
+ * These programs print nothing when a command succeeds, so nothing shows that a request is done. Therefore a
+ * *mark* follows each request: an unknown command, whose error message ends the output. The text of this
+ * message differs between versions. So the program first gets two marks in a row, and the output between them
+ * is what it prints when no command has failed.
  */
 class PooledProgram {
   readonly #program: LineProgram;
@@ -126,8 +130,8 @@ class PooledProgram {
 
 /**
  * Keeps `nft` and `ip` running in namespaces that change, instead of starting them for each change.
- * A start takes ten times as long as the change. So does the end of a program that has deleted
- * something, because closing its socket waits until no packet uses the deleted object (RCU).
+ * Starting a program takes ten times as long as the change. Ending one that has deleted something is as slow,
+ * because the kernel closes its socket only when no packet uses the deleted object any more (RCU).
  */
 export class NamespaceCommandPool {
   readonly #deps: CommandPoolDeps;
@@ -169,7 +173,8 @@ export class NamespaceCommandPool {
     } catch (error) {
       this.#open.delete(key);
       if (program.hasAnswered) throw error;
-      // The program ended before its first answer, so the caller runs the commands itself.
+      // The program ended before its first answer, so the caller runs the commands itself. If this tool has
+      // never worked in the pool, it is not tried there again.
       if (this.#proven.has(tool)) return false;
       this.#unusable.add(tool);
       this.#deps.logger.info("a program is restarted for each change: it does not listen", {

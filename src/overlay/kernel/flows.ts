@@ -8,8 +8,8 @@ import { namespaceOf } from "../core/names.ts";
 import { saysAbsent } from "./absent.ts";
 
 /**
- * Each call of conntrack reads the kernel's whole table, which all namespaces share (14 ms with
- * 262,144 buckets). This check avoids it for namespaces without connections.
+ * A shell test that succeeds if the namespace tracks no connections. Then conntrack is not called: each call
+ * reads the kernel's whole table, which all namespaces share (14 ms with 262,144 buckets).
  */
 const UNLESS_NONE = "read -r n </proc/sys/net/netfilter/nf_conntrack_count && [ $n = 0 ]";
 /** Errors are ignored: conntrack fails if a flow has expired meanwhile. */
@@ -49,7 +49,10 @@ export class Flows {
     this.#logger = deps.logger;
   }
 
-  /** Counts TCP connections that a container serves and that its clients have not closed. */
+  /**
+   * Counts the TCP connections that a container serves and that its clients have not closed. `sandbox` is the
+   * path of the container's network namespace.
+   */
   async connections(sandbox: string): Promise<number> {
     const read = ["cat", "/proc/net/tcp", "/proc/net/tcp6"];
     // The second file is missing without IPv6.
@@ -77,6 +80,7 @@ export class Flows {
   }
 
   async #releaseAll(): Promise<void> {
+    // The loop also visits the searches that are added while it runs.
     for (const [name, search] of this.#pending) {
       this.#pending.delete(name);
       this.#failed.delete(name);

@@ -37,7 +37,7 @@ export interface HostFacts {
   readonly warnings: readonly string[];
 }
 
-/** This host as it is now. The overlay fills it when it starts, and follows changes. */
+/** What is known about this host. The overlay sets both fields when it starts, and keeps them up to date. */
 export interface LocalHost {
   facts: HostFacts;
   underlay: Underlay;
@@ -86,6 +86,7 @@ export async function probeHost(commands: Commands): Promise<HostFacts> {
     ),
   );
   const wireguard = missingWireguard(commands);
+  // Each of these is a reason or null. Without overlay networks, the later checks inherit that reason.
   const problem = (await missingPrograms(commands)) ?? (await missingFeatures(commands));
   const publishingProblem = problem ?? (await missingPublishing(commands));
   const ipv6Problem = problem ?? (await missingIpv6(commands, publishingProblem === null));
@@ -137,6 +138,7 @@ async function rebootAdvice(commands: Commands): Promise<string> {
   return " (the modules of the running kernel are gone, as after an upgrade: reboot this host)";
 }
 
+/** Why IPv6 does not work; null if it does. With `publishes`, the rules of published ports are tried too. */
 async function missingIpv6(commands: Commands, publishes: boolean): Promise<string | null> {
   try {
     await commands.run(["test", "-d", "/proc/sys/net/ipv6"]);
@@ -257,7 +259,8 @@ export async function underlayOf(addr: string): Promise<Underlay> {
   const found = interfaces.find(([, addrs]) => addrs.some(({ address }) => address === addr));
   const device = found?.[0] ?? (await defaultDevice());
   const text = await readFile(`/sys/class/net/${device}/mtu`, "utf8").catch(() => "");
-  // An IPv6 address always counts as present, because a tunnel without a source address would use IPv4.
+  // An IPv6 address always counts as present. Without `hasAddr` a tunnel gets no source address, and the
+  // kernel would then make it an IPv4 tunnel.
   const hasAddr = found !== undefined || isIPv6(addr);
   const mtu = Number(text.trim()) || DEFAULT_MTU;
   if (hasAddr) return { mtu, hasAddr };
@@ -277,6 +280,7 @@ export async function localAddresses(): Promise<ReadonlySet<string>> {
 
 async function defaultDevice(): Promise<string> {
   const routes = await readHostRoutes();
+  // In /proc/net/route, the default route has the destination 00000000 after the name of its device.
   return /^(\S+)\t00000000\t/m.exec(routes)?.[1] ?? "";
 }
 

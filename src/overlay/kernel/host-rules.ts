@@ -39,6 +39,7 @@ const DELETE_TABLE6 = ["nft", "delete", "table", "ip6", HOST_TABLE];
 /** A restarting Engine has no rules for a moment, so only this many audits in a row count. */
 const AUDITS_BEFORE_WARNING = 2;
 
+/** No published ports. After the removal of all rules, it makes every UDP flow to a task count as stale. */
 const NOTHING_PUBLISHED: HostRules = {
   addr: null,
   subnets: [],
@@ -60,7 +61,9 @@ export interface HostRulesKeeperDeps extends RetryingWorkerDeps {
 }
 
 /**
- * Maintains the rules in the host's own namespace: published ports, and protection of encryption.
+ * Maintains the rules in the host's own namespace. They send connections to published ports into the ingress
+ * namespace, and keep the packets of encrypted networks inside WireGuard. `audit` is called regularly, and
+ * repairs the rules if another program has changed them.
  */
 export class HostRulesKeeper {
   readonly #deps: HostRulesKeeperDeps;
@@ -72,8 +75,10 @@ export class HostRulesKeeper {
   #listed: string | null = null;
   #isRemoved = false;
   #isForwardingOpen = false;
+  /** How many audits in a row have missed the Engine's own iptables rules. */
   #auditsWithoutEngineRules = 0;
   #hasSeenEngineRules = false;
+  /** Whether the FORWARD policy of iptables drops the packets of the Engine's bridges (`BRIDGES_DROPPED`). */
   #dropsBridges = false;
   /** Whether the loaded rules include IPv6. Null while the rules of an earlier daemon are unknown. */
   #hadIpv6: boolean | null = null;
@@ -142,7 +147,8 @@ export class HostRulesKeeper {
       if (mayHaveTable6 && !rules.ipv6) await this.#quietly(DELETE_TABLE6);
       this.#hadIpv6 = rules.ipv6;
     }
-    // Read at once, to notice changes before the first audit too.
+    // List the rules right after loading them. Audits compare with this text, so it must not already contain
+    // a change by another program.
     const listed = await this.#list();
     if (listed === "") throw new SwarmError("unavailable", "the rules are gone as soon as loaded");
     this.#listed = listed;
@@ -214,8 +220,8 @@ export class HostRulesKeeper {
   }
 
   /**
-   * Opens or closes firewalld for the uplink. It rejects packets between zones, whatever other tables
-   * accept.
+   * Opens or closes firewalld for the link between the host and its ingress namespace. firewalld rejects
+   * packets between its zones even if other tables accept them.
    */
   async #setFirewalld(isOpen: boolean): Promise<void> {
     const table = (await this.#outputOf(FIREWALLD_TABLE)) ?? "";

@@ -43,8 +43,9 @@ export class NamespaceRepairs {
   }
 
   /**
-   * Reconnects running containers that have lost their devices. Returns false if any still lacks its
-   * device. The next audit tries again, so a failure does not hold up other containers or the network.
+   * Reconnects running containers that have lost their devices, for example because the network's namespace
+   * was deleted. Returns false if any still lacks its device. An error is only logged, so that it does not
+   * hold up other containers or the network. The next audit tries again.
    */
   async reconnectContainers(plan: NetworkPlan): Promise<boolean> {
     const { networkId } = plan;
@@ -67,7 +68,8 @@ export class NamespaceRepairs {
       if (hasChangedMeanwhile || !(await sandboxExists(sandbox))) continue;
       this.#deps.logger.warn("a container had lost its network", { network: networkId, addr });
       const ingress = ingressReplyRouteOf(endpoint, this.#deps);
-      // The ingress network is the container's default route, unless its replies have a route of their own.
+      // A container on the ingress network has its default route there. The exception is one with host ports:
+      // its default route is the Engine's bridge, and `ingress` describes a separate route for its replies.
       const isDefault = plan.ingress && ingress === null;
       const gateway = isDefault ? subnet?.gateway || null : null;
       const ipv6Route = has6 ? { ...subnet6, isDefault } : null;

@@ -34,8 +34,9 @@ import { NETNS_DIR } from "./host-facts.ts";
  * Turns on routing and proxy ARP, so that containers see one flat network. The ICMP rate limit is off,
  * so that every DNS query is refused at once while swarmd is down.
  *
- * The SYN time-out is short, because an unanswered SYN would tie its client's port to a dead task for
- * two minutes. That setting is missing until the kernel has loaded its connection tracking.
+ * The conntrack entry of an unanswered SYN expires after 2 s instead of two minutes. Until then, a client
+ * that retries from the same port is sent to the same dead task. That setting does not exist before the
+ * kernel has loaded its connection tracking.
  */
 const SYSCTLS = `cd /proc/sys/net/ipv4 || exit 1
 echo 1 >ip_forward
@@ -89,8 +90,8 @@ if [ "$(cat all/forwarding)" = 0 ]; then
 fi
 `;
 /**
- * Lower priority than other routes to ::1. It lets answers reach this host, as route_localnet does
- * for IPv4.
+ * The metric of a second route to ::1, on the link to the ingress namespace. It lets answers reach a local
+ * client of `[::1]:PORT`, as route_localnet does for IPv4. It is high, so that the normal route wins.
  */
 const LOOPBACK_METRIC = 2_048;
 const TUNNEL_SYSCTLS = `cd /proc/sys/net/ipv4/conf && echo 0 >${TUNNEL_DEVICE}/proxy_arp
@@ -98,9 +99,9 @@ echo 0 >${TUNNEL_DEVICE}/rp_filter
 `;
 
 /**
- * By default, nearly every connection between containers gets a source port of its own in the tunnel.
- * Then the hosts track two more flows for each. These 64 ports are enough to spread connections over
- * the queues of network cards and over parallel links. An existing tunnel cannot change its ports.
+ * The UDP source ports of a tunnel. By default, VXLAN gives nearly every inner connection a port of its own,
+ * and the hosts then track two more flows for each. These 64 ports are enough to spread connections over the
+ * queues of network cards and over parallel links. An existing tunnel cannot change its ports.
  */
 const SOURCE_PORTS = "srcport 49152 49216";
 
@@ -264,7 +265,7 @@ export class Namespaces {
     await this.#quietly(["ip", "netns", "del", ns]);
   }
 
-  /** Creates the link between the host and its ingress namespace, or completes an existing one. */
+  /** Creates the link between the host and its ingress namespace. An existing one is replaced. */
   async makeUplink({ networkId, families }: NetworkPlan): Promise<void> {
     const ns = namespaceOf(networkId);
     const { hostDevice, hostDeviceMac: mac, innerDevice, hostAddr, innerAddr, prefixBits } = UPLINK;
@@ -324,8 +325,8 @@ export class Namespaces {
   }
 
   /**
-   * Runs a batch in order: routes are added before the rules that send traffic to them, and deleted
-   * after. The caller deletes stranded flows.
+   * Runs a batch in order: routes are added before the rules that send traffic to them, and deleted after.
+   * UDP flows that still lead to a removed backend are left to the caller.
    */
   async apply(networkId: string, batch: Batch): Promise<void> {
     await this.#addRoutingRules(networkId, batch.ipEnsure, batch.families);
@@ -366,8 +367,9 @@ export class Namespaces {
   }
 
   /**
-   * Creates the pair of devices for a container. One end is in the host's namespace, and the Engine
-   * moves it into the container. A single program does it all, because each one delays the start.
+   * Creates the veth pair for a container. The end whose name ends in "c" is put into the host's namespace,
+   * and the Engine moves it into the container. One `ip` process does it all, because each process delays the
+   * container's start.
    */
   async plug(plan: NetworkPlan, end: LocalEnd): Promise<void> {
     const { device, mac } = end;
@@ -425,7 +427,7 @@ export class Namespaces {
     return this.#commands.run([...enter, ...command], input);
   }
 
-  /** Runs `ip` commands in the pooled program if possible, else in a new process. */
+  /** Runs `ip` commands in the long-running `ip` of the command pool if possible, else in a new process. */
   async #change(networkId: string, lines: readonly string[]): Promise<void> {
     if (lines.length === 0 || (await this.#runPooled(networkId, "ip", lines.join("\n")))) return;
     await this.#batch("ip", networkId, lines);

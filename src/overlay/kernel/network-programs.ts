@@ -137,8 +137,8 @@ export class NetworkPrograms {
   }
 
   /**
-   * Resolves when everything requested so far is programmed. A failing network is waited for only if it
-   * may carry connections.
+   * Resolves when everything requested so far is programmed. A network that keeps failing is waited for only
+   * if it may carry connections. For any other network, one attempt is enough.
    */
   async settled(): Promise<void> {
     const all = [...this.#workers].map(([networkId, worker]) =>
@@ -243,8 +243,8 @@ export class NetworkPrograms {
       strandsFlows,
       gone,
     } = diffNetwork(programmed, plan, isFromScratch);
-    // `waits` holds back new connections to tasks that are not ready. It changes in one transaction with
-    // the backends, so that no connection is refused in between.
+    // `waits` holds back new connections to a service while its task is being replaced. It changes in one
+    // transaction with the backends, so that no connection is refused in between.
     const waits = waitScript(known?.plan.waits ?? NO_WAITS, plan, clock.nowMs());
     const batch = { ...routing, nft: routing.nft + waits };
     if (!isEmpty(batch)) {
@@ -254,9 +254,11 @@ export class NetworkPrograms {
     const base = known?.base ?? (await this.#baseOf(plan, next));
     this.#programs.set(networkId, { plan, programmed: next, base });
     this.#contentUnknown.delete(networkId);
+    // Clear up after removed tasks: delete UDP flows that still lead to them, and reset TCP connections.
     if (strandsFlows) this.#releaseFlows(plan);
     if (gone.length > 0) this.#deps.resets.request(networkId, gone);
-    // Update the guard before any container can join the new tunnel.
+    // The guard accepts tunnel packets only from known hosts. It must cover the new tunnel before any
+    // container can join it.
     if (isFromScratch) await this.#deps.guard.update();
     await this.#serveNames(plan);
     this.#syncHost();

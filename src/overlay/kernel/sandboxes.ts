@@ -10,6 +10,7 @@ import { type LocalEnd, type Namespaces, namesOf, OF_FAMILY } from "./namespaces
 export interface RunningContainer {
   /** Path of its network namespace. */
   readonly sandbox: string;
+  /** The prefix length of its IPv4 subnet. */
   readonly prefixBits: number;
   /** Its default route; null if it has another one. */
   readonly gateway: string | null;
@@ -52,11 +53,17 @@ function lines6(
   ];
 }
 
-/** Routing table and rule in the container's own namespace. */
+/**
+ * Numbers in the container's own namespace. `INGRESS_RULE` is both the routing table for answers to the
+ * ingress network and the priority of its rules. `UDP_RULE` is the priority of the rules for UDP ports.
+ */
 const INGRESS_RULE = 100;
 const UDP_RULE = 101;
 
-/** Commands that route answers from `addr`, with the ingress mark or from `udpPorts` to `gateway`. */
+/**
+ * Commands that send the answers to ingress requests back through `gateway`. A packet is such an answer if it
+ * comes from `addr`, has the ingress mark, or comes from one of the published `udpPorts`.
+ */
 function answerLines(way: {
   readonly gateway: string;
   readonly addr: string;
@@ -65,7 +72,8 @@ function answerLines(way: {
 }): readonly string[] {
   const via = `default via ${way.gateway} dev ${way.device} src ${way.addr}`;
   const udp = way.udpPorts.flatMap(port => [
-    // Clients on the container's other networks have routes of their own.
+    // First try the main table without its default route, so that answers to clients on the container's other
+    // networks still go there directly.
     `rule add pref ${UDP_RULE} ipproto udp sport ${port} lookup main suppress_prefixlength 0`,
     `rule add pref ${UDP_RULE} ipproto udp sport ${port} lookup ${INGRESS_RULE}`,
   ]);
@@ -171,7 +179,10 @@ export class Sandboxes {
     return (await this.#addresses(sandbox)).find(isOfBridge)?.addr ?? null;
   }
 
-  /** Loads the rules with which a program that listens on one address also gets the clients of the others. */
+  /**
+   * Loads NAT rules into the container, for a program that listens on only one of its addresses. For example,
+   * a connection that arrives at the ingress address and finds no socket is redirected to the first address.
+   */
   async redirect(sandbox: string, addresses: TaskAddresses): Promise<void> {
     const enter = ["nsenter", `--net=${sandbox}`];
     const { ingress, bridge } = addresses;

@@ -35,7 +35,7 @@ export interface MeshDeps {
   /** Whether an encrypted network exists on this node. */
   readonly isNeeded: () => boolean;
   readonly underlayMtu: () => number;
-  /** Managers must learn of new `publicKeys` and `lagging`. */
+  /** Called when `publicKeys` or `lagging` have changed, so that they are reported to the managers. */
   readonly onChanged: () => void;
 }
 
@@ -56,14 +56,15 @@ export class Mesh {
   readonly #keys: MeshKeys;
   /** Devices that are up, by generation. */
   readonly #devices = new Map<number, DeviceState>();
+  /** For each other host, by its index: the generation whose device carries the packets to it. */
   #routes: MeshRoutes = new Map();
   /** `sync` is running. */
   #isChanging = false;
   #problem: string | null = null;
   #facts: MeshFacts | null = null;
-  /** The generation whose predecessor's device was deleted last, so that this is done only once. */
+  /** The generation for which `#dropOlder` has run, so that it deletes the old device only once. */
   #onlyGeneration = 0;
-  /** What managers know, as JSON. */
+  /** The `publicKeys` and `lagging` that were last announced with `onChanged`, as JSON. */
   #reported = "";
 
   constructor(options: MeshOptions, deps: MeshDeps) {
@@ -102,7 +103,7 @@ export class Mesh {
     return all.slice(0, MESH_LAGGING_MAX);
   }
 
-  /** Whether devices or routes must still change. The leader sets `settled` when a change of keys is over. */
+  /** Whether a change of keys is under way. The leader sets `settled` when it is over. */
   get isMoving(): boolean {
     return this.#wanted()?.settled === false && this.#devices.size > 0;
   }
@@ -132,7 +133,8 @@ export class Mesh {
     const self = hosts.get(this.#options.nodeId);
     if (self === undefined || wanted === null) return;
     const { generation } = wanted;
-    // Keep the old generation only if this host still has its key. No peer would know a new one.
+    // While keys change, the old generation stays up too, but only if this host still has its key. A new key
+    // for the old generation would be useless, because no peer would know it.
     const isOlderNeeded = !wanted.settled && this.#keys.of(generation - 1) !== null;
     const generations = isOlderNeeded ? [generation - 1, generation] : [generation];
     await this.#keys.keep(generations);
@@ -270,7 +272,8 @@ export class Mesh {
       `link set ${device} mtu ${mtu} up`,
     ];
     await this.#deps.commands.run(["ip", "-batch", "-"], `${lines.join("\n")}\n`);
-    // Packets may arrive on one device and be answered on the other (ip-sysctl: loose).
+    // While keys change, packets may arrive on one device and be answered on the other. So the reverse path
+    // filter must be in loose mode (2).
     const key = `/proc/sys/net/ipv4/conf/${device}/rp_filter`;
     await this.#deps.commands.run(["sh", "-e", "-c", `echo 2 >${key}`]);
     // The device may have lost its routes. Forget them, so that `#chooseRoutes` adds them again.

@@ -17,7 +17,7 @@ import type { EngineNames } from "./engine-names.ts";
 
 /** An idle TCP connection is closed after this time. */
 const TCP_IDLE_MS = 10_000;
-/** At a handover, the server polls for the end of its open queries, for a second at most. */
+/** `drain` waits for the open queries in these steps, for a second at most. */
 const DRAIN = { stepMs: 20, steps: 50 } as const;
 const MAX_TCP_CLIENTS = 256;
 const LENGTH_BYTES = 2;
@@ -37,8 +37,8 @@ export interface Asker {
   /** The answer from its networks; null if the name does not belong to the cluster. */
   answer(query: Query): Answer | null;
   /**
-   * The network namespace of a task, whose programs query swarmd first. Null for a standalone
-   * container, whose queries have already passed the Engine.
+   * The path of the task's network namespace, in which the Engine's resolver can be asked. A task's programs
+   * ask swarmd first. Null for a standalone container, which has asked the Engine before swarmd.
    */
   readonly sandbox: string | null;
   /** DNS servers for other names; empty if the container has internal networks only. */
@@ -80,7 +80,10 @@ export class DnsServer {
     for (const client of this.#clients) client.destroy();
   }
 
-  /** Closes after the last answer. Another server on the same address gets the new queries. */
+  /**
+   * Closes the server once its open queries are answered. It is used when another process takes over the same
+   * address, and that process gets the new queries.
+   */
   async drain(): Promise<void> {
     this.#sockets.tcp.close();
     for (let step = 0; step < DRAIN.steps; step += 1) {
@@ -121,7 +124,8 @@ export class DnsServer {
     if (own !== null) return encodeAnswer(query, own, maxBytes);
     if (isLocalReverse(query)) return encodeFailure(query, RCODE.nxDomain);
     const { engine, upstream, logger } = this.#deps;
-    // swarmd has itself asked the Engine for this name, and the Engine has passed the query back.
+    // This query is swarmd's own: it has asked the Engine below, and the Engine, which does not know the
+    // name, has forwarded it here. Refusing it ends the loop. The original query then goes upstream.
     if (engine.isReturned(query)) return encodeFailure(query, RCODE.refused);
     if (asker.sandbox !== null) {
       try {
@@ -139,6 +143,7 @@ export class DnsServer {
 
   #onClient(client: Socket): void {
     this.#clients.add(client);
+    // Over TCP, each DNS message is preceded by its length.
     let gathered = Buffer.alloc(0);
     client.setTimeout(TCP_IDLE_MS, () => client.destroy());
     client.on("close", () => this.#clients.delete(client));

@@ -6,12 +6,11 @@ import { isFailure } from "../core/dns-message.ts";
 import type { HostResolver } from "./host-resolver.ts";
 
 /**
- * All servers together have this time. The resolver that Docker Engine runs for each container waits
- * for 4 s.
+ * The time for all servers together. It is below the 4 s for which the Engine's resolver waits for swarmd.
  */
 const ASK_TIMEOUT_MS = 3_600;
 const MAX_SERVERS = 3;
-/** Queries in progress for the same servers. Further ones are refused, to protect these servers. */
+/** The limit of queries in progress for one list of servers. Further ones fail at once. */
 export const MAX_IN_FLIGHT = 1_024;
 const DNS_PORT = 53;
 const LENGTH_BYTES = 2;
@@ -116,6 +115,7 @@ export class Upstream {
       const timer = this.#deps.clock.setTimer("dns", timeoutMs, () => done(null));
       socket.on("error", () => done(null));
       socket.on("message", answer => {
+        // The first two bytes of a DNS message are its id.
         const hasSameId = answer[0] === message[0] && answer[1] === message[1];
         if (hasSameId) done(answer);
       });

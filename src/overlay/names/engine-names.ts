@@ -9,12 +9,13 @@ import { isFailure, type Query, withId } from "../core/dns-message.ts";
 /** The resolver that the Engine runs in each container. */
 const RESOLVER = { host: "127.0.0.11", port: 53 };
 const ANY_PORT = { host: "0.0.0.0", port: 0 };
-/** The Engine waits for 4 s for swarmd's answer. */
+/** The time to wait for the Engine's resolver. It is as long as the Engine itself waits for swarmd. */
 const ASK_TIMEOUT_MS = 4_000;
 /** How long a name that the Engine does not know is cached as unknown. */
 const UNKNOWN_MS = 1_000;
 /** Limit of queries in progress, and of cached unknown names. */
 const MAX_ENTRIES = 1_024;
+/** The number of possible ids of a DNS message. */
 const IDS = 0x1_0000;
 
 /** Asks the resolver in a network namespace, given by its file. */
@@ -34,9 +35,11 @@ export interface EngineNamesDeps {
 }
 
 /**
- * Asks the Engine for names that the cluster does not know, such as those of standalone containers. If
- * the Engine does not know the name either, it forwards the query back to swarmd, which ends the
- * lookup.
+ * Asks the Engine's resolver for names that the cluster does not know, such as those of local standalone
+ * containers. The query is sent inside the network namespace of the asking container (its `sandbox`).
+ *
+ * The Engine forwards a name that it does not know to its upstream server, which is swarmd again.
+ * `isReturned` recognises such a query, and the lookup then ends with "unknown".
  */
 export class EngineNames {
   readonly #deps: EngineNamesDeps;

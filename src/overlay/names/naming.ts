@@ -64,7 +64,10 @@ export class Naming {
     });
   }
 
-  /** Identifies the client. It gets answers for all its networks, whichever network's server it asks. */
+  /**
+   * Identifies the container that asks from `addr`. It gets answers for all its networks, whichever network's
+   * server it asks. Its stack decides between services that have the same short name.
+   */
   #askerOf(networkId: string, addr: string): Asker {
     const { state, table } = this.#deps;
     const all = [...state.endpoints.values()];
@@ -82,7 +85,8 @@ export class Naming {
     const hasExternalNetwork = ids.some(id => table.network(id)?.network.internal === false);
     const key = addressKey(networkId, addr);
     const servers = state.nameservers.get(key) ?? [HOST_SERVERS];
-    // Only standalone containers lease their addresses. Their queries have already passed the Engine.
+    // Only standalone containers lease their addresses. They ask the Engine's resolver before swarmd, so they
+    // get no `sandbox` in which to ask it again.
     const isStandalone = state.leases.has(key);
     return {
       answer: query => resolve(networks, query, stack),

@@ -11,6 +11,8 @@ import type { PluginMethod } from "./plugin-server.ts";
  * The handlers of swarmd's network and IPAM plugin. The Engine calls them through plugin-server.ts. To
  * start a container, it calls RequestAddress, CreateEndpoint and Join, and later Leave, DeleteEndpoint and
  * ReleaseAddress.
+ *
+ * The Engine has its own id for each network (`NetworkID`), which differs from the cluster's (`networkId`).
  */
 
 const GENERIC_OPTIONS = "com.docker.network.generic";
@@ -35,9 +37,9 @@ export interface DriverPorts {
   readonly unplug: (endpoint: LocalEndpoint) => Promise<void>;
   /** Updates the network's namespace, and repeats this until it succeeds. */
   readonly sync: (networkId: string) => void;
-  /** The same, but resolves after the first attempt. */
+  /** Like `sync`, but resolves after the first attempt, even if that has failed. */
   readonly tried: (networkId: string) => Promise<void>;
-  /** The same, but resolves when it has succeeded. Throws the reason if that takes too long. */
+  /** Like `sync`, but resolves when it has succeeded. Throws the reason if it keeps failing. */
   readonly programmed: (networkId: string) => Promise<void>;
   /** Whether managers gave the address to a task of this node. */
   readonly belongsToTask: (networkId: string, addr: string) => boolean;
@@ -149,9 +151,9 @@ async function join(ports: DriverPorts, request: Request): Promise<object> {
   }
   return {
     InterfaceName: { SrcName: `${endpoint.device}c`, DstPrefix: DEVICE_PREFIX },
-    // Without a gateway, the Engine connects the container to its bridge. Answers to requests from
-    // the ingress network must return through that network. A container that also has host ports
-    // uses the bridge and additional rules.
+    // Only the ingress network gives the container a gateway, because answers to its requests must return
+    // through it. A container without a gateway is connected to the Engine's bridge. One with host ports
+    // needs that bridge, so it gets no gateway here, and separate routing rules for its answers instead.
     ...(engineNetwork.ingress && !hasHostPorts && defaultRoutes(network?.subnets ?? [], endpoint)),
     ...(endpoint.addr6 !== undefined && { StaticRoutes: routes6(network?.subnets ?? []) }),
   };
@@ -239,6 +241,10 @@ function poolOf(request: Request): {
   return { networkId, prefix, family: familyOf(base) };
 }
 
+/**
+ * Answers the Engine's request for an address: that of the network's gateway, the one that managers have
+ * given to a task, or else a new lease for a standalone container.
+ */
 async function requestAddress(ports: DriverPorts, request: Request): Promise<object> {
   const { networkId, prefix, family } = poolOf(request);
   const asked = text(request, "Address");

@@ -11,7 +11,7 @@ import { listenOnUnixSocket } from "../../rpc/unix-socket.ts";
 export type PluginMethod = (request: Readonly<Record<string, unknown>>) => Promise<object>;
 
 const CONTENT_TYPE = "application/vnd.docker.plugins.v1+json";
-/** Whoever may write to the folder could replace the socket. */
+/** Only the owner may write to the folder, because whoever can could replace the socket. */
 const DIR_MODE = 0o755;
 const MAX_REQUEST_BYTES = 1024 * 1024;
 /**
@@ -88,8 +88,8 @@ export class PluginServer {
         method: name,
         error: errorMessage(error),
       });
-      // With a status other than 200, the Engine would retry for 15 seconds. Network and IPAM
-      // drivers use different names for this field.
+      // Errors are sent with status 200, because the Engine would otherwise retry for 15 seconds. Its network
+      // client reads the field `Err`, and its IPAM client reads `Error`.
       const text = errorMessage(error);
       reply(200, { Err: text, Error: text });
     }
