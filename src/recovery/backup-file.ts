@@ -127,6 +127,7 @@ async function* readChunks(
     const at = reader.offset;
     const frame = await reader.take(FRAME_BYTES, `chunk ${count}`);
     const length = frame.readUInt32LE(0);
+    // No chunk is empty, so a length of zero marks the footer.
     if (length === 0) {
       if (frame.readUInt32LE(4) !== crc) throw damaged(at, "the footer's checksum is wrong");
       await checkEnd(reader, count);
@@ -160,7 +161,10 @@ function openChunk(sealer: Sealer, sealed: Uint8Array, place: Uint8Array): Uint8
   }
 }
 
-/** The associated data of a chunk, which authenticates its position and the header. */
+/**
+ * The data that AES-GCM authenticates along with a chunk. Decrypting ("opening") fails if the chunk was
+ * moved to another position, or if the header was changed.
+ */
 function associatedData(header: Uint8Array, chunk: number): Uint8Array {
   return createHash("sha256").update(header).update(`backup ${chunk}`).digest();
 }

@@ -27,9 +27,10 @@ export interface StoredGroup {
 }
 
 /**
- * Reads the state in a member's folder and applies its whole log, including entries that the member
- * does not know to be committed. The commit index on disk may lag, so those writes may have been
- * acknowledged. None of them contradicts a committed entry. Throws data_loss.
+ * Reads the state in a member's folder and applies its whole log, including entries after the stored commit
+ * index. That index may lag behind the leader's, so clients may have been told that those writes succeeded.
+ * They follow the committed entries, so applying them undoes none of those. Throws data_loss if the log is
+ * missing or damaged.
  */
 export async function readStoredGroup(
   options: { readonly dir: string; readonly identity: StorageIdentity },
@@ -46,7 +47,7 @@ export async function readStoredGroup(
     const store = new ReplicatedStore({}, deps);
     if (snapshot !== null) await store.restore(storage.readSnapshot(snapshot), snapshot.index);
     for (const [i, { kind, index, data }] of entries.entries()) {
-      // Changes of membership have no effect on the new group.
+      // The result is used to found a new group with one member, so changes of membership are skipped.
       if (kind === "normal" && data.length > 0) store.apply({ index, data });
       if (i % ENTRIES_PER_TURN === 0) await deps.nextTurn();
     }

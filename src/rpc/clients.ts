@@ -47,8 +47,9 @@ export interface RpcClientsDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   /**
-   * Whether this is the latest certificate issued to the node. If so, it is accepted outside its
-   * validity period. Default: never.
+   * Whether this is the latest certificate issued to the node. If so, it is accepted outside its validity
+   * period, so that managers whose certificates have all expired can elect a leader to renew them. It is
+   * asked only if a channel expects a certain node. Default: never.
    */
   readonly isLast?: (nodeId: string, certificate: X509Certificate) => boolean;
 }
@@ -64,7 +65,7 @@ export class RpcClients {
   readonly #own: OwnPort | null;
   readonly #channels = new Map<string, PeerChannel>();
   readonly #stopWatching: () => void;
-  /** The TLS context of the last identity. */
+  /** The cached TLS context, and the identity (certificate and key) from which it was made. */
   #context: { readonly of: Identity; readonly secure: SecureContext } | null = null;
   #closed = false;
 
@@ -118,7 +119,10 @@ export class RpcClients {
     return socket;
   }
 
-  /** Opens a connection for HTTP/1.1 (see `RpcServer.onHttp`). `onread` is the option of net.Socket. */
+  /**
+   * Opens a connection for HTTP/1.1 (see `RpcServer.onHttp`). With `onread`, the option of net.Socket,
+   * incoming bytes go into the caller's buffer instead of `data` events.
+   */
   http(addr: string, onread?: OnRead): Promise<TLSSocket> {
     return this.#connect(addr, {}, ALPN_HTTP, onread);
   }
@@ -198,6 +202,7 @@ export class RpcClients {
     this.#closeChannels();
   }
 
+  /** Creates a channel to `addr`. With `relayTo`, the manager at `addr` passes the connection on to there. */
   #open(
     addr: string,
     expected: Expected,

@@ -4,7 +4,7 @@ import { toGrpcStatus } from "./status.ts";
 
 /** A stream in both directions, for the server's handler. */
 export interface DirectCall<Res> {
-  /** Number of sent messages that are still in this process. */
+  /** Number of messages that were passed to `send`, but still wait in the buffer of the stream. */
   readonly backlog: number;
   /** Sends a message. Has no effect after the call has ended. */
   send(message: Res): void;
@@ -50,7 +50,10 @@ interface GrpcDuplex extends GrpcCall {
   on(event: "data", listener: (message: unknown) => void): unknown;
 }
 
-/** Makes a handler for grpc-js. It converts errors and creates the call's context. */
+/**
+ * Adapts a `DirectBidi` to grpc-js. The server provides `scope`, whose `open` creates the context of a
+ * call, and whose `failed` logs its error.
+ */
 export function toDirectHandler(
   handler: DirectBidi<unknown, unknown>,
   scope: CallScope,
@@ -84,6 +87,7 @@ function serve(
   };
   const onAbort = (): void => end(context.signal.reason);
   context.signal.addEventListener("abort", onAbort, { once: true });
+  // Runs code of the handler unless the call has ended, and ends the call if that code throws.
   const guarded = (fn: () => void): void => {
     if (hasEnded) return;
     try {

@@ -71,9 +71,13 @@ interface GrpcWritableCall extends GrpcCall {
 
 /** The members of all kinds of call. The method's kind determines which of them exist. */
 type AnyCall = GrpcWritableCall & GrpcReadable & { readonly request: unknown };
+/** Calls the handler. The result is a promise of one response, or an async iterable of several. */
 type Answer = (call: AnyCall, context: CallContext) => unknown;
 
-/** Makes a handler for grpc-js. It converts errors and creates the call's context. */
+/**
+ * Adapts a handler to grpc-js, and converts its errors. The server provides `scope`, whose `open` creates
+ * the context of a call, and whose `failed` logs its error.
+ */
 export function toGrpcHandler(
   method: Pick<MethodDefinition<unknown, unknown>, "requestStream" | "responseStream">,
   handler: AnyHandler | DirectBidi<unknown, unknown>,
@@ -95,6 +99,7 @@ export function toGrpcHandler(
   };
 }
 
+/** Runs a call that has a stream of responses. */
 function stream(answer: Answer, call: AnyCall, scope: CallScope): void {
   const isStreaming = true;
   const { context, done } = scope.open(call, isStreaming);

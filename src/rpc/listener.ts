@@ -27,7 +27,8 @@ export interface TlsListenerDeps {
   readonly logger: Logger;
   /**
    * Takes over a connection after its handshake. A client certificate may be untrusted, so check
-   * `socket.authorized`. Returns false for a stranger (see `RPC_LIMITS`).
+   * `socket.authorized`. Returns true for a known peer. With false, the connection keeps counting towards
+   * `maxStrangersPerIp`, the lower limit for "strangers".
    */
   readonly onConnection: (socket: TLSSocket, remoteIp: string) => boolean;
 }
@@ -63,6 +64,7 @@ export const TLS_BASE = {
   ].join(":"),
 } as const;
 
+// The protocols of the cluster port. A client chooses one in the handshake (ALPN). "h2" is for gRPC.
 export const ALPN_H2 = "h2";
 /** For raw bytes in both directions, such as connections to containers. Cheaper than gRPC messages. */
 export const ALPN_TUNNEL = "swarmd-tunnel";
@@ -202,6 +204,7 @@ export class TlsListener {
     this.#isStartingHandshakes = true;
     while (this.#waiting.length > 0) {
       for (const socket of this.#waiting.splice(0, this.#limits.maxHandshakesPerTurn)) {
+        // The TLS server has no port of its own. This event hands it a socket and starts the handshake.
         if (!socket.destroyed) this.#tls.emit("connection", socket);
       }
       await nextTurn();

@@ -42,8 +42,9 @@ export const CLIENT_LIMITS = {
   maxMessageBytes: 4 * 1024 * 1024,
   maxSessionMb: 256,
   /**
-   * How much of a call's data grpc-js keeps for a transparent retry. It applies no backpressure until
-   * this buffer is full, so a small buffer also keeps a sender from running ahead of the network.
+   * How much of a call's data grpc-js keeps in order to send it again. Although retries are off, it applies
+   * no backpressure until this buffer is full. So a small buffer keeps a sender from running ahead of the
+   * network.
    */
   retryBufferBytes: 64 * 1024,
 } as const;
@@ -57,7 +58,7 @@ export type ClientLimits = { readonly [K in keyof typeof CLIENT_LIMITS]: number 
 
 export interface ChannelTls extends TlsMaterial {
   readonly verifyPeer: (cert: PeerCertificate) => Error | undefined;
-  /** See `TlsDialerOptions.isLast`. */
+  /** Whether this is the server's latest certificate, which is accepted even outside its validity period. */
   readonly isLast?: TlsDialerOptions["isLast"];
   /**
    * The TLS context from `secureContextOf` with the same certificates. If absent, a new one is
@@ -244,8 +245,9 @@ export class PeerChannel {
   }
 
   /**
-   * Records a failure if a new connection closes before HTTP/2 is ready, and clears the failure
-   * otherwise.
+   * Watches a connection whose TLS handshake is done. If the server closes it before HTTP/2 is ready, as it
+   * does for a certificate that it refuses, that is recorded for `explain`. Once the channel is ready, the
+   * recorded failure is cleared.
    */
   #watch(socket: { once(event: "close", listener: () => void): unknown }): void {
     let wasReady = false;

@@ -39,7 +39,10 @@ export interface RpcServerDeps {
   readonly logger: Logger;
   /** Whether the node was removed from the cluster. Call `recheck` when this changes. */
   readonly isRemoved: (nodeId: string) => boolean;
-  /** Whether the node is no longer a manager, although its certificate says so. Default: never. */
+  /**
+   * Whether the node is no longer a manager, although its certificate says so. `certificate` is the
+   * validity period of that certificate. Default: never.
+   */
   readonly isDemoted?: (nodeId: string, certificate: Validity) => boolean;
   /**
    * Whether the node has a newer, valid certificate. If so, its open connections survive the expiry of
@@ -71,7 +74,7 @@ interface Connection {
   readonly remoteIp: string;
   /** The running streaming calls, which are aborted when the connection or the server closes. */
   readonly streams: Set<AbortController>;
-  /** Number of running calls that only managers may make. */
+  /** Number of running calls that only managers may make. While there are any, a demotion closes it. */
   managerCalls: number;
 }
 
@@ -95,6 +98,7 @@ export class RpcServer {
   readonly #options: RpcServerOptions;
   readonly #deps: RpcServerDeps;
   readonly #limits: RpcLimits;
+  /** The gRPC server for all nodes of the cluster, managers and workers alike. */
   readonly #members: Server;
   readonly #strangers: Server;
   readonly #access = new Map<string, Access>();
@@ -102,6 +106,7 @@ export class RpcServer {
   /** The handlers of connections without gRPC, by their protocol (ALPN). */
   readonly #rawHandlers = new Map<string, RawHandler>();
   #listener: TlsListener | null = null;
+  /** The timer of the periodic `recheck`, which notices certificates that have expired. */
   #sweep: Timer | null = null;
   #closing = false;
   #onEmpty: () => void = () => undefined;
@@ -213,6 +218,7 @@ export class RpcServer {
       const { peer, socket, streams } = connection;
       this.#deps.logger.info("closed a connection", { node: peer?.nodeId, why: refusal.message });
       for (const controller of [...streams]) controller.abort(refusal);
+      // Close the socket a moment later, so that the reason still reaches the peer.
       this.#deps.clock.setTimer("rpc-farewell", this.#limits.farewellMs, () => socket.destroy());
     }
   }
@@ -328,6 +334,7 @@ export class RpcServer {
     // A removed node is treated as a stranger, and each of its calls is refused with the reason.
     const stranger = connection.peer === null || this.#facts(connection).removed;
     const server = stranger ? this.#strangers : this.#members;
+    // grpc-js does not listen itself, but is handed the decrypted socket. Hence the "insecure" credentials.
     const injector = server.createConnectionInjector(
       experimental.createServerCredentialsWithInterceptors(ServerCredentials.createInsecure(), [
         this.#guard(connection),
@@ -441,8 +448,9 @@ export class RpcServer {
 }
 
 /**
- * The access rule that an open connection must still satisfy. The "known" rules are for a certificate that
- * was accepted despite its dates, and hold only while it is the node's latest one.
+ * The access rule that an open connection must still satisfy: that for managers while it runs a call for
+ * managers, and otherwise the weakest one. The "known" rules are for a certificate that was accepted
+ * despite its dates, and hold only while it is the node's latest one.
  */
 function ruleToStayOpen({ hasInvalidDates, managerCalls }: Connection): Access {
   if (managerCalls > 0) return hasInvalidDates ? "known manager" : "manager";

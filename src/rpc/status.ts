@@ -13,7 +13,7 @@ import { jsonOf } from "../model/api/untrusted.ts";
  * details}.
  */
 const ERROR_KEY = "swarmd-error-bin";
-/** HTTP/2 limits trailers (64 KiB by default in Node.js). */
+/** An error travels in the HTTP/2 trailers, whose size is limited (64 KiB by default in Node.js). */
 const MAX_MESSAGE_CHARS = 4_096;
 const MAX_DETAILS = 32;
 const MAX_ERROR_BYTES = 16 * 1024;
@@ -38,7 +38,7 @@ const GRPC_STATUS: Readonly<Record<ErrorCode, status>> = {
   internal: status.INTERNAL,
 };
 
-/** The code of SwarmError for each status that gRPC itself creates. */
+/** The code of SwarmError for a status that comes without `ERROR_KEY`, such as one from gRPC itself. */
 const SWARM_CODE: Readonly<Partial<Record<status, ErrorCode>>> = {
   [status.CANCELLED]: "canceled",
   // This status does not show whether the call was carried out.
@@ -107,6 +107,7 @@ function parseSent(raw: Buffer): SwarmError | null {
   return new SwarmError(known, message, scalars(details));
 }
 
+/** Keeps only the details that `ErrorDetails` allows, because they come from another host. */
 function scalars(details: unknown): ErrorDetails {
   if (typeof details !== "object" || details === null) return {};
   const isScalar = (value: unknown): value is string | number | boolean | null =>

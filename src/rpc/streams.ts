@@ -16,9 +16,9 @@ export interface GrpcWritable {
 }
 
 /**
- * Reads the messages of a stream one by one, as the consumer asks for them. At the end, throws
- * `failure()` unless that is null. Throws the signal's reason if it aborts. Leaving the loop early does
- * not close the stream.
+ * Reads the messages of a stream one by one, as the consumer asks for them. An `error` event only wakes the
+ * reader: the caller records the error and returns it from `failure`, and it is thrown after the buffered
+ * messages. Throws the signal's reason if it aborts. Leaving the loop early does not close the stream.
  */
 export async function* readAll<T>(
   stream: GrpcReadable,

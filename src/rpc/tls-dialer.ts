@@ -53,8 +53,8 @@ export class TlsDialer {
   /** Connections that are being made. */
   readonly #attempts = new Set<Socket>();
   /**
-   * Whether `#check` verifies the certificate, instead of Node.js, which would refuse an unknown root or
-   * invalid dates before the exceptions `verifyChain` and `isLast` can apply.
+   * Whether `#check` verifies the certificate, instead of Node.js. That is needed if `verifyChain` is false
+   * or `isLast` is set, because Node.js would refuse an unknown root or invalid dates outright.
    */
   readonly #verifiesItself: boolean;
 
@@ -73,7 +73,7 @@ export class TlsDialer {
     return this.#untilSecure(socket);
   }
 
-  /** Opens only the TCP connection. */
+  /** Opens only the TCP connection, for a caller that runs the handshake later with `secure`. */
   reach(): Promise<Socket> {
     const { addr } = this.#options;
     return this.#untilConnected(connectTcp({ ...addr, noDelay: true }));

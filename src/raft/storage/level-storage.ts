@@ -77,9 +77,14 @@ function newLevelDb(dir: string): LogDb {
 }
 
 /**
- * `RaftStorage` with LevelDB for the log, and plain files for snapshots. Entries are stored in blocks,
- * whose checksums form a chain. Writes are numbered (`sequence`), and a separate file, the watermark, has
- * a recent number, which reveals at the next start if LevelDB has lost synced writes.
+ * `RaftStorage` with LevelDB for the log, and plain files for snapshots.
+ *
+ * LevelDB can lose records in silence, so two checks run at each start:
+ * - Consecutive entries are stored together as a "block", and each block contains the checksum of the one
+ *   before it. Such a checksum is called `chain`. A missing or outdated block breaks the chain.
+ * - Each write has a number, `sequence`, and stores it in the "tail", the record of the log's end. A
+ *   separate file, the "watermark", has a recent number too. If the tail's is lower, the last writes were
+ *   lost.
  */
 export class LevelRaftStorage implements RaftStorage {
   readonly #options: LevelStorageOptions;
@@ -96,6 +101,7 @@ export class LevelRaftStorage implements RaftStorage {
   #snapshot: SnapshotRecord | null = null;
   #hardState: HardState = NO_HARD_STATE;
   #sequence = 0;
+  /** The error with which every write fails: that of the first failed write, or `readOnly`. */
   #failure: SwarmError | null;
   /** The last write. The next one waits for it. */
   #lastWrite: Promise<void> = Promise.resolve();
@@ -202,7 +208,8 @@ export class LevelRaftStorage implements RaftStorage {
   async compact(meta: SnapshotMeta, keepFrom: number): Promise<void> {
     await this.#serially(() => this.#adopt(meta));
     const current = this.#snapshot?.meta ?? meta;
-    // A block stays as long as one of its entries is needed.
+    // Blocks are removed whole, so a block stays if it has an entry from `keepFrom` on, or after the
+    // snapshot.
     this.#blocks.dropBefore(Math.min(keepFrom, current.index + 1));
     const range = { gte: FIRST_ENTRY_KEY, lt: entryKey(this.#blocks.firstIndex) };
     // A failure here must stop all later writes too: after a half-written record, LevelDB accepts more
@@ -257,6 +264,7 @@ export class LevelRaftStorage implements RaftStorage {
   /** Makes a locally taken snapshot the current one. `compact` then removes the entries that it covers. */
   async #adopt(meta: SnapshotMeta): Promise<void> {
     if (this.#snapshot !== null && this.#snapshot.meta.index >= meta.index) return;
+    // The next start reads the log from this block on, and needs the checksum that the block continues.
     const next = this.#blocks.find(meta.index + 1);
     const record: SnapshotRecord = {
       meta,
@@ -313,8 +321,8 @@ export class LevelRaftStorage implements RaftStorage {
   }
 
   /**
-   * Removes the log from `index`. Returns earlier entries of the same block, which must be written
-   * again.
+   * Adds the operations that remove the entries from `index` on, which a new leader overwrites. Blocks are
+   * removed whole, so it returns the entries before `index` in the same block, to be written again.
    */
   async #cut(index: number, operations: LogOperation[]): Promise<readonly Entry[]> {
     const containing = this.#blocks.find(index);
@@ -346,7 +354,7 @@ export class LevelRaftStorage implements RaftStorage {
       operations.push({ type: "put", key: VERSION_KEY, value: encodeMeta(STORAGE_VERSION) });
       this.#version = STORAGE_VERSION;
     }
-    // A chained batch takes half as long as an array of operations, and the disk write waits for it.
+    // LevelDB's `batch()` builder takes half as long as passing an array, and the disk write waits for it.
     const batch = this.#db.batch();
     for (const operation of operations) {
       if (operation.type === "put") batch.put(operation.key, operation.value);

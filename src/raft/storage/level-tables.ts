@@ -33,6 +33,7 @@ export async function findDamagedTable(dir: string, files: Files): Promise<Table
   if (!names.has("CURRENT")) return null;
   const manifest = (await readAll(join(dir, "CURRENT"), files)).toString().trimEnd();
   if (!names.has(manifest)) return null;
+  // CURRENT names the manifest, and the manifest lists the numbers of the tables that are in use.
   const live = liveTables(await readAll(join(dir, manifest), files)) ?? [];
   for (const number of live) {
     const stem = String(number).padStart(NUMBER_DIGITS, "0");
@@ -63,6 +64,7 @@ async function readAll(path: string, files: Files): Promise<Buffer> {
   }
 }
 
+/** The position of a block in its table. `size` excludes the type and checksum after the block. */
 interface Handle {
   readonly offset: number;
   readonly size: number;
@@ -96,8 +98,10 @@ function blockAt(table: Buffer, { offset, size }: Handle): Buffer | null {
 }
 
 /**
- * Reads an index block. Each entry has three lengths (shared key, own key, value), then key and
- * value. Restart points follow at the end.
+ * Returns the positions of the data blocks that an index block lists; null if it is malformed. Each entry
+ * has three lengths (the part of the key shared with the previous entry, the rest of the key, the value),
+ * then that rest, and a handle as its value. The block ends with LevelDB's "restart points" and their
+ * number, 4 bytes each. They only speed up searches, and are skipped.
  */
 function dataHandles(block: Buffer): readonly Handle[] | null {
   if (block.length < 4) return null;

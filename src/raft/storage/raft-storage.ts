@@ -16,11 +16,14 @@ export interface StoredState {
   readonly entries: readonly Entry[];
 }
 
-/** One atomic write. A `snapshot` replaces the whole log; the snapshot's file must be committed already. */
+/**
+ * One atomic write. A `snapshot` replaces the whole log, and its `SnapshotWriter.commit` must have resolved
+ * before. A `hardState` (term, vote and commit index) of null keeps the stored one.
+ */
 export interface AppendBatch {
   readonly snapshot: SnapshotMeta | null;
   readonly hardState: HardState | null;
-  /** Entries without a gap. They replace stored entries from the first index on. */
+  /** Entries without a gap. Stored entries from the index of the first one on are removed. */
   readonly entries: readonly Entry[];
 }
 
@@ -60,7 +63,7 @@ export interface RaftStorage {
    */
   create(identity: StorageIdentity, first: AppendBatch): Promise<void>;
   append(batch: AppendBatch): Promise<void>;
-  /** Makes a committed snapshot the current one, and removes entries before `keepFrom`. */
+  /** Makes a snapshot whose file is complete the current one, and removes the entries before `keepFrom`. */
   compact(meta: SnapshotMeta, keepFrom: number): Promise<void>;
   newSnapshot(meta: SnapshotMeta): Promise<SnapshotWriter>;
   /** Streams a snapshot and verifies it on the way. Throws data_loss at the first damaged chunk. */

@@ -28,7 +28,7 @@ export interface EncodedBlock {
   readonly first: number;
   readonly last: number;
   readonly bytes: Uint8Array;
-  /** The chain value for the next record. */
+  /** The checksum of this record, which the next record stores as its `previousChain`. */
   readonly chain: number;
 }
 
@@ -38,7 +38,10 @@ export interface DecodedBlock {
   readonly chain: number;
 }
 
-/** The sealer's `place` for a record of format 1: index and term in 16 bytes. */
+/**
+ * Sealing is encryption, and a `place` binds the encrypted bytes to their position in the log (sealer.ts).
+ * This is the place of a record of format 1: index and term in 16 bytes.
+ */
 function entryPlace(index: number, term: number): Uint8Array {
   const place = Buffer.allocUnsafe(16);
   place.writeBigUInt64LE(BigInt(index), 0);
@@ -84,6 +87,7 @@ function encodeBlock(entries: readonly Entry[], chain: number, sealer: Sealer): 
   const first = entries[0]?.index ?? 0;
   const payload = sealer.seal(packEntries(entries), blockPlace(first, entries.length));
   const record = Buffer.allocUnsafe(HEADER_BYTES + payload.length);
+  // This writes the format in byte 0, and zeros in the three bytes after it.
   record.writeUInt32LE(BLOCK_FORMAT, 0);
   record.writeUInt32LE(chain, 8);
   record.writeUInt32LE(payload.length, 12);

@@ -27,11 +27,12 @@ const COUNTER_LIMIT = 2 ** 32;
 const ALGORITHM = "aes-256-gcm";
 
 /**
- * AES-256-GCM (NIST SP 800-38D) with a data encryption key. A nonce is a random salt of this object
- * plus a counter, so nonces repeat only if two salts of 64 random bits are equal. The sealed form is
- * nonce, ciphertext, tag.
+ * AES-256-GCM (NIST SP 800-38D) with a data encryption key (DEK). A nonce is a random salt of this object
+ * plus a counter, so nonces repeat only if two salts of 64 random bits are equal. The sealed form is nonce,
+ * ciphertext, tag.
  *
- * `dek` is the current key, optionally followed by earlier keys, which are used only to decrypt.
+ * `dek` is one or more keys of `DEK_BYTES` each, concatenated. The first one encrypts. The others are
+ * earlier keys, which are only tried for decrypting.
  */
 export class AesGcmSealer implements Sealer {
   #keys: readonly Uint8Array[];

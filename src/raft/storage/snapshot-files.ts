@@ -20,6 +20,7 @@ const FOOTER_BYTES = 12;
 const MAX_HEADER_BYTES = 1 << 20;
 /** Maximum size of a chunk before encryption. A state machine makes chunks of at most 256 KiB. */
 const MAX_CHUNK_BYTES = 1 << 20;
+/** Upper limit of what encryption ("sealing") adds to the size of a chunk. */
 const MAX_SEALING_BYTES = 64;
 const NAME_DIGITS = 16;
 const FINAL_NAME = /^([0-9]{16})-([0-9]{16})\.snap$/;
@@ -30,6 +31,7 @@ interface Header {
   readonly meta: SnapshotMeta;
 }
 
+/** The numbers are padded, so that comparing two names as text compares the indexes of their snapshots. */
 function fileName(meta: SnapshotMeta): string {
   const digits = (value: number): string => String(value).padStart(NAME_DIGITS, "0");
   return `${digits(meta.index)}-${digits(meta.term)}.snap`;
@@ -105,7 +107,10 @@ export class SnapshotFiles {
     }
   }
 
-  /** Removes snapshots newer than `current`. They were received and never used. */
+  /**
+   * Removes snapshots newer than `current`, or all if it is null. Their files were completed, but the
+   * process ended before the log referred to them.
+   */
   async removeUnreferenced(current: SnapshotMeta | null): Promise<void> {
     const limit = current === null ? "" : fileName(current);
     for (const name of await this.#committedNames()) {
@@ -218,6 +223,7 @@ class SnapshotReader {
     for (let chunk = 0; ; chunk += 1) {
       const frame = await this.#take(FRAME_BYTES);
       const length = frame.readUInt32LE(0);
+      // No chunk is empty, so a length of zero marks the footer.
       if (length === 0) {
         await this.#footer(frame.readUInt32LE(4), chunk);
         return;

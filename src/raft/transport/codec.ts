@@ -7,7 +7,10 @@ import { packEntries, unpackEntries } from "../core/pack.ts";
 import type { Entry, Message, MessageKind, SnapshotMeta } from "../core/types.ts";
 import type { PeerInfo } from "../ports.ts";
 
-/** The wire number of each kind of message. Never reuse a number for another kind. Local kinds have none. */
+/**
+ * The wire number of each kind of message. Never reuse a number for another kind. "Local" kinds, which a
+ * member only passes to itself, have none.
+ */
 const KIND_NUMBERS: ReadonlyMap<MessageKind, number> = new Map<MessageKind, number>([
   ["app", 1],
   ["app-resp", 2],
@@ -40,7 +43,7 @@ export function messageBytes(message: Message): number {
 }
 
 const NO_BYTES = Buffer.alloc(0);
-/** How many packed batches are cached. One turn rarely makes more distinct messages for a follower. */
+/** How many packed lists of entries are cached. The leader rarely sends more different lists at once. */
 const PACKED_KEPT = 8;
 
 interface Packed {
@@ -57,7 +60,7 @@ export class EntryPacker {
     const first = entries[0];
     const last = entries.at(-1);
     if (first === undefined || last === undefined) return NO_BYTES;
-    // The first and last entry identify all entries between them.
+    // The entries are consecutive, so two lists with the same first and last object are equal.
     const known = this.#packed.find(packed => packed.first === first && packed.last === last);
     if (known !== undefined) return known.bytes;
     const { buffer, byteOffset, byteLength } = packEntries(entries);
@@ -93,6 +96,7 @@ export function encodeMessage(message: Message, packer = new EntryPacker()): Wir
 export function decodeMessage(wire: WireMessage): Message | null {
   const kind = KINDS.get(wire.kind);
   if (kind === undefined) return null;
+  // Packed entries have no indexes. `wire.index` is that of the entry before the first one.
   const entries = unpackEntries(withOwnMemory(wire.entries), wire.index + 1);
   if (entries === null) return null;
   return {

@@ -44,6 +44,7 @@ export interface GrpcTransportDeps {
   readonly nodeIdOf: ((call: AnyCall) => string) | null;
 }
 
+/** A member's change of address, which its hello has shown and the Raft log does not have yet. */
 interface Move {
   /** The address that the log still has. */
   readonly from: string;
@@ -66,7 +67,10 @@ export class GrpcRaftTransport implements RaftTransport {
   readonly #inbound: Inbound;
   readonly #senders = new Map<RaftId, PeerSender>();
   readonly #packer = new EntryPacker();
-  /** Peers that have sent a hello, but are not known as members. */
+  /**
+   * Peers that have sent a hello, but are not in the list of `setPeers`. A member that has just joined
+   * knows no others yet, and finds the address for its answers to the leader here.
+   */
   readonly #introduced = new Map<RaftId, PeerInfo>();
   /** Members that use another address than the one in the log. */
   readonly #moved = new Map<RaftId, Move>();
@@ -101,6 +105,9 @@ export class GrpcRaftTransport implements RaftTransport {
     this.#inbound.start(handler);
   }
 
+  /**
+   * Sets the members. Closes the senders of other peers and of outdated addresses, and opens missing ones.
+   */
   setPeers(peers: readonly PeerInfo[]): void {
     const wanted = new Map(peers.map(peer => [peer.raftId, this.#withCurrentAddress(peer)]));
     wanted.delete(this.#options.self.raftId);
@@ -174,6 +181,10 @@ export class GrpcRaftTransport implements RaftTransport {
     return Promise.resolve();
   }
 
+  /**
+   * A hello shows that the peer is running, so a broken stream to it is reopened at once. It also tells the
+   * address of a member that has moved, or of a peer that is not known as a member.
+   */
   #onHello(peer: PeerInfo): void {
     const sender = this.#senders.get(peer.raftId);
     if (this.#members.has(peer.raftId)) {
@@ -220,6 +231,7 @@ export class GrpcRaftTransport implements RaftTransport {
     return introduced === undefined ? undefined : this.#senderTo(introduced);
   }
 
+  /** Returns the sender for the peer. If there is none, creates one, which connects at once. */
   #senderTo(peer: PeerInfo): PeerSender {
     const present = this.#senders.get(peer.raftId);
     if (present !== undefined) return present;

@@ -55,7 +55,12 @@ interface InboundStream {
   batches: number;
 }
 
-/** The receiving side of the transport. It checks cluster, sender and receiver of every message. */
+/**
+ * The receiving side of the transport. It checks cluster, sender and receiver of every message.
+ *
+ * Each peer keeps one stream open, on which it sends batches of messages. The first batch has a "hello",
+ * with the ids and the address of the peer. Snapshots and probes are separate calls.
+ */
 export class Inbound {
   readonly #options: InboundOptions;
   readonly #deps: InboundDeps;
@@ -126,6 +131,10 @@ export class Inbound {
     }
   }
 
+  /**
+   * Says which member runs here. If the request names a snapshot, the reply also says how much of it a
+   * broken transfer has left here, so that the sender can continue from there.
+   */
   probe(call: ServerUnaryCall<ProbeRequest, ProbeReply>): ProbeReply {
     const handler = this.#requireHandler();
     if (call.request.clusterId !== this.#options.clusterId) throw this.#otherCluster();
@@ -201,6 +210,7 @@ export class Inbound {
   #onClosed(stream: InboundStream | null): void {
     if (stream === null) return;
     const { raftId } = stream.peer;
+    // If a newer stream has replaced this one, the peer is not lost.
     if (this.#streams.get(raftId) !== stream) return;
     this.#streams.delete(raftId);
     this.#handler?.onPeerLost(raftId);
@@ -214,6 +224,7 @@ export class Inbound {
     if (message.to !== this.#options.self.raftId) {
       throw new Refusal(status.NOT_FOUND, `member ${message.to} does not run here`);
     }
+    // A snapshot's call has no hello, so the sender's node id comes from the hello of its open stream.
     const known = this.#streams.get(message.from);
     if (this.#deps.nodeIdOf !== null && known?.peer.nodeId !== this.#deps.nodeIdOf(call)) {
       throw new Refusal(status.PERMISSION_DENIED, "the snapshot is not from the peer it names");

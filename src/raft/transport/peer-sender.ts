@@ -12,17 +12,20 @@ import { SendQueue } from "./send-queue.ts";
 
 const RECONNECT_BASE_MS = 50;
 const RECONNECT_MAX_MS = 1000;
-/** Interval at which a silent peer gets an empty batch, which asks for an acknowledgement. */
+/**
+ * A "ping" is an empty batch, the only kind that the peer acknowledges. A peer from which nothing has
+ * arrived for this long gets one.
+ */
 const PING_EVERY_MS = 1_000;
 /**
- * Interval of empty batches for a peer that sends messages. Their acknowledgements prove that the
- * outgoing stream still works.
+ * A peer that sends messages gets a ping at this interval. Its messages use its own stream, so only an
+ * acknowledgement proves that the stream to it works.
  */
 const PROVE_EVERY_MS = 3_000;
 /**
- * If a peer is silent for this long, its connection is replaced. An idle peer may be silent for 2 s,
- * and a busy peer may stall for a while. A false alarm is costly: followers that lose their leader's
- * connection start an election.
+ * If a peer is silent for this long, its connection is replaced. Between two pings, a healthy peer may be
+ * silent for 2 s, and a busy one may stall for longer. A false alarm is costly: followers that lose their
+ * leader's connection start an election.
  */
 const SILENT_AFTER_MS = 3_500;
 /**
@@ -35,9 +38,10 @@ const REACHABLE_WITHIN_MS = 3_000;
 /** If a timer is late by more than this, this process was paused, so the peer's silence proves nothing. */
 const PAUSED_AFTER_MS = 1000;
 /**
- * A message that only reports a commit waits this long for an append that can replace it. In a series
- * of writes, that saves one message and its answer per write. Reads are not delayed, because their
- * heartbeat carries the commit index too.
+ * A "commit notice" is an append without entries, which only tells the follower a new commit index. It
+ * waits this long for a real append, which carries that index too and replaces it. In a series of writes,
+ * that saves one message and its answer per write. Reads are not delayed, because their heartbeat also
+ * carries the commit index.
  */
 const COMMIT_NOTICE_WAIT_MS = 20;
 /** Messages that are queued for a removed member are still sent within this time. */
@@ -222,7 +226,9 @@ export class PeerSender {
     this.#timer = this.#deps.clock.setTimer("raft reconnect", delayMs, () => this.#connect());
   }
 
-  /** Closes the connection and empties its queue. The core sends again what is needed. */
+  /**
+   * Closes the connection and empties its queue. Raft tolerates lost messages, and repeats what is needed.
+   */
   #drop(): void {
     const connection = this.#connection;
     this.#connection = null;
@@ -235,6 +241,10 @@ export class PeerSender {
     connection.client.close();
   }
 
+  /**
+   * Checks the connection every `PING_EVERY_MS`: replaces it if the peer is silent, or pings if that is
+   * due.
+   */
   #armPing(connection: Connection): void {
     const { clock } = this.#deps;
     const dueMs = clock.monoMs() + PING_EVERY_MS;

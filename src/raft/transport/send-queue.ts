@@ -1,7 +1,7 @@
 import type { Message } from "../core/types.ts";
 import { messageBytes } from "./codec.ts";
 
-/** More than the core leaves unacknowledged for one follower, with room for small messages. */
+/** More than Raft sends to one follower before it waits for an answer, with room for small messages. */
 const MAX_QUEUED_MESSAGES = 4096;
 const MAX_QUEUED_BYTES = 64 << 20;
 /** Limit of one batch. Urgent messages do not wait long behind a batch of this size. */
@@ -9,8 +9,9 @@ const MAX_BATCH_BYTES = 256 << 10;
 const MAX_BATCH_MESSAGES = 256;
 
 /**
- * The queue of messages for one peer. Heartbeats, votes and answers are sent first. `app` messages keep
- * their order, because a follower would mistake a reordering for a gap in the log.
+ * The queue of messages for one peer. Heartbeats, votes and answers are urgent, and are sent first. Appends
+ * (`app`), which carry entries of the log, keep their order, because a follower would mistake a reordering
+ * for a gap in the log.
  */
 export class SendQueue {
   #urgent: Message[] = [];
@@ -87,6 +88,7 @@ export class SendQueue {
   }
 }
 
+/** Whether this is an append without entries, which only tells the follower the commit index. */
 function isCommitNotice(message: Message): boolean {
   return message.kind === "app" && message.entries.length === 0;
 }

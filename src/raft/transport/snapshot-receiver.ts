@@ -45,7 +45,8 @@ export class PartialSnapshotStore {
   }
 
   /**
-   * Takes the kept bytes if they are exactly the first `bytes` of this snapshot. Else drops them.
+   * Hands the kept part over to a transfer that wants to continue after `bytes` bytes. If the part has
+   * another length or belongs to another snapshot, it is deleted and the result is null.
    */
   claim(
     meta: SnapshotMeta,
@@ -88,9 +89,11 @@ function isSame(a: SnapshotMeta, b: SnapshotMeta): boolean {
 }
 
 export interface SnapshotReceiverDeps {
+  /** What an earlier, broken transfer has left. */
   readonly remains: PartialSnapshotStore;
-  /** Throws a Refusal if the announcement has a wrong sender or is not for this member. */
+  /** Throws a Refusal if the Raft message in the transfer's header has a wrong sender or receiver. */
   readonly check: (message: Message) => void;
+  /** Opens the "sink", which writes the snapshot to disk. */
   readonly open: (message: Message) => Promise<SnapshotSink>;
 }
 

@@ -56,6 +56,7 @@ export async function sendSnapshot(
     const client = deps.dial();
     try {
       const part = await withSignal(askForPart(client, job, deps.clock), signal);
+      // The receiver has more than ever before, so the last attempt made progress and the count restarts.
       if (part.bytes > furthest) tries = 1;
       furthest = Math.max(furthest, part.bytes);
       await sendRest(job, part, { client, clock: deps.clock, signal });
@@ -71,6 +72,7 @@ export async function sendSnapshot(
   }
 }
 
+/** Whether a retry is useless. Network errors come from gRPC, so a SwarmError is one of this side's own. */
 function isPermanent(error: unknown): boolean {
   if (isSwarmError(error)) return true;
   return error instanceof Error && "code" in error && PERMANENT_REFUSALS.has(error.code);
@@ -100,6 +102,7 @@ async function sendRest(
 ): Promise<void> {
   const fromBytes = part.bytes > 0 && (await beginsWith(job.chunks, part)) ? part.bytes : 0;
   const reply = newDeferred<void>();
+  // The call may fail before anything awaits the reply, which must not count as an unhandled rejection.
   reply.promise.catch(() => undefined);
   const call = deps.client.installSnapshot(error => {
     if (error === null) reply.resolve();
@@ -117,8 +120,8 @@ async function sendRest(
 }
 
 /**
- * Whether the receiver's part belongs to exactly this snapshot. Two leaders may encode the same
- * state differently.
+ * Whether the bytes that the receiver has kept are the beginning of these chunks. Equal index and term do
+ * not prove that: the bytes may come from an earlier leader, which encoded the same state differently.
  */
 async function beginsWith(chunks: AsyncIterable<Uint8Array>, part: SnapshotPart): Promise<boolean> {
   let bytes = 0;
@@ -156,6 +159,8 @@ class Transfer {
     let bytes = 0;
     let crc = 0;
     for await (const chunk of chunks) {
+      // The number of this chunk's bytes that the receiver has. They still count for the trailer's
+      // checksum.
       const known = Math.min(chunk.length, Math.max(0, fromBytes - bytes));
       crc = crc32c(chunk, crc);
       bytes += chunk.length;

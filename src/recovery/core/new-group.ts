@@ -22,10 +22,10 @@ export interface Founder {
 }
 
 /**
- * Returns the first index of a new group. It is above every index that a manager of the old group can
- * have written, so clients never see a version go back. Of two groups made from the same old state, the
- * later one starts higher, because the wall clock advances by 1,000 per second and a log grows more
- * slowly.
+ * Returns the first index of a new group. It is above every index that a manager of the old group can have
+ * written, so clients never see a version go back. The time in milliseconds serves as a lower limit for the
+ * case that one backup is restored twice: a log grows by less than 1,000 entries per second, so the second
+ * group starts above all indexes of the first.
  */
 export function firstIndexOfGroup(oldIndex: number, nowMs: number): number {
   return Math.max(oldIndex + INDEX_JUMP, Math.floor(nowMs));
@@ -63,13 +63,15 @@ export function imageOfNewGroup(
     nodes: row => nodeInNewGroup(row as Node, founder.nodeId),
     volumes: row => restored.volume(row as SlotVolume),
     moves: row => restored.move(row as VolumeMove),
-    // An armed standby may take over by itself, which is safe only while a firewall cuts off the original
-    // in time. The old group may have lifted that since this state was saved.
+    // A standby is a copy of a volume on another node. If it is armed, it may take over by itself. That is
+    // safe only while the node of the original cuts its tasks off when it loses the managers, and the old
+    // group may have turned that off since this state was saved.
     standbys: row => ({ ...row, isArmed: false }),
     bucket: row => ({ ...row, recoveredAtMs: Math.floor(nowMs), replacedAtMs: null }),
   };
-  // A restored cluster pauses its backups, and gets a new `writer`: the time by which it tells its own
-  // backups from those of the original.
+  // The original cluster may still write to the bucket, the store of the backups. So a restored cluster
+  // pauses its backups, and gets a new `writer`: a timestamp that it puts in its backups to tell them from
+  // those of the original. For a table in both lists, this edit replaces the one above.
   const restoreEdits: Partial<Record<TableName, RowEdit>> = {
     tasks: row => restored.task(row as Task),
     cluster: row => ({ ...row, bucketWriter: nowMs }),

@@ -26,8 +26,11 @@ export interface SwitchboardDeps {
 }
 
 /**
- * Opens connections to containers on any node, for a manager. Workers accept no connections. So the
- * leader asks the node to connect to this manager, with a ticket that identifies the request.
+ * Opens connections to containers on any node, for a manager. Workers accept no connections, so the node
+ * calls back:
+ * 1. `open` makes a "ticket", a random id for this request, and sends it to the node through the leader.
+ * 2. The node connects to this manager, and sends the ticket as its first bytes.
+ * 3. `accept` finds the request by the ticket, answers with `WELCOME`, and `open` returns the connection.
  */
 export class Switchboard {
   readonly #deps: SwitchboardDeps;

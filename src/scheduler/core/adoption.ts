@@ -16,10 +16,14 @@ import { type StateView, specOfTask } from "../../model/state/view.ts";
 
 /**
  * As with docker compose, a replica keeps its container across restarts: the next task "adopts" the stopped
- * container of its predecessor. After repeated failed starts it gets a new one (docs/design/containers.md).
+ * container of its predecessor, which is called the "holder". After repeated failed starts the replica gets
+ * a new container (docs/design/containers.md).
  */
 
-/** The earlier task that has the replica's container. Null if its node cannot pass the container on. */
+/**
+ * The holder for this task. Null if there is none, if the task already has another node, or if the holder's
+ * node cannot pass containers on.
+ */
 function predecessorOf(view: StateView, task: Task): Task | null {
   const holder = containerHolder(view, task);
   if (holder === null || (task.nodeId !== "" && task.nodeId !== holder.nodeId)) return null;
@@ -28,8 +32,9 @@ function predecessorOf(view: StateView, task: Task): Task | null {
 }
 
 /**
- * Whether the task must wait for the end of its predecessor, which has the container, and the ports and
- * resources of its node. It does not wait if it needs another node anyway.
+ * Whether the task must wait for its predecessor to end, in order to take over its container, ports and
+ * resources. It does not wait if it needs another node anyway: if the predecessor or its volumes are moving
+ * away, or if the node is down, drained, paused, too sick for tasks or excluded by the constraints.
  */
 export function awaitsContainer(view: StateView, task: Task): boolean {
   const holder = predecessorOf(view, task);
@@ -60,7 +65,7 @@ export function nodeOfContainer(view: StateView, task: Task): string | null {
 export interface ContainerChoice {
   /** Absent: the task gets a new container. */
   readonly adopts?: Adoption;
-  /** Marks a container that is replaced, and must stay. */
+  /** If a container that has once worked is replaced: the change that keeps it from being removed. */
   readonly changes: readonly Change[];
 }
 
@@ -83,6 +88,7 @@ export function chooseContainer(view: StateView, task: Task, nodeId: string): Co
 function adoptionAfter(view: StateView, holder: Task): Adoption {
   const before = hasAdopted(holder) ? holder.adopts : undefined;
   const hasFailed = hasCrashed(view, holder) && ranBriefly(holder);
+  // A failure while a dependency is down is not the container's fault, so it resets `failedStarts`.
   const isExplained = hasFailed && lacksDependency(view, holder);
   return {
     containerId: holder.status.containerId,

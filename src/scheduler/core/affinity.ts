@@ -15,8 +15,9 @@ import { type Filter, nodesText } from "./filters.ts";
 import { type NodeInfo, serviceTasks } from "./node-info.ts";
 
 /**
- * Turns affinity rules into filters and preferences. A `Bond` is one rule between two services. Its `unit`
- * is a node label that groups nodes, such as a zone, or "" for single nodes. It is reverse if the other
+ * Turns affinity rules into filters and preferences. A `Bond` is one rule between this service and an
+ * `other` one: they must run `near` each other, or `apart`. Its `unit` is a node label that groups nodes,
+ * such as a zone, or "" for single nodes. A soft rule is only a preference. A rule is reverse if the other
  * service declares it.
  */
 
@@ -42,6 +43,7 @@ export function* neededFirst(view: StateView, serviceIds: readonly string[]): Ge
   for (const first of left) {
     left.delete(first);
     const chain = [first];
+    // `chain` grows during this loop, by the services that its members must run near.
     for (const id of chain) {
       const service = view.table("services").get(id);
       for (const { kind, other } of service === undefined ? [] : ownBonds(view, service)) {
@@ -62,7 +64,9 @@ type NodeCheck = (info: NodeInfo) => boolean;
 export class Affinity {
   readonly filters: Filter[] = [];
   readonly #preferences: NodeCheck[] = [];
-  /** Tests for nodes in a group that has no task of the service yet. */
+  /**
+   * Each test says whether a task on the node would be the service's first in a group. See `isOutdatedBy`.
+   */
   readonly #entersNewGroup: NodeCheck[] = [];
   /** Encodes the rules and the placements that were read. See `key`. */
   #key = "";
@@ -70,7 +74,8 @@ export class Affinity {
 
   /** Null if no rule concerns the service. */
   static of(view: StateView, service: NamedService, census: Census): Affinity | null {
-    // Services that are to run near this one only matter once they have nodes.
+    // If another service must run near this one, that affects this one's placement only once the other
+    // service has tasks on nodes.
     const bonds = bondsOf(view, service).filter(
       ({ kind, isReverse, other }) =>
         kind === "apart" || !isReverse || view.tasksOfService(other?.id ?? "").some(occupiesNode),
@@ -91,7 +96,8 @@ export class Affinity {
         if (unit !== "") this.#entersNewGroup.push(info => !hasOwn(info));
         continue;
       }
-      // The rule names its own service, so each task that enters a group changes the answers for that group.
+      // A service may name itself, for example to run one replica per zone. Its first task in a zone then
+      // changes the result for all nodes of that zone.
       if (unit !== "" && other?.id === serviceId) this.#entersNewGroup.push(lacksOther);
       if (kind === "near" && unit === "" && !isSoft) this.#neededId = other?.id ?? "";
       const accepts = kind === "near" ? hasOther : lacksOther;
@@ -117,7 +123,10 @@ export class Affinity {
     return unmet;
   }
 
-  /** Whether a task on this node changes the answers for other nodes. Then a new object is needed. */
+  /**
+   * Whether placing a task on this node changes which other nodes meet the rules. This object has read the
+   * groups only once, so the caller must then make a new one.
+   */
   isOutdatedBy(info: NodeInfo): boolean {
     return this.#entersNewGroup.some(enters => enters(info));
   }

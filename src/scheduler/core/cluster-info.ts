@@ -18,7 +18,10 @@ import {
   serviceTasks,
 } from "./node-info.ts";
 
-/** A plan that has used more than this fraction of its limit for reading nodes places no tasks. */
+/**
+ * If reading all nodes ends in a plan that has spent more than this fraction of its limit on it, that plan
+ * places no tasks, so that it stays short.
+ */
 const SMALL_READ = 1 / 4;
 /** Reading a node costs as much as reading this many tasks. */
 const TASKS_PER_NODE = 5;
@@ -45,11 +48,11 @@ export class ClusterTracker {
   /** The infos in the order of `#ids`. Nodes that were never read are undefined. */
   #inOrder: (NodeInfo | undefined)[] = [];
   #claimed: Claimed[] = [];
-  /** Null after positions have changed: rebuilt when needed. */
+  /** The cache of `levels`. Null after a node was added or removed, which shifts the positions. */
   #levels: NodeLevels | null = null;
   /** The cached ids of sick hosts. Null after a condition has changed. */
   #avoided: ReadonlySet<string> | null = null;
-  /** Ids of changed nodes. The code that caches data about nodes clears this set. */
+  /** Ids of changed nodes. `SurveyCache` (scheduler.ts) ranks these nodes again, and then clears the set. */
   readonly touched = new Set<string>();
 
   /** Ids of all nodes, in order. */
@@ -85,7 +88,10 @@ export class ClusterTracker {
     return nodes;
   }
 
-  /** Nodes by number of tasks. Only valid after `read` has returned true. */
+  /**
+   * An index of the nodes by their "level", the number of their tasks. It refers to a node by its `place`,
+   * the position in `ids`. Only valid after `read` has returned true.
+   */
   levels(): NodeLevels {
     if (this.#levels !== null) return this.#levels;
     const levels = new NodeLevels(this.#ids.length);
@@ -132,8 +138,8 @@ export class ClusterTracker {
   }
 
   /**
-   * Brings the nodes up to date, reading at most `tasksMax` tasks; a node counts as several.
-   * Returns false if something is left: call it again in the next plan.
+   * Brings the nodes up to date, and stops once it has read `tasksMax` tasks; a node counts as several.
+   * Returns whether this plan may place tasks. If not, call it again in the next plan.
    */
   read(view: StateView, tasksMax: number): boolean {
     let cost = 0;
@@ -167,7 +173,10 @@ export class ClusterTracker {
     this.#markChanged(info);
   }
 
-  /** Takes a task off its node, to see where else it would go. `release` does not undo it. */
+  /**
+   * Takes a task off its node in this tracker only, to see where else it would go. `release` does not undo
+   * it.
+   */
   vacate(nodeId: string, claim: Claim): void {
     const info = this.#infos.get(nodeId);
     assert(info !== undefined, `task on unknown node ${nodeId}`);

@@ -32,8 +32,14 @@ import {
 import { VolumeTraces } from "./volume-traces.ts";
 
 /**
- * Finds where the local volumes of a task are, for data-placement.ts. A "kept" volume ties the task to its
- * "home", the node that has the data. A "plain" volume only makes the task prefer that node.
+ * Finds where the local volumes of a task are, for data-placement.ts.
+ *
+ * - A "kept" volume ties the task to its "home", the node that has the data.
+ * - A "plain" volume only makes the task prefer that node.
+ * - A "group" is a set of kept volumes that must share a node, because services mount them together.
+ * - A "companion" is a sidecar service. It runs on the task's node, so its volumes count too.
+ * - A home is recorded only after a task has started. Until then, the "traces" show where a volume is: the
+ *   nodes of the tasks that mount it.
  */
 
 /** How the local volumes of a task restrict its placement. */
@@ -78,14 +84,19 @@ export class DataNeeds {
     this.traces = new VolumeTraces(view);
   }
 
-  /** The needs of a task with this `spec`. Labels come from the current spec, since they replace no task. */
+  /**
+   * The needs of a task with this `spec`. The labels that say whether data is kept come from the service's
+   * current spec instead, because a change of labels applies without replacing the tasks.
+   */
   of(task: Task, spec: NamedSpec): DataNeed {
     const view = this.#view;
     const present = view.table("services").get(task.serviceId) ?? { spec };
     const parts = withCompanions(view, { id: task.serviceId, spec });
     const kept = new Set<string>();
     const plain = new Set<string>();
+    // The recorded homes of the volumes that the task and its companions mount.
     const ties: SlotVolume[] = [];
+    // The task of a global service stays on its node anyway, so its volumes do not matter here.
     for (const part of readService(spec).isGlobal ? [] : parts) {
       const labelSource = part.id === task.serviceId ? present : part;
       const local = volumesOfSlot(part.spec, task.slot, part.id);
@@ -113,8 +124,8 @@ export class DataNeeds {
   }
 
   /**
-   * The nodes that have kept volumes of the service's compose project, the node with the most first. A
-   * site needs all of its data, so each further host with data is another point of failure.
+   * The nodes that have kept volumes of the service's compose project, the node with the most first. New
+   * volumes go there: a project needs all of its data, so each further host is another point of failure.
    */
   nodesOfProject(service: Mounting): readonly string[] {
     const view = this.#view;
@@ -195,7 +206,15 @@ export class DataNeeds {
     return homes;
   }
 
-  /** The nodes that have the task's plain volumes, best first: where the slot last ran, then other copies. */
+  /**
+   * The nodes that have the task's plain volumes, best first:
+   * 1. `ran`: the node where the slot last ran with one of them.
+   * 2. `owned`: the homes that are recorded for the slot.
+   * 3. `live`: the nodes where tasks that have not ended mount them.
+   * 4. All other homes, and the nodes where they were last mounted.
+   *
+   * If replicas have their own copies (`spread`), only the first two count.
+   */
   #preferred(task: Task, plain: readonly string[], spread: boolean): readonly string[] {
     if (plain.length === 0) return [];
     const view = this.#view;
@@ -231,7 +250,7 @@ function volumesOfGlobalDrivers(
   const ofPlugins = namesOfSlot(service, slot).filter(name => !isIn(local, name));
   if (ofPlugins.length === 0) return new Set();
   const nodes = view.table("nodes").unordered();
-  // Most nodes have the same list.
+  // Each list has the slot's volumes that are local on some node. A volume that a list lacks is global.
   const lists = [...new Set(nodes.map(node => volumesOn(service, slot, node)))];
   return new Set(ofPlugins.filter(name => lists.some(list => !isIn(list, name))));
 }

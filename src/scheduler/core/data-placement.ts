@@ -51,9 +51,13 @@ export interface DataPlacementDeps {
 }
 
 /**
- * Places tasks with local volumes, for one plan: each goes to its data (docs/design/volumes.md). A "kept"
- * volume ties the task to its "home", the node that has the data. A "plain" volume only makes it prefer that
- * node. A "hold" keeps tasks from a volume that may have the wrong data.
+ * Places tasks with local volumes, for one plan: each goes to its data (docs/design/volumes.md).
+ *
+ * - A "kept" volume ties the task to its "home", the node that has the data.
+ * - A "plain" volume only makes the task prefer that node.
+ * - A "hold" keeps tasks from a volume that may have the wrong data.
+ * - A `TaskGroup` is the tasks of one service and spec version. Its `lastResorts` are nodes to use last.
+ * - A `VolumeGroup` is a set of volumes that must share a node, with the services that mount them.
  */
 export class DataPlacement {
   readonly #deps: DataPlacementDeps;
@@ -96,7 +100,9 @@ export class DataPlacement {
     };
     const volumeNote = volumeNoteOn(view, place.node, need, this.#needs.traces.lastRunOf(task));
     this.#needs.placed(nodeId, need);
-    // A stateful replica requires its volume only if that can be restored. Else it may start with a new one.
+    // If a `required` volume is missing on the node, the task is rejected. A missing `known` one only
+    // causes a warning. A stateful replica, which has volumes of its own, may start with a new, empty one,
+    // unless a backup could restore it.
     const required = need.kept.filter(name => {
       return isAtHome(name) && (task.stateful !== true || isAwaited(view, name));
     });
@@ -145,8 +151,12 @@ export class DataPlacement {
   }
 
   /**
-   * Chooses a node for a task that is tied to none. The nodes with its plain volumes come first, and the
-   * task waits for such a node if that is only briefly unavailable.
+   * Chooses a node for a task that is tied to none. The nodes with its plain volumes are tried in order:
+   * - A node that can run the task gets it.
+   * - If only an affinity rule excludes the node, the task waits, because it must not start without its
+   *   data. If its predecessor still runs there, it goes there despite the rule.
+   * - If the node is only briefly unavailable, the task waits for it.
+   * - Otherwise the next node is tried.
    */
   #onBestNode(group: TaskGroup, task: Task, need: DataNeed): NodeInfo | Wait {
     const { view, cluster, choose, besideContainer } = this.#deps;
@@ -168,7 +178,8 @@ export class DataPlacement {
         blocker: "home",
       };
     }
-    // No preferred node takes the task, so choose among all nodes.
+    // No preferred node takes the task. Try the node of its stopped container, then those with other data
+    // of its project, then all nodes.
     const left = need.isSpread ? [] : [...need.kept, ...need.plain];
     const avoided = avoidingOldCopies(view, wanted, left);
     const choice =
@@ -196,8 +207,9 @@ export class DataPlacement {
   }
 
   /**
-   * The task group with the demand of all users of the volumes. The last result is reused, because the
-   * scheduler examines the nodes again for each new object.
+   * The task group with the demand of all services that mount the volumes, because the first task chooses
+   * the home for all of them. The last result is reused, because the scheduler examines the nodes again for
+   * each new object.
    */
   #withUsers(group: TaskGroup, volumes: VolumeGroup): TaskGroup {
     const last = this.#lastWanted;
@@ -235,9 +247,9 @@ export function dataRefusal(
 }
 
 /**
- * Whether the node rejected the slot's last task there, for another reason than a full disk. Only then
- * does the task leave its data. A program that crashes stays, because it might well run on an empty
- * volume.
+ * Whether the node rejected the slot's last task there, for another reason than a full disk. Only then does
+ * the task leave a node with repeated failures, and its data. A program that crashes stays: on another node
+ * it would get an empty volume, and might run well there, without its data.
  */
 export function rejectsTasks(view: StateView, { serviceId, slot }: Task, nodeId: string): boolean {
   const ended = view.tasksOfNode(nodeId).filter(task => {

@@ -25,11 +25,12 @@ export interface PluginDemand {
 export interface Demand {
   readonly nanoCpus: number;
   readonly memoryBytes: number;
+  /** Docker's generic resources, such as GPUs. */
   readonly generic: GenericDemand;
   /** "8080/tcp": ports published in host mode. */
   readonly hostPorts: readonly string[];
   readonly plugins: readonly PluginDemand[];
-  /** Null if the stored text cannot be parsed: then no node matches. */
+  /** The placement constraints. Null if their stored text cannot be parsed: then no node matches. */
   readonly constraints: readonly Constraint[] | null;
   /** Tests the constraints. */
   readonly meets: NodeTest;
@@ -43,6 +44,7 @@ export interface Demand {
    * are left out.
    */
   readonly preferences: readonly ((node: Node) => string)[];
+  /** Whether the spec mounts a cluster (CSI) volume. No node can run such a task. */
   readonly clusterVolumes: boolean;
   /** Features that the node's Docker Engine must have. */
   readonly engineFeatures: readonly EngineFeature[];
@@ -50,7 +52,10 @@ export interface Demand {
   readonly abilities: readonly NodeAbility<unknown>[];
   /** Devices and other things that the host must have. */
   readonly requirements: readonly string[];
-  /** For a task with companions: the task's own demand, then that of each companion. Otherwise absent. */
+  /**
+   * For a task with companions, the sidecars that must fit on the same node: the task's own demand, then
+   * that of each companion. Otherwise absent.
+   */
   readonly parts?: readonly Demand[];
   readonly strategy: Strategy;
 }
@@ -120,6 +125,6 @@ function pluginDemand({ mounts, logDriver }: ServiceSettings): readonly PluginDe
 }
 
 function preferencesOf(spread: readonly string[]): Demand["preferences"] {
-  // Older releases accepted longer lists.
+  // Stored specs may have more preferences, because older releases had no such limit.
   return spread.slice(0, PREFERENCES_MAX).flatMap(key => labelReader(key) ?? []);
 }

@@ -14,6 +14,7 @@ export interface Explanation {
   readonly phrase: string;
   /** "64 GiB memory requested, at most 12.3 GiB free on w2"; may be empty. */
   readonly detail: string;
+  /** "unavailable" if some node was refused as not ready for tasks, before any other test. */
   readonly blocker: TaskBlocker;
 }
 
@@ -114,6 +115,7 @@ function freeOn(dimension: Dimension, info: NodeInfo): number {
   return Math.max(0, dimension.free(info));
 }
 
+/** Names the resources of which no node has enough, each with the node that has the most of it. */
 function resourceDetail(infos: readonly NodeInfo[], demand: Demand): string {
   const dimensions = dimensionsOf(demand);
   const bestFor = (dimension: Dimension): NodeInfo =>
@@ -137,6 +139,7 @@ function combinedDetail(infos: readonly NodeInfo[], dimensions: readonly Dimensi
   const best = bestOf(infos, info =>
     Math.min(...dimensions.map(dimension => freeOn(dimension, info) / dimension.asked)),
   );
+  // `best` is the node that comes closest: it covers the largest share of its scarcest resource.
   const list = (of: (dimension: Dimension) => number) =>
     dimensions.map(dimension => amount(dimension, of(dimension))).join(" and ");
   const free = list(dimension => freeOn(dimension, best));

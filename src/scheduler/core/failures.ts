@@ -1,14 +1,18 @@
 import type { Task } from "../../model/state/rows.ts";
 import { NO_IMAGE_ROOM_TEXT, wasInterrupted } from "../../model/state/task-state.ts";
 
-/** After this many failures of a spec version on a node, the node becomes a last resort. */
+/**
+ * After this many failures of a spec version on a node, the node becomes a "last resort": it gets tasks of
+ * that version only if no better node fits.
+ */
 const MAX_FAILURES = 5;
 
 /** Older failures do not count. */
 const FAILURE_WINDOW_MS = 5 * 60_000;
 
 /**
- * Rejections for a full disk count longer, because the disk stays full and the next release must avoid it.
+ * Rejections for a full disk count longer, because the disk stays full, and the service's next update must
+ * avoid the node too.
  */
 const NO_ROOM_WINDOW_MS = 60 * 60_000;
 
@@ -28,7 +32,10 @@ function countsUntilMs(task: Task): number {
   return task.endedAtMs + (failedOnFullDisk(task) ? NO_ROOM_WINDOW_MS : FAILURE_WINDOW_MS);
 }
 
-/** Whether the task failed or was rejected on a node. Interruptions do not count. */
+/**
+ * Whether the task failed or was rejected on a node. A task that an outage of its Engine or host has ended
+ * does not count.
+ */
 export function hasFailed({ nodeId, status }: Pick<Task, "nodeId" | "status">): boolean {
   if (nodeId === "" || wasInterrupted(status)) return false;
   return status.state === "failed" || status.state === "rejected";
@@ -74,6 +81,10 @@ export function lastResorts(
   return last;
 }
 
+/**
+ * The number of failures that make a node a last resort. `fastFailures` counts how often in a row the
+ * predecessors of a waiting task have failed soon after their start.
+ */
 function failuresAllowed(waiting: Iterable<Task>): number {
   for (const { fastFailures = 0 } of waiting) if (fastFailures < MAX_FAILURES) return MAX_FAILURES;
   return 1;
@@ -81,8 +92,8 @@ function failuresAllowed(waiting: Iterable<Task>): number {
 
 /**
  * The ids of the failed tasks that count against their nodes, each with the time at which it stops
- * counting. The reaper keeps them beyond the history limit: with one replica and two bad nodes, that
- * limit would leave only two failures per node.
+ * counting. The reaper, which deletes old tasks, keeps these beyond the task history limit. Otherwise a
+ * replica that alternates between two bad nodes would never show MAX_FAILURES failures on either.
  */
 export function countedFailures(
   tasks: readonly Task[],

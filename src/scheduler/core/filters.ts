@@ -32,6 +32,7 @@ export function takesTasks(node: Node): boolean {
   );
 }
 
+/** Refuses nodes whose swarmd lacks a feature. A node that has it sets a field in its description. */
 function abilityFilter(ability: NodeAbility<unknown>): Filter {
   return {
     name: ability.name,
@@ -77,6 +78,7 @@ export const FILTERS: readonly Filter[] = [
     name: "platform",
     applies: demand => demand.platforms.length > 0,
     accepts: ({ node }, demand) =>
+      // `parts` has the demands of the task and its sidecars. Each image must fit the platform.
       (demand.parts ?? [demand]).every(({ platformKeys }) =>
         fitsAny(node.description, platformKeys),
       ),
@@ -156,6 +158,7 @@ export function hasPlugin(description: NodeDescription | null, wanted: PluginDem
   return ofType.some(({ name }) => name === wanted.name || name === `${wanted.name}:latest`);
 }
 
+/** Whether the node matches one of the keys, such as "linux/amd64". An empty part matches any value. */
 export function fitsAny(
   description: NodeDescription | null,
   platforms: ReadonlySet<string>,
