@@ -69,7 +69,7 @@ export class ClusterBackup {
     const known = new Set(stored.flatMap(snapshot => tagValues(snapshot, "image")));
     const seen = new Set<string>();
     const skipped = new Set<string>();
-    // A deployment during an upload may need further images.
+    // The list is read anew after each image, because a deployment during an upload may add images.
     const next = (): string | undefined => [...neededImages(view)].find(image => !seen.has(image));
     for (let image = next(); image !== undefined; image = next()) {
       seen.add(image);
@@ -78,6 +78,7 @@ export class ClusterBackup {
         else if (!known.has(nameOnNode(image))) await this.#upload(restic, image, signal);
       } catch (error) {
         signal.throwIfAborted();
+        // The error does not matter if an earlier backup has uploaded the image.
         if (known.has(nameOnNode(image))) continue;
         faults.push(`image ${givenName(image)} is not in the bucket: ${errorMessage(error)}`);
       }
@@ -87,6 +88,7 @@ export class ClusterBackup {
       .map(image => `needs=${nameOnNode(image)}`);
     const atMs = clock.nowMs();
     let bytes = 0;
+    // This runs a second time if restic finds the repository locked, so it resets `bytes`.
     const write = async (input: Writable): Promise<void> => {
       bytes = 0;
       for await (const chunk of await takeState(signal)) {
@@ -101,8 +103,9 @@ export class ClusterBackup {
   }
 
   /**
-   * Whether to leave out an image that is neither essential nor on this node. A restore loads all
-   * images of a state, so a state must not name more than this disk has room for.
+   * Whether to leave out an image that this node lacks, and that neither a service nor the previous release
+   * uses. A restore loads all images of a state onto one host, so a state must not name more than fit on
+   * this disk.
    */
   async #shouldSkip(image: string, signal: AbortSignal): Promise<boolean> {
     const { view, images } = this.#deps;

@@ -13,7 +13,10 @@ import type { ProjectWork } from "./core/projects.ts";
 
 /** Parts that are ready wait this long for the others. Their containers run meanwhile. */
 const READY_MS = 2 * MS_PER_MINUTE;
-/** How long a prepared backup waits for its release. More time would leave more to copy during the pause. */
+/**
+ * A backup may be started ahead of a release, and then waits this long for the release to *claim* it. A
+ * longer wait would leave more changes to copy during the pause.
+ */
 const CLAIM_MS = 20_000;
 /** A waiting node is polled this often, so that it knows that its leader is still there. */
 const ASK_EVERY_MS = 5_000;
@@ -60,7 +63,10 @@ class Barrier {
   }
 }
 
-/** Sends a `joint-backup` request to the node of a part. */
+/**
+ * Sends a `joint-backup` request to the node of a part. The node answers as soon as its stage differs from
+ * `stage`, or else after a short wait.
+ */
 type Ask = (stage: JointStage, cue?: Cue) => Promise<JointReport>;
 
 /**
@@ -70,6 +76,7 @@ type Ask = (stage: JointStage, cue?: Cue) => Promise<JointReport>;
  * every copy shows the data of that instant.
  */
 export class JointBackup {
+  /** The time at which the backup began. It is also its id, which the snapshots of all parts carry. */
   readonly moment: number;
   readonly work: ProjectWork;
   /** Opens when a release asks for a backup that was prepared for it. No container is paused before. */
@@ -122,7 +129,8 @@ export class JointBackup {
     };
     let report = await untilPast("preparing");
     if (report.stage === "ready") {
-      // Name a stage that the node has left, so that it answers at once.
+      // The node stops waiting for a cue if it is not polled. This poll names a stage that the node has
+      // left, so it is answered at once.
       const keepAlive = (): Promise<JointReport> => ask("preparing");
       const areAllReady = await this.#ready.pass(keepAlive, signal);
       this.#isDropped = !(await this.#claimed.pass(keepAlive, signal));
@@ -133,7 +141,8 @@ export class JointBackup {
       report = await untilPast("paused", { kind: "resume", isTogether });
     }
     this.leave();
-    // A node whose daemon has restarted begins again, and waits for a cue as long as it is polled.
+    // Wait for the copy. If the node's daemon has restarted, its part begins again and becomes `ready` once
+    // more. It would wait for a cue as long as it is polled, so tell it to pause by itself.
     while (report.stage !== "copied")
       report = await (report.stage === "ready" ? pause(false) : untilPast(report.stage));
     return report;

@@ -57,7 +57,8 @@ export class BackupRepository {
   async create(): Promise<void> {
     try {
       if (await this.exists()) return;
-      // Remove the keys of an interrupted attempt, which restic would try and then fail.
+      // An interrupted `restic init` may have left a key. restic would later try that key for the new
+      // repository, and fail.
       const keys = await this.#list(KEYS_DIR);
       await this.#files.remove(keys.map(key => this.#pathOf(KEYS_DIR, key)));
     } catch (error) {
@@ -87,7 +88,9 @@ export class BackupRepository {
     const keys = new Set(complete.map(receiptKey));
     const orphans = receipts.filter(receipt => !keys.has(receiptKey(receipt)));
     if (orphans.length === 0) return [];
-    // List the receipts again: during a drill's check, the original cluster may be removing old backups.
+    // A clean-up may have removed both receipt and snapshot between the two listings, which is no loss.
+    // That happens if a restored test cluster checks the bucket while the original uses it. So list the
+    // receipts again.
     const names = new Set(await this.#list(RECEIPTS_DIR));
     return orphans.filter(receipt => names.has(receiptName(receipt)));
   }

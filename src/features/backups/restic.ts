@@ -85,7 +85,7 @@ export class Restic {
     await this.#runOrThrow(["init"]);
   }
 
-  /** Rejects unless restic finds the repository. A wrong password is accepted. */
+  /** Tests the connection: rejects unless restic finds the repository. A wrong password proves that too. */
   async reach(): Promise<void> {
     const end = await this.#run(["list", "keys", "--no-lock"]);
     if (end.code !== 0 && !end.stderr.includes("wrong password")) throw this.#failureOf(end);
@@ -146,7 +146,8 @@ export class Restic {
     const flags = [
       ...((await this.keepsHoles()) ? ["--sparse"] : []),
       ...(isVerified ? ["--verify"] : []),
-      // The empty path includes the whole directory. Wildcards in names are escaped.
+      // Without `paths`, the empty path selects the whole directory. `--include` takes a pattern, so
+      // wildcards in names are escaped.
       ...(paths.length === 0 ? [""] : paths).map(path => {
         return `--include=${join("/", basename(dir), path).replace(/[\\*?[]/g, "\\$&")}`;
       }),
@@ -234,7 +235,8 @@ export class Restic {
   /** Throws unless the bucket's directory is mounted. Otherwise restic would write to the host's own disk. */
   #checkMounted(isNew: boolean): void {
     const { bucket, path } = this.#repository;
-    // The cluster's repository is created first. From then on, its config proves the mount.
+    // An unmounted mount point exists too, so look for the file `config` of the cluster's repository. That
+    // repository is created first, and only then must the bare directory be enough.
     const isFirst = isNew && path === CLUSTER_PATH;
     if (existsSync(isFirst ? bucket : join(bucket, CLUSTER_PATH, "config"))) return;
     const problem = isFirst ? "does not exist" : "does not have the bucket";

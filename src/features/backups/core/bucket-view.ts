@@ -32,7 +32,10 @@ const DISTURBED_ATTEMPTS_MAX = 2;
 const RETRY_MS = 2 * MS_PER_MINUTE;
 /** The first backup of a restored volume waits this long, so that its services start first. */
 const START_WAIT_MS = MS_PER_MINUTE;
-/** After a change such as a deployment, the state's next backup is due this long after its last one. */
+/**
+ * The cluster's state is backed up on a schedule too. If it has changed, as by a deployment, its next
+ * backup is due earlier: this long after the last one.
+ */
 const CHANGES_WAIT_MS = 5 * MS_PER_MINUTE;
 /** A failing clean-up is reported only after this long, because a dead host's lock blocks it for a while. */
 const CLEAN_UP_GRACE_MS = 3 * MS_PER_DAY;
@@ -83,8 +86,9 @@ function backupView(
     isCluster && last && hasChanged(view, last.atMs, zeroIfFuture) ? CHANGES_WAIT_MS : null;
   const sinceMs = stored?.createdAtMs ?? nowMs;
   const isScheduled = !bucket.isPaused && schedule !== OFF;
-  // Lateness counts from the last backup. If that is dated in the future, a new backup is due at once,
-  // and lateness counts from its start.
+  // Backups are late once two scheduled times have passed since `lateFromMs`. That is the time of the last
+  // backup, or of the row's creation if there is none. If a wrong clock has put it into the future, it is
+  // the start of the running backup, or else now.
   const lateFromMs =
     zeroIfFuture(last?.atMs ?? sinceMs) || zeroIfFuture(row.run?.atMs ?? 0) || nowMs;
   const shown = {
@@ -110,8 +114,9 @@ function backupView(
 }
 
 /**
- * When the next backup is due, or null if none is. `generation` is the time at which the volume got its
- * present data. `changedMs` is the shorter interval that applies after a change of the state.
+ * When the next backup is due, or null if none is. After a failure, that is the retry. The first backup is
+ * due at once, and the first of replaced data soon (`generation` is the time at which the volume got its
+ * present data). Otherwise the schedule decides, or `changedMs` if the cluster's state has changed.
  */
 function dueOf(
   { last, failure, generation }: BackupFields,

@@ -11,7 +11,10 @@ export type Chosen = ListedBackup & { readonly name: string };
 /** The snapshots of several volumes that make one backup. */
 export type Listed = ProjectBackup & { readonly volumes: readonly Chosen[] };
 
-/** A loss of data older than this is assumed to be accepted by the users. */
+/**
+ * If a volume lost data longer ago than this, the users are assumed to have accepted that, and the backup
+ * from before the loss is not offered.
+ */
 const RECENT_LOSS_MS = 7 * MS_PER_DAY;
 
 /** Combines snapshots into one backup. `expected` are the volumes that the backup should have. */
@@ -79,8 +82,9 @@ export function warningsAbout(
   const { name, bytes, atMs, generation } = chosen;
   const earlier = all.filter(backup => backup.atMs < atMs);
   const warnings: BackupWarning[] = [];
-  // `rival` is the last backup before the loss, which the backup after it is the first to show. It is
-  // offered only if the loss is serious and recent.
+  // Adds a warning about a loss of data. `rival` is the last backup before the loss, so the next newer
+  // backup dates the loss. The rival is offered instead of the chosen one only if the loss is serious and
+  // recent.
   const add = (text: string, rival: ListedBackup, isSerious: boolean): void => {
     const lostAtMs = (earlier[earlier.indexOf(rival) - 1] ?? chosen).atMs;
     warnings.push(isSerious && atMs - lostAtMs < RECENT_LOSS_MS ? { text, rival } : { text });
@@ -90,7 +94,8 @@ export function warningsAbout(
     const sizes = `${formatBytes(bytes)}, and an earlier one has ${formatBytes(larger.bytes)}`;
     add(`this backup of ${name} has ${sizes}`, larger, larger.bytes > MIB);
   }
-  // Check for a recreated volume too, because an empty database is hardly smaller than a small one.
+  // The size does not show every loss, because an empty database is hardly smaller than a small one. So
+  // also look for a change of `generation`, which means that the volume's data was replaced.
   const replaced = earlier.find(backup => backup.generation !== generation);
   const successor = replaced && (earlier[earlier.indexOf(replaced) - 1] ?? chosen);
   if (replaced && isLastOfProject(replaced, successor))
@@ -123,7 +128,10 @@ export interface History {
   readonly candidates: readonly ListedBackup[];
 }
 
-/** Groups the volumes that are copied together. */
+/**
+ * Groups the volumes that are copied together: they have the same policy, and backups of the very same
+ * time.
+ */
 export function copiedTogether(histories: readonly History[]): readonly (readonly History[])[] {
   const groups: History[][] = [];
   for (const history of histories) {

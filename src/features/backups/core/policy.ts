@@ -28,7 +28,10 @@ export const DEFAULT_POLICY: BackupPolicy = {
   pauseLimitMs: 5_000,
 };
 
-/** Schedules are compared in a fixed week, so that the choice between them never changes. */
+/**
+ * The times at which `safestSchedule` compares schedules: each hour of the first week of 1970. With a fixed
+ * week, its choice does not change from day to day.
+ */
 const HOURS_OF_A_WEEK = Array.from({ length: 7 * 24 }, (_, hour) => hour * MS_PER_HOUR);
 
 export const CHECK_EVERY_MS = 7 * MS_PER_DAY;
@@ -80,7 +83,10 @@ export function safestSchedule(schedules: readonly string[], read: ReadDueTimes)
   return schedules.toSorted((a, b) => longestWaitMs(a) - longestWaitMs(b))[0] ?? OFF;
 }
 
-/** The sorted names of the kept volumes that services use, including those that only the bucket has. */
+/**
+ * The sorted names of the *kept* volumes that services use: those whose tasks wait for their data instead
+ * of starting empty. This includes volumes that no node has, and that wait for a restore (`isAwaited`).
+ */
 export function keptNames(view: StateView): readonly string[] {
   const homes = view
     .table("volumes")
@@ -95,8 +101,9 @@ export function keptNames(view: StateView): readonly string[] {
 }
 
 /**
- * The commands to run before a backup, one for each service with the label, or why one cannot run. A
- * service that is stopped changes no data, so its last dump stays valid.
+ * The commands to run before a backup, such as a database dump: one for each service that has
+ * `BEFORE_LABEL`. Returns a string with the reason if one cannot run. A stopped service is left out: it
+ * changes no data, so its last dump stays valid.
  */
 export function commandsBefore(
   view: StateView,

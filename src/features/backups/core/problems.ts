@@ -45,7 +45,8 @@ export function withRestore(
   const target = lost.length > 1 && host ? host : lost[0];
   const command = `swarmd volume restore ${target}`;
   const hasChoice = lost.some(name => mayReturn(view, name));
-  // The problem about the host itself already gives the advice.
+  // This problem follows from a host that is down. That host has a problem of its own, which gives the
+  // advice.
   if (hasChoice && problem.cause === "down") return problem;
   const advice = hasChoice
     ? `bring the host back if you can, because it has the newest data of ${listed(lost)}. ` +
@@ -76,8 +77,10 @@ export function unrestoredProblems(
   view: StateView,
   backups: readonly BackupView[],
 ): readonly Problem[] {
+  // Backups stay paused from the restore of a cluster until `swarmd bucket resume`.
   if (bucketOf(view)?.isPaused !== true) return [];
-  // Any node that is not ready counts: restored nodes are not yet marked as down when the user first asks.
+  // Right after a restore, the old nodes are `unknown` and not yet down. So any node that is not ready
+  // counts as away.
   const isAway = (name: string): boolean => {
     const homes = homesOf(view, name).map(({ nodeId }) => nodeOf(view, nodeId));
     return homes.length > 0 && homes.every(node => node?.status.state !== "ready");

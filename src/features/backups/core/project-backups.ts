@@ -7,8 +7,9 @@ import type { Chosen, Listed } from "./choice.ts";
 import { asOneBackup } from "./choice.ts";
 
 /**
- * Puts the backups of a project together from the snapshots of its volumes. Snapshots of one joint backup
- * have the same tag `moment`. Older snapshots lack it, and are grouped by their times.
+ * Puts the backups of a project together from the snapshots of its volumes. In a *joint* backup, the leader
+ * has all volumes copied together, and their snapshots get the same tag `moment`. Older snapshots lack that
+ * tag. Those with the same time form a *part*, and parts that are close in time count as one backup.
  */
 
 /** COMPAT(0.4): that release backed up one service after another. Backups this close count as one. */
@@ -88,7 +89,10 @@ function fits(backup: Group, part: Group): boolean {
   );
 }
 
-/** What the snapshots say about their project. The history counts only if all agree on it. */
+/**
+ * The project's record in these snapshots: which volumes it had, and which code had run on its data
+ * (`history`). The history is left out unless all snapshots have the same one.
+ */
 export function recordOf(volumes: Group): ProjectRecord | undefined {
   const record = volumes.find(volume => volume.record !== undefined)?.record;
   const isAgreed = volumes.every(volume => deepEqual(volume.record?.history, record?.history));

@@ -15,9 +15,16 @@ import { volumesOfProject } from "./projects.ts";
 /**
  * What each backup of a project records about its data: which code has run on it, and which jobs have
  * completed. An undo uses this to tell whether old data fits a release (docs/design/undo.md).
+ *
+ * *Code* is a fingerprint of what services run, without replicas, ports or limits. `DataHistory.others`
+ * lists code besides the current release's that has run on the data: another release, a `compose run`, or a
+ * change from *outside*, such as `docker service update`.
  */
 
-/** The most entries in `DataHistory.others`. The first already makes an undo ask the user. */
+/**
+ * The most entries in `DataHistory.others`. Further ones can be dropped, because a single entry is enough
+ * to make an undo ask the user.
+ */
 const OTHERS_MAX = 20;
 
 export function projectRecord(view: StateView, stack: string, nowMs: number): ProjectRecord {
@@ -52,7 +59,8 @@ export function dataHistory(
   nowMs: number,
 ): DataHistory | undefined {
   const releases = releasesOf(view, stack);
-  // The two differ if the last release did not become current. `last.began` is the history at its start.
+  // `last` is the newest release, and `current` the one whose services run. They differ after a rollback,
+  // for example. `last.began` is the history of the data when `last` started.
   const last = releases.at(-1);
   const current = currentOf(releases);
   if (last === undefined || current === undefined) return undefined;
@@ -68,7 +76,8 @@ export function dataHistory(
     !isUndone(service) &&
     (completed.includes(service) || last.began?.jobs.includes(serviceCode(service.spec)) === true);
   const released = new Set(current.services.map(serviceCode));
-  // A job that has completed in a release that did not become current is not an outside change.
+  // A rollback leaves a completed job with the spec of the failed release. That spec differs from the
+  // current release's, but is no change from outside.
   const isJobOfFailedRelease = (service: Service): boolean =>
     last !== current && completed.includes(service);
   const isChangedOutside = services.some(
@@ -105,8 +114,9 @@ function inheritedCode(
       ? earlier
       : [...earlier, { kind: "release", number }];
   if (began === undefined || began.code === code) return earlier;
-  // New code is written for the data that it finds, so it starts a clean history. Code that returns in
-  // a rollback or restore knows nothing of what later releases did.
+  // The last release has changed the code. New code is written for the data that it finds, so nothing
+  // counts as other code. Old code that returns in a rollback or restore does not know what a later release
+  // did to the data, so that release counts.
   if (origin !== "rollback" && origin !== "restore") return [];
   const isLater = isLaterCode(releases, began.code, code);
   return isLater ? [...earlier, { kind: "release", number: began.release }] : earlier;

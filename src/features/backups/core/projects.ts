@@ -81,7 +81,11 @@ export function jointVolumes(
   return projects;
 }
 
-/** The project backups to start now. A project waits for its busy volumes, unless another is urgent. */
+/**
+ * The project backups to start now. While one of a project's volumes is being uploaded, checked or moved,
+ * the others wait for it, so that the backup has them all. If one of those is urgent, they go ahead without
+ * it.
+ */
 export function dueProjects(
   view: StateView,
   projects: ReturnType<typeof jointVolumes>,
@@ -154,6 +158,7 @@ function inParts(
       if (other === undefined) return false;
       // Volumes that are copied without a pause never share a part with those that need one.
       if ((other.pauseLimitMs === 0) !== (first.pauseLimitMs === 0)) return false;
+      // A volume that is not due comes along if it has the same schedule.
       const isIncluded = due.includes(other) || other.schedule === first.schedule;
       return isIncluded && backupSource(view, name).nodeId === place.nodeId;
     };

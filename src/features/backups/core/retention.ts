@@ -14,15 +14,16 @@ const DOWN_KEPT_MS = 7 * MS_PER_DAY;
 const DAYS_SINCE_MONDAY = 3;
 
 /**
- * The longest subsequence of backups whose times agree with their order. The rest come from a wrong
- * clock.
+ * The largest selection of the backups in which the times fall from each to the next, as they should. The
+ * others were dated by a wrong clock.
  */
 function withPlausibleTimes<T extends Snapshot>(backups: readonly T[]): readonly T[] {
   interface Chain {
     readonly last: T;
     readonly before: Chain | undefined;
   }
-  // The longest-subsequence algorithm: for each length, the chain whose last time is the latest.
+  // `chains[n]` is a selection of n + 1 backups so far, as a linked list. Of all such selections it is the
+  // one that ends with the latest time, because that one is the easiest to extend.
   const chains: Chain[] = [];
   for (const last of backups) {
     // Search from the end, where the match nearly always is.
@@ -51,7 +52,8 @@ function keptByTime<T extends Snapshot>(backups: readonly T[], keep: Retention):
   const trusted = withPlausibleTimes(backups);
   const count = countSinceJump(trusted, keep.hours);
   const earlier = trusted.slice(count);
-  // The hours count back from the newest backup, without the longest gap.
+  // All backups of the last `keep.hours` stay, and the longest gap is not counted. For example, with 24
+  // hours and 2 hours of backups since the gap (`passedMs`), the last 22 hours before the gap stay too.
   const passedMs = (trusted[0]?.atMs ?? 0) - (trusted[count - 1]?.atMs ?? 0);
   const sinceMs = (earlier[0]?.atMs ?? 0) + passedMs - keep.hours * MS_PER_HOUR;
   const firstOld = earlier.find(({ atMs }) => atMs <= sinceMs);
@@ -104,7 +106,10 @@ function beforeBreaks<T extends Snapshot>(backups: readonly T[]): readonly T[] {
   return found.slice(0, PROTECTED_MAX);
 }
 
-/** The last backups before a recent `compose down`. No release pins them, so they are kept here. */
+/**
+ * The last backups before a recent `compose down`. No release refers to them, so nothing else would keep
+ * them. A `down` shows in that the next backup's history has another `beganAtMs`.
+ */
 function beforeDowns<T extends Snapshot>(backups: readonly T[]): readonly T[] {
   const sinceMs = (backups[0]?.atMs ?? 0) - DOWN_KEPT_MS;
   const found = backups.filter((backup, i) => {

@@ -51,7 +51,10 @@ export function backupSource(view: StateView, name: string): Pick<WorkItem, "nod
   return node.description?.backsUp ? { nodeId: node.id, blocker: null } : { nodeId: "", blocker };
 }
 
-/** The fields that make a backup start again, as a request, because a user may be waiting for it. */
+/**
+ * The fields that abandon a volume's running backup and have a new one made. The new one is marked as
+ * requested, so that it starts at once: a user may be waiting for the abandoned one.
+ */
 export const START_AGAIN = { run: null, isRequested: true, copy: null } as const;
 
 /** Whether the volume's home has changed during its backup, so that the job may be reading a stale copy. */
@@ -105,11 +108,13 @@ export function dueWorkItems(
       const hasSameLabels =
         other.schedule === first.schedule && other.pauseLimitMs === first.pauseLimitMs;
       if (!sharesJob && !hasSameLabels) return false;
-      // Skip grouped volumes, so that a volume that thousands of replicas share is followed only once.
+      // Skip volumes that already have an item. Otherwise a volume that thousands of replicas share would
+      // be searched again for each of them.
       return !known.has(name) && backupSource(view, name).nodeId === place.nodeId;
     };
     const { names } = groupOf(view, [first.name], isAlike);
-    // A large group is split into several items.
+    // A large group is split into several items. `partAt` stores each in `known`, where the later calls for
+    // its volumes find it. This call returns the first.
     const partAt = (at: number): WorkItem => {
       const item: WorkItem = {
         kind: "backup",
@@ -122,7 +127,9 @@ export function dueWorkItems(
     for (let at = BACKED_UP_AT_ONCE; at < names.length; at += BACKED_UP_AT_ONCE) partAt(at);
     return partAt(0);
   };
-  // A job of an earlier leader comes first, then requested backups, then the volume that has waited longest.
+  // When the backup should start, which is also its rank. The values -1 and 0 are always due: a job that an
+  // earlier leader has begun comes first, and then a requested backup (`isBusy`). The rest follow by due
+  // time.
   const startOf = ({ name, isBusy, dueMs }: BackupView): number => {
     if (backupOf(view, name)?.run) return -1;
     return isBusy ? 0 : (dueMs ?? Number.POSITIVE_INFINITY);

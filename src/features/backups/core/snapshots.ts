@@ -70,7 +70,7 @@ export function snapshotsIn(all: readonly Tagged[]): readonly (Tagged & Snapshot
   });
 }
 
-/** The key that matches a receipt with its snapshot. */
+/** The key that matches a snapshot with its *receipt*, the file by which the leader marks it as complete. */
 export function receiptKey({ writer, atMs }: Pick<Snapshot, "writer" | "atMs">): string {
   return `${writer}-${atMs}`;
 }
@@ -90,7 +90,8 @@ export function completeIn<T extends Snapshot>(
     .sort((a, b) => b.generation - a.generation || timeOf(b) - timeOf(a));
   const [last] = confirmed;
   if (last === undefined) return older;
-  // Backups without a receipt come last, except for those that are later than all confirmed ones.
+  // The backups of release 0.3 (`older`) normally precede all that have a receipt, and so end the list.
+  // Those that an old node has made later, during an upgrade, begin it.
   const latestMs =
     confirmed.reduce((max, snapshot) => Math.max(max, timeOf(snapshot)), 0) || last.atMs;
   const isLater = (snapshot: T): boolean =>
@@ -106,8 +107,9 @@ export function hasShrunk(before: Snapshot, after: Snapshot): boolean {
 const BYTES_PER_ENTRY = 16 * KIB;
 
 /**
- * Whether a snapshot has far less content than the disk space that its tag names. COMPAT(0.3): that
- * release saved snapshots even if files could not be read.
+ * Whether a snapshot lacks files: its tag `bytes`, the disk space of the volume, is far more than its
+ * content explains.
+ * COMPAT(0.3): that release saved snapshots even if files could not be read.
  */
 export function isPartial(
   { bytes }: Snapshot,

@@ -32,7 +32,10 @@ interface Answer {
   readonly body: string;
 }
 
-/** A bucket on S3. It sends requests to the same endpoint, and signs them for the same region, as restic. */
+/**
+ * Lists, writes and removes swarmd's own small files in an S3 bucket, next to restic's. It uses the same
+ * endpoint and region as restic, so that both see the same bucket.
+ */
 export class S3Files implements BucketFiles {
   readonly #place: S3Place;
   readonly #credentials: Readonly<Record<string, string>>;
@@ -105,6 +108,7 @@ export class S3Files implements BucketFiles {
   /** Sends a request, and retries after network errors, 429 and 5xx. All requests are safe to repeat. */
   async #sendWithRetries(request: Request, region: string): Promise<Answer> {
     for (let attempt = 0; ; attempt += 1) {
+      // Undefined in the last attempt.
       const waitMs = RETRIES_MS[attempt];
       try {
         const answer = await withDeadline(
@@ -167,6 +171,8 @@ export class S3Files implements BucketFiles {
 
   #failure(what: string, { status, body }: Answer): SwarmError {
     const code = elementOf(body, "Code");
+    // If the host name begins with the bucket's name, the server takes that name in the path for the key of
+    // an object, and answers with that object or with NoSuchKey.
     const isMisread = what === "list the bucket" && (status === 200 || code === "NoSuchKey");
     const reason = isMisread
       ? "the answer is not a list. If the host name begins with the bucket's name, remove it there"

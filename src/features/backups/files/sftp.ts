@@ -14,7 +14,9 @@ const LIMIT_MS = 5 * MS_PER_MINUTE;
 /** In batch mode, sftp echoes each command after this prompt. */
 const PROMPT = "sftp>";
 const NO_SUCH_FILE = /No such file/;
-/** Matches the errors of `ls`, which succeeds even if the server refuses to read the directory. */
+/**
+ * Matches the error messages of `ls`. The exit code is 0 even if the server refuses to read the directory.
+ */
 const LIST_FAILURE = /readdir|opendir|Can't ls|Couldn't/;
 
 export function loginFailure(why: string): SwarmError {
@@ -70,6 +72,7 @@ export class SftpFiles implements BucketFiles {
   async remove(paths: readonly string[]): Promise<void> {
     if (paths.length === 0) return;
     const { isDone, stderr } = await this.#run(paths.map(path => `-rm ${this.#pathOf(path)}`));
+    // With the hyphen, a failed `rm` shows only in the messages. A file that is already gone is no failure.
     const refusal = stderr
       .split("\n")
       .find(line => /delete/.test(line) && !NO_SUCH_FILE.test(line));

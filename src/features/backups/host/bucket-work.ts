@@ -62,7 +62,10 @@ export interface BucketWorkOptions {
 export interface BucketWorkDeps {
   readonly engine: Engine;
   readonly clock: Clock;
-  /** Absent if the node has no pool. `snapshot` returns null for volumes that are not in the pool. */
+  /**
+   * The standby pool: storage for volumes with a standby, which can take snapshots. Absent if the node has
+   * none. `snapshot` returns null for volumes that are not in it.
+   */
   readonly pool?: {
     snapshot(
       names: readonly string[],
@@ -168,7 +171,8 @@ export class BucketWork implements BucketWorker {
     }
     const names = volumes.map(({ name }) => name);
     const pausesContainers = job.pauseLimitMs > 0;
-    // A part that is copied without a pause goes last, so that it has every file that other parts refer to.
+    // A part without a pause, such as uploaded files, is copied only after the other parts, such as the
+    // database, have paused. So it has every file to which they refer.
     if (!pausesContainers && (await part?.ready(signal))) await part?.hold(2 * HOLD_MS, signal);
     const pausing = pausesContainers ? part : undefined;
     const pooled = await this.#snapshot(job, pausing, signal);
@@ -257,7 +261,8 @@ export class BucketWork implements BucketWorker {
       // Pass the directory by its name, because restic 0.14 loses the owner of `.`.
       const content = { cwd: dirname(dir), folder: basename(dir) };
       await this.#restic(repository, signal).backUp(content, atMs, tags);
-      // Count again: a user may have removed the shadow copy, and restic ignores files that have vanished.
+      // Count the files again after the upload. A user may have removed the shadow copy meanwhile, and
+      // restic ignores files that have vanished.
       if ((await countFiles(dir, signal)) !== files) {
         await this.#held.release(await this.#held.find([name], signal));
         const text = `the copy of volume ${name} has lost files during the upload`;
@@ -268,6 +273,8 @@ export class BucketWork implements BucketWorker {
   }
 
   async restore({ stageId, volumes }: RestoreJob, signal: AbortSignal): Promise<void> {
+    // Each stage is filled from a held copy (`heldAtMs`), from a local volume (`copyOf`), or from the
+    // bucket.
     for (const { name, repository, snapshot, length = 0, copyOf, heldAtMs } of volumes) {
       const dir = await this.#stages.open(stageId, name, signal);
       // Clear what an earlier attempt has left before the daemon restarted.
@@ -289,7 +296,8 @@ export class BucketWork implements BucketWorker {
         continue;
       }
       const restic = this.#restic(repository, signal);
-      // The leader has checked the room only for the volume with its holes, which this restic would fill.
+      // The leader has checked for room without the holes of sparse files. An old restic writes them out,
+      // and so needs the files' full `length`.
       if (!(await restic.keepsHoles())) await needRoom(dir, length, `volume ${name}${WITH_HOLES}`);
       await restic.restore(snapshot, dir);
       await flush(dir, signal);
@@ -304,7 +312,8 @@ export class BucketWork implements BucketWorker {
       throw new SwarmError("failed_precondition", text);
     };
     await this.#copyVolume(name, await folder(), to, signal);
-    // Check that the held copy has stayed intact: its note is removed before the copy is changed.
+    // Look the held copy up again, which throws if it was released during the copying. It is always
+    // released before it is changed, so finding it proves that it has stayed intact.
     await folder();
   }
 

@@ -63,7 +63,8 @@ export class HeldCopies {
         remove: () => removeShadowCopy(this.#engine, name),
       });
     }
-    // Pooled volumes have a snapshot instead of a shadow copy.
+    // The copy of an ordinary volume is a second volume, its shadow copy. A volume in the standby pool has
+    // a snapshot there instead.
     if (places.length < names.length) places.push(...(await this.#snapshots(signal, names)));
     const all = (await Promise.all(places.map(copiesIn))).flat();
     return names.flatMap(name => all.find(copy => copy.name === name) ?? []);
@@ -79,8 +80,9 @@ export class HeldCopies {
   }
 
   /**
-   * Releases held copies. The notes are removed first, so that a changing or half-removed copy never
-   * counts.
+   * Stops holding the copies, and removes them, except for those that the next backup builds on
+   * (`isReused`). The notes are removed first, so that a changing or half-removed copy never counts as
+   * complete.
    */
   async release(copies: readonly HeldCopy[]): Promise<void> {
     for (const { dir } of copies) {

@@ -19,10 +19,10 @@ const REPORT_AFTER_MS = 1_000;
 const SILENCE_MS = 15_000;
 
 /**
- * A node's side of a project's backup (docs/design/undo.md). The part goes through the stages
- * `preparing`, `ready`, `paused` and `copied`. The leader polls the stage, and sends *cues*: pause when
- * all parts are ready, resume when all are paused. Every wait has a timeout, so without cues the part
- * becomes a backup of just its own volumes.
+ * A node's side of a project's backup (docs/design/undo.md). Each *part* copies some of the project's
+ * volumes, and goes through the stages `preparing`, `ready`, `paused` and `copied`. The leader polls the
+ * stage, and sends *cues*: pause when all parts are ready, resume when all are paused. Every wait has a
+ * timeout, so without cues the part becomes a backup of just its own volumes.
  */
 export class JointPart {
   readonly #clock: Clock;
@@ -64,7 +64,8 @@ export class JointPart {
       await this.#until(() => this.#cue !== null, leftMs(), signal);
     if (this.#cue?.isDropped)
       throw new SwarmError("failed_precondition", "no release has claimed the backup");
-    // With the other ways, this part is the only one, or another part is missing.
+    // The cue's `way` is `hold` if the parts wait for each other. It is `only` if this part is the whole
+    // project, and `apart` if a common pause is not possible, as when another part is missing.
     return this.#cue?.way === "hold";
   }
 
@@ -80,7 +81,10 @@ export class JointPart {
     }
   }
 
-  /** Tells the leader that the copy is done, and returns its tags. */
+  /**
+   * Tells the leader that the copy is done, and returns its tags. `isStill` is as for `tags`. `isHeld`
+   * means that the node keeps the copy until the bucket has it, and has nothing to do with `hold`.
+   */
   copied(atMs: number, isStill: boolean, isHeld = false): ProjectTags {
     const tags = this.tags(isStill);
     this.#publish({

@@ -11,13 +11,14 @@ import type { Engine } from "../../volumes/host/folders.ts";
 import { type UserWatch, type VolumeUser, watchUsers } from "../../volumes/host/volume-users.ts";
 
 /**
- * The script of a guard process, which unpauses the containers at the limit, or when the daemon dies
- * and so closes its stdin. It retries while the Engine restarts. It also repeats a refused unpause
- * once, because the pause request may still have been on its way.
+ * The script of a guard process, which makes sure that no container stays paused. It unpauses them at the
+ * time limit, or when the daemon dies and so closes its stdin. It retries while the Engine restarts. It
+ * also repeats a refused unpause once, because the pause request may still have been on its way.
  *
- * An exec that was just starting, such as a health check, freezes with its container, and Engine 20.10
- * then waits for it forever before it unpauses. So if the containers are still paused a second after
- * the limit, or after a line on stdin, the script kills the runtime's command for such an exec.
+ * An exec that was just starting, such as a health check, freezes with its container, and Engine 20.10 then
+ * waits for it forever before it unpauses. So once the containers should run again, the script kills the
+ * runtime's command for such an exec, every second. The daemon announces its own unpause with a line on
+ * stdin. The script prints a line when it is ready.
  */
 const GUARD = `
 const [socketPath, limitMs, ...ids] = process.argv.slice(1);
@@ -140,7 +141,8 @@ async function pause(
       "unavailable",
       "the Docker Engine did not pause the containers in time: see swarmd status",
     );
-  // Allow 5%, because the guard's timer started a moment before this one.
+  // A failure at about the limit means that the guard has ended the pause. Its timer started a moment
+  // before `startMs`, so 95% of the limit counts too.
   throw limit.expired || pauseMs > limitMs * 0.95 ? tooLong(limitMs) : failure;
 }
 

@@ -17,8 +17,12 @@ import type { JointPart } from "./joint-part.ts";
 import { type PauseDeps, whilePaused } from "./pause.ts";
 
 /**
- * A shadow copy holds a volume at one moment, for restic to read at its own pace. It is a volume
- * itself, so it is on the same file system (docs/design/bucket.md).
+ * A shadow copy holds a volume at one moment, for restic to read at its own pace. It is a volume itself, so
+ * it is on the same file system (docs/design/bucket.md).
+ *
+ * It is made in two rounds: most files are copied while the containers run, and what has changed since is
+ * copied while they are paused. It stays, so that the next backup copies only changes. A file system with
+ * reflinks needs just one round, which makes a *clone* during the pause.
  */
 
 /**
@@ -154,8 +158,9 @@ export class ShadowCopies {
       this.#cloned.add(name);
       await outputOf(["find", to, "-mindepth", "1", "-delete"], signal);
     } else await checkRoom(name, from, to, signal);
-    // Files that were being written during the last copy may have changed since without a new mtime.
-    // They are compared again. The time 0 does that for all files, if the last copy had another source.
+    // A file that was being written during the last backup may have changed since without a new mtime. So
+    // files from the time of that flush on are compared again. If the last copy had another source, the
+    // time 0 has all files compared.
     const [lastOrigin, lastFlushMs] = note.split(" ");
     const unsureSinceMs = lastOrigin === origin ? Number(lastFlushMs) || 0 : 0;
     await prepareNextRound(to, unsureSinceMs, signal);
@@ -164,7 +169,8 @@ export class ShadowCopies {
     await flush(from, signal);
     const shadowCopy = { from, to, origin, isClone, flushedAtMs };
     if (isClone) return shadowCopy;
-    // The copy during the pause makes up for errors. Without a pause, only vanished files are tolerated.
+    // If a pause follows, this first round may fail on any file, because the second round copies it again.
+    // Otherwise this is the only round, and only files that have vanished may be missing.
     const tolerance = willPause ? "any" : "vanished";
     await copyFolder({ from, to, runDir: this.#runDir }, tolerance, signal);
     if (willPause) await prepareNextRound(to, flushedAtMs, signal);

@@ -24,7 +24,10 @@ import { theBucket } from "./bucket.ts";
 
 /** Reads the bucket, and chooses the backups for a restore or an export. */
 
-/** The complete backups that the caller may have, the newest first. */
+/**
+ * A volume's complete backups, the newest first. If an earlier volume of that name was removed before the
+ * caller's access key was made, its backups are left out.
+ */
 export async function backupsOf(
   ctx: OperationContext,
   name: string,
@@ -40,7 +43,10 @@ export async function backupsOf(
   return untilMs === undefined ? all : all.filter(({ atMs }) => atMs > untilMs);
 }
 
-/** Drops the project record, whose fingerprints depend on variables that not every user may know. */
+/**
+ * Drops the project's record from a backup that is shown to users. Its fingerprints of the services are
+ * computed from their environment variables, which not every user may know.
+ */
 export function withoutRecord<T extends Snapshot>({ record: _, ...backup }: T): Omit<T, "record"> {
   return backup;
 }
@@ -104,7 +110,10 @@ export async function isWhole(ctx: OperationContext, backup: Chosen): Promise<bo
   }
 }
 
-/** The best complete backups that all volumes of the group have of the same time. */
+/**
+ * Chooses one backup for each volume of the group: those of the best moment at which all have a complete
+ * one.
+ */
 async function chooseMoment(
   ctx: OperationContext,
   group: readonly History[],
@@ -153,7 +162,8 @@ export async function chooseBackups(
     const backup = chosen.find(({ name }) => name === history.name);
     if (backup?.isForeign) ctx.warn(`another cluster has made this backup of ${backup.name}`);
     const homes = homesOf(ctx.view, history.name);
-    // After the loss of a host, the user wants the data that it had, so ignore earlier projects.
+    // After the loss of a host, the user wants the data that it had. So give no hints at backups from
+    // before the project was last removed and deployed anew.
     const isLost = homes.length > 0 && homes.every(home => isGone(nodeOf(ctx.view, home.nodeId)));
     const compared = isLost ? ofLastProject(history.all) : history.all;
     // A user who has named a time needs no hint at other backups.

@@ -65,8 +65,9 @@ function deletions(view: StateView): readonly Change[] {
 }
 
 /**
- * This cluster's id in receipts. It survives `bucket unset`, so that a drill (a test restore of the
- * cluster on other hosts) never looks like the original cluster.
+ * This cluster's id as the bucket's *writer*. Each backup has a *receipt*, a file that marks it as complete
+ * and names its writer. The id survives `bucket unset`, so that a *drill* (a test restore of the cluster on
+ * other hosts) never looks like the original cluster.
  */
 function ownWriter(view: StateView): number {
   const { bucketWriter, createdAtMs } = clusterOf(view);
@@ -109,7 +110,8 @@ async function setBucket(
       return ctx.submit([{ op: "patch", table: "bucket", id: BUCKET_ID, fields: { credentials } }]);
     }
     const writer = ownWriter(view);
-    // A paused cluster writes nothing to the bucket until a user resumes it.
+    // If the last backup has another writer, backups start paused: this cluster then writes nothing to the
+    // bucket until a user resumes them.
     const isPaused = last.writer !== undefined && last.writer !== writer;
     const row = { id: BUCKET_ID, address, credentials, password, isPaused, writer };
     if (isPaused) {
@@ -122,8 +124,9 @@ async function setBucket(
     await ctx.submit([{ op: "create", table: "bucket", row }]);
   });
   const ids = readyNodes(ctx).map(({ id }) => id);
-  // Without credentials, each host needs its own ssh key or mount, so have it test the address.
-  // Credentials are not sent for a test: a worker gets them only with a job.
+  // Ask each node whether it can make backups. An sftp server or a directory has no credentials, so each
+  // host needs its own ssh key or mount, and tests the address too. S3 is not tested, because a worker gets
+  // credentials only with a job.
   const own = Object.keys(access.credentials).length === 0 && { address: access.address };
   const { silent } = await askAll(askerOf(ctx), ids, { kind: "can-back-up", ...own }, signal);
   for (const [id, why] of [...silent].slice(0, NAMED_MAX)) {
@@ -156,7 +159,8 @@ async function resume(
   const bucket = theBucket(view);
   const { replacedAtMs } = bucket;
   if (replacedAtMs && !force) refuse("another cluster has replaced this one: see swarmd status");
-  // The sequence number of the last receipt (the file that marks a backup as complete).
+  // `order` is the sequence number of the bucket's last receipt. With `force`, it is stored as
+  // `acceptedOrder`, so that checks no longer report lost backups up to it.
   const order = await ctx.catalog.takeOver(bucket, force, signal).catch((error: unknown) => {
     signal.throwIfAborted();
     return refuse(`backups are not resumed: ${errorMessage(error)}`);

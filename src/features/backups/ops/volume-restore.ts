@@ -120,7 +120,8 @@ export async function nodeToRestoreOn(
   if (other !== undefined) refuse(`several nodes have volume ${name}: name one`);
   if (home !== undefined) return home;
   const candidates = readyNodes(ctx).filter(({ description }) => description?.backsUp);
-  // Ask about no volumes: existing data on the target does not matter, because it is set aside.
+  // Ask only for free space, and about no volumes: data that a node already has under this name does not
+  // matter, because the restore keeps it under another name.
   const reports = await reportsOf(ctx, candidates, [], 0);
   const node = new MoveTargets(view, "", reports).take(group, size, candidates);
   return typeof node === "string" ? refuse(`no node can take volume ${name}: ${node}`) : node;
@@ -156,7 +157,8 @@ async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<
     const request = { action: "replace", force: true, nodeId: node.id } as const;
     const checkPermits = (): readonly Permit[] =>
       names.map(name => permitOf(view, { ...request, name, found: foundOf(name) }));
-    // Refuse early, and for a plan too. `startSwitch` gets the permits anew.
+    // This call only throws if the data must not be replaced, so that a plan is refused too. `startSwitch`
+    // checks again when it starts the move.
     checkPermits();
     const silentHosts = silentTasks(view, names, node).map(({ nodeId }) =>
       nodeHostname(view, nodeId),
@@ -189,7 +191,8 @@ async function restoreVolume(ctx: OperationContext, args: RestoreArgs): Promise<
     const unseen = stack === null ? [] : unseenJobs(ctx, stack, recordOf(chosen)?.history);
     const jobNames = unseen.map(({ spec }) => spec.Name);
     if (stack !== null && unseen.length > 0) ctx.warn(unseenText(stack, jobNames));
-    // Mark the jobs first. If the restore then fails, they merely run once more than necessary.
+    // Mark those jobs as undone, so that the next deployment runs them again. This comes before the
+    // restore: if that then fails, they merely run once more than necessary.
     if (!args.isPlan) await submitInParts(ctx, unseen.map(markUndone));
     if (!args.isPlan) await startSwitch(ctx, node, row, checkPermits);
     const { to, services } = offerOf(view, row);
@@ -221,7 +224,7 @@ async function prepareExport(
   if (outside !== undefined) refuse(`${outside} is not a path below the root of the volume`);
   const [backup] = (await chooseBackups(ctx, [name], [], atMs)).chosen;
   const { id: snapshot = "", bytes = 0, length } = backup ?? {};
-  // Use the volume's node or the leader, which have the keys anyway.
+  // The export runs on the volume's node or on the leader, which get the bucket's keys anyway.
   const home = liveHomes(view, [name]).find(({ description }) => description?.exportsBackups);
   const repository = resticRepository(theBucket(view), name);
   const part = { repository, snapshot, paths, bytes, length };
