@@ -20,7 +20,10 @@ const ORDER_TIMEOUT_MS = 120_000;
 /** The most names that one step examines. */
 const NAMES_MAX = 32;
 
-/** How often the authority is asked when to renew a certificate, unless it sends Retry-After. */
+/**
+ * How often the certificate authority is asked for a certificate's *renewal window*, the period in which it
+ * wants the renewal. Its Retry-After overrides this, within the two limits below.
+ */
 const ASK_MS = 6 * 60 * 60_000;
 const ASK_MIN_MS = 60_000;
 const ASK_MAX_MS = 24 * 60 * 60_000;
@@ -70,7 +73,8 @@ export class CertificateOrders {
     if (due.length > 0) {
       const names = due.slice(0, NAMES_MAX);
       await this.#createRows(names, signal);
-      // Only names that point to the cluster are ordered. The check postpones the others.
+      // Only names that lead to this cluster are ordered. `passSelfCheck` tests that, and postpones the
+      // others.
       const passed = await passSelfCheck(names, edge.thumbprint, this.#deps, signal);
       // Waits for all orders before the next step, so that no order runs twice.
       await allOf(passed.slice(0, ORDERS_MAX).map(name => this.#obtain(edge, name, signal)));
@@ -172,8 +176,9 @@ export class CertificateOrders {
       failures,
       problem: errorMessage(error),
       orderAtMs: nowMs + waitMs,
-      // Drops the order if it was refused or was already a retry. Otherwise the next attempt continues
-      // it, because a slow authority may still issue the certificate.
+      // A stored order is continued by the next attempt, because a slow authority may still issue the
+      // certificate. It is dropped if the authority has refused it, or if this attempt was already such a
+      // continuation.
       ...((isSwarmError(error, "failed_precondition") || row.order !== null) && { order: null }),
     };
   }
@@ -259,7 +264,9 @@ export class CertificateOrders {
     await this.#deps.store.submit([change], signal);
   }
 
-  /** Whether these settings still name the cluster's account. */
+  /**
+   * Whether the cluster still has the account of these settings. `thumbprint` identifies the account's key.
+   */
   #isInUse({ thumbprint }: Edge): boolean {
     return this.#deps.store.view.table("edge").get(EDGE_ID)?.thumbprint === thumbprint;
   }

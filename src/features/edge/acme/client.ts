@@ -86,8 +86,9 @@ export class AcmeClient {
   }
 
   /**
-   * Begins an order for one name. Returns its URL. Authorities with renewal windows do not count an
-   * order against their limits if it names the certificate that it replaces.
+   * Begins an order for one name, and returns its URL. `presentPem` is the certificate that it replaces, or
+   * empty. An authority that suggests renewal times does not count such a replacement against its rate
+   * limits.
    */
   async order(name: string, presentPem: string, signal: AbortSignal): Promise<string> {
     const session = this.#session;
@@ -98,8 +99,8 @@ export class AcmeClient {
       try {
         return locationOf(await session.post(newOrder, { identifiers, replaces }, signal));
       } catch (error) {
-        // Orders again without `replaces`: the certificate belongs to another account, or is already
-        // replaced.
+        // The authority refuses `replaces` if the certificate belongs to another account, or was already
+        // replaced. The order is then placed without it, below.
         if (!isSwarmError(error, "failed_precondition")) throw error;
       }
     }
@@ -159,6 +160,7 @@ export class AcmeClient {
       const { json } = await this.#session.post(url, null, signal);
       const { status, challenge, problem } = readAuthorization(json);
       if (status !== "pending") continue;
+      // The proxies can only answer HTTP-01 challenges, in which the authority fetches a URL of the name.
       if (challenge === null) throw refused("it offers no HTTP-01 challenge for this name");
       if (challenge.status === "pending" && !answered.has(challenge.url)) {
         answered.add(challenge.url);
@@ -167,7 +169,8 @@ export class AcmeClient {
           if (!isSwarmError(error) || error.details["status"] !== CONFLICT) throw error;
         });
       } else if (problem !== "") {
-        // step-ca and ZeroSSL keep an order open after a failed check.
+        // The check has failed, but step-ca and ZeroSSL leave the order pending then. Report it instead of
+        // waiting.
         throw new SwarmError("unavailable", refusalText(problem));
       }
     }

@@ -8,7 +8,10 @@ import { type Directory, problemText, problemType, readDirectory } from "../core
 import { AccountKey } from "./account.ts";
 import { type Answer, exchange } from "./exchange.ts";
 
-/** How often a request is tried, each time with a new nonce. Authorities refuse a nonce now and then. */
+/**
+ * How often a request is tried. Each needs a *nonce*, a value from the authority that is valid once, and
+ * authorities refuse one now and then.
+ */
 const NONCE_TRIES = 6;
 const TOO_MANY_REQUESTS = 429;
 
@@ -51,6 +54,7 @@ export class AcmeSession {
   /** The trusted root certificates. Null: the host's default roots. */
   #roots: readonly string[] | null;
   #directory: Directory | null = null;
+  /** The nonce that came with the last response, for the next request. */
   #nonce: string | null = null;
 
   constructor({ authority, rootPem, keyPem, account }: AcmeOptions, deps: AcmeDeps) {
@@ -61,6 +65,7 @@ export class AcmeSession {
     this.#deps = deps;
   }
 
+  /** The authority's *directory*, which lists the URLs of its operations. It is fetched once. */
   async directory(signal: AbortSignal): Promise<Directory> {
     this.#directory ??= readDirectory((await this.get(this.#authority, signal)).json);
     if (this.#directory !== null) return this.#directory;

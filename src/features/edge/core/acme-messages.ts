@@ -11,7 +11,10 @@ export interface Directory {
   readonly newOrder: string;
   /** The URL that tells when to renew a certificate. Null if the authority has none. */
   readonly renewalInfo: string | null;
-  /** Whether an account needs an external account binding. */
+  /**
+   * Whether an account needs an external account binding: a key that ties it to a customer of the
+   * authority.
+   */
   readonly needsBinding: boolean;
 }
 
@@ -24,11 +27,14 @@ export interface SuggestedWindow {
 export interface Order {
   readonly status: string;
   readonly authorizations: readonly string[];
+  /** The URL to which the certificate request is sent. */
   readonly finalize: string;
+  /** The URL of the certificate. Empty until it is issued. */
   readonly certificate: string;
   readonly problem: string;
 }
 
+/** The authority's check that the cluster controls one name. A *challenge* is one way to prove that. */
 export interface Authorization {
   readonly status: string;
   /** The HTTP-01 challenge; null if the authority offers none. */

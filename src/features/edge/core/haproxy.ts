@@ -7,10 +7,13 @@ import { RequestRules, route } from "./request-rules.ts";
 import { TRAFFIC_SECTION } from "./traffic.ts";
 
 /**
- * Generates the configuration of HAProxy (2.4 and newer). It names no site and no task: maps route a
- * host name to a service's port, and kernel rules forward that port to a ready task. A request passes
- * two stages in HAProxy: the "front" talks to visitors and logs, and the "back" talks to tasks. Only
- * GET and HEAD requests may skip the back. docs/adr/0012-haproxy-for-host-names.md has the reasons.
+ * Generates the configuration of HAProxy (2.4 and newer). It names no site and no task: maps route a host
+ * name to a service's port, and kernel rules forward that port to a ready task.
+ *
+ * A request passes two stages in HAProxy, which unix sockets connect. The *front* talks to visitors and
+ * logs. The *back* checks access and talks to tasks. Only GET and HEAD requests may skip the back. After a
+ * reload, the old process keeps its visitors' connections, and passes their requests to the new process,
+ * its *successor*. docs/adr/0012-haproxy-for-host-names.md has the reasons.
  */
 
 export interface ProxyHost {
@@ -29,6 +32,7 @@ export const CERTIFICATE_LIST = "certificates.txt";
 const BACK_SOCKET = "back";
 /** The back's socket for requests that have found no task at their first attempt. */
 const RETRY_SOCKET = "retry";
+/** The socket of a frontend that answers every request with 502. */
 const FAILED_SOCKET = "failed";
 const SUCCESSOR_SOCKET = "successor";
 
@@ -74,7 +78,10 @@ const FAILED_SERVER = `  server failed unix@/${FAILED_SOCKET} pool-max-conn 0`;
 /** Matches gRPC, which needs HTTP/2: HTTP/1.1 cannot carry a response that has only trailers. */
 const IS_GRPC = "{ req.hdr(content-type) -m reg ^application/grpc($|[+;]) }";
 const IS_HTTP = `{ ${route("protocol")} -m str http }`;
-/** The conditions under which the back would admit a request: no rule, or only a correct password. */
+/**
+ * The conditions under which a request may skip the back's access checks: its route has no rule, or only a
+ * password, which the front has found correct (the ACL `known`).
+ */
 const WOULD_PASS = [
   `{ ${route("rules")} -m str -- ${NO_VALUE} }`,
   `{ ${route("rules")} -m str ${RULES.password} } known`,
@@ -191,13 +198,15 @@ function front(
     ...(hasIpv6 ? [`  bind [::]:${port} v6only${options}`] : []),
     `  maxconn ${visitors}`,
     ...LOG_LINES,
-    // Passes the salt of the checked user list to the back. A header for this would also reach the task.
+    // Tells the back which user list the front has checked the password against, by that list's salt. It
+    // travels as the request's unique id, because a header would also reach the task.
     `  unique-id-format %[${route("salt")}]`,
     ...["content-length", "transfer-encoding", "upgrade"].map(
       name => `  acl body req.hdr(${name}) -m found`,
     ),
     ...rules,
     "  http-request set-var(txn.received) req.body_len unless METH_GET",
+    // A load balancer's health check, which HAProxy answers by connecting to a task (health-path.ts).
     `  use_backend reach if ${MUST_REACH}`,
     // An old process has outdated routes after a reload, so it forwards requests to the new process.
     `  use_backend grpc-to-successor if { stopping } ${IS_GRPC}`,
@@ -264,10 +273,12 @@ function successor(
 }
 
 /**
- * The backend that reuses connections to the back, since a new one costs more than all rules. If the
- * task closes a reused connection, the back closes too, without a response. The front then "retries"
- * the request at a server that always answers 502. HAProxy can retry only requests that it has fully
- * buffered.
+ * The backend that reuses connections to the back, since a new one costs more than all rules.
+ *
+ * If the task closes a reused connection, the back closes too, without a response. The visitor should get
+ * 502 then, and the task must not get the request twice. So the front "retries" it at the server `failed`,
+ * which always answers 502. HAProxy can retry only requests that it has fully buffered, so only small ones
+ * come here.
  */
 function reusingBackendToBack(dir: string, visitors: number): readonly string[] {
   return [
@@ -341,9 +352,10 @@ function back(dir: string, maxConnections: number, rules: readonly string[]): re
 }
 
 /**
- * The `server` lines for tasks. Requests move to another line every second, and idle connections close
- * quickly, so a connection is reused for at most a second. A task that is no longer ready thus gets no
- * more requests, and when it exits, no request is using its connections.
+ * The `server` lines for tasks, one for each of `SOURCES`. HAProxy does not know when a task stops being
+ * ready, and would keep using its open connections. So requests move to the next line every second, and
+ * idle connections close quickly: a connection is reused for at most a second. Such a task thus soon gets
+ * no more requests, and can exit without cutting one off.
  */
 function serverLines(options: string): readonly string[] {
   const servers = SOURCES.flatMap((source, i) => [

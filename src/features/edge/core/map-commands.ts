@@ -1,4 +1,7 @@
-/** The commands that change a map of a running HAProxy. */
+/**
+ * The commands that change a map of a running HAProxy. A map is a lookup table with lines `KEY VALUE`. The
+ * generators yield one command at a time, and must be given HAProxy's answer to each.
+ */
 
 export interface ProxyCommand {
   readonly text: string;
@@ -27,6 +30,8 @@ export function* changeMap(
   const [oldKeys, newKeys] = [new Set(removedLines.map(keyOf)), new Set(newLines.map(keyOf))];
   const changed = newLines.filter(line => oldKeys.has(keyOf(line)));
   const added = newLines.filter(line => !oldKeys.has(keyOf(line)));
+  // Lines are added most specific first, and deleted most specific last. Otherwise a request for
+  // `a.com/api/` could match the line `a.com/` for a moment, and reach the wrong service.
   const payloads = [...inPayloads(added.sort((a, b) => rankOf(b) - rankOf(a)))];
   const isPlain = [...removedLines, ...changed].every(line => PLAIN_LINE.test(line));
   // Also replaces the map if the additions need several commands, or an edit is unsafe as an argument.
@@ -44,7 +49,10 @@ function keyOf(line: string): string {
   return line.split(" ", 1)[0] ?? "";
 }
 
-/** The precedence among the lines that match a request: full names, then wildcards; longer keys first. */
+/**
+ * The precedence among the lines that match a request; the highest wins. Full names have positive ranks and
+ * wildcards negative ones, and among both, a longer key ranks higher.
+ */
 function rankOf(line: string): number {
   const { length } = keyOf(line);
   return line.startsWith("*") ? -1 / length : length;

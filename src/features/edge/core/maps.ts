@@ -10,14 +10,15 @@ import {
 import { familyOf, parseCidr, prefixBitsOf } from "../../../model/text/ip.ts";
 
 /**
- * The maps of HAProxy. Everything that users choose is data in these maps, not configuration, so it can
- * change without a reload.
+ * The maps of HAProxy: lookup tables with lines `KEY VALUE`. Everything that users choose is data in these
+ * maps, not configuration, so it can change without a reload. A *site* is a host name, and each of its
+ * *routes* leads a path to a *destination*, the local address and port of a service.
  */
 
 export const MAPS = {
   /** The flags that are set. */
   flags: "flags.map",
-  /** The networks of the proxies in front. */
+  /** The networks of trusted proxies in front of the cluster, such as a CDN. */
   trusted: "trusted.map",
   /** `ADDRESS/PORT/DIGITS/PREFIX` for each network that may visit a destination. See `hexPrefixes`. */
   allowed: "allowed.map",
@@ -35,7 +36,11 @@ export type MapName = keyof typeof MAPS;
 export type Flag =
   "behind-proxy" | "proxy-protocol" | "trusted-only" | "no-certificates" | "drained";
 
-/** The fields of a route, separated by slashes. The site's path follows `name`, and may have slashes. */
+/**
+ * The fields of a value in the routes map, which slashes separate. `salt` is that of the password hashes,
+ * and `redirect` a host name to redirect to. `name` is last, because the path follows it, which may have
+ * slashes.
+ */
 export const ROUTE_FIELDS = [
   "address",
   "port",

@@ -8,7 +8,10 @@ import type { StateView } from "../../../model/state/view.ts";
 
 /** The backoff after failed orders. Authorities allow 5 failures an hour for each name. */
 const RETRY_MS = [MS_PER_MINUTE, 10 * MS_PER_MINUTE, 100 * MS_PER_MINUTE, MS_PER_DAY] as const;
-/** The backoff around a certificate's expiry, which still stays within that limit. */
+/**
+ * The backoff around the time at which a certificate expires. It still allows fewer than 5 failures an
+ * hour.
+ */
 const URGENT_RETRY_MS = 20 * MS_PER_MINUTE;
 /** The longest backoff, even if the authority asks for more. */
 export const PAUSE_MAX_MS = 2 * MS_PER_DAY;
@@ -44,7 +47,10 @@ export function planOrders(view: StateView, nowMs: number): OrderPlan {
   return { due: due.map(({ name }) => name), obsolete, nextMs };
 }
 
-/** When to order. A retry too far ahead was planned by a leader with a wrong clock, and is due now. */
+/**
+ * When to order; 0 means now. No backoff is longer than `PAUSE_MAX_MS`, so a retry further ahead was
+ * planned by a leader with a wrong clock, and is due now.
+ */
 function orderTime(row: SiteCertificate | undefined, nowMs: number): number {
   if (row === undefined) return 0;
   const isRetry = row.failures > 0 || row.certificatePem === "";
@@ -89,9 +95,9 @@ export function retryMs(failures: number, askedMs = 0, leftMs = Number.POSITIVE_
 }
 
 /**
- * The backoff after a rate limit with Retry-After. It grows only to `URGENT_RETRY_MS`: the limit of a
- * shared domain refills within seconds, and others compete for it, so one attempt a day would rarely
- * succeed.
+ * The backoff after a rate limit with Retry-After. It grows only to `URGENT_RETRY_MS`, as for a certificate
+ * that expires now. Under a domain that many users share, the limit allows another certificate every few
+ * seconds, but the others compete for it, so one attempt a day would rarely succeed.
  */
 export function limitedRetryMs(failures: number, askedMs: number): number {
   return retryMs(failures, askedMs, 0);

@@ -12,12 +12,18 @@ import { isErrorStatus } from "../../../model/state/site-check.ts";
 
 export const LOG_NAME = "requests";
 const LOG_BYTES = 4 * 1024 * 1024;
-/** A short copy of the log, which is cheap to read often. Under load it is a sample. */
+/**
+ * A second log of the same requests, which is small and so cheap to read often. Under load it overflows
+ * between two readings, and gives only a sample.
+ */
 export const SAMPLE_NAME = "sample";
 const SAMPLE_BYTES = 128 * 1024;
 /** A request counts as an error if its visitor gives up after waiting this long. */
 const LONG_WAIT_MS = 5_000;
-/** A visitor who gives up after this long counts as an error in `status`, but rolls no release back. */
+/**
+ * A request whose visitor gives up after this shorter wait counts as an error in `status`, but not when a
+ * release is judged.
+ */
 const SHORT_WAIT_MS = 1_500;
 /** HAProxy's termination codes for a visitor who has left before the response began. */
 const CLIENT_LEFT = /^C[CH]/;
@@ -65,7 +71,11 @@ function failure(status: "502" | "504"): string {
   );
 }
 
-/** Rules that mark the proxy's own responses with a header. `noted` moves that header into the log. */
+/**
+ * Lets the log tell the proxy's own responses from a task's. `mark` adds a header to such a response, with
+ * a key of `OWN_ANSWERS`. `failure` is a marked 502 or 504, and `failures` makes HAProxy use those. The
+ * rules in `noted` move the header's value into the log, so that visitors do not see it.
+ */
 export const OWN_ANSWER = {
   mark,
   failure,
@@ -86,7 +96,10 @@ const LINE = /^(?:(\S+) (\S+) > )?(\d+) (\S+) (-?\d+) (\d+) \+?(-?\d+) (..) (\S+
 /** HAProxy's word for a missing value. */
 const NONE = "-";
 
-/** Returns a page of the newest requests to a host name, the oldest first. */
+/**
+ * Returns a page of the newest requests to a host name, the oldest first. `until` asks for an earlier page:
+ * it ends at `until.atMs`, without the last `skip` requests up to that time.
+ */
 export function readRequests(
   log: string,
   { host, afterMs, count, until }: Omit<EdgeRequestsQuestion, "kind">,

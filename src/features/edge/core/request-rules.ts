@@ -13,6 +13,7 @@ import { TRAFFIC_TABLE } from "./traffic.ts";
 
 /** The requested name as in the maps: without port, in lower case, without a dot at the end. */
 const HOST = "req.hdr(host),field(1,:),lower,rtrim(.)";
+/** The wildcard that covers the requested name: `*.example.com` for `www.example.com`. */
 const WILDCARD = "var(txn.host),regsub(^[a-z0-9_-]+[.],*.)";
 
 /** Matches forwarding headers with any separator, because many programs read `_` like `-`. */
@@ -139,8 +140,9 @@ export class RequestRules {
   }
 
   /**
-   * Answers ACME challenges and the health path, for every visitor and name. A CDN may send a challenge
-   * to either port.
+   * Answers two kinds of requests without a service, for every visitor and name: ACME challenges, which a
+   * CDN may send to either port, and `HEALTH_PATH`, which load balancers poll. If such a poll must first
+   * reach a task (`MUST_REACH`, health-path.ts), it skips the remaining rules.
    */
   #ownPaths(): readonly string[] {
     const isHealth = `{ path ${HEALTH_PATH} }`;
@@ -157,7 +159,12 @@ export class RequestRules {
     ];
   }
 
-  /** Sets `txn.client` and `txn.scheme`. If a proxy in front has named the scheme, also `txn.told`. */
+  /**
+   * Sets `txn.client` and `txn.scheme`, the visitor's address and scheme. If a proxy in front has named the
+   * scheme, `txn.told` has it too. The ACL `proxied` means that the request came through a trusted proxy,
+   * `relayed` that the address found so far is another such proxy, and `worker` that it is a Cloudflare
+   * Worker, which anybody can run.
+   */
   #visitor(scheme: "http" | "https"): readonly string[] {
     const proto = "req.hdr(x-forwarded-proto,-1),lower";
     return [
@@ -226,6 +233,11 @@ export class RequestRules {
     ];
   }
 
+  /**
+   * Refuses visitors who are not on the route's allow list. It looks up `ADDRESS/PORT/DIGITS/HEX`: the
+   * route's destination, and the visitor's address in hexadecimal with its length (`hexPrefixes` in
+   * maps.ts).
+   */
   #allowList(): readonly string[] {
     const key = "var(txn.to),field(1,/,2),concat(/,txn.digits,/),concat(,txn.hex)";
     const isListed = `{ ${key},map_beg(${this.#map("allowed")}) -m found }`;
@@ -256,8 +268,9 @@ export class RequestRules {
     const ask = ` hdr www-authenticate 'Basic realm="restricted", charset="UTF-8"'`;
     return [
       ...this.#login(),
-      // Accepts a password that the front has checked and removed, if the user list (its salt) is still
-      // the same.
+      // A request that tried to skip the back arrives without its password, which the front has checked and
+      // removed. The front sends the salt of the user list instead. Accept that if the list is still the
+      // same.
       "  http-request set-var(txn.checked) fc_pp_unique_id if locked",
       `  acl known ${route("salt")},strcmp(txn.checked) eq 0`,
       `  http-request return ${PREFLIGHT_ANSWER} if locked ${isPreflight} !known`,

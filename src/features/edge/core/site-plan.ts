@@ -15,9 +15,15 @@ export interface SitePlan {
 
 const PEM_BLOCKS = /^(-----BEGIN [A-Z0-9 ]+-----)([A-Za-z0-9+/=\s]*)(-----END [A-Z0-9 ]+-----)/gm;
 
-/** The order in which maps are updated. `routes` is last, because it refers to the other maps. */
+/**
+ * The maps that are updated before the certificates, in this order. `routes` is last, because it refers to
+ * the others. Only `secure`, the names with a certificate, comes after the certificates.
+ */
 const BEFORE_CERTIFICATES = ["trusted", "flags", "allowed", "logins", "pages", "routes"] as const;
-/** With more edits, a map of names is replaced whole, because HAProxy searches all of it for each edit. */
+/**
+ * The most lines of `routes` or `secure` that are changed one by one. With more, the map is replaced whole,
+ * because HAProxy searches all of it for each edit.
+ */
 const NAME_EDITS_MAX = 64;
 /** Caches `plainPem` for each site, because a change of one site plans all sites again. */
 const PLAIN_PEMS = new WeakMap<Site, string>();
@@ -66,7 +72,8 @@ export function siteFiles(dir: string, plan: SitePlan): ReadonlyMap<string, stri
   const { maps, certificates } = plan;
   return new Map([
     ...[...certificates].map(([host, pem]) => [certificateFile(host), pem] as const),
-    // The file stays empty: the daemon fills this map only in the running proxy.
+    // The map for the checks of load balancers (health-path.ts). Its file stays empty: the daemon fills it
+    // only in the running proxy.
     [HEALTH_MAP, ""],
     [CERTIFICATE_LIST, [...certificates.keys()].map(host => listLine(dir, host)).join("")],
     ...[...BEFORE_CERTIFICATES, "secure" as const].map(
@@ -94,7 +101,8 @@ export function* siteCommands(
     );
   for (const name of BEFORE_CERTIFICATES) yield* change(name);
   for (const [host, pem] of after.certificates) {
-    // A new certificate must also be created first, and added to the list afterwards.
+    // A changed certificate is set and committed. That of a new name must also be created before, and added
+    // to the list afterwards.
     const present = before.certificates.get(host);
     if (present === pem) continue;
     const file = `${dir}/${certificateFile(host)}`;

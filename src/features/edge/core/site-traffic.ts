@@ -24,6 +24,7 @@ import type { StateView } from "../../../model/state/view.ts";
 /** Keyed by host name and path. */
 export type TrafficBySite = ReadonlyMap<string, SeenTraffic>;
 
+/** How long `askLatestTraffic` waits for each host. */
 const BUSY_HOST_MS = 5_000;
 
 const QUIET: SeenTraffic = {
@@ -70,7 +71,9 @@ export async function askLatestTraffic(
   return { bySite: joinBySite(reportsOf(all)), hasAllHosts: all.silent.size === 0 };
 }
 
-/** The ids of the ready nodes whose proxies count requests. */
+/**
+ * The ids of the ready nodes whose proxies count requests. Nodes without `siteRules` are too old for that.
+ */
 function countingHosts(view: StateView): readonly string[] {
   return nodesOnEdge(view)
     .filter(({ status, description }) => status.state === "ready" && description?.siteRules)
@@ -96,6 +99,7 @@ export function joinTraffic(parts: readonly (Traffic & Partial<TrafficDetails>)[
   };
 }
 
+/** The traffic of one host name and path. The key is cut off as the proxies cut it off. */
 export function trafficAt(site: Pick<SiteView, "host" | "path">, all: TrafficBySite): SeenTraffic {
   return all.get(routeKey(site).slice(0, TRAFFIC_KEY_MAX)) ?? QUIET;
 }
