@@ -27,7 +27,7 @@ export class RetryingWorker {
   #running: Promise<void> = Promise.resolve();
   /** The next run, if one was requested and has not begun. */
   #waiting: Promise<void> | null = null;
-  /** Resolves at the next failure. */
+  /** Resolves at the next failure, and is then replaced. */
   #failed = newDeferred<void>();
   #isRunning = false;
   /** Error of the last run; null if it succeeded. */
@@ -53,7 +53,7 @@ export class RetryingWorker {
       () => this.#start(),
       () => this.#start(),
     );
-    // The caller may ignore the result.
+    // The caller may ignore the promise, so its rejection must not count as unhandled.
     this.#waiting.catch(() => undefined);
     return this.#waiting;
   }
@@ -68,8 +68,8 @@ export class RetryingWorker {
   }
 
   /**
-   * Like `settled`, but does not wait for a success: a failed run is repeated, perhaps for ever.
-   * Returns false if the last run failed.
+   * Like `settled`, but also resolves when a run fails, because the retries may go on for ever. It resolves
+   * at once if the last run has failed. Returns false after a failure.
    */
   async tried(): Promise<boolean> {
     if (this.#error === null) await firstOf([this.settled(), this.#failed.promise]);
@@ -107,6 +107,7 @@ export class RetryingWorker {
       } catch (error) {
         signal.throwIfAborted();
         const text = errorMessage(error);
+        // Only the second failure in a row counts as a problem.
         if (this.#error !== null) this.problem = text;
         this.#error = text;
         this.#failed.resolve();

@@ -46,7 +46,7 @@ const ATTACH_TIMEOUT_MS = 5_000;
 const ATTACH_POLL_MS = 20;
 /** If a network cannot be created for this long, its task fails. */
 const READY_TIMEOUT_MS = 10_000;
-/** Time for open connections of a task that must stop. */
+/** How long a task that must stop may wait for its clients to close their connections. */
 const QUIESCE_TIMEOUT_MS = 3_000;
 const QUIESCE_POLL_MS = 100;
 /** Matches errors in which nft has refused a rule. Other failures, such as a time-out, are retried. */
@@ -78,8 +78,9 @@ export class TaskNetworkAttachments {
   }
 
   /**
-   * Creates an attachable network on this node's Engine, for a standalone container. The leader
-   * resolves a network that this node does not know, and refuses one that is not attachable.
+   * Creates an attachable network on this node's Engine, for a standalone container. If this node does not
+   * know the network as attachable, it leases an address there. The leader then sends the network, or refuses
+   * because it is not attachable.
    */
   async attach(ref: string, signal: AbortSignal): Promise<AttachedNetwork> {
     this.#requireOverlay();
@@ -193,7 +194,10 @@ export class TaskNetworkAttachments {
     );
   }
 
-  /** Lets sites and published ports reach a program of a compose task that binds to its host name. */
+  /**
+   * Some programs listen only on the address of their host name, which for a compose task is that of its
+   * first network. Published ports arrive at other addresses, so this adds rules that redirect them.
+   */
   async #redirect(assigned: AssignedTask, endpoints: readonly LocalEndpoint[]): Promise<void> {
     const { sandboxes, logger } = this.#deps;
     const first = firstAddress(assigned);
@@ -227,7 +231,11 @@ export class TaskNetworkAttachments {
     });
   }
 
-  /** Records whether a task on the ingress network also needs the Engine's bridge, for its host ports. */
+  /**
+   * Records whether a task on the ingress network also has host ports. It then gets its default route on the
+   * Engine's bridge, and needs extra routes for its answers to ingress requests, among them one rule for each
+   * UDP port (`targets`).
+   */
   async #saveBridged(
     attachments: readonly NetworkAttachment[],
     ports: readonly ServicePort[],
@@ -283,7 +291,10 @@ export class TaskNetworkAttachments {
     return this.#deps.table.network(networkId)?.network.ingress ?? false;
   }
 
-  /** Returns the network when it is ready. Throws `unavailable` until managers have sent it. */
+  /**
+   * Sets the network up on this node and returns it, without its IPv6 subnets if the host has no IPv6. Throws
+   * `unavailable` until managers have sent it, and `failed_precondition` if this host cannot have it.
+   */
   async #ready(networkId: string, signal: AbortSignal): Promise<OverlayNetwork> {
     const network = this.#deps.table.network(networkId)?.network;
     if (network === undefined) {
@@ -328,8 +339,9 @@ export class TaskNetworkAttachments {
   }
 
   /**
-   * Runs `work`, and aborts it if the network keeps failing. The container then fails, so that another
-   * node can be tried and the user sees the reason.
+   * Runs `work`, and checks every `READY_TIMEOUT_MS` whether the network keeps failing. If so, it aborts the
+   * work and the container fails, so that another node can be tried and the user sees the reason. A network
+   * that is only slow is waited for.
    */
   async #unlessFailing(
     { id, name, encrypted }: OverlayNetwork,
@@ -357,7 +369,8 @@ export class TaskNetworkAttachments {
   }
 
   /**
-   * Saves the service's own DNS servers for the task's addresses, so that other names are forwarded there.
+   * Saves the service's own DNS servers (`--dns`) under the task's addresses. swarmd's name server forwards
+   * the task's queries for names outside the cluster to them.
    */
   async #saveNameservers(
     attachments: readonly NetworkAttachment[],

@@ -5,11 +5,12 @@ import { SwarmError } from "../base/errors.ts";
 /** A DER node. As usual in node-forge, values are binary strings with one character per byte. */
 export type Asn1 = forge.asn1.Asn1;
 
+/** Classes of ASN.1 tags: those of the standard types, and the context-specific ones, written `[n]`. */
 const UNIVERSAL = 0x00;
 const CONTEXT = 0x80;
 /**
- * The format of times changes with this year (RFC 5280 4.1.2.5): UTCTime before, GeneralizedTime
- * from then on.
+ * The format of times changes with this year (RFC 5280 4.1.2.5): UTCTime, with two digits for the year,
+ * before it, and GeneralizedTime from then on.
  */
 const FIRST_GENERALIZED_YEAR = 2050;
 /** Without `decodeBitStrings: false`, forge tries to parse keys and signatures as DER, and mostly throws. */
@@ -107,6 +108,7 @@ export function oidText(node: Asn1 | undefined): string {
 export function bitStringBytes(node: Asn1 | undefined): Buffer | null {
   if (node === undefined || node.tagClass !== UNIVERSAL || node.type !== TAG.bitString) return null;
   const { value } = node;
+  // The first byte is the number of unused bits.
   return typeof value === "string" && value[0] === "\0"
     ? Buffer.from(value.slice(1), "latin1")
     : null;

@@ -19,6 +19,7 @@ import { checkRootCa, pathLengthOf, unusable } from "./root-check.ts";
 import { signatureAlgorithm, signedDer } from "./signing.ts";
 import { leafExtensions, nameNode, rootExtensions } from "./x509-parts.ts";
 
+/** X.509 counts its versions from 0. */
 const X509_V3 = 2;
 const SERIAL_WORDS = 4;
 
@@ -28,7 +29,10 @@ export interface RootCa {
   readonly keyPem: string;
 }
 
-/** `crossSignedPem` exists during a rotation: this root's name and key, signed by the previous root. */
+/**
+ * A *rotation* replaces the cluster's root with a new one. Meanwhile the new root has `crossSignedPem`: a
+ * certificate with its name and key, signed by the previous root.
+ */
 export interface SigningRoot extends RootCa {
   readonly crossSignedPem?: string;
 }
@@ -83,9 +87,12 @@ function crossSignRoot(next: RootCa, present: RootCa, rng: Rng): string {
 }
 
 /**
- * Chooses the subject of the root that follows `present`. If `present` limits the path length, the next
- * root must have the same name to be exempt from that limit (RFC 5280 4.2.1.9). Otherwise, if `present`
- * has no key identifier, the names must differ, so that nodes can tell the two roots apart.
+ * Chooses the subject of the root that follows `present`. Cross-signing puts the next root between `present`
+ * and the node certificates, which leads to two special cases:
+ * - If `present` limits the path length, the next root takes the same name, because a certificate whose
+ *   subject equals its issuer does not count towards that limit (RFC 5280 4.2.1.9).
+ * - Otherwise, if `present` has no key identifier, the names must differ, so that nodes can tell the two
+ *   roots apart.
  */
 function nameAfter(present: X509Certificate): Asn1 {
   const name = nameNode({ commonName: CA_COMMON_NAME });
@@ -143,7 +150,10 @@ export function signNodeCertificate(
     readonly name: NodeName;
     readonly expiryMs: number;
     readonly nowMs: number;
-    /** The current time on the slowest clock of the cluster. Absent if no other clock is known yet. */
+    /**
+     * The current time on the slowest clock of the cluster, on which the certificate must be valid too.
+     * Absent if no other clock is known yet.
+     */
     readonly slowestClockMs?: number;
   },
   root: SigningRoot,

@@ -12,7 +12,10 @@ import {
 import { type NodeName, nodeNameOf } from "./core/names.ts";
 import { EXTENSION } from "./x509-parts.ts";
 
-/** Positions of fields in TBSCertificate (RFC 5280 4.1), without the optional version. */
+/**
+ * Positions of fields in the signed part of a certificate (TBSCertificate, RFC 5280 4.1), not counting the
+ * optional version.
+ */
 const TBS_SIGNATURE = 1;
 const TBS_SUBJECT = 4;
 /** The extensions have no fixed position. They are found by their tag, `[3]`. */
@@ -20,6 +23,7 @@ const TBS_EXTENSIONS = 3;
 /** A DER integer whose first byte is above this value is negative. */
 const DER_POSITIVE_MAX = 0x7f;
 
+/** Throws data_loss for invalid text. Here and below, `what` names the input in error messages. */
 export function parseCertificate(pem: string, what: string): X509Certificate {
   try {
     return new X509Certificate(pem);
@@ -84,6 +88,7 @@ export function extensionOf(cert: X509Certificate, name: keyof typeof EXTENSION)
   const found = sequenceItems(list)
     .map(sequenceItems)
     .find(([oid]) => oidText(oid) === EXTENSION[name]);
+  // An extension is its OID, an optional "critical" flag, and its value as DER inside an OCTET STRING.
   const bytes = octetBytes(found?.at(-1));
   return bytes === null ? undefined : decodeDer(bytes, `the certificate's ${name}`);
 }

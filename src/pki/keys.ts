@@ -27,9 +27,9 @@ export async function newKeyPair(): Promise<KeyPair> {
 }
 
 /**
- * Creates a P-256 key synchronously, in a fraction of a millisecond. It asks for PEM, because the key
- * objects of `generateKeyPairSync` share a lock with the finished job: Node.js deadlocks if that job is
- * garbage-collected while such a key is being read.
+ * Creates a P-256 key synchronously, in a fraction of a millisecond. It returns PEM instead of key objects to
+ * avoid a deadlock in Node.js: those objects share a lock with the internal job that generated them, and the
+ * garbage collector takes that lock to free the job, perhaps while the key is being read.
  */
 export function newKeyPairSync(): { readonly publicKeyPem: string; readonly keyPem: string } {
   const { publicKey, privateKey } = generateKeyPairSync("ec", {
@@ -82,6 +82,7 @@ export function loadPublicKey(spki: Buffer): KeyObject {
   return key;
 }
 
+/** The key as a SubjectPublicKeyInfo (SPKI), the form that it has in certificates, in DER. */
 export function spkiDer(publicKey: KeyObject): Buffer {
   return publicKey.export({ type: "spki", format: "der" });
 }

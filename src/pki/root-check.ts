@@ -20,7 +20,7 @@ interface GivenRoot {
 }
 
 const YEAR_MS = 365 * MS_PER_DAY;
-/** Length of an empty SEQUENCE. */
+/** The length in DER of a subject without any attribute, which is an empty SEQUENCE. */
 const EMPTY_NAME_BYTES = 2;
 /** OpenSSL 3 and Go refuse certificates with these signature algorithms. */
 const WEAK_SIGNATURES: Readonly<Record<string, string>> = {
@@ -29,7 +29,10 @@ const WEAK_SIGNATURES: Readonly<Record<string, string>> = {
   "1.2.840.10045.4.1": "SHA-1",
 };
 
-/** Checks the next root of a cluster. Throws SwarmKit's errors (controlapi/ca_rotation.go). */
+/**
+ * Checks a root that a user wants the cluster to change to. The errors have the texts of SwarmKit's
+ * (controlapi/ca_rotation.go).
+ */
 export function checkDesiredRoot(given: GivenRoot, nowMs: number): void {
   const refuse = (text: string): never => {
     throw new SwarmError("invalid_argument", text, { rpc: "InvalidArgument" });
@@ -91,7 +94,8 @@ function rootFault(given: GivenRoot): string | null {
 
 function certificateFault(cert: X509Certificate): string | null {
   if (!cert.ca) {
-    // `cert.ca` needs both the CA flag and the key usage. DER omits the flag if it is false.
+    // `cert.ca` is false if the CA flag is missing, or if the key usage forbids signing certificates. Find
+    // out which. DER omits the flag if it is false.
     const [isCa] = sequenceItems(extensionOf(cert, "basicConstraints"));
     return isCa === undefined
       ? "its certificate is not a CA certificate"
@@ -103,6 +107,8 @@ function certificateFault(cert: X509Certificate): string | null {
   const weak = WEAK_SIGNATURES[signatureOid(cert)];
   if (weak !== undefined) return `its certificate is signed with ${weak}, which is not accepted`;
   if (subjectDer(cert).length <= EMPTY_NAME_BYTES) return "its certificate has no subject";
+  // With a path length of 0, the next root must have the same name (`nameAfter` in ca.ts). Only key
+  // identifiers could then tell the two apart.
   if (pathLengthOf(cert) === 0 && subjectKeyIdOf(cert) === null) {
     return (
       "its certificate has a path length of 0 and no subject key identifier: no other root could " +

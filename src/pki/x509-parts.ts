@@ -14,12 +14,16 @@ export const EXTENSION = {
 
 /** The extended key usages of a leaf certificate (RFC 5280 4.2.1.12). */
 const USES = { server: "1.3.6.1.5.5.7.3.1", client: "1.3.6.1.5.5.7.3.2" } as const;
+/** The tags of a DNS name and an IP address in the subject alternative names (RFC 5280 4.2.1.6). */
 const SAN_DNS = 2;
 const SAN_IP = 7;
 const IPV4_BYTES = 4;
 const IPV6_BYTES = 16;
 
-/** Named bits of KeyUsage (RFC 5280 4.2.1.3): the byte, and its number of unused bits. */
+/**
+ * Values of the KeyUsage bit string (RFC 5280 4.2.1.3): its only byte, and the number of zero bits at its
+ * end, which DER declares as unused.
+ */
 const DIGITAL_SIGNATURE = { byte: 0x80, unused: 7 };
 const CERT_AND_CRL_SIGN = { byte: 0x06, unused: 1 };
 
@@ -62,8 +66,9 @@ export function basicConstraintsOfRoot(): Asn1 {
 }
 
 /**
- * The extensions of a root. The path length is unlimited, because this root cross-signs the next root
- * during a rotation. With `keyId` null the root has no key identifier, and matches any.
+ * The extensions of a root. The path length is unlimited, because during a rotation this root signs the next
+ * root, which then signs the nodes. With `keyId` null the root has no key identifier, so verifiers match it
+ * by its name alone.
  */
 export function rootExtensions(keyId: Uint8Array | null, issuerKeyId: Uint8Array | null): Asn1 {
   return der.sequence(

@@ -43,9 +43,10 @@ const SHUTDOWN_TRANSFER_MS = 1500;
 /** A leader whose state machine is stuck tries to transfer leadership at most this often. */
 const WATCHDOG_EVERY_MS = 60_000;
 /**
- * A member counts as stalled if a disk write takes longer than this many election timeouts. Its core
- * then gets no ticks and hardly any messages, because it could not answer them. A stalled leader steps
- * down.
+ * A member counts as stalled if a disk write takes longer than this many election timeouts. Its core then
+ * gets no ticks and hardly any messages, because it could not answer them. A stalled leader steps down. Two
+ * other delays are handled apart from this: a blocked event loop (`#onPause`) and a state machine that
+ * applies nothing (`#watchApplier`).
  */
 const MAX_STUCK_ELECTIONS = 2;
 
@@ -76,7 +77,7 @@ export class RaftDriver implements RaftNode {
   readonly #initialCommit: number;
   #failure: unknown = null;
   #leadership: LeadershipEvent;
-  /** Resolves with the reason to wake up. */
+  /** Set while the loop sleeps. It resolves with the reason to wake up. */
   #wakeup: Deferred<"message" | "other"> | null = null;
   /** Whether work has arrived during the current pass of the loop, which must then not sleep. */
   #woken = false;
@@ -237,8 +238,8 @@ export class RaftDriver implements RaftNode {
   }
 
   /**
-   * Whether the message is a heartbeat from a leader that this member does not know yet. A stalled
-   * member needs such messages, because it still directs nodes and requests to the leader.
+   * Whether the message is a heartbeat from a leader that this member does not know yet. A member whose disk
+   * hangs still needs such messages, because it must tell nodes and requests where the leader is.
    */
   #namesNewLeader({ kind, term }: Message): boolean {
     const own = this.#core.status();
@@ -309,7 +310,8 @@ export class RaftDriver implements RaftNode {
     if (this.#stopping.signal.aborted) return;
     try {
       step();
-      // Announce a loss of leadership without waiting for a slow write: it need not be durable.
+      // While a disk write hangs, the loop cannot announce that this member has lost its leadership. Do it
+      // here: that news need not be on disk first.
       const isWriteSlow = this.#ticksStuck > 0 && this.#isHandlingReady;
       if (isWriteSlow && this.#core.status().role === "follower") this.#announceLeadership();
       this.#wake(reason);
@@ -359,7 +361,8 @@ export class RaftDriver implements RaftNode {
     this.#ticksStuck = 0;
     this.#announceLeadership();
     this.#send(ready.sendNow);
-    // Messages leave the process at the end of the turn, so yield before preparing the write.
+    // The transport sends at the end of this turn of the event loop. Yield to it first, so that the followers
+    // can write the entries while this member does.
     if (ready.sendNow.length > 0 && ready.entries.length > 0) await this.#deps.nextTurn();
     await this.#writer?.write(ready);
     this.#send(ready.sendAfterPersist);

@@ -289,8 +289,9 @@ export function guardScript(port: number): string {
 const NOT_FOR_NEIGHBOURS = [`  iifname != "lo" ip daddr 127.0.0.0/8 accept`];
 
 /**
- * The reverse proxy ("edge") reaches tasks at addresses of `EDGE_NETWORK`, which other rules translate. If
- * such a rule is gone, the connection is reset here, or it could reach a host program that has that port.
+ * The reverse proxy ("edge") reaches services through ports that are published at loopback addresses of
+ * `EDGE_NETWORK`. If it still uses one that is no longer published, the connection is not translated. It is
+ * reset here, because it could otherwise reach a host program that has taken the port.
  */
 const OUTDATED_ROUTES = [
   "chain outdated {",

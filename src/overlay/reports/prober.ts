@@ -35,11 +35,15 @@ import {
 } from "../core/probe.ts";
 import { NETNS_DIR, type Underlay, underlayOf } from "../kernel/host-facts.ts";
 
-/** If its manager is gone, a probe ends after this time. */
+/** An open probe ends after this time without a request, for example because its manager is gone. */
 const IDLE_CLOSE_MS = 3 * PROBE_PHASE_MS;
+/** The wait for acknowledgements after each try. A round of the size search has up to `TRIES` tries. */
 const TRY_MS = 150;
 const TRIES = 6;
-/** Tries in the first round through the mesh. WireGuard repeats a lost handshake after 5 s (section 6.4). */
+/**
+ * The tries in the first round through WireGuard. They last over 6 s, because WireGuard repeats a lost
+ * handshake only after 5 s (WireGuard paper, section 6.4).
+ */
 const FIRST_SEALED_TRIES = 42;
 /** Enough rounds to find any Ethernet packet size to the byte. */
 const MAX_ROUNDS = 6;
@@ -69,7 +73,10 @@ interface OpenProbe {
   readonly channels: Channels;
   readonly socket: Socket;
   timer: Timer;
-  /** For regular probes, the settings of their tunnels as JSON. Null for a probe of `network doctor`. */
+  /**
+   * Null for a probe of `network doctor`. For the regular probes, the settings of their tunnels as JSON: the
+   * next probe reuses the tunnels if this is unchanged.
+   */
   readonly regularKey: string | null;
   /** Inner addresses of the hosts from which packets arrived. */
   readonly heard: Set<string>;
@@ -82,6 +89,8 @@ interface OpenProbe {
  * in a namespace of its own, answers test packets, and finds the largest packet that reaches each host.
  * `network doctor` uses `open`, `run` and `close`; the regular probes use `probeLinks`. There is one probe
  * at a time.
+ *
+ * A host is identified by its *index*, a small number. Its *inner address* is the one inside the tunnel.
  */
 export class Prober {
   readonly #deps: ProberDeps;
@@ -101,14 +110,17 @@ export class Prober {
     return this.#enqueue(() => this.#begin(plan, channels, null)).then(() => ({}));
   }
 
-  /** Runs a round of the regular probes. It reuses the tunnels, so it usually starts no program. */
+  /**
+   * Runs one of the regular probes. It reuses the tunnels of the last one, so it usually starts no program.
+   */
   async probeLinks(plan: ProbePlan, round: LinkProbe, signal: AbortSignal): Promise<LinkReport> {
     const channels = await this.#channels(plan);
     const regularKey = JSON.stringify([plan, channels]);
     const open = await this.#enqueue(async () => {
       const isDoctorProbing = this.#open?.regularKey === null;
       if (isDoctorProbing) throw new SwarmError("unavailable", "the doctor is probing");
-      // Somebody may have removed the namespace, which the socket would keep alive.
+      // Check that the namespace still has its name. If somebody has deleted it, the open socket keeps it
+      // alive, so nothing else would show that.
       const isThere = existsSync(`${NETNS_DIR}/${DOCTOR_NAMESPACE}`);
       return this.#open?.regularKey === regularKey && isThere
         ? this.#open
@@ -185,6 +197,10 @@ export class Prober {
     );
   }
 
+  /**
+   * Does three things at once: it searches the largest packet through the unencrypted tunnel, does the same
+   * through the encrypted one, and tries to connect to the managers' cluster port (`control`).
+   */
   async #probe(
     open: OpenProbe,
     round: Pick<LinkProbe, "targets" | "managers" | "plain" | "mtus">,
@@ -329,7 +345,8 @@ export class Prober {
     for (let round = 0; round < MAX_ROUNDS; round += 1) {
       const maxTries = round === 0 ? firstTries : TRIES;
       for (let tries = 0; tries < maxTries && unfinished().length > 0; tries += 1) {
-        // The largest size may never pass, so hosts that have answered at all get fewer tries.
+        // The extra tries only wait for a handshake. A host that has acknowledged any size has had its
+        // handshake, so its remaining sizes are simply too large.
         const isOver = tries >= TRIES && unfinished().every(({ search }) => search.reached > 0);
         if (isOver) break;
         for (const { addr, search } of unfinished()) this.#send(open, addr, search.sizes);

@@ -71,7 +71,11 @@ export class Reports {
     return answer();
   }
 
-  /** Examines the network now, instead of using the last audit. */
+  /**
+   * Examines the network now, instead of using the last audit. The report has three views to compare: what
+   * the managers have sent (`told`), what this node's plan needs (`wanted`), and what it has put into the
+   * kernel (`programmed`).
+   */
   async #network(networkId: string): Promise<NetworkReport> {
     const { table, programs, audits, facts } = this.#deps;
     await programs.audit(networkId);

@@ -5,7 +5,10 @@ import { errnoOf, errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { unprotected } from "../../system/files/oom-score.ts";
 
-/** The shell starts the stand-in when its stdin closes, which also happens if the daemon is killed. */
+/**
+ * The shell waits until its stdin closes, which also happens if the daemon is killed. It then starts the
+ * stand-in, unless its script (`$0`) is gone because swarmd was uninstalled.
+ */
 const WAIT_AND_START = 'read -r _; [ -e "$0" ] && exec "$@"';
 const HANDOVER_LIMIT_MS = 10_000;
 
@@ -39,9 +42,10 @@ export function connectIfServed(path: string): Promise<Socket | null> {
 export class StandInLink {
   readonly #options: StandInLinkOptions;
   readonly #deps: StandInLinkDeps;
-  /** The stand-in of the last daemon stays while this connection is open. */
+  /** The connection to the stand-in that the previous daemon left. That stand-in runs while this is open. */
   #connection: Socket | null = null;
   #isReleased = false;
+  /** Starts the next stand-in and waits until it is ready. Null until `takeOver` has prepared its shell. */
   #startNext: (() => Promise<unknown>) | null = null;
   #connected: Promise<void> | null = null;
 
@@ -50,7 +54,10 @@ export class StandInLink {
     this.#deps = deps;
   }
 
-  /** Opens a name server beside that of a running stand-in, and prepares the next stand-in. */
+  /**
+   * Opens one of the daemon's name servers with `open`. A running stand-in keeps serving the same port
+   * meanwhile, so no query is lost. The first call also prepares the stand-in for this daemon's end.
+   */
   async takeOver<T>(open: () => Promise<T>): Promise<T> {
     this.#startNext ??= this.#prepareNext();
     this.#connected ??= this.#connect().catch(this.#warn);
@@ -58,8 +65,8 @@ export class StandInLink {
     try {
       return await open();
     } catch (error) {
-      // COMPAT(0.6): its stand-in shares no port, and closes its name servers on this request. The caller
-      // tries again.
+      // COMPAT(0.6): its stand-in does not share the port. A newline asks it to close its name servers, and
+      // the caller then tries again.
       if (error instanceof Error && errnoOf(error.cause) === "EADDRINUSE")
         this.#connection?.write("\n");
       throw error;
@@ -72,8 +79,8 @@ export class StandInLink {
   }
 
   /**
-   * Lets the stand-in end once the kernel has the leader's current routes. It also ends after a
-   * time-out, because its tables become outdated while a network cannot be repaired.
+   * Lets the stand-in end once `programmed` says that the kernel has the leader's current routes. If that
+   * takes too long, it ends anyway, because it answers from saved tables that become more and more outdated.
    */
   releaseAfter(programmed: Promise<void>): void {
     if (this.#isReleased) return;
@@ -83,7 +90,10 @@ export class StandInLink {
     });
   }
 
-  /** Resolves when a stand-in answers names, or has found that none is needed. */
+  /**
+   * Starts the next stand-in as the daemon stops. Resolves when it answers names, or has found that it is not
+   * needed.
+   */
   async handOver(): Promise<void> {
     this.#connection?.destroy();
     if (this.#startNext === null || (await this.#isInTime(this.#startNext()))) return;

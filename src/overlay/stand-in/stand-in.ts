@@ -44,7 +44,9 @@ export class StandIn {
   readonly #table = new OverlayTable();
   readonly #servers: DnsServer[] = [];
   #isStopped = false;
-  /** A new daemon keeps a connection open until it has the leader's present routes. */
+  /**
+   * The connections of new daemons. Each keeps the stand-in running until that daemon has set up the routes.
+   */
   readonly #daemons = new Set<Socket>();
   #wake: () => void = () => undefined;
 
@@ -105,7 +107,8 @@ export class StandIn {
   #onDaemon(socket: Socket): void {
     this.#daemons.add(socket);
     socket.on("error", () => socket.destroy());
-    // The next stand-in asks this one to end. COMPAT(0.6): so does its daemon.
+    // Any data is a request to end at once. It comes from the next stand-in.
+    // COMPAT(0.6): its daemon sends this request too.
     socket.once("data", () => this.stop());
     socket.once("close", () => {
       this.#daemons.delete(socket);
@@ -143,9 +146,9 @@ export class StandIn {
 }
 
 /**
- * Ends a stand-in that still runs after several restarts in a row. It cannot be reused: its sockets are
- * older than the daemon's, so the daemon's would get the queries until they close, and lose the last
- * ones.
+ * Ends a stand-in that still runs, as when a daemon stops again before it has taken over. The old one cannot
+ * simply stay: on a shared port the newest socket gets the queries, and that is the daemon's. The queries
+ * that are queued there when it closes would be lost.
  */
 async function endPredecessor(path: string): Promise<void> {
   const socket = await connectIfServed(path);

@@ -42,7 +42,9 @@ export interface DataPathAuditorDeps {
   readonly meshKeeper: MeshKeeper;
   readonly leases: LocalLeases;
   readonly engine: EngineSide;
-  /** Managers have sent all networks of this node, so all others can be removed. */
+  /**
+   * Whether managers have sent the complete list of this node's networks. Only then may others be removed.
+   */
   readonly confirmed: () => boolean;
   /** Changes the plan if the host's own devices or addresses have changed. */
   readonly followHost: () => Promise<void>;
@@ -94,6 +96,7 @@ export class DataPathAuditor {
     if (isHostTouched) await this.#check(signal, () => this.#deps.guard.audit());
     await this.#check(signal, () => meshKeeper.audit(isHostTouched));
     const ids = [...touched];
+    // `AUDITS_AT_ONCE` of these loops share the list of networks.
     const next = async (): Promise<void> => {
       for (let id = ids.shift(); id !== undefined; id = ids.shift()) {
         const networkId = id;
@@ -106,7 +109,10 @@ export class DataPathAuditor {
     if (!this.#hasStartedStranded) await this.#check(signal, () => this.#startStranded(signal));
   }
 
-  /** Starts, once, the containers that the Engine could not restart at boot, for lack of addresses. */
+  /**
+   * Starts the standalone containers that the Engine could not restart at boot, because swarmd could not
+   * lease their addresses yet. This is done once after the daemon's start.
+   */
   async #startStranded(signal: AbortSignal): Promise<void> {
     for (const container of await this.#deps.engine.startStranded(signal)) {
       this.#deps.logger.info("started a container that the Engine could not restart", {
@@ -117,8 +123,8 @@ export class DataPathAuditor {
   }
 
   /**
-   * Networks whose namespaces may have changed. Changes on the host count for ingress, because of its
-   * uplink.
+   * The networks whose namespaces may have changed. A change on the host also counts for the ingress network,
+   * because one end of its link is in the host's namespace.
    */
   async #touchedNetworks(isHostTouched: boolean): Promise<ReadonlySet<string>> {
     const { programs, state, monitors } = this.#deps;
@@ -156,9 +162,13 @@ export class DataPathAuditor {
   }
 
   /**
-   * Removes the endpoints of containers that ended while this daemon was stopped, and those that were
-   * never connected or deleted because swarmd or the Engine was killed. Running containers without a
-   * device get a new one. Devices are read in the given networks only.
+   * Checks the recorded *endpoints*, each a container's connection to a network:
+   * - If it has no device and its container is gone, it is deleted. The container ended while this daemon was
+   *   stopped.
+   * - If it has no device but its container runs, the container gets a new device.
+   * - If it has long been unconnected, it is deleted. swarmd or the Engine was killed while connecting it.
+   *
+   * Devices are read only in the given networks.
    */
   async auditEndpoints(networkIds = this.#deps.state.used()): Promise<void> {
     const all = [...this.#deps.state.endpoints.values()];
@@ -200,6 +210,7 @@ export class DataPathAuditor {
     }
   }
 
+  /** Whether the endpoint's record still exists and has not been replaced since it was read. */
   #isKnown(endpoint: LocalEndpoint): boolean {
     return this.#deps.state.endpoints.get(endpoint.id) === endpoint;
   }

@@ -3,7 +3,11 @@ import { TRANSFER_CONTEXT } from "./message.ts";
 import type { RaftState } from "./state.ts";
 import { type Message, NO_ID, type RaftId } from "./types.ts";
 
-/** The kind of election. `transfer` is a vote that the old leader has asked for, without a pre-vote. */
+/**
+ * The kind of election. A `pre-vote` only asks whether this node could win, without raising any term.
+ * `transfer` is a vote that the old leader has asked for, without a pre-vote. "Dissertation" in this file is
+ * Ongaro's "Consensus: Bridging Theory and Practice".
+ */
 export type Campaign = "pre-vote" | "vote" | "transfer";
 
 /**
@@ -99,7 +103,8 @@ export function answerVote(state: RaftState, message: Message): void {
   const canVote = isRepeated || isUndecided || asksAboutLaterTerm;
   const reply = preVote ? "pre-vote-resp" : "vote-resp";
   if (!canVote || !state.log.isUpToDate({ index, term: logTerm })) {
-    // A node that cannot be elected has no other way to report its commit index (see `learnCommit`).
+    // A node that cannot be elected never sends its commit index as a leader. So its rejection carries that
+    // index, from which the candidate may learn of a membership change that it has missed (`learnCommit`).
     const { committed: commit } = state.log;
     const commitHint = state.promotable ? {} : { commit, logTerm: state.log.term(commit) ?? 0 };
     state.send(reply, from, { reject: true, ...commitHint });

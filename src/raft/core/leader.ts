@@ -28,6 +28,10 @@ import {
 /**
  * How a leader handles ticks, proposals and messages. `replication.ts` has the functions that send and
  * commit entries.
+ *
+ * For each member, the leader has a `Progress` (progress.ts): `match` is the last index known to be in the
+ * member's log, and `next` the next one to send. An `app` message is the paper's AppendEntries.
+ * "Dissertation" is Ongaro's "Consensus: Bridging Theory and Practice".
  */
 
 type Refusal = Extract<ProposeResult, { ok: false }>["reason"];
@@ -62,6 +66,7 @@ export function tickLeader(state: RaftState): void {
   if (state.electionElapsed >= config.electionTicks) {
     state.electionElapsed = 0;
     if (config.checkQuorum) checkQuorum(state);
+    // A transfer of leadership that has not succeeded within an election timeout is given up.
     state.transferTarget = NO_ID;
   }
   if (state.role !== "leader" || state.heartbeatElapsed < config.heartbeatTicks) return;
@@ -132,7 +137,10 @@ function confChangeRefusal(state: RaftState, change: ConfChange): Refusal | null
   return changeMembership(membership, change).ok ? null : "conf-change-invalid";
 }
 
-/** Proposes to leave the joint configuration once it is applied, if `autoLeave` is set. */
+/**
+ * A change of several voters passes through a *joint configuration*, in which both the old and the new voters
+ * need a majority. Once that is applied, this proposes to leave it, if `autoLeave` is set.
+ */
 export function maybeAutoLeave(state: RaftState): void {
   if (state.role !== "leader" || !state.tracker.membership.autoLeave) return;
   if (state.log.applied < state.pendingConfIndex) return;
@@ -152,6 +160,7 @@ export function afterMembershipChange(state: RaftState): void {
     if (state.config.stepDownOnRemoval !== false) state.becomeFollower(state.term, NO_ID);
     return;
   }
+  // The quorum has changed, so more entries may now be committed. Otherwise only new members need entries.
   if (maybeCommit(state)) {
     releaseReads(state);
     broadcastAppend(state);
@@ -166,6 +175,7 @@ export function afterMembershipChange(state: RaftState): void {
 export function startTransfer(state: RaftState, to: RaftId): void {
   const progress = state.tracker.progress(to);
   if (progress === undefined || progress.learner || to === state.transferTarget) return;
+  // Cancel any earlier transfer. A transfer to the leader itself does nothing more.
   state.transferTarget = NO_ID;
   if (to === state.id) return;
   state.electionElapsed = 0;
@@ -192,8 +202,9 @@ const onAppendResponse: MemberHandler = (state, message, progress) => {
 };
 
 /**
- * Lowers `next` after a rejected append and tries again. Skips all entries whose term is above the
- * follower's term at its hint, because they cannot match (Raft paper 5.3, last paragraphs).
+ * Lowers `next` after a rejected append and tries again. The follower suggests an index (`rejectHint`) and
+ * gives its own term there (`logTerm`). The leader's entries up to that index with a higher term cannot
+ * match, so they are skipped at once (Raft paper 5.3, last paragraphs).
  */
 function onRejected(state: RaftState, message: Message, progress: Progress): void {
   const { from, index, rejectHint, logTerm } = message;
@@ -205,7 +216,8 @@ function onRejected(state: RaftState, message: Message, progress: Progress): voi
 
 function onAccepted(state: RaftState, message: Message, progress: Progress): void {
   const { from, index } = message;
-  // An answer that acknowledges nothing new is stale, unless it confirms the position being probed.
+  // An answer that acknowledges nothing new is stale. The exception is in the state "probe", where it
+  // confirms that the logs match at `match`, so that streaming can resume.
   const probed = progress.state === "probe" && progress.match === index;
   if (!progress.maybeUpdate(index) && !probed) return;
   advanceFlow(state, index, progress);
@@ -233,7 +245,8 @@ function advanceFlow(state: RaftState, index: number, progress: Progress): void 
   } else if (progress.state === "probe") {
     progress.becomeReplicate();
   } else if (progress.match + 1 >= state.log.firstIndex) {
-    // The log continues from where the member is now, no matter which snapshot brought it there.
+    // The member now has enough to continue from the log, no matter which snapshot brought it there. As in
+    // etcd/raft, the way to "replicate" leads through "probe".
     progress.becomeProbe();
     progress.becomeReplicate();
   }

@@ -42,6 +42,7 @@ export class RaftLog {
   #committed: number;
   #applying: number;
   #applied: number;
+  /** The size of the entries that were handed out for applying and are not applied yet. */
   #applyingBytes = 0;
   /** The first index that was not handed out for writing yet. */
   #persistFrom: number;
@@ -49,6 +50,7 @@ export class RaftLog {
   #snapshot: SnapshotMeta | null;
   /** A snapshot that was received and is not durable yet. */
   #pendingSnapshot: SnapshotMeta | null = null;
+  /** Whether the driver has already been given `#pendingSnapshot` to write. */
   #pendingHandedOut = false;
 
   constructor(options: RaftLogOptions) {
@@ -107,16 +109,13 @@ export class RaftLog {
     return this.term(position.index) === position.term;
   }
 
-  /**
-   * Whether a candidate with a log that ends at `theirs` may get this node's vote (Raft paper
-   * 5.4.1).
-   */
+  /** Whether a candidate with a log that ends at `theirs` may get this node's vote (Raft paper 5.4.1). */
   isUpToDate(theirs: LogPosition): boolean {
     const ours = this.last;
     return theirs.term > ours.term || (theirs.term === ours.term && theirs.index >= ours.index);
   }
 
-  /** The entries `from` to `to`, limited to `maxBytes`, but at least one. */
+  /** The entries `from` to `to`, both included. Fewer if they exceed `maxBytes`, but at least one. */
   slice(from: number, to: number, maxBytes: number): readonly Entry[] {
     assert(
       from >= this.firstIndex && to <= this.lastIndex,
@@ -225,6 +224,7 @@ export class RaftLog {
     this.#applyingBytes = 0;
   }
 
+  /** Whether `takeCommitted` has entries to return now. */
   get hasCommitted(): boolean {
     return (
       !this.restoring &&

@@ -17,11 +17,17 @@ export interface Membership {
   readonly voters: JointVoters;
   readonly learners: ReadonlySet<RaftId>;
   readonly learnersNext: ReadonlySet<RaftId>;
-  /** The leader proposes to leave the joint configuration as soon as that is applied. */
+  /**
+   * Whether the leader proposes to leave the joint configuration by itself, once it has applied the entry
+   * that began it.
+   */
   readonly autoLeave: boolean;
 }
 
-/** `fresh`: members whose log is unknown, including those that were removed and added again. */
+/**
+ * `fresh` lists the members that this change has added, so that nothing is known about their logs. It
+ * includes one that was removed and added again by the same change.
+ */
 export type MembershipResult =
   | { readonly ok: true; readonly membership: Membership; readonly fresh: ReadonlySet<RaftId> }
   | { readonly ok: false; readonly error: string };
@@ -58,7 +64,11 @@ export function fromConfState(conf: ConfState): Membership {
   return membership;
 }
 
-/** Applies a committed change of any kind. */
+/**
+ * Applies a committed change. With the transition "auto", an empty change leaves the joint configuration, and
+ * a single one takes effect directly. Any other change enters a joint configuration, which the leader leaves
+ * by itself unless the transition is "joint-explicit".
+ */
 export function changeMembership(membership: Membership, change: ConfChange): MembershipResult {
   if (leavesJoint(change)) return leaveJoint(membership);
   if (change.transition === "auto" && change.changes.length <= 1) {
@@ -126,6 +136,7 @@ class Draft {
   readonly #outgoing: ReadonlySet<RaftId>;
   readonly #learners: Set<RaftId>;
   readonly #learnersNext: Set<RaftId>;
+  /** The ids that are members at this point of the change. */
   readonly #known: Set<RaftId>;
   readonly #fresh = new Set<RaftId>();
 

@@ -12,9 +12,9 @@ export interface ProgressLimits {
 /**
  * What the leader knows about one member's log, and how fast it may send to it (after etcd/raft's
  * tracker):
- * - probe: the leader does not know where the logs match, and sends one `app` message for each
- *   heartbeat interval.
- * - replicate: it knows, and sends messages up to the limits of `Inflights`.
+ * - probe: the leader does not know where the logs match. It sends one `app` message (AppendEntries) and
+ *   then waits until the member answers it or a heartbeat.
+ * - replicate: it knows, and sends further messages without waiting, up to the limits of `Inflights`.
  * - snapshot: the log no longer has the entries that the member needs. Nothing else is sent until
  *   the snapshot has arrived or failed.
  *
@@ -122,13 +122,14 @@ export class Progress {
   }
 
   /**
-   * Whether telling the member about `commit` is of use: it is higher than what the member has been told,
-   * and the member was sent entries beyond that.
+   * Whether an extra message with the commit index `commit` would let the member commit more. It must be
+   * higher than the index that was last sent, and the member must have been sent entries beyond that index.
    */
   canBumpCommit(commit: number): boolean {
     return commit > this.#sentCommit && this.#sentCommit < this.next - 1;
   }
 
+  /** After `next` was lowered, the member cannot be assumed to know a commit index beyond it. */
   #boundSentCommit(): void {
     this.#sentCommit = Math.min(this.#sentCommit, this.next - 1);
   }
@@ -143,8 +144,9 @@ export class Progress {
   }
 
   /**
-   * Records that the member rejected entries after `rejected`. The logs may match at `hint`.
-   * Returns false for an outdated rejection.
+   * Lowers `next`, because the member has rejected an `app` message whose previous entry had the index
+   * `rejected`. `hint` is the highest index at which the logs may match. Returns false, and changes nothing,
+   * if the rejection is outdated.
    */
   maybeDecrease(rejected: number, hint: number): boolean {
     if (this.state === "replicate") {

@@ -39,7 +39,11 @@ interface Outstanding {
   readonly toSelf: readonly Message[];
 }
 
-/** One Raft node as a synchronous state machine (Raft paper; after etcd/raft's RawNode). */
+/**
+ * One Raft node as a synchronous state machine without I/O (Raft paper; after etcd/raft's RawNode). The
+ * *driver* feeds it ticks and messages. It then takes a `Ready`, the batch of resulting writes and messages,
+ * carries it out, and calls `advance`. types.ts describes each method.
+ */
 export class RaftCore implements RaftCoreApi {
   readonly #state: RaftState;
   #softState: SoftState;
@@ -63,8 +67,9 @@ export class RaftCore implements RaftCoreApi {
   }
 
   /**
-   * The last ticks before an election are counted one by one. So a follower whose process was paused
-   * reads the leader's queued messages before its election timer runs out.
+   * How many ticks the driver may sleep and then deliver at once. A follower stops a heartbeat interval short
+   * of its election timeout, and gets the remaining ticks one by one. So if its process was paused, it reads
+   * the leader's queued messages before its election timer runs out.
    */
   get ticksAhead(): number {
     const { role, heartbeatElapsed, electionElapsed, config } = this.#state;
@@ -92,7 +97,8 @@ export class RaftCore implements RaftCoreApi {
     if (to !== this.id || !isFromPeer) return true;
     const isFromMember = this.#state.tracker.progress(from) !== undefined;
     if (isFromMember) return false;
-    // An answer from an unknown sender never counts, but a request may.
+    // The sender is not a member as far as this node knows. Its answers never count. Its requests may,
+    // because this node's log may be behind and lack the entry that added it.
     return RESPONSE_KINDS.has(kind) || !acceptsUnknownSender(this.#state, from);
   }
 

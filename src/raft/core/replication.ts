@@ -5,7 +5,10 @@ import type { ConfirmedRead, ReadRequest } from "./read-index.ts";
 import type { RaftState } from "./state.ts";
 import type { Entry, RaftId } from "./types.ts";
 
-/** Maximum number of `app` messages sent to one member in a row. More are sent when it acknowledges these. */
+/**
+ * The most `app` (AppendEntries) messages sent to one member in a row. More follow when it acknowledges
+ * these.
+ */
 const MAX_BURST = 1024;
 
 /**
@@ -65,9 +68,10 @@ export function broadcastAppend(state: RaftState): void {
 }
 
 /**
- * Sends heartbeats, which also carry the number of the last waiting read. A member is asked to answer
- * only if a read waits, if it has been silent since the last quorum check, or if it may lack entries.
- * So an idle follower answers once per election timeout.
+ * Sends heartbeats. If linearizable reads wait for a quorum to confirm this leader, `context` is the number
+ * of the last one, and an answer confirms all up to it. A member is asked to answer only if a read waits, if
+ * it has been silent since the last quorum check, or if it may lack entries. So an idle follower answers once
+ * per election timeout.
  */
 export function broadcastHeartbeat(state: RaftState): void {
   const context = state.reads.startRound(state.id);
@@ -132,6 +136,11 @@ export function releaseReads(state: RaftState): void {
   for (const request of state.reads.takePostponed()) startRead(state, request);
 }
 
+/**
+ * Starts a linearizable read (ReadIndex, Raft dissertation 6.4). The read may see the state at the present
+ * commit index, once a quorum has confirmed that this node still leads. A new leader postpones reads, because
+ * its commit index may be behind until it has committed an entry of its own.
+ */
 export function startRead(state: RaftState, request: ReadRequest): void {
   if (!hasCommittedInTerm(state)) {
     state.reads.postpone(request);

@@ -26,9 +26,10 @@ export interface RaftDeps {
   readonly trace?: (transition: Transition) => void;
 }
 
-/** Messages for the next Ready. */
+/** Messages for the next `Ready`, the batch of work that the driver takes from the core. */
 interface Outbox {
   now: Message[];
+  /** Votes and acknowledgements, which may be sent only when that batch is on disk. */
   afterPersist: Message[];
   /** Messages from this node to itself: its vote, and its acknowledgement of its own entries. */
   toSelf: Message[];
@@ -60,9 +61,12 @@ export class RaftState {
   pendingConfIndex = 0;
   /** Bytes of this leader's proposals that are not committed. */
   uncommittedBytes = 0;
+  /** Linearizable reads that wait for a quorum to confirm this leader. */
   reads = new ReadIndexQueue();
+  /** Confirmed reads, for the next Ready. */
   readStates: ReadState[] = [];
   outbox: Outbox = { now: [], afterPersist: [], toSelf: [] };
+  /** The random timeout in ticks. Null until `electionTimedOut` needs it. */
   #electionTimeout: number | null = null;
 
   readonly #trace: ((transition: Transition) => void) | null;

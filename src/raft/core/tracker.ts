@@ -4,10 +4,15 @@ import { Progress, type ProgressLimits } from "./progress.ts";
 import { jointCommitted, jointIds, jointVote, type VoteResult } from "./quorum.ts";
 import type { ConfState, RaftId } from "./types.ts";
 
-/** The current membership, each member's progress, and the votes of the current election. */
+/**
+ * The current membership, what the leader knows of each member's log (`Progress`), and the votes of the
+ * current election. While several voters change, the membership is *joint*: a quorum then needs a majority of
+ * both the old (`outgoing`) and the new (`incoming`) voters.
+ */
 export class Tracker {
   readonly #limits: ProgressLimits;
   #membership: Membership;
+  /** The same membership in the form in which it is stored. */
   #conf: ConfState;
   /** In order of id, so that the order does not depend on history. */
   readonly #progress = new Map<RaftId, Progress>();
@@ -56,9 +61,10 @@ export class Tracker {
   }
 
   /**
-   * Changes the membership. Remaining members keep their progress. A new member is first probed at the
-   * end of the leader's log, and counts as active until the next quorum check, because it has had no
-   * chance to answer. The members in `fresh` count as new even if they were members before.
+   * Changes the membership. Remaining members keep their progress. For a new member, the leader starts at the
+   * end of its own log and searches backwards for a match. A new member counts as active until the next
+   * quorum check, because it has had no chance to answer. The members in `fresh` count as new even if they
+   * were members before.
    */
   switchTo(membership: Membership, fresh: ReadonlySet<RaftId>, lastIndex: number): void {
     this.#membership = membership;

@@ -26,7 +26,12 @@ export interface HardState {
   readonly commit: number;
 }
 
-/** Membership, as stored with a snapshot (joint consensus: Raft dissertation 4.3). */
+/**
+ * The membership, as stored with a snapshot. A learner gets the log but does not count towards a quorum.
+ * While several voters change, the configuration is *joint* (Raft dissertation 4.3): both `votersOutgoing`,
+ * the old voters, and `voters` need a majority. `learnersNext` are old voters that become learners when it
+ * ends. With `autoLeave`, the leader ends it by itself.
+ */
 export interface ConfState {
   readonly voters: readonly RaftId[];
   readonly learners: readonly RaftId[];
@@ -50,7 +55,11 @@ export interface ConfChangeSingle {
   readonly id: RaftId;
 }
 
-/** A change of membership. Without `changes` it ends the joint configuration. */
+/**
+ * A change of membership. With "auto", a single change takes effect directly, several begin a joint
+ * configuration, and none ends it. The other two transitions always begin one. After "joint-explicit", the
+ * caller must end it.
+ */
 export interface ConfChange {
   readonly transition: "auto" | "joint-implicit" | "joint-explicit";
   readonly changes: readonly ConfChangeSingle[];
@@ -110,25 +119,33 @@ export interface Message {
   readonly to: RaftId;
   readonly term: number;
   /**
-   * app: term of the entry before `entries`. vote: term of the candidate's last entry. app-resp:
-   * term at the hint.
+   * By kind of message:
+   * - app: the term of the entry before `entries`.
+   * - vote: the term of the candidate's last entry.
+   * - a rejecting app-resp: the follower's term at `rejectHint`.
    */
   readonly logTerm: number;
   /**
-   * app: index of the entry before `entries`. vote: the candidate's last index. app-resp: the
-   * matching or rejected index. read-index-resp: the read index. transfer-leader: id of the new
-   * leader.
+   * By kind of message:
+   * - app: the index of the entry before `entries`.
+   * - vote: the candidate's last index.
+   * - app-resp: the matching or rejected index.
+   * - read-index-resp: the index that must be applied before the read.
+   * - transfer-leader: the id of the new leader.
    */
   readonly index: number;
   readonly entries: readonly Entry[];
   readonly commit: number;
   readonly reject: boolean;
+  /** In a rejecting app-resp: the highest index at which the follower's log may match the leader's. */
   readonly rejectHint: number;
   /** For `snap` only. */
   readonly snapshot: SnapshotMeta | null;
   /**
-   * read-index, read-index-resp: the request's context. vote: "transfer" after a transfer of
-   * leadership. heartbeat, heartbeat-resp: the number of the last read that the heartbeat confirms.
+   * By kind of message:
+   * - read-index, read-index-resp: the id that the caller gave to the read.
+   * - vote: "transfer" if the old leader has asked for this election.
+   * - heartbeat, heartbeat-resp: the number of the last waiting read, which the answer confirms.
    */
   readonly context: string;
   /** heartbeat: the follower need not answer, because the leader would learn nothing new. */
@@ -137,6 +154,7 @@ export interface Message {
 
 export type RaftRole = "follower" | "pre-candidate" | "candidate" | "leader";
 
+/** The state that is not stored on disk. */
 export interface SoftState {
   readonly leaderId: RaftId;
   readonly role: RaftRole;
@@ -187,6 +205,7 @@ export type ProposeResult =
         | "conf-change-invalid";
     };
 
+/** What the leader knows about one member's log. progress.ts explains the fields. */
 export interface ProgressStatus {
   readonly id: RaftId;
   readonly match: number;
@@ -268,7 +287,9 @@ export interface RaftConfig {
    */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
+  /** Whether a node first asks if it could win, before it raises its term for an election. */
   readonly preVote: boolean;
+  /** Whether a leader steps down if it hears from no quorum for an election timeout. */
   readonly checkQuorum: boolean;
   /** Limit of bytes in one `app` message. */
   readonly maxMessageBytes: number;

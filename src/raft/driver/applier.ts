@@ -70,7 +70,7 @@ export class Applier {
     this.#push({ kind: "snapshot", meta });
   }
 
-  /** Resolves when all entries handed over so far are applied. */
+  /** Resolves when all entries and snapshots that were queued so far are applied. */
   async settle(): Promise<void> {
     while (this.#draining !== null) await this.#draining;
   }
@@ -115,6 +115,7 @@ export class Applier {
     if (done > 0) this.#progress({ entries: done, bytes, restored: false });
   }
 
+  /** Reports what was applied to the core and the driver. The core may then hand out further entries. */
   #progress(batch: AppliedBatch): void {
     this.#lastProgressMs = this.#context.clock.monoMs();
     this.#context.core.applied(this.#index);

@@ -25,14 +25,20 @@ export interface MembershipDeps {
   readonly signal: AbortSignal;
 }
 
-/** Adds, promotes and removes members, one at a time (Raft dissertation 4.1). */
+/**
+ * Adds, promotes and removes members, one at a time (Raft dissertation 4.1). A new member begins as a
+ * *learner*, which gets the log but does not count towards a quorum. The leader *promotes* it to a voter once
+ * it has caught up, so a slow new manager cannot cost the quorum.
+ */
 export class Membership {
   readonly #context: DriverContext;
   readonly #deps: MembershipDeps;
   #last: Promise<void> = Promise.resolve();
   #promoting = false;
   #hasLearner = false;
+  /** For each learner whose promotion has failed: the time of the next attempt. */
   readonly #retryAtMs = new Map<RaftId, number>();
+  /** The number of promotions, for metrics. */
   promoted = 0;
 
   constructor(context: DriverContext, deps: MembershipDeps) {
@@ -155,6 +161,7 @@ export class Membership {
     try {
       const { alive, needed } = this.#health([...this.#context.core.status().conf.voters, raftId]);
       if (alive < needed) throw new Error("the cluster would lose its quorum");
+      // Check that this very member answers at its recorded address, before the quorum depends on it.
       const answer = await transport.probe(peer, signal);
       if (answer.raftId !== raftId || answer.clusterId !== options.clusterId) {
         throw new Error(`member ${answer.raftId} answers at ${peer.addr}`);

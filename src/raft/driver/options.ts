@@ -45,8 +45,8 @@ export interface DriverOptions {
 export type LogLimits = Pick<DriverOptions, "snapshotEntries" | "logEntriesForSlowFollowers">;
 
 /**
- * The election timeout is etcd's default, and the log limits are swarm mode's. Heartbeats are the main
- * cost of idle managers, and three per minimum election timeout are enough.
+ * The election timeout of 1 s is etcd's default, and the log limits are swarm mode's. A heartbeat is sent
+ * every 300 ms. Heartbeats are the main cost of idle managers, and three per election timeout are enough.
  */
 export const DRIVER_DEFAULTS = {
   knownPeers: [],
@@ -58,8 +58,9 @@ export const DRIVER_DEFAULTS = {
   logEntriesForSlowFollowers: 500,
 } as const satisfies Partial<DriverOptions>;
 
-/** Limit of one proposal. With a batch around it, it stays below gRPC's limit of 4 MiB. */
+/** The limit of one proposal. Even in a batch with other messages, it stays below gRPC's limit of 4 MiB. */
 export const MAX_ENTRY_BYTES = 3 << 20;
+/** Limits of the core. `RaftConfig` in core/types.ts explains them. */
 const MAX_MESSAGE_BYTES = 512 << 10;
 const MAX_INFLIGHT_MESSAGES = 256;
 const MAX_INFLIGHT_BYTES = 16 << 20;
@@ -88,7 +89,7 @@ export interface DriverDeps {
 export interface DriverContext extends DriverDeps {
   readonly options: DriverOptions;
   readonly core: RaftCoreApi;
-  /** The leadership after the last Ready. */
+  /** This member's role, term and leader, as the driver has last announced them. */
   leadership(): LeadershipEvent;
   /** See `RaftNode.reachable`. */
   reachable(raftId: RaftId): boolean;

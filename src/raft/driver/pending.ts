@@ -50,7 +50,8 @@ export class PendingEntries {
 
   /** Like `wait`, for callers with a callback. */
   track(index: number, term: number, waiter: EntryWaiter): void {
-    // An earlier waiter at this index is from an earlier term, and its entry was replaced in this log.
+    // An earlier waiter at this index is from an earlier term. Its entry was replaced in this log, but
+    // another member may still have it and commit it. So its outcome is unknown.
     this.#pending.get(index)?.waiter.reject(unknownOutcome("leadership changed"));
     this.#pending.set(index, { term, waiter });
   }
@@ -65,8 +66,8 @@ export class PendingEntries {
   }
 
   /**
-   * Rejects the waiters up to `index` with an unknown outcome: a snapshot does not show which entries
-   * it contains.
+   * Called when a received snapshot has replaced the log up to `index`. The waiters up to there get an
+   * unknown outcome, because a snapshot does not show whether their entries or others were committed.
    */
   coveredBySnapshot(index: number): void {
     for (const [at, { waiter }] of this.#pending) {

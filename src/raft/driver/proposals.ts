@@ -17,8 +17,9 @@ interface Proposal {
   readonly deferred: Deferred<unknown>;
   readonly signal: AbortSignal;
   readonly onAbort: () => void;
-  /** The entry is in the core's log. If the caller gives up now, the outcome is unknown. */
+  /** Whether the entry is in the core's log. From then on it may be committed even if its caller gives up. */
   handedOver: boolean;
+  /** Whether the caller has got its result or error. */
   settled: boolean;
 }
 
@@ -28,9 +29,11 @@ export class Proposals {
   readonly #pending: PendingEntries;
   readonly #aborts = new AbortWatch();
   #queue: Proposal[] = [];
+  /** The number and size of the proposals that have no outcome yet, whether queued or in the log. */
   #count = 0;
   #bytes = 0;
   #closed = false;
+  /** Counters for metrics. */
   proposed = 0;
   refusals = 0;
 
@@ -126,6 +129,9 @@ export class Proposals {
     return this.#queue.splice(0, count);
   }
 
+  /**
+   * The caller has aborted. A queued proposal is simply dropped, but one in the log may still be committed.
+   */
   #giveUp(proposal: Proposal, reason: unknown): void {
     if (proposal.handedOver) {
       this.#reject(proposal, unknownOutcome("the caller did not wait for it", reason));

@@ -44,6 +44,7 @@ export class Reads {
   #waiting: Waiter[] = [];
   readonly #asked = new Map<string, Asked>();
   #confirmed: Confirmed[] = [];
+  /** The number of reads in all three lists. */
   #count = 0;
   served = 0;
   timeouts = 0;
@@ -54,6 +55,7 @@ export class Reads {
     this.#requestPrefix = `${context.core.id}.${context.rng.uint32()}`;
   }
 
+  /** Resolves when the local state contains everything that was committed before this call. */
   barrier(signal: AbortSignal): Promise<void> {
     if (this.#count >= MAX_WAITING) {
       return Promise.reject(
@@ -117,6 +119,7 @@ export class Reads {
     this.#askAgain(nowMs - READ_RETRY_MS);
     // Reads never time out on the only voter: it may be slow, but it cannot lack a quorum.
     if (this.#count === 0 || isOnlyVoter(this.#context.core.status())) return;
+    // Reads in `#asked` expire too, because `#askAgain` regularly moves them back to `#waiting`.
     const late = (waiter: Waiter): boolean => waiter.deadlineMs <= nowMs;
     this.#expire(this.#waiting.filter(late));
     this.#waiting = this.#waiting.filter(waiter => !late(waiter));

@@ -6,7 +6,10 @@ import type { DriverContext, LogLimits } from "./options.ts";
 
 /** Maximum number of snapshots sent at the same time. Further ones are reported to the core as failed. */
 const MAX_SENDING = 2;
-/** How many new snapshots are taken in a row to get one that lists the receiver as a member. */
+/**
+ * A new member can only use a snapshot that lists it as a member. This is how many new snapshots are tried to
+ * get one.
+ */
 const MAX_FRESH_TRIES = 3;
 
 /** Takes, sends and receives snapshots, concurrently with the driver's loop. */
@@ -18,6 +21,7 @@ export class Snapshots {
   #entriesSince = 0;
   #bytesSince = 0;
   #taking: Promise<void> | null = null;
+  /** The transfers in progress, by the Raft id of their receiver. */
   readonly #sending = new Map<number, Promise<void>>();
   taken = 0;
   sent = 0;
@@ -79,6 +83,8 @@ export class Snapshots {
     const writer = await storage.newSnapshot(meta);
     return {
       write: chunk => writer.write(chunk),
+      // If the transfer was interrupted and resumed, `latest` is the message with which it was announced
+      // again.
       commit: async (latest = message) => {
         await writer.commit();
         this.received += 1;
@@ -119,7 +125,8 @@ export class Snapshots {
     try {
       const snapshot = await this.#snapshotWithReceiver(message);
       log.info("sending a snapshot", { to: message.to, index: snapshot.index });
-      // Each iteration reads the file anew, because a resumed transfer starts from the beginning.
+      // The transport may iterate more than once, when it resumes a transfer. Each time, the file is read
+      // anew from its beginning.
       const chunks = { [Symbol.asyncIterator]: () => iterate(storage.readSnapshot(snapshot)) };
       await transport.sendSnapshot({ ...message, snapshot }, chunks, this.#signal);
       this.sent += 1;

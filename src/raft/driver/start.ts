@@ -56,6 +56,9 @@ export async function loadMember(options: DriverOptions, deps: DriverDeps): Prom
   }
 }
 
+/**
+ * Returns the stored state, unless the caller wants to create a new cluster, which needs an empty storage.
+ */
 function refuseBootstrapOver(options: DriverOptions, stored: StoredState): StoredState {
   if (options.start !== "bootstrap") return stored;
   throw new SwarmError(
@@ -64,6 +67,7 @@ function refuseBootstrapOver(options: DriverOptions, stored: StoredState): Store
   );
 }
 
+/** Initializes an empty storage. A new cluster gets its first entry, and a joining member an empty log. */
 async function create(
   options: DriverOptions,
   deps: DriverDeps,

@@ -2,7 +2,9 @@ import type { Clock, Timer } from "../../base/clock.ts";
 
 export interface TickerOptions {
   readonly tickMs: number;
-  /** If a tick is late by more than this, the process was paused. */
+  /**
+   * If a tick is late by more than this, the process counts as paused, for example by a blocked event loop.
+   */
   readonly pausedAfterMs: number;
 }
 
@@ -26,6 +28,7 @@ export class Ticker {
   #nextMs = 0;
   /** When the next tick that wakes the process is due. */
   #wakeMs = 0;
+  /** Counters for metrics. */
   ticks = 0;
   lateTicks = 0;
   pauses = 0;
@@ -71,6 +74,9 @@ export class Ticker {
     this.#timer = null;
   }
 
+  /**
+   * Sets the timer for the first tick at which something may happen. `nextMs` is when the next tick is due.
+   */
   #arm(nextMs: number): void {
     const { tickMs } = this.#options;
     this.#nextMs = nextMs;
@@ -82,6 +88,7 @@ export class Ticker {
       this.#fire(nowMs - this.#wakeMs);
       // The tick may have called `stop`.
       if (this.#timer === null) return;
+      // Keep the regular rhythm, unless the next tick is already overdue. Then start anew from now.
       const regularMs = this.#wakeMs + tickMs;
       const isMissed = regularMs <= nowMs;
       this.#arm(isMissed ? nowMs + tickMs : regularMs);

@@ -14,8 +14,10 @@ import { decodeBlock, decodeMeta } from "./record.ts";
 import type { Sealer } from "./sealer.ts";
 
 /**
- * Reads the log from LevelDB at the start, and verifies it. Entries are stored in blocks, whose checksums
- * form a chain (`record.ts`), so that a lost or outdated block is detected.
+ * Reads the log from LevelDB at the start, and verifies it. Consecutive entries are stored together in a
+ * *block*, which is one LevelDB record, encrypted by the `Sealer`. Each block has a checksum, its *chain
+ * value*, and also contains that of the block before it (`record.ts`). So a lost or outdated block is
+ * detected, although LevelDB silently skips damaged records.
  */
 
 export type LogOperation =
@@ -63,7 +65,7 @@ export interface TailRecord {
   readonly sequence: number;
   readonly hardState: HardState;
   readonly lastIndex: number;
-  /** The chain value of the record that ends with `lastIndex`. */
+  /** The chain value of the last block, which ends with `lastIndex`. */
   readonly chain: number;
 }
 
@@ -74,7 +76,7 @@ export interface SnapshotRecord {
    * earlier entries. Absent in version 1, where the log begins just after the snapshot.
    */
   readonly from?: number;
-  /** The chain value that this block continues. */
+  /** The chain value of the block before that one, which may have been deleted. */
   readonly chain: number;
 }
 
@@ -83,6 +85,7 @@ export interface LoadedLog {
   readonly tail: TailRecord;
   readonly snapshot: SnapshotRecord | null;
   readonly entries: readonly Entry[];
+  /** The first index, last index and chain value of each block. */
   readonly blocks: BlockLog;
   /** The version on disk. If it is lower than STORAGE_VERSION, the next write raises it. */
   readonly version: number;
@@ -182,6 +185,7 @@ function checkStart(
   }
 }
 
+/** Checks that the log ends where the tail record says, and that the stored term and commit index fit it. */
 function checkTail(
   tail: TailRecord,
   snapshot: SnapshotRecord | null,

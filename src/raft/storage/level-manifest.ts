@@ -1,8 +1,10 @@
 /*
- * Reads LevelDB's MANIFEST, a log of changes that says which tables belong to the database
- * (doc/log_format.md, doc/impl.md). Records are split into pieces that do not cross blocks of 32
- * KiB. A piece has a crc (u32), a length (u16), a type (u8) and its bytes. A record is a list of
- * fields with tags.
+ * Reads LevelDB's MANIFEST, a log of changes that says which *tables*, LevelDB's data files, belong to the
+ * database (doc/log_format.md and doc/impl.md in LevelDB).
+ *
+ * The file consists of blocks of 32 KiB. A record is split into pieces so that none crosses the end of a
+ * block. A piece has a crc (u32), a length (u16), a type (u8) and its bytes. A record is a list of fields,
+ * each beginning with a numeric tag.
  */
 const BLOCK_BYTES = 32 << 10;
 const PIECE_HEAD_BYTES = 7;
@@ -50,6 +52,7 @@ export class Cursor {
   }
 }
 
+/** Reads one field at the cursor, and updates `live`, the numbers of the tables in use. */
 type ReadField = (cursor: Cursor, live: Set<number>) => boolean;
 
 const skipNumber: ReadField = cursor => cursor.varint() !== null;
@@ -99,6 +102,7 @@ function* recordsOf(log: Buffer): Generator<Buffer> {
   let pieces: Buffer[] = [];
   for (let at = 0; at + PIECE_HEAD_BYTES <= log.length; ) {
     const left = BLOCK_BYTES - (at % BLOCK_BYTES);
+    // The end of a block is padding if it is too short for the head of a piece.
     if (left < PIECE_HEAD_BYTES) {
       at += left;
       continue;
@@ -106,7 +110,7 @@ function* recordsOf(log: Buffer): Generator<Buffer> {
     const length = log.readUInt16LE(at + LENGTH_AT);
     const type = log.readUInt8(at + TYPE_AT);
     const end = at + PIECE_HEAD_BYTES + length;
-    // The rest was cut by a crash, or is being written.
+    // Type 0 is unwritten space. The rest of the file was cut by a crash, or is still being written.
     if (type === 0 || end > log.length) return;
     pieces.push(log.subarray(at + PIECE_HEAD_BYTES, end));
     if (type === FULL || type === LAST) {
