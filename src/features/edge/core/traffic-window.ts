@@ -24,8 +24,9 @@ import type { SampledRequest } from "./request-log.ts";
 /** The shortest slice. Shorter ones would split a burst, and hide that requests pile up. */
 export const SLICE_MS = 5_000;
 /**
- * How many slices of failures are kept. Errors count only if they last 15 s, so one burst must not push
- * out earlier failures. A slice ends at most every 5 s, plus once a minute for the history.
+ * For how many slices the failures must fit into the window. The leader reacts only to errors that last 15
+ * s, so the failures of one burst must not push out earlier ones. Five slices cover that time, because one
+ * ends at most every 5 s, and one more each minute for the history.
  */
 const SLICES_KEPT = 5;
 const FAILURES_IN_SLICE_MAX = FAILURES_OF_SITE_MAX / SLICES_KEPT;
@@ -34,7 +35,7 @@ const CLIENT_FAILURES_IN_SLICE_MAX = 4;
 const FAILURES_OF_CLIENT_MAX = CLIENT_FAILURES_IN_SLICE_MAX * SLICES_KEPT;
 /** A client is a scanner if it gets this many 404s in one slice, and they are most of its responses. */
 const SCANNER_MISSES = 5;
-/** It only matters whether a site has more than one client. */
+/** How many clients are remembered. It only matters whether a site has more than one. */
 const CLIENTS_NOTED = 2;
 const SCANNERS_MAX = 50;
 
@@ -149,8 +150,9 @@ export class TrafficWindow {
         ...rest,
         agoMs: Math.round(nowMs - atMs),
       })),
-      // A scanner counts as another client, so that its requests do not pass for successes of the only
-      // visitor.
+      // `hasClients` is false if all requests came from one visitor. The counts also include those of
+      // scanners, which must not be taken for that visitor's successful requests. So a scanner counts as a
+      // second client.
       hasClients:
         this.#scanners.length > 0 ||
         [...this.#clients.values()].filter(atMs => nowMs - atMs < TRAFFIC_MS).length > 1,

@@ -30,7 +30,10 @@ export interface HaproxyDeps {
   readonly logger: Logger;
 }
 
-/** What a worker of HAProxy serves. */
+/**
+ * What a worker of HAProxy serves. The *worker* is the process that has the connections; each reload starts
+ * a new one. `installedMs` is the modification time of the program that it runs.
+ */
 interface Loaded {
   readonly pid: number;
   readonly installedMs: number;
@@ -52,9 +55,9 @@ export class Haproxy {
   readonly #followLoad: () => Promise<void>;
   /** What the running worker serves. Null if that is not known. */
   #loaded: Loaded | null = null;
-  /** The destinations that were last written to the health map, and the worker that has them. */
+  /** The destinations of the last `vouch`, and the worker that was given them. */
   #ring: { readonly pid: number; readonly destinations: readonly Destination[] } | null = null;
-  /** The certificates that HAProxy refuses, by host name. */
+  /** By host name: the PEM text of a certificate that HAProxy has refused. */
   readonly #refused = new Map<string, string>();
 
   constructor(
@@ -108,7 +111,11 @@ export class Haproxy {
     await this.#files.update(siteFiles(this.#host.dir, plan));
   }
 
-  /** Updates the health map: until when the routes are trusted, and the destinations to check afterwards. */
+  /**
+   * Tells HAProxy how to answer the health checks of load balancers: with 200 until `untilS`, and after
+   * that only if it can connect to these services. So the answer stays true if the daemon stops
+   * (core/health-path.ts).
+   */
   async vouch(untilS: number, destinations: readonly Destination[]): Promise<void> {
     if (this.#loaded === null) return;
     const file = join(this.#host.dir, HEALTH_MAP);
@@ -142,8 +149,8 @@ export class Haproxy {
   }
 
   /**
-   * The stick table of request counts, and the pid of its worker. Empty and 0 if no worker accepts
-   * visitors.
+   * HAProxy's table of request counts for each site, as text, and the pid of its worker. Empty and 0 if no
+   * worker accepts visitors.
    */
   async traffic(): Promise<{ readonly pid: number; readonly table: string }> {
     const table = await this.#show(`table ${TRAFFIC_TABLE}; show info`);

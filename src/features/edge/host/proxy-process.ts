@@ -56,7 +56,8 @@ export class ProxyProcess {
     const { socket, commands, clock } = this.#deps;
     let before = await socket.workerPid();
     let parents = await this.#parents();
-    // Just after a reload, an old worker may answer and then exit. Ask again, or its master would be stopped.
+    // Just after a reload, an old worker may answer and then exit, so that its master is not found. Ask
+    // again, or the code below would stop that master as a second proxy.
     if (!parents.has(before)) {
       before = await socket.workerPid();
       parents = await this.#parents();
@@ -64,7 +65,7 @@ export class ProxyProcess {
     const master = parents.get(before);
     // COMPAT(0.2): release 0.2 could start a second proxy.
     for (const pid of mastersIn(parents)) if (pid !== master) sendSignal(pid, "SIGUSR1");
-    // COMPAT(0.5): a proxy that such a daemon has started lacks the protection.
+    // COMPAT(0.5): a proxy that release 0.5 has started is not protected from the OOM killer yet.
     for (const pid of parents.keys()) protectFromOomKiller(pid);
     await follow();
     if (master !== undefined) sendSignal(master, "SIGUSR2");
@@ -114,7 +115,8 @@ export class ProxyProcess {
       const [, parent] = /^\d+ \(haproxy\) \S (\d+) /.exec(await read(pid, "stat")) ?? [];
       if (parent === undefined) continue;
       parents.set(Number(pid), Number(parent));
-      // Adds the parent too, because a reloading master has no command line.
+      // The command line tells this proxy from other HAProxy processes. A master has none while it reloads,
+      // so it is recognized as the parent of its worker.
       if ((await read(pid, "cmdline")).includes(this.#config))
         own.add(Number(pid)).add(Number(parent));
     }

@@ -29,9 +29,13 @@ import { TrafficMeter } from "./traffic-meter.ts";
 
 /** How often to check that the proxy runs, that its program is unchanged, and that containers answer. */
 const CHECK_MS = 10_000;
-/** The health path trusts the routes for this long after the daemon has last confirmed them. */
+/**
+ * Load balancers poll a URL of the proxy, the *health path*. The daemon regularly *vouches* for this host,
+ * and HAProxy then answers 200 for this long. After that, as when the daemon has stopped, it answers 200
+ * only if it can connect to a service (core/health-path.ts).
+ */
 const VOUCH_MS = 25_000;
-/** The health map is updated this long after a change, when the kernel has the new routes. */
+/** The daemon also vouches this long after new assignments, by when the kernel forwards to their tasks. */
 const VOUCH_DELAY_MS = 500;
 /** A proxy hangs if it has answered no command for this long after one has timed out. */
 const HUNG_MS = 9_000;
@@ -39,7 +43,7 @@ const HUNG_MS = 9_000;
 export interface EdgeProxyDeps extends HaproxyDeps {
   /** Called when `problem` or `siteFaults` has changed. */
   readonly onProblem: () => void;
-  /** Whether a leader keeps this host's routes up to date. */
+  /** Whether this node has a session with a leader, which keeps its sites and tasks up to date. */
   readonly isConnected: () => boolean;
   /** Whether this host knows tasks behind that port of the edge. */
   readonly hasTasks: (port: number) => boolean;
@@ -71,7 +75,9 @@ export class EdgeProxy {
   readonly #ports: PortCheck;
   readonly #meter: TrafficMeter;
   readonly #isolation = new Isolation();
-  /** Whether all sites fail while this host has no leader. The proxy is then drained. */
+  /**
+   * Whether all sites fail while this host has no leader. The health path then fails, as on a drained host.
+   */
   #failsVisitors = false;
   #siteFaults: Readonly<Record<string, SiteFault>> = {};
 
@@ -129,8 +135,8 @@ export class EdgeProxy {
     if (changes.length > 0 || isComplete) this.#targets = null;
     if (changes.length > 0 || before !== this.#settings) this.#sync();
     if (this.#settings === null) return;
-    // Refreshes the health map soon: other assignments may have added a site's first task or removed
-    // its last.
+    // Vouch again soon, even if no site has changed. Other assignments may have added a site's first task
+    // or removed its last, which changes the services that HAProxy should try.
     this.#vouchTimer ??= this.#deps.clock.setTimer("edge health", VOUCH_DELAY_MS, () => {
       this.#vouchTimer = null;
       void this.#vouch();
@@ -263,13 +269,15 @@ export class EdgeProxy {
   }
 
   /**
-   * Renews the time until which the health path trusts the routes. Without a leader, it does so only if
-   * some site accepts connections. One is enough, because this may be the last host.
+   * Vouches for this host, and tells HAProxy which services to try once that has expired. Without a leader,
+   * the host may be cut off, so it vouches only if it can connect to a service. A single service is enough:
+   * the other hosts may all be down, and then a partly working host is better than none.
    */
   async #vouch(): Promise<void> {
     const { isConnected, clock, logger } = this.#deps;
     if (this.#settings === null || this.#silentSinceMs !== null) return;
-    // Leaves out ports that refuse connections. All sites of a port share that fault, so the first one tells.
+    // Leaves out services whose port refuses connections. All sites that lead to one port have that fault
+    // together, so it is enough to look at the first.
     const served = this.#targetsWithTasks()
       .filter(({ sites: [site = ""] }) => this.#siteFaults[site] !== "port")
       .map(({ address, port }) => ({ address, port }));

@@ -25,6 +25,7 @@ export interface TrafficMeterDeps {
   readonly proxy: Pick<Haproxy, "traffic" | "sample">;
   /** The site that gets the requests to this name and path; null if there is none. */
   readonly siteAt: (host: string, path: string) => string | null;
+  /** The file in which the counts are saved, so that the next daemon can continue with them. */
   readonly handoverFile: string;
   readonly clock: Clock;
 }
@@ -56,7 +57,8 @@ export class TrafficMeter {
     if (!this.#hasBegun) return [];
     await (isUpToNow ? this.#updateToNow() : this.#update());
     const { clock } = this.#deps;
-    // Includes the requests since the last slice, so that users see their own requests at once.
+    // `grown` has each site's requests since the last slice. They are included, so that users see their own
+    // requests at once.
     const { grown } = this.#counter;
     // Creates a window for each new site, so that it is reported too.
     for (const site of grown.keys()) this.#windowOf(site);
@@ -120,8 +122,8 @@ export class TrafficMeter {
     this.#counter = new RequestCounter(found?.worker);
     this.#sampledUntilMs = found?.sampledUntilMs ?? 0;
     await this.#update(0);
-    // Discards the first reading, which the previous daemon has reported. Without a handover, the
-    // history also drops those requests, because their minutes are unknown.
+    // The first reading has requests from before this daemon started, so it is not used to judge releases.
+    // The history keeps it only if there is a handover: otherwise it may reach back any number of minutes.
     this.#windows.clear();
     if (found === null) this.#minutes.clear();
     for (const [site, traffic] of found?.unrecorded ?? [])
@@ -208,8 +210,8 @@ function isClientError({ status, isUnanswered }: SampledRequest): boolean {
 }
 
 /**
- * Estimates from the sample how many of the `ended` requests match. HAProxy's counters include neither
- * abandoned requests nor 4xx.
+ * Estimates how many of the `ended` requests pass `counts`, from their share in the sample. This is for
+ * what HAProxy does not count separately: abandoned requests and 4xx.
  */
 function estimate(
   sample: readonly SampledRequest[],

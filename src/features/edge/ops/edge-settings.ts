@@ -26,7 +26,10 @@ import { readCertificate } from "./edge.ts";
 /** The timeout of `edge.on`, which is long because it registers an account at the certificate authority. */
 const ACCOUNT_TIMEOUT_MS = 60_000;
 
-/** A separate lock, because it is held while the authority is contacted, and deployments must not wait. */
+/**
+ * The lock for the proxy's settings. It is held while the certificate authority is contacted, so it is not
+ * the lock of host names, for which deployments would have to wait.
+ */
 const SETTINGS_LOCK = "edge settings";
 const TRUSTED_MAX = 1_000;
 const ROOT_BYTES_MAX = 64 * 1024;
@@ -73,13 +76,15 @@ function startEdge(
     if (front.noCertificates && binding !== undefined) {
       throw badRequest("an external account binding cannot be used with --no-certificates");
     }
-    // Checks the ports before the registration too, because Google accepts a binding only once.
+    // Checks that no service has the proxy's ports. That is repeated under the lock below, but must also
+    // come before the account is registered: Google accepts a binding only once, so a second attempt would
+    // fail.
     if (present === undefined) checkEdgePorts(ctx.view);
     const keepsAccount =
       present?.authority === authority &&
       (binding === undefined || binding.id === present.bindingId);
     const account = keepsAccount ? accountOf(present) : await newAccount(binding);
-    // Account settings were given, or certificates may have been off until now.
+    // The account needs a test if any of its settings were given, or if certificates were off until now.
     const concernsAccount =
       binding !== undefined ||
       frontBefore.noCertificates ||
@@ -213,9 +218,9 @@ async function openAccount(
 }
 
 /**
- * The changes that restart failed and running orders. Certificates of another authority are also
- * ordered again, unless browsers trust them, so that a test with a staging authority breaks no working
- * site.
+ * The changes that restart failed and running orders after a change of the account. A certificate of
+ * another authority is ordered again too, but only if browsers do not trust it. So a test with a staging
+ * authority replaces no working certificate.
  */
 function newOrders(
   { view, nowMs }: OperationContext,

@@ -27,8 +27,8 @@ async function getEdge({ view, nowMs, asker, signal }: OperationContext): Promis
 }
 
 /**
- * Orders the certificate now, ignoring any backoff. An imported certificate is served until the new one
- * comes.
+ * Has the certificate ordered now, ignoring any backoff. If a user had imported one, swarmd manages the
+ * name from now on, and serves the imported certificate until the new one is issued.
  */
 async function retryCertificate(
   ctx: OperationContext,
@@ -69,7 +69,7 @@ async function importCertificate(
   const id = siteName(name);
   if (id === null) throw new SwarmError("invalid_argument", `'${name}' is not a valid host name`);
   const certificate = readCertificate(certificatePem, "the certificate");
-  // Only checks the rest of the chain: `readCertificate` throws if a part cannot be read.
+  // This loop only validates the chain: `readCertificate` throws if one of its certificates cannot be read.
   for (const pem of splitChain(certificatePem)) {
     readCertificate(pem, "a certificate of the chain");
   }
