@@ -14,10 +14,12 @@ import type { Mount } from "../../../model/api/service-spec.ts";
 import type { VolumeSource } from "../../../model/state/rows.ts";
 import { type FileOwner, ownerOf } from "../../../worker/core/file-owner.ts";
 
+/** Marks the containers of this file. Its value is a hash of the image's name, which their names have too. */
 const LABEL = "swarmd.reads-image";
 const NAME_DIGITS = 24;
 const ARCHIVE_TIMEOUT_MS = 60_000;
 const TEXT_MAX_BYTES = 4 * MIB;
+/** The most symbolic links that are followed to a file. */
 const LINKS_MAX = 8;
 const OWNERS_MAX = 1_000;
 
@@ -81,6 +83,10 @@ export class ImageReader {
     return this.#withContainer(image, [mount], signal, () => Promise.resolve());
   }
 
+  /**
+   * Creates a container of the image for the duration of `use`. Each image has one container name, so its
+   * calls take turns, and each first removes what a crash may have left.
+   */
   #withContainer<T>(
     image: string,
     mounts: readonly Mount[],

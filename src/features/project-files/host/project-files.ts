@@ -59,8 +59,12 @@ import { isOutOfReach, VolumeReports } from "./volume-reports.ts";
  * A compose file can mount paths of the project, such as `./conf`, but the node has no checkout. So the
  * client sends each path as an image, and the node unpacks it (docs/design/project-files.md). `prepare`
  * rewrites a container's mounts before it is created. `fill` writes the files into its volumes just before
- * it starts, and keeps what containers have written. A *seed* is filled only once, and is data from then
- * on. A *one-off* task (`compose run`) gets a private copy if its files differ from the volume's.
+ * it starts, and keeps what containers have written.
+ *
+ * A volume's *manifest* records which files the fills have written. A *seed* is filled only once, and is
+ * data from then on. A *one-off* task (`compose run`) gets a private copy if its files differ from the
+ * volume's. To *claim* files is to give them to the user of a container that writes them
+ * (volume-owners.ts).
  */
 
 /** Matches the suffix in the name of a volume that holds a project path. */
@@ -145,7 +149,8 @@ export class ProjectFiles implements TaskProjectFiles {
       const dir = await this.#createVolume(volume, signal);
       const parts = await this.#volumes.take(dir, async () => {
         await adoptVolume(dir, files);
-        // Fill a seed even for a one-off task: left unfilled, the volume would follow the project.
+        // Fill a seed now, even for a one-off task. Only its fill marks the volume as data: without that,
+        // later deployments would replace its files.
         if (isSeed(files.labels)) await fillVolume(dir, files, this.#keeper(mount, signal));
         // Claim the files first, because a one-off task's copy inherits the volume's current owners.
         if (isOneOff(work))
@@ -160,7 +165,8 @@ export class ProjectFiles implements TaskProjectFiles {
         return [bind(mountedFileOf(dir), mount)];
       });
       mounts.push(...parts);
-      // With only bind mounts, the Engine would consider the volume unused.
+      // If the container reaches the volume only through bind mounts, the Engine would consider it unused,
+      // and a prune could remove it. So it is also mounted as a volume, out of the way.
       if (parts.some(({ Type }) => Type === "volume")) continue;
       const Target = `${VOLUMES_PATH}/${mount.Source}`;
       hidden.set(dir, { ...volume, VolumeOptions: { NoCopy: true }, Target, ReadOnly: true });
@@ -198,7 +204,8 @@ export class ProjectFiles implements TaskProjectFiles {
   async #fill(work: TaskWork, signal: AbortSignal): Promise<void> {
     if (!hasPaths(work)) return;
     await this.#fetch(readService(work.assigned.spec).image, signal);
-    // A companion's mounts do not depend on its main container, so the id can be empty.
+    // Only the mounts are needed. A companion (a task that runs beside another service's container) has the
+    // same ones whatever that container is, so its id can be empty.
     const body = containerConfig({ mainContainerId: "", ...work }, []);
     for (const mount of body.HostConfig.Mounts ?? []) {
       const files = await this.#filesOf(work, body, mount, signal);
@@ -209,7 +216,8 @@ export class ProjectFiles implements TaskProjectFiles {
       const dir = await this.#directoryOf(mount.Source ?? "", signal);
       await this.#volumes.take(dir, async () => {
         const hasCopy = isOneOff(work) && (await this.#copies.has(work.assigned.task.id, dir));
-        // A one-off task never changes the project's files in the volume. With a copy, it needs no more.
+        // A one-off task never updates the project's files in the volume. If it has its own copy, `prepare`
+        // has done all that it needs.
         if (!isOneOff(work)) await fillVolume(dir, files, this.#keeper(mount, signal));
         if (hasCopy) return;
         if (files.isFile) await linkMountedFile(dir);
@@ -285,8 +293,8 @@ export class ProjectFiles implements TaskProjectFiles {
     const { isRollback } = work.assigned.task;
     const files = { ...(await this.#unpacked.get(image, owner, signal)), labels, isRollback };
     if (mount.Type === "image" || !mount.ReadOnly || owner.uid === 0) return files;
-    // A read-only mount needs to own the files only if some are not world-readable. A writer can still
-    // claim them later.
+    // A container that only reads need not own the files, unless some are not world-readable. So they stay
+    // root's, and a service that writes them can still claim them.
     const entries = [files, ...(await files.tree()).values()];
     return entries.some(({ mode }) => (mode & constants.S_IROTH) === 0)
       ? files
@@ -351,8 +359,9 @@ export class ProjectFiles implements TaskProjectFiles {
   }
 
   /**
-   * Moves manifests out of the volumes of running containers. A manifest is still in the data if 0.5
-   * wrote it, or if the volume was moved or restored for a container that mounts it by name.
+   * Moves the manifests of running containers' volumes next to the data, where containers do not see them.
+   * A manifest is still among the data if release 0.5 wrote it, or if the volume was moved or restored for
+   * a container that mounts it by name.
    */
   async hideManifests(signal: AbortSignal): Promise<void> {
     const { engine, logger } = this.#deps;

@@ -37,7 +37,10 @@ type Listing = ReadonlyMap<string, BigIntStats>;
 
 /** The initial state of a copy. It is stored so that the command's writes are found after a restart too. */
 interface CopyRecord {
-  /** The inodes of what the fill has removed from the copy. COMPAT(0.6): its records lack them. */
+  /**
+   * What the volume has but the task's project files lack, so that it was removed from the copy.
+   * COMPAT(0.6): its records lack this field.
+   */
   readonly removed?: readonly (readonly [path: string, inode: string])[];
   readonly volume: string;
   readonly databases: readonly string[];
@@ -48,7 +51,10 @@ interface CopyRecord {
 export interface RunCopy {
   /** The real path of the copy, with symbolic links resolved. */
   readonly copy: string;
-  /** The volume's SQLite databases. The task must not open them through the copy (`runLayers`). */
+  /**
+   * The volume's SQLite databases. The task must not open them through the copy (`runLayers`): SQLite
+   * creates its journal beside the file, where the services would not see it.
+   */
   readonly databases: readonly string[];
 }
 
@@ -157,7 +163,11 @@ function copyOf(volume: string, taskId: string): string {
   return join(dirname(volume), "swarmd-runs", taskId);
 }
 
-/** A fingerprint of an entry in the copy. It changes if the command makes a change that the volume lacks. */
+/**
+ * A fingerprint of an entry in the copy, which changes if the entry must be written back. A file that is
+ * still a hard link to the volume's is always `shared`, because writes to it have reached the volume
+ * already.
+ */
 function fingerprintOf(found: BigIntStats, inodeInVolume: string): string {
   if (found.isDirectory()) return "directory";
   const { ino, mtimeNs, size } = found;
@@ -247,7 +257,10 @@ async function writeBack(
   }
   /** The fallback name for an entry whose name a service has taken meanwhile. Both versions are kept. */
   const fallbackName = (name: string): string => `${name}.run-${taskId.slice(0, SUFFIX_CHARS)}`;
-  /** Runs `work` in a directory of the volume, and creates it first if only the copy has it. */
+  /**
+   * Runs `work` in a directory of the volume, and creates it first if only the copy has it. `below` returns
+   * null for a missing directory.
+   */
   const inVolume = async (path: string, work: (dir: Directory) => Promise<void>): Promise<void> => {
     changed.add(path);
     if ((await to.below(path, work)) !== null) return;
@@ -271,6 +284,7 @@ async function writeBack(
     const { stamp, inode = onlyInVolume.get(path) ?? "" } = before.get(path) ?? {};
     if (fingerprintOf(found, inode) === stamp) continue;
     const name = posix.basename(path);
+    // For a directory, the call only creates it. Its content follows in later turns of the loop.
     if (found.isDirectory()) await inVolume(path, async () => undefined);
     else {
       await inVolume(parentOf(path), async dir => {

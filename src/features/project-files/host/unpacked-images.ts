@@ -33,7 +33,10 @@ export interface Unpacked {
 /** Resolves when this node has the image. */
 export type FetchImage = (image: string, signal: AbortSignal) => Promise<void>;
 
-/** A private directory with the unpacked files of projects, once for each image and owner. */
+/**
+ * Keeps the unpacked files of projects in a private directory. Each image and owner has a subdirectory with
+ * the files (`ROOT`), the image's name (`IMAGE_FILE`), and the list of the files (`TREE_FILE`).
+ */
 export class UnpackedImages {
   readonly #dir: string;
   readonly #reader: Pick<ImageReader, "open" | "has">;
@@ -108,6 +111,7 @@ function removeAll(dir: string): Promise<void> {
   return rm(dir, { recursive: true, force: true });
 }
 
+/** Reads `TREE_FILE`, and makes its paths relative to `ROOT`. `ROOT` itself is kept only if it is a file. */
 async function readTree(dir: string): Promise<FileTree> {
   const entries: [string, FileEntry][] = JSON.parse(await readFile(join(dir, TREE_FILE), "utf8"));
   const content = entries.filter(([path, { kind }]) => path !== ROOT || kind === "file");

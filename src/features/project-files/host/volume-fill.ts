@@ -58,8 +58,8 @@ import { scanVolume, type VolumeScan } from "./volume-scan.ts";
  */
 
 /**
- * How often a fill is planned at most. Each retry skips the files that a container changed during the last
- * try.
+ * The most attempts of one fill. If a container changes a file during an attempt, the next one is planned
+ * from a new scan, and sees that change.
  */
 const PLANS_MAX = 5;
 const HOLDS_DATA = "holds data, and gets no files of the project";
@@ -134,7 +134,8 @@ export function fillVolume(dir: string, files: Filling, keep: KeepFiles | null):
     await hideManifest(root);
     for (let plans = 0; ; plans += 1) {
       const manifest = await manifestFor(root, files);
-      // Each pass reads the manifest that the last one saved, and returns if nothing is left to do.
+      // The loop ends only through the checks that follow. A successful attempt saves a manifest with the
+      // new version, and the next pass finds that.
       if (isAllData(manifest)) return;
       // A *seed* is only the initial content of a volume. Once it is written, the volume counts as data.
       if (isSeed(files.labels) && manifest.image === versionOf(files))
@@ -165,10 +166,14 @@ function versionOf({ image, labels }: Filling): string {
   return traits.some(Boolean) ? `${image} ${hashOf(JSON.stringify(traits))}` : image;
 }
 
-/** The manifest to plan from. Directories that are labeled as code follow the project, even in data. */
+/**
+ * The manifest to plan from. If the volume has become data, the directories that `CODE_LABEL` names may get
+ * updates again (`openedFor`).
+ */
 async function manifestFor(root: Directory, { isFile, labels }: Filling): Promise<FillManifest> {
-  // Start afresh if the single file is missing. No container can have deleted it, because it is a
-  // mount, and none can start without it.
+  // If the project's path is a single file and the volume is empty, forget the manifest, so that the file
+  // is written again. No container can have deleted it on purpose, because it is a mount point, and none
+  // can start without it.
   const isMissing = isFile && (await root.stat(SINGLE_FILE)) === null;
   if (isMissing && (await isEmpty(root))) return NO_MANIFEST;
   return openedFor(pathsIn(labels, CODE_LABEL), await manifestOf(root));
@@ -178,8 +183,9 @@ async function manifestFor(root: Directory, { isFile, labels }: Filling): Promis
 async function newFill(root: Directory, manifest: FillManifest, files: Filling): Promise<Fill> {
   const { isFile, labels } = files;
   const entries = [...(await files.tree())].sort(([a], [b]) => (a < b ? -1 : 1));
-  // The labels have *traits*, such as owner and mode, for each entry in sorted order. For a directory, the
-  // first ones describe the directory itself.
+  // The mount's labels list *traits*, such as owner and mode, for each entry in sorted order. If the
+  // project's path is a directory, the list begins with the traits of that directory, so the entries start
+  // at index 1.
   const traits = traitsOf(labels, entries.length + (isFile ? 0 : 1));
   const own = isFile ? {} : accessOf(traits[0]?.access);
   const tree = new Map(

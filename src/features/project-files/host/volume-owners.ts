@@ -63,8 +63,11 @@ export async function claimPath(
   );
   // If the whole volume was handed over, the services of the former uid own nothing any more.
   if (takesOver && path === "" && owners.has(from)) owners.set(from, []);
+  // The service owns the path now, or is recorded with this uid for another path of the volume.
   const owns = takesOver || from === uid || before.get(uid)?.some(name => name === service);
-  // Record a one-off task's user only after a handover: an entrypoint may have set the existing owner.
+  // The record lists the users that swarmd has given files. A service is listed if it owns the path. A
+  // one-off task's user is listed only after a handover: if it owned the path already, an entrypoint may
+  // have set that.
   const isRecorded = !isPrivileged && (service === null ? takesOver : owns);
   if (isRecorded) {
     const added = service === null ? [] : [service];

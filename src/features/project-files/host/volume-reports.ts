@@ -61,8 +61,9 @@ export class VolumeReports {
     const wantsListing = question.offset !== undefined;
     const readContent = async (root: Directory): Promise<PathVolumeAnswer> => {
       const manifest = await storedManifest(root);
-      // List a volume that was filled only once, too. If no container has written to it, the path may
-      // become read-only.
+      // A *seeded* volume got the project's files once, and has been data since. Its files are listed all
+      // the same: if the listing shows that no container has written to it, the path may become a read-only
+      // mount.
       if (manifest?.image === SEEDED && wantsListing)
         return { ...(await this.#page(root, { ...manifest, data: [] }, question)), facts: asData };
       // Without a manifest, or with the empty path among its data paths, the whole volume is data.
@@ -90,7 +91,10 @@ export class VolumeReports {
     });
   }
 
-  /** At most one path that was written recently. It is empty if the volume holds a single file. */
+  /**
+   * Looks for a write within the last `withinMs`. Returns one such path, or none. If the volume holds a
+   * single file, its path is the empty string.
+   */
   async recentWrites(
     { name, subpath, withinMs }: QuestionFields<"recent-writes">,
     signal: AbortSignal,

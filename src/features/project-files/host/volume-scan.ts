@@ -27,7 +27,7 @@ export interface VolumeScan {
 export interface ScanShortcuts {
   /** The entry to assume for a regular file whose content does not matter. */
   assume?(path: string): FileEntry | undefined;
-  /** The cache for reports, which have the hashes of all known files. */
+  /** A cache of hashes. With it, the scan hashes every known file, as a report to a client needs. */
   readonly hashes?: KnownHashes;
 }
 
@@ -86,9 +86,9 @@ async function entryOf(
   if (found.isSymbolicLink())
     return { ...entry, kind: "link", hash: hashOf(await readlink(dir.at(name))) };
   if (!found.isFile()) return { ...entry, kind: "other" };
-  // A scan before a deployment writes files knows all versions, so another size proves a difference, and
-  // no hash is needed. A scan for a report, which has `hashes`, always needs it: the client compares the
-  // report with a version that the node has not seen yet.
+  // Before the node writes a deployment's files, it knows all versions that matter. A file with none of
+  // their sizes differs from them all, and needs no hash. A scan for a report (with `hashes`) always needs
+  // one, because the client compares it with a version that the node has not seen yet.
   const hasKnownSize = versions.some(({ bytes }) => bytes === entry.bytes);
   if (!hasKnownSize && hashes === undefined) return { ...entry, kind: "file" };
   const read = (): Promise<string | null> =>
