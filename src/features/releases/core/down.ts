@@ -65,7 +65,10 @@ export function changesSinceDown(
     .sort();
 }
 
-/** Whether these specs only restart the release that worked before the `down`, on unchanged data. */
+/**
+ * Whether these specs only bring back the release that worked before the `down`. Its data must be unchanged
+ * since, and each of its volumes must still exist on some node.
+ */
 export function repeatsLastRelease(
   view: StateView,
   stack: string,
@@ -126,7 +129,8 @@ export function planDown(view: StateView, releases: readonly Release[], nowMs: n
     const isSame = services === release.services && deepEqual(down, release.down);
     return isSame ? [] : [patchOf("releases", release, { services, ...(down && { down }) })];
   };
-  // Patch the `down` last: a plan may be cut off, and its old ids are needed until the others are patched.
+  // Patch the `down` last. A long plan may be cut off and planned again, and only the `down` has the old
+  // network ids by which the remaining releases are translated.
   const changes = [...releases.filter(release => release !== last), last].flatMap(patches);
   return { ...EMPTY_PLAN, changes, wakeAtMs: isRecent ? endMs : null };
 }

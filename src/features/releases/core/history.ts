@@ -116,9 +116,10 @@ function unprovenOf({ view, nowMs }: Moment, specs: readonly NamedSpec[]) {
 }
 
 /**
- * Turns the outside changes into a release, or returns null if there are none. Its state is decided at
- * once, because a rollback returns to it only if it works. `earlier` in the result has the last proven
- * specs of the services that do not work now.
+ * Turns the outside changes into a release, or returns null if there are none. Nobody watches that release,
+ * so its state is decided at once: `failed` if a changed service has failed, `replaced` if one is not
+ * proven yet, and else `deployed`. A rollback returns to it only if it works. `earlier` in the result has
+ * the last proven specs of the services that do not work now.
  *
  * @param neverWorked - the services that no release has seen working.
  */
@@ -205,7 +206,8 @@ export function appendRelease(
   const found = added.origin === "stack deploy" ? null : outsideRelease(moment, stack, inherited);
   const idle = byName(added.services.filter(isStopped));
   const watched = [...new Set([...added.watched, ...inherited])].filter(name => !idle.has(name));
-  // If an outside change does not work and this release does not touch its service, record the proven spec.
+  // Another client may have broken a service that this release does not touch. The release then records
+  // that service's last proven spec, so that a rollback to this release does not bring the broken one back.
   const unadopted = byName(found?.earlier.filter(spec => !watched.includes(spec.Name)) ?? []);
   const services = added.services.map(spec => unadopted.get(spec.Name) ?? asReleased(spec));
   const { history, outside } = withHistory(moment, stack, found?.release);
@@ -234,8 +236,9 @@ export function appendRelease(
     return { id, stack, number, ...fields };
   });
   const changes: Change[] = rows.map(row => ({ op: "create", table: "releases", row }));
-  // Settle the last release. It counts as deployed if all its services work by now and no site is in
-  // doubt. Otherwise an unfinished release is replaced, and a failed one stays failed.
+  // The last release is no longer watched, so it gets its final state. It counts as deployed if all its
+  // services work by now, unless the check of its sites is unfinished and has noted a doubt. Otherwise an
+  // unfinished release is `replaced`, and a failed one stays failed.
   if (isOpen && (unproven.length === 0 || last.state === "deploying")) {
     const awaitsSite = last.state === "deploying" && last.sites?.isOpen && last.sites.notes?.length;
     const fields = {
@@ -254,8 +257,10 @@ export function appendRelease(
 }
 
 /**
- * The state of a `down` once a release follows it. A rollback can return past `replaced`, but not past
- * `down`.
+ * The final state of a `down`, when the next release follows it. If it has left some services, it is judged
+ * by them like any release. If it has removed all, it becomes `replaced` while it is recent, so that a
+ * failure of the next release returns to the one before the `down`. A rollback never goes back past the
+ * state `down`.
  */
 function stateAfterDown(releases: readonly Release[], isProven: boolean): ReleaseState {
   const { down, services = [] } = releases.at(-1) ?? {};
@@ -277,7 +282,8 @@ function withHistory(
   const release = (releasesOf(view, stack).at(-1)?.number ?? 0) + 1;
   const { beganAtMs = Math.floor(nowMs), jobs = [], gaps = [], others: all = [] } = present ?? {};
   const others = all.filter(({ kind }) => kind !== "outside");
-  // Reuse the fingerprint, unless the history lists code from outside, which now becomes the release.
+  // If the outside changes have changed no code, as with a new replica count, the fingerprint stays.
+  // Otherwise that code no longer counts as `others`: it is the code of the outside release.
   const code = present && others.length === all.length ? present.code : projectCode(found.services);
   return { history: { beganAtMs, release, code, jobs, others, gaps }, outside: { ...found, code } };
 }

@@ -13,10 +13,10 @@ import { writableKeptVolumes } from "../../../model/volumes/users.ts";
 import type { Step } from "./steps.ts";
 
 /**
- * Decides which images an automatic rollback may downgrade. A new image may have converted the data on
- * its volume, so that the old image cannot start. The rollback takes that risk for the project's own
- * code, which must return as a whole, and for a third-party image only if it may have caused the
- * failure (docs/design/releases.md).
+ * Decides which images an automatic rollback may downgrade. A new image may have converted the data on its
+ * volume, so that the old image cannot start (docs/design/releases.md). The rollback takes that risk for
+ * the project's own code, the images that it builds, because those must all have one version. A third-party
+ * image with such a volume is downgraded only if it may have caused the failure.
  */
 
 export interface Culprits {
@@ -46,8 +46,9 @@ export function withoutRiskyDowngrades(
     const mayBeCause = hasFailed || (proxy !== undefined && mayBeBackend(writer, proxy.spec));
     if (!mayBeCause) kept.set(step, writer);
   }
-  // Services that share an image are one program, even if CI builds it, so they are downgraded
-  // together. Databases are exempt, because their image also runs their tools and other servers.
+  // If the rollback takes an image away from one service, it takes it from all: they are one program, such
+  // as a web server and its queue worker. Databases are exempt, because their image also runs tools and
+  // unrelated servers.
   const withdrawn = all
     .filter(step => !kept.has(step) && changesImage(step))
     .map(({ before }) => imageOf(before?.spec));
@@ -75,8 +76,8 @@ function newerWriter(view: StateView, { before, after }: Step): NamedSpec | unde
 }
 
 /**
- * Whether the task may have started. A prepared task that is told to run can start before it reports
- * that.
+ * Whether the task may have started. A task in the state `ready` that is told to run may have started
+ * without having reported it yet.
  */
 function mayHaveRun({ runningSinceMs, desiredState, status: { state } }: Task): boolean {
   return (
@@ -88,7 +89,10 @@ function isOwnCode(spec: NamedSpec): boolean {
   return isBuiltImage(readService(spec).image) && !isDatabase(spec);
 }
 
-/** Whether the service may be the proxy's backend. An application such as WordPress shares files with it. */
+/**
+ * Whether the service may be the application behind a proxy such as nginx. The sign is a volume that both
+ * mount, as with WordPress.
+ */
 function mayBeBackend(spec: NamedSpec, proxy: NamedSpec): boolean {
   return volumesOf(spec).some(name => volumesOf(proxy).includes(name)) && !isDatabase(spec);
 }

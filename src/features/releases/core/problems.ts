@@ -90,8 +90,8 @@ function releaseFinding(
 }
 
 /**
- * Reports that a site has begun to redirect or refuse. This is only a note, because the site may have been
- * moved or closed on purpose.
+ * Reports that a site has answered with redirects or refusals since the release. This is only a note,
+ * because the site may have been moved or closed on purpose.
  */
 function turnedAwayFinding(view: StateView, release: Release): Omit<Finding, "kind"> | null {
   const { stack, number, sites: { turnedAway = [] } = {} } = release;
@@ -126,7 +126,8 @@ function remediesOf(
   const hasSameImage = (name: string): boolean =>
     readService(services.find(({ Name }) => Name === name)).image ===
     readService(view.serviceByName(name)?.spec).image;
-  // If the rollback has changed no image of the broken services, old code on new data is not the cause.
+  // The broken services still have the failed release's images, so the cause is not an old version that
+  // meets newer data. Deploying that release again would not help, so point to the logs.
   if (failure && broken.includes(failure.service) && broken.every(hasSameImage))
     return { sentences: undoAdvice, command: `swarmd logs ${failure.service}` };
   const again =
@@ -136,8 +137,8 @@ function remediesOf(
 }
 
 /**
- * Whether a service that the automatic rollback has changed fails too. Services that run once, and those
- * that kept their new image, were not rolled back.
+ * Whether a service still fails after the automatic rollback. Services that run once (the role `step`), and
+ * those that kept their new image, were not rolled back, and do not count.
  */
 function failsAfterRollback(
   view: StateView,

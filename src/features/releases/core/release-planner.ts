@@ -103,7 +103,7 @@ function planOutcome(
   if (last.state !== "deploying") return EMPTY_PLAN;
   const results = watchedProgress(view, last, ctx);
   const failed = results.filter(({ state }) => state === "failed");
-  // A service that only waits for a dependency is not the cause.
+  // Blame a service that has failed by itself, rather than one that waits for a dependency (`startWait`).
   const cause = failed.find(({ service }) => !service.startWait) ?? failed[0];
   if (cause !== undefined) {
     const { spec } = cause.service;
@@ -163,7 +163,8 @@ function watchedProgress(
     if (isSame(spec) || specsToRestore(view, { ...release, services: [spec] }).some(isSame))
       return { ...releaseProgressOf(view, service, nowMs, watchedForMs), service };
     const { state = "", message = "" } = service.updateStatus ?? {};
-    // The spec differs from the release. Without an author, the service has rolled itself back.
+    // The service no longer has the release's spec. If no user is recorded as the author of that change,
+    // the service has rolled itself back after a failed update, which fails the release.
     const hasGivenUp = state.startsWith("rollback") && authorOf(service) === null;
     return hasGivenUp ? { state: "failed", text: updateText(message), service } : [];
   });
@@ -207,7 +208,8 @@ function planFailure(
     changes: [patchOf("releases", last, { state: "failed", failure: { ...failure, reason } })],
   });
   if (target === undefined || last.origin !== "compose up") return failInPlace(failure.reason);
-  // The rollback waits for running jobs, but not for a job that is still pulling, which may be the failure.
+  // The rollback waits for running jobs, because a migration must not be stopped half-way. It does not wait
+  // for a job that is still pulling its image (`preparing`): that pull may be the very failure.
   const runs = watchedSteps(view, last).flatMap(step => runsOfStep(view, step));
   if (runs.some(({ status }) => status.state !== "preparing")) return EMPTY_PLAN;
   const complete = stepsBackTo(view, withOutsideChanges(releases, target), nowMs, last);
@@ -247,7 +249,10 @@ function planFailure(
   };
 }
 
-/** Rolls back a service that had kept its new image, if the release's update of that service fails later. */
+/**
+ * An automatic rollback leaves some services on their new image, because it may have converted their data
+ * (kept-images.ts). If the update to that image fails afterwards, this rolls such a service back too.
+ */
 function planLateRollbacks(
   view: StateView,
   releases: readonly Release[],

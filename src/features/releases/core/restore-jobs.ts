@@ -51,7 +51,8 @@ export function planJobWait(view: StateView, restore: Restore, nowMs: number): P
     const isKnown = first.waitsFor === waitsFor && first.message === message;
     return { ...EMPTY_PLAN, changes: isKnown ? [] : [patchMove(first, { waitsFor, message })] };
   };
-  // A job that is stopped half-way may leave the data that is set aside unusable.
+  // The restore sets the present data aside, so that it can be undone. A job that is stopped half-way may
+  // leave that data unusable, so these jobs are awaited without a limit.
   const oneOff = unfinishedOneOffs(view, stack).find(
     service => runsOfStep(view, service).length > 0,
   );
@@ -66,7 +67,10 @@ export function planJobWait(view: StateView, restore: Restore, nowMs: number): P
   return { ...wait("schedule", what), wakeAtMs: nowMs + leftMs };
 }
 
-/** Whether a scheduled run is worth waiting for. A failing run probably fails because of the bad release. */
+/**
+ * Whether the service has a scheduled run that is worth waiting for: it has started, and none of its tasks
+ * has failed. A failing run probably fails because of the release that the restore undoes.
+ */
 function hasHealthyRun(view: StateView, service: Service): boolean {
   if (currentRun(service) === null) return false;
   const tasks = view
@@ -143,7 +147,10 @@ function hasOwnData(spec: ServiceSpec): boolean {
   return readService(spec).mounts.some(({ Source, ReadOnly }) => Source && !ReadOnly);
 }
 
-/** Whether the service depends on others and none depends on it. Such a service keeps its state in them. */
+/**
+ * Whether the service depends on others and none depends on it, such as a queue worker. Its state is
+ * assumed to be in those others, so it has nothing to save when it stops.
+ */
 function isOnlyDependent(view: StateView, service: Pick<Service, "id" | "spec">): boolean {
   if (databaseDirectories(service.spec).length > 0) return false;
   return awaitedNames(service.spec).length > 0 && servicesAfter(view, service).length === 0;

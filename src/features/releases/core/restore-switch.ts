@@ -93,8 +93,8 @@ function failureOf(restore: OpenRestore): string | null {
 }
 
 /**
- * The release to which the restore returns. The restore's own release has the same specs, and may have
- * displaced it from the history.
+ * The release to which the restore returns. Once the restore has recorded its own release, that is taken
+ * instead: it has the same specs, and the old one may have been deleted to make room for it.
  */
 function targetOf({ view, stack, id, returnsTo }: OpenRestore): Release | undefined {
   return releasesOf(view, stack).findLast(
@@ -110,8 +110,8 @@ function stepsOf(restore: OpenRestore): readonly Step[] {
 }
 
 /**
- * Whether a restore stops the service itself. A job ends by itself, and a companion with its main
- * service.
+ * Whether the restore must stop the service. A job ends by itself, and a companion (a service that runs
+ * beside the tasks of a `main` service) ends with that service.
  */
 function isStoppable(spec: NamedSpec): boolean {
   return readService(spec).main === null && declaredRole(spec) !== "step" && !isStopped(spec);
@@ -136,7 +136,8 @@ function servicesToStop(view: StateView, stack: string): readonly Service[] {
 
 function stopServices({ view, stack, parts, nowMs }: OpenRestore): readonly Change[] {
   const [first, ...others] = parts;
-  // A service without a running task stops at once, so that it cannot start on half of the data.
+  // Services stop in order (`stopsLater`). One without a running task does not wait for its turn, because
+  // it could otherwise start on half-restored data.
   const next = servicesToStop(view, stack).filter(
     service =>
       !view.tasksOfService(service.id).some(task => isUp(view, task)) ||
@@ -174,7 +175,8 @@ function switchServices(restore: OpenRestore): readonly Change[] {
   const { view, parts, returnsTo, nowMs, ids } = restore;
   const steps = stepsOf(restore);
   const unstopped = steps.flatMap(({ after }) => (after && isStoppable(after) ? after.Name : []));
-  // Record a recreated service as stopped before it exists, so that it is started with the others.
+  // The restore starts the services in its list `stopped` at its end. Add those that the steps create
+  // again, before they exist, so that they are started with the others.
   const record = withStopped(parts[0], unstopped);
   const all = steps.map(step =>
     step.after && isStoppable(step.after) ? { ...step, after: stopped(step.after) } : step,

@@ -90,8 +90,9 @@ export function stepChanges(step: Step, moment: Moment, options: StepOptions): r
 }
 
 /**
- * The release's specs with the current host constraints. A rollback undoes a move to another host only
- * if the `failed` release has tried that move, and the earlier host still exists.
+ * The release's specs, but with the hosts to which the services are tied now: a rollback does not undo a
+ * move to another host. The exception is a move that the `failed` release itself has made, if the earlier
+ * host still exists.
  */
 function onPresentHosts(
   view: StateView,
@@ -118,8 +119,9 @@ function onPresentHosts(
 }
 
 /**
- * The specs of a release with the current credentials. A secret or config from outside the stack stays
- * at its newest version, because it may have been replaced after a leak.
+ * The specs with which a stack returns to a release. Hosts, network ids and registry credentials are the
+ * present ones. A secret or config from outside the stack stays at its newest version, because it may have
+ * been replaced after a leak.
  */
 export function specsToRestore(
   view: StateView,
@@ -167,7 +169,8 @@ export function stepsBackTo(
     if (isSameMode && roleOf(view, before) === "step") {
       // An ordinary service that runs once would run again with any change of its spec.
       if (!isJob) return [];
-      // A job that is only created has no runs yet, which also counts as complete.
+      // A completed job stays as it is. A stopped job has zero runs and so counts as complete too, but has
+      // done nothing, so it gets the release's spec.
       if (!isStopped(before.spec) && outcomeOfJob(view, before, nowMs) === "complete") return [];
     }
     if (declaredRole(spec) !== "step") {

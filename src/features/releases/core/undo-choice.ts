@@ -49,7 +49,10 @@ function attemptsBetween(target: Release, holder: Release): readonly OtherCode[]
   return holder.number > target.number + 1 ? [{ kind: "release", number: target.number + 1 }] : [];
 }
 
-/** The release with the number `to`. If `to` is 0, the release that the last release has replaced. */
+/**
+ * The release to return to. `to` is the number that the user has named, or 0 for none. Then it is the
+ * release that the last one has replaced.
+ */
 export function undoTarget(releases: readonly Release[], to: number): Release | undefined {
   const wanted = to || releases.at(-1)?.dataBefore?.release;
   return wanted
@@ -86,7 +89,9 @@ export function obviousPoint(
   if (to === 0) {
     // After a `compose run` with new code, the user may mean either that run or the release.
     const point = last.runs?.length ? undefined : points.find(({ holder }) => holder === last);
-    // The undo of a restore always means the data that this restore has set aside.
+    // The point before the last release is obvious if no other code had touched its data, or if the user
+    // has said so. It also is if that release is a restore, whose undo always means the data that it has
+    // set aside.
     return isLastMeant || last.restored || point?.others.length === 0 ? point : undefined;
   }
   // A named release must have exactly one save point, which no other code has touched.
@@ -109,7 +114,10 @@ export function changedRelease(
   return running.some(({ spec }) => !released.has(serviceCode(spec))) ? current : undefined;
 }
 
-/** Whether the point's code has also run after the point, and so written data that was not saved. */
+/**
+ * Whether the target's code has run again after the save point, as after an automatic rollback. It has then
+ * written data that the point lacks, and that the user may not expect to lose.
+ */
 function hasServedAfter(
   releases: readonly Release[],
   { holder, target, precedes }: SavePoint,
@@ -120,7 +128,10 @@ function hasServedAfter(
   return later.some(release => releaseCode(releases, release) === releaseCode(releases, target));
 }
 
-/** The last undo, unless other code has run since. Repeating it would only discard the writes after it. */
+/**
+ * The release of the last undo, if that undo is still in effect: no other code has run since. Repeating it
+ * would only discard the writes made after it.
+ */
 export function undoInEffect(
   releases: readonly Release[],
   present: DataHistory | undefined,

@@ -19,7 +19,10 @@ import { isKept, mountedNames } from "../../../model/volumes/users.ts";
 import { concerning } from "../core/concerning.ts";
 import { isUpdate, type Step, stepChanges } from "../core/steps.ts";
 
-/** The checks and locks that deployments, rollbacks and restores share. */
+/**
+ * The checks and locks that deployments, rollbacks and restores share. A *step* is the change of one
+ * service.
+ */
 
 /** The most steps that fit into a transaction: each needs two changes, and the history a few more. */
 const STEPS_MAX = MAX_CHANGES_PER_TRANSACTION / 2 - 10;
@@ -59,8 +62,8 @@ export async function checkedChanges(
 }
 
 /**
- * Refuses a deadlock: a service that takes over a persistent volume waits for the old owner's task to end, so
- * the old owner must not start after it.
+ * Refuses a deadlock. If service A gives a persistent volume to B, then B waits until A's old task has
+ * ended. If A's update in turn waits for B, because A now starts after it, neither goes on. `service` is A.
  */
 function checkHandover(
   old: StateView,
@@ -92,8 +95,9 @@ function checkHandover(
 }
 
 /**
- * Whether the service takes the volume over. It also does if its spec already names the volume, but no
- * task has run with that spec yet.
+ * Whether the service takes the volume over in this deployment. That includes a second try: an earlier
+ * deployment has put the volume into its spec, but the service has no running task, and this one changes it
+ * again.
  */
 function newlyMounts(
   old: StateView,

@@ -143,7 +143,9 @@ export function projectVolumes(view: StateView, stack: string): readonly Project
       unsent,
     } = backupOf(view, name) ?? {};
     const state = isProjectRequested ? "waiting" : run ? "running" : "ended";
-    // After a failure the upload will probably fail again, so no release may rely on the local copy alone.
+    // A release may go ahead as soon as the node has its local `copy`, before the upload ends. After a
+    // failed backup the upload will probably fail again, so the copy is not shown, and the release waits
+    // for the upload.
     const isRetrying = state === "running" && Boolean(failure);
     const message = state === "ended" ? (failure?.message ?? "") : "";
     return {
@@ -198,8 +200,9 @@ interface BackupPlan {
 }
 
 /**
- * Whether a backup precedes a release or a run. There is no backup while backups are paused, as they are
- * in a cluster that was restored for a drill.
+ * Whether a backup precedes a release or a `compose run`. It does if the steps bring new code. It does not
+ * if the project has no bucket or no backed-up volumes, if it is down, or if backups are paused, as they
+ * are in a cluster that was restored as a test. In the last two cases a note says so.
  */
 export function backupPlan(view: StateView, stack: string, steps: readonly Step[]): BackupPlan {
   const bucket = bucketOf(view);
@@ -277,7 +280,7 @@ export function recordRuns(
     dataBefore: { ...dataBeforeRelease(view, stack, moment), release: history.release, history },
   };
   const all = [...(last.runs ?? []), ...added.map(run => ({ ...run, ...saved }))];
-  // The first run is always kept, because only its saved data is untouched by any run.
+  // Keep the newest runs, and always the first, because only its saved data is untouched by any run.
   const runs = all.filter((_, i) => i === 0 || i > all.length - RUNS_MAX);
   return [patchOf("releases", last, { runs })];
 }

@@ -38,6 +38,7 @@ export async function findForeignContainers(
   { ContainerNames = {} }: NamedRequest,
 ): Promise<readonly ForeignContainer[]> {
   const names = Object.values(ContainerNames).filter(name => name !== "");
+  // Throws for the first invalid name.
   for (const name of names.filter(text => !CONTAINER_NAME.test(text))) {
     const rule = "use two or more letters, digits, and _ . - after the first";
     throw new SwarmError("invalid_argument", `"${name}" is not a valid container name: ${rule}`);
@@ -78,7 +79,9 @@ export function grantContainerNames(
       notes.push(`${without}, because ${sibling ?? `project ${owner}`} has the name ${name}`);
       continue;
     }
-    // A project that moves in from docker compose gets the name as soon as its old container is gone.
+    // A standalone container with the name blocks it. The name is granted all the same if the stack had it
+    // before, or if the container is this project's own, from docker compose. The task then gets it once
+    // that container is gone.
     const isGranted = foreign === undefined || hadName || foreign.project === stack;
     if (isGranted) names.set(service, name);
     if (foreign === undefined) continue;
@@ -102,7 +105,8 @@ function otherOwner(view: StateView, stack: string, name: string): string | null
     if (names !== undefined) return Object.values(names).includes(name);
     // COMPAT(0.7): projects of that release have their names only as aliases, until their next deployment.
     const users = servicesOfStack(view, other).filter(service => isAliasOf(service, name));
-    // The older project wins. The minimum of no services is Infinity.
+    // The other project has the name if its services with that alias are older than this stack's. If it has
+    // no such service, `oldestMs` is Infinity, and it loses.
     return oldestMs(users) < oldestMs(servicesOfStack(view, stack));
   });
   return owner ?? null;

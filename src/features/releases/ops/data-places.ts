@@ -57,7 +57,8 @@ export async function locateKeptVolumes(
   { Services, ExternalVolumes = [] }: NamedRequest,
 ): Promise<FoundVolumes> {
   const { view, person } = ctx;
-  // Skip volumes that the user has no right to. They are refused later, unless the services have them.
+  // Reveal nothing about volumes to which the user has no right. A later check refuses the deployment,
+  // unless the services already mount them.
   const names = [...new Set(Services.flatMap(keptVolumesOf))]
     .filter(name => !isLimited(person) || roleOn(person, name) !== null)
     .sort();
@@ -66,7 +67,8 @@ export async function locateKeptVolumes(
   // The 0 is the time to wait for sizes, which are not needed here.
   const reports = answered(await reportsOf(ctx, nodes, unused, 0));
   const blockers: string[] = [];
-  // Returns the host of one volume, and adds its users to `blockers`.
+  // Returns the host of one volume, or "" for a new one. Also adds the containers that use it to
+  // `blockers`.
   const hostFor = (name: string): string => {
     const copies = [...reports].flatMap(([id, { volumes }]) =>
       volumes
@@ -81,8 +83,9 @@ export async function locateKeptVolumes(
     if (home !== undefined) return hostOfVolume(view, home);
     const old = copies.find(({ nodeId }) => recordOn(view, nodeId, name)?.isSuperseded);
     if (old !== undefined) refuseOldCopy(old.host, name);
-    // Without a record in the state, the copies that the Engines report decide. A dormant record is
-    // about a removed node. An `obstacle` says why swarmd cannot read a copy's data.
+    // The volume has no home. If the state has no record of it either, the copies that the Engines report
+    // decide. Dormant records, of old copies on removed nodes, do not count. A copy with an `obstacle` is
+    // one whose data swarmd cannot read.
     const unrecorded = view.volumesNamed(name).every(row => isDormant(view, row)) ? copies : [];
     const local = unrecorded.filter(({ obstacle }) => obstacle === "").map(({ host }) => host);
     if (local.length > 1) {

@@ -230,7 +230,10 @@ interface Deployment {
   readonly foreignContainers: readonly ForeignContainer[];
   readonly provenance: Provenance;
   readonly backup: number;
-  /** The context of the real state. A dry run's context lacks the tasks that have failed. */
+  /**
+   * The context of the real state, also while the deployment is planned on a copy. The copy lacks the tasks
+   * that have failed, which decide whether a service needs a restart.
+   */
   readonly live: OperationContext;
 }
 
@@ -248,7 +251,8 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
   checkWriters(ctx.view, deployment);
   checkOwners(ctx.view, stack, deployment.request);
   const { steps, services } = await stepsOf(ctx, deployment);
-  // Record a release even without changes: redeploying the old version acknowledges a rollback.
+  // After an automatic rollback, a release is recorded even if nothing changes. By deploying the old
+  // version, the user acknowledges the rollback, and `swarmd status` stops reporting it.
   const wasRolledBack = releasesOf(live.view, stack).at(-1)?.state === "rolled back";
   const { names } = grantContainerNames(
     live.view,
@@ -302,9 +306,9 @@ function isStart({ before, after }: Step): boolean {
 }
 
 /**
- * Refuses to give a volume a second writer because of a service that was deployed after this client read
- * the stack (`Known`). Builds and the wait for a job take minutes, in which another user may rename a
- * service.
+ * Refuses a deployment that would give a volume two writing services, if the other one was deployed after
+ * this client read the stack (`Known`). Builds and the wait for a job take minutes. If another user renames
+ * the database meanwhile, this request would add it again under its old name.
  */
 function checkWriters(view: StateView, { stack, request }: Deployment): void {
   if (request.Known === undefined) return;
@@ -331,7 +335,8 @@ async function stepsOf(
   deployment: Deployment,
 ): Promise<{ readonly steps: readonly Step[]; readonly services: readonly NamedSpec[] }> {
   const { stack, request, ids } = deployment;
-  // Apply each step to a dry run, so that a companion is read with its main service's new spec.
+  // Apply each step to a copy of the state before the next is made. A *companion*, a service that runs
+  // beside the tasks of a `main` service, must be checked against that service's new spec.
   const dryRun = await dryRunContext(ctx);
   const steps: Step[] = [];
   const addStep = async (step: Step | null): Promise<void> => {

@@ -91,7 +91,10 @@ export interface PullArgs {
   readonly image: string;
 }
 
-/** Records the image that `compose pull` has found for a service that is down, and so has no label for it. */
+/**
+ * Records the image that `compose pull` has found for a service that is down. An existing service has that
+ * in a label. For a removed one, it goes into the record of the `down`.
+ */
 export async function recordPull(
   ctx: OperationContext,
   { name: stack, service, image }: PullArgs,
@@ -108,7 +111,7 @@ export async function recordPull(
   return {};
 }
 
-/** The refusal to return to the release of a `compose down`. */
+/** The error message for a rollback to a release that `compose down` has made. */
 export function noServicesText({ stack, number }: Release): string {
   return `release ${number} of ${stack} has no services. Choose another one: swarmd stack history ${stack}`;
 }

@@ -9,9 +9,9 @@ import type { Release } from "../../../model/state/release-rows.ts";
 import { bucketOf } from "../../../model/volumes/backups.ts";
 
 /**
- * Finds built images of earlier releases that a prune or a full disk has removed. The nodes and the
- * bucket are asked each time: a record would go stale, because deploying the same code brings an image
- * back.
+ * Finds the built images of earlier releases that a prune or a full disk has removed, so that no rollback
+ * can return to those releases. The nodes and the bucket are asked each time. A stored answer would go
+ * stale, because deploying the same code brings an image back.
  */
 
 /**
@@ -33,6 +33,8 @@ export async function lostImages(
   const workers = nodeIds.filter(id => !isMember(ctx.view, id));
   const notOn = (ids: readonly string[], images: readonly string[]): Promise<readonly string[]> =>
     notOnNodes(ctx, ids, { images, reserves });
+  // Each place is asked only for the images that the one before lacks: managers, workers, and then the
+  // bucket.
   const notOnManagers = await notOn(managers, all);
   const lost = await notInBucket(ctx, await notOn(workers, notOnManagers));
   return Object.fromEntries(

@@ -83,7 +83,8 @@ export async function locateData(
     for (const old of mounts) {
       const mount = successorOf(old, stack, request.Services) ?? {};
       const volume = mount.Source?.replace("{{.Task.Slot}}", old.number) ?? "";
-      // After a failed attempt, the old containers may have kept writing, so the volume may be behind.
+      // The volume is new, or an earlier attempt to move in has filled it and the old container has run
+      // since. In the second case, the volume lacks that container's last writes.
       const volumeLacksData =
         volumes[volume] === "" ||
         homesOf(view, volume).some(home => home.updatedAtMs < old.ranAtMs);
@@ -105,7 +106,8 @@ export async function locateData(
       if (answers.has(id)) return [];
       const why = silent.get(id);
       const text = `${nodeHostname(view, id)} cannot tell whether docker compose has data of ${stack} there`;
-      // After an election, the nodes need a moment to connect, and the command asks again.
+      // A node that is down or too old gives only a note. Any other failure may pass, as while nodes
+      // connect after an election, so throw `unavailable`, on which the command asks again.
       if (why !== undefined && !CANNOT_LOOK.test(why))
         throw rpcError("unavailable", `${text}: ${why}. Try again, or see swarmd status`);
       return `${text}: ${why === undefined ? "it is down" : "it runs an older swarmd"}`;
@@ -119,7 +121,10 @@ export async function locateData(
   };
 }
 
-/** The host paths on which the service would start to run a database server. */
+/**
+ * The bind-mounted host paths in which this deployment would newly run a database server. A container of
+ * docker compose may still be using them.
+ */
 function newDatabasePaths(view: StateView, spec: NamedSpec): readonly string[] {
   const pathsOf = (version: ServiceSpec): readonly string[] =>
     databaseDirectories(version).flatMap(({ mount: { Type, Source = "" } }) =>
