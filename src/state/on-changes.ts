@@ -45,6 +45,7 @@ export async function onChanges(
   duty.onWake?.(() => changed.resolve());
   try {
     while (!signal.aborted) {
+      // Renewed before the step, so that a change during the step makes it run again at once.
       changed = newDeferred();
       try {
         const dueMs = await duty.step(signal);
@@ -81,8 +82,8 @@ export async function untilState(
 }
 
 /**
- * Calls the listener after each relevant commit, and after each restore: a manager that was behind may
- * get a change in a snapshot instead of a commit. Returns a function that unsubscribes.
+ * Calls the listener after each relevant commit, and whenever a Raft snapshot replaces the state
+ * (`onRestore`): a manager that was behind gets changes that way too. Returns a function that unsubscribes.
  */
 function watch(
   store: Watched,

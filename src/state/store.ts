@@ -151,6 +151,7 @@ class LiveView implements StateView {
  * store.
  */
 export class ReplicatedStore implements StateStore, StateMachine {
+  /** Refuses changes that a manager with an older release could not read. */
   readonly gate: FeatureGate;
   readonly #clock: Clock;
   readonly #onSubmitted: (tookMs: number) => void;
@@ -224,6 +225,7 @@ export class ReplicatedStore implements StateStore, StateMachine {
   }
 
   apply(entry: { readonly index: number; readonly data: Uint8Array }): TransactionResult {
+    // An entry without data only advances the index.
     if (entry.data.length === 0) {
       this.#view.tables.index = entry.index;
       return { ok: true, index: entry.index };
@@ -256,8 +258,8 @@ export class ReplicatedStore implements StateStore, StateMachine {
         ? { op: "create", table: "members", row }
         : { op: "patch", table: "members", id, fields: { nodeId, raftId, addr } };
     const changes: Change[] = [change.op === "put" ? put : { op: "delete", table: "members", id }];
-    // A change of membership has no time. The time of the last transaction is the same on every
-    // manager.
+    // The entry has no timestamp, and this manager's clock would make the states differ. So the row gets
+    // the time of the last transaction.
     const tx = { nowMs: this.#view.tables.nowMs, changes };
     const { commit } = applyTransaction(this.#view.tables, tx, index);
     if (commit !== null) this.#publish(commit);
@@ -276,6 +278,8 @@ export class ReplicatedStore implements StateStore, StateMachine {
     const decoder = new ImageDecoder(this.#decoderOptions);
     for await (const chunk of chunks) decoder.push(chunk);
     const state = decoder.finish();
+    // The state's own index may be lower: some entries, such as the first of a new leader, never reach the
+    // store.
     if (state.index > index) {
       throw new SwarmError(
         "data_loss",

@@ -13,14 +13,16 @@ const MAX_OUTPUT_BYTES = 64 * 1024 * 1024;
 const MAX_QUOTED_CHARS = 1_000;
 
 /**
- * Programs that daemonize. They are spawned directly, because they would die with a shell of the pool.
- * They carry traffic, so they keep the daemon's protection from the OOM killer.
+ * Most programs run through a pool of long-lived shells (shells.ts), and without the daemon's protection
+ * from the OOM killer (`unprotected`). These two daemonize, so they are spawned directly: they would die
+ * with their shell. They carry traffic, so they keep the protection.
  */
 const DAEMONIZING = new Set(["wireguard-go", "haproxy"]);
 
 /**
- * nft 0.9 opens its input by the name /dev/stdin. This fails with the socket that Node.js gives to a
- * program, but works with the pipe that a shell gives.
+ * A prefix for a command that passes its input through a here-document. nft 0.9 opens its input by the name
+ * /dev/stdin. That fails with the socket that Node.js gives a child as stdin, but works with what a shell
+ * gives.
  */
 const WITH_PIPE = ["sh", "-c", 'exec "$@" <<END\n$(cat)\nEND', "sh"];
 
@@ -64,6 +66,7 @@ export class HostCommands implements Commands, LinePrograms {
     });
   }
 
+  /** Starts a program that keeps running and reads lines from stdin. `onOutput` gets only its stderr. */
   start(command: readonly string[], { onOutput, onEnded }: LineListener): LineProgram {
     const [program = "", ...args] = command;
     // Without a home directory, the program writes no history file.

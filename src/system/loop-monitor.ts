@@ -8,8 +8,8 @@ import { toFullSecond } from "./real.ts";
 /** Sampling interval while the process is busy. */
 const BUSY_SAMPLE_MS = 50;
 /**
- * Sampling interval while idle, when the process wakes once a second anyway. It still catches a delay
- * that is long enough to cause an election.
+ * Sampling interval while idle. Other timers wake the process once a second, so this adds no wake-up. It
+ * still catches a delay that is long enough to cause an election.
  */
 const QUIET_SAMPLE_MS = 1_000;
 /**
@@ -38,6 +38,7 @@ export interface LoopMonitorDeps {
 }
 
 interface Stall {
+  /** How long the event loop was blocked. */
   readonly heldMs: number;
   readonly fields: LogFields;
 }
@@ -87,6 +88,7 @@ export class LoopMonitor {
     this.#gc.disconnect();
   }
 
+  /** The mean, p99 and maximum are each the worse of the current and the previous window. */
   health(): LoopHealth {
     const windows =
       this.#previousDelays === null ? [this.#delays] : [this.#delays, this.#previousDelays];

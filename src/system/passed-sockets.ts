@@ -11,6 +11,7 @@ export interface PassedSocket {
   readonly path: string;
 }
 
+/** systemd passes the sockets as consecutive file descriptors, after stdin, stdout and stderr. */
 const FIRST_FD = 3;
 const UNAVAILABLE = 503;
 /** Time to accept all connections that wait, and to answer them. */
@@ -36,8 +37,8 @@ export class PassedSockets {
   }
 
   /**
-   * Answers the requests that wait at these sockets with an error. Without a daemon, they would
-   * wait until somebody closes the sockets.
+   * Answers the waiting requests with an error, for a daemon that ends without having taken the sockets.
+   * systemd keeps the sockets open, so the clients would otherwise hang.
    */
   async refuseAll(message: string): Promise<void> {
     await Promise.all(this.take().map(socket => refuseRequests(socket, message)));

@@ -29,7 +29,7 @@ export const MAX_INPUT_CHARS = 16_384;
 /** How much of the end of the output is searched for the end mark. */
 const TAIL_BYTES = 128;
 
-/** One output stream of a program, up to the line with the end mark. */
+/** One output stream of a program. It ends with a line that has the end mark (see `Shell`). */
 class Output {
   readonly #chunks: Buffer[] = [];
   #tail = "";
@@ -42,7 +42,10 @@ class Output {
     this.#tail = `${this.#tail}${end}`.slice(-TAIL_BYTES);
   }
 
-  /** The rest of the end mark's line; null if that line has not arrived yet. */
+  /**
+   * The text after the end mark on its line: the exit code on stdout, and nothing on stderr. Null if that
+   * line has not arrived yet.
+   */
   endOf(mark: string): string | null {
     const at = this.#tail.lastIndexOf(`\n${mark} `);
     return at >= 0 && this.#tail.endsWith("\n") ? this.#tail.slice(at + mark.length + 2, -1) : null;
@@ -135,6 +138,7 @@ class Shell {
     if (pid === undefined || this.ended || this.#isKilled) return;
     this.#endReason = why;
     this.#isKilled = true;
+    // A negative pid names the process group: the shell and its program.
     process.kill(-pid, "SIGKILL");
   }
 

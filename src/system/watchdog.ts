@@ -16,17 +16,18 @@ const MSG_DONTWAIT = 0x40;
 export interface WatchdogDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Whether the next daemon would wait for the unlock key. */
+  /** Whether a restarted daemon would be locked (autolock), and wait for a user to give the unlock key. */
   readonly locksAtRestart: () => boolean;
 }
 
 /**
- * Makes systemd restart the daemon if its event loop hangs (sd_notify(3)). The daemon enables the
- * watchdog itself, because with `WatchdogSec` in the unit, systemd would keep killing an earlier
- * release, which sends no notifications, after a downgrade.
+ * Makes systemd restart the daemon if its event loop hangs (sd_notify(3)). The daemon enables the watchdog
+ * itself, instead of `WatchdogSec` in the unit. After a downgrade, that setting would make systemd keep
+ * killing the earlier release, which sends no notifications.
  *
- * systemd cannot tell a hanging daemon from a paused machine, and a pause can have any length. So the
- * watchdog is off while a restart would lock the daemon, unless the user has set `WatchdogSec`.
+ * systemd cannot tell a hanging daemon from a paused virtual machine, so it may restart a healthy daemon.
+ * With autolock, that daemon would stay down until a user unlocks it. So the watchdog is off in that case,
+ * unless the user has set `WatchdogSec`.
  */
 export class Watchdog {
   readonly #deps: WatchdogDeps;
@@ -78,6 +79,7 @@ async function notifier(path: string): Promise<(text: string) => number> {
     "long sendto(int, const void *, size_t, int, const void *, uint32_t)",
   );
   const family = new Uint8Array(new Uint16Array([AF_UNIX]).buffer);
+  // struct sockaddr_un. A leading "@" stands for an abstract socket, whose name begins with a zero byte.
   const address = Buffer.concat([family, Buffer.from(path.replace(/^@/, "\0"))]);
   // The socket stays open, so that running out of file descriptors does not look like a hang.
   const fd: number = library.func("int socket(int, int, int)")(

@@ -49,7 +49,10 @@ export interface CaServiceDeps {
   readonly backend: CaBackend;
   /** Signs if the cluster has external CAs for its root. */
   readonly external: ExternalSigner;
-  /** The current time on the slowest clock of the cluster. */
+  /**
+   * The current time on the slowest clock of the cluster. Certificates are backdated by its lag, so that a
+   * node whose clock is behind does not find them "not valid yet".
+   */
   readonly slowestClockMs: () => number;
   readonly clock: Clock;
   readonly rng: Rng;
@@ -137,6 +140,7 @@ export class CaServer {
     const choices = checkNodeChoices(request, role);
     const publicKey = publicKeyOfCsr(request.csrPem);
     const nodeId = nodeIdOfKey(publicKey);
+    // `rootGeneration` counts the rotations of the root. It is read before signing, which may outlast one.
     const csr = { csrPem: request.csrPem, publicKey, clockMs: request.clockMs };
     const rootGeneration = backend.rootGeneration();
     const certPem = await this.#sign(csr, nodeId, role, context.signal);
@@ -181,8 +185,9 @@ export class CaServer {
   }
 
   /**
-   * Signs a certificate. If the cluster has external CAs, only they sign, because the user has
-   * taken the key away from the cluster on purpose.
+   * Signs a certificate, and appends the intermediate certificates that a rotation of the root needs. If
+   * the cluster has external CAs, only they sign, even if it has the root's key too. With neither,
+   * `signNode` throws.
    */
   async #sign(
     csr: {

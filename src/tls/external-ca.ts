@@ -55,7 +55,7 @@ export interface ExternalCaDeps {
   readonly logger: Logger;
 }
 
-/** The client of the cluster's external CAs, which have the root's key if the cluster does not. */
+/** The client of the cluster's external CAs, which hold the root's key and sign on the cluster's behalf. */
 export class ExternalCa implements ExternalSigner {
   readonly #deps: ExternalCaDeps;
 
@@ -75,7 +75,11 @@ export class ExternalCa implements ExternalSigner {
     });
   }
 
-  /** Has the external CA cross-sign the next root: its name and key, signed by the current root. */
+  /**
+   * For a rotation of the root: has the external CA issue a certificate with the name and key of the `next`
+   * root, signed by the current root (`presentPem`). With it, nodes that trust only the current root accept
+   * certificates from the next one.
+   */
   async crossSign(
     next: RootCa,
     presentPem: string,
@@ -119,6 +123,10 @@ export class ExternalCa implements ExternalSigner {
     return (await Promise.all(tries)).includes(true);
   }
 
+  /**
+   * Tries the URLs in order, and returns the first certificate that passes `check`. Throws the last
+   * failure.
+   */
   async #signAtAnyUrl(
     { urls, caPem }: Authorities,
     body: string,

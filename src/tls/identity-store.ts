@@ -34,7 +34,10 @@ interface Loaded {
   readonly validity: Validity;
 }
 
-/** What was read from disk: a usable identity, or credentials whose key is encrypted with an unlock key. */
+/**
+ * What was read from disk. At most one field is set: `loaded` for a usable identity, or `sealed` if the
+ * private key is encrypted with an unlock key (autolock). Neither is set on a node that is in no cluster.
+ */
 interface Stored {
   readonly loaded: Loaded | null;
   readonly sealed: Credentials | null;
@@ -191,7 +194,8 @@ export class IdentityStore implements IdentitySource {
       writeNewPrivateFile(join(path, CA), credentials.caPem),
     ]);
     await syncPrivateDir(path);
-    // These links point through `current`. The directory sync below makes them durable too.
+    // `node.crt` and the others link to `current/…`, so only the move of `current` switches the
+    // credentials.
     await Promise.all(FILES.map(file => this.#link(file, join(CURRENT, file))));
     await this.#link(CURRENT, name);
     await syncPrivateDir(this.#dir);

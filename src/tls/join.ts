@@ -32,7 +32,10 @@ export interface JoinOptions {
    */
   readonly advertiseAddr?: string;
   readonly hostname?: string;
-  /** The certificate is requested only after this promise has resolved. */
+  /**
+   * The caller's own checks, which run while the root is fetched. A request for a certificate adds the node
+   * to the cluster, so it is sent only after this promise has resolved.
+   */
   readonly allowed?: Promise<void>;
   readonly signal: AbortSignal;
 }
@@ -44,12 +47,14 @@ export interface JoinDeps {
 }
 
 /**
- * Gets an identity for this host, without storing it. It fetches the cluster's root, checks it against
- * the token, and sends the token to the leader over a connection that this root verifies. The first
- * connection is reused if the root verifies it.
+ * Gets an identity for this host, without storing it:
+ * 1. It fetches the cluster's root certificate, over a connection that cannot be verified yet.
+ * 2. It checks the root against the digest in the join token.
+ * 3. It sends the token, a secret, to the leader over a connection that this root verifies. That may be the
+ *   first connection (see `FirstPeer`).
  *
- * Throws invalid_argument for a wrong or changed token, failed_precondition if the root does not match
- * the token, and `unavailable` if there is no manager at the address or no leader answers in time.
+ * Throws invalid_argument for a wrong or changed token, failed_precondition if the root does not match the
+ * token, and `unavailable` if there is no manager at the address or no leader answers in time.
  */
 export async function joinRequest(
   options: JoinOptions,
@@ -78,9 +83,10 @@ async function newSigningRequest(): Promise<{ readonly pair: KeyPair; readonly c
 }
 
 /**
- * Verifies, after the fact, the manager on the connection that fetched the cluster's root. That
- * connection may carry the token if the root has signed the manager's certificate directly. During a
- * root rotation there is an intermediate certificate. Such a chain is left to TLS, on a new connection.
+ * Verifies the manager on the connection that fetched the cluster's root, once that root is known. This
+ * saves a second handshake. It accepts only a certificate that the root has signed directly. During a root
+ * rotation there is an intermediate certificate, and the join then opens a new connection, on which TLS
+ * verifies the whole chain.
  */
 class FirstPeer {
   /** The server's certificate from each time that the channel has connected. */

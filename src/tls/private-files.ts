@@ -10,6 +10,7 @@ import { syncDir } from "../system/files/durable.ts";
 
 const DIR_MODE = 0o700;
 const FILE_MODE = 0o600;
+/** The permission bits of the group and of all other users. */
 const OTHERS = 0o077;
 const MODE_BITS = 0o777;
 
@@ -92,8 +93,8 @@ function refused(path: string, why: string): SwarmError {
 }
 
 /**
- * Runs a file operation, and adds the path to its error. Returns null for the errno that the caller
- * expects.
+ * Runs a file operation, and adds the path to its error. If it fails with the errno `missing`, such as
+ * "ENOENT", the result is null instead.
  */
 async function attempt<T>(path: string, run: () => Promise<T>): Promise<T>;
 async function attempt<T>(path: string, run: () => Promise<T>, missing: string): Promise<T | null>;

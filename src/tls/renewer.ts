@@ -20,7 +20,10 @@ const RETRY = { baseMs: 5_000, maxMs: 60_000 };
  * change. The first sleeps are shorter, because clocks are corrected soon after a host has started.
  */
 const SLEEP: BackoffOptions = { baseMs: 60_000, maxMs: 3_600_000 };
-/** Delay after a renewal whose certificate is due at once, because this clock and the leader's differ. */
+/**
+ * If this clock and the leader's differ much, even a new certificate looks due for renewal. The next
+ * renewal then waits this long, so that the node does not renew in a loop.
+ */
 const STILL_DUE_DELAY_MS = 600_000;
 
 export interface RenewedCertificate {
@@ -141,8 +144,8 @@ export class Renewer {
   }
 
   /**
-   * Throws if the new certificate has the old role, as from a manager that is behind. That causes a
-   * retry.
+   * Throws if the new certificate lacks the role that was last reported, for example because the role
+   * changed again during the renewal. `run` then retries after a backoff.
    */
   #checkRole(): void {
     const { role } = this.#deps.store.current();
@@ -160,7 +163,10 @@ export class Renewer {
     return renewAtMs <= nowMs || store.validity().notBeforeMs > nowMs;
   }
 
-  /** Resolves at the planned time, or at once if the certificate has the wrong role or dates. */
+  /**
+   * Resolves when a renewal is needed: at the planned time, or earlier if `renewSoon` was called, the
+   * certificate has the wrong role, or it is not valid yet.
+   */
   async #untilDue(renewAtMs: number, signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#deps;
     for (let sleeps = 0; ; sleeps += 1) {

@@ -39,7 +39,10 @@ import { type RunnerDeps, TaskRunner } from "./task-runner.ts";
 
 /** `leave` waits this long for the first answer of the Engine. */
 const FIRST_LISTING_WAIT_MS = 5_000;
-/** How long `applyAssignments` waits for its save. The next assignments, with routes, queue behind it. */
+/**
+ * How long `applyAssignments` waits for its write to disk. The next assignments wait behind it, and they
+ * may have urgent changes of the overlay networks.
+ */
 const SAVE_WAIT_MS = 1_000;
 
 export interface AgentOptions {
@@ -78,14 +81,15 @@ export class Agent implements AgentPort {
   readonly #audit: ContainerAudit;
   readonly #description: DescriptionCache;
   readonly #runners = new Map<string, TaskRunner>();
-  /** Tasks that were assigned again during their removal. They start when the removal has finished. */
+  /** Tasks that the leader assigned again while this node was removing them. They start after the removal. */
   readonly #reassigned = new Map<string, AssignedTask>();
   /** Runners of new tasks whose records are still being saved. They start after the save. */
   readonly #unsaved = new Set<TaskRunner>();
-  /** Number of saves of assignments that are in progress. */
+  /** Number of running calls of `#saveAndStart`. */
   #saving = 0;
   /** The main tasks and their companions (sidecars), which share a network namespace. */
   readonly #pairs = new TaskPairs(this.#runners);
+  /** Tracks which tasks use each container, and which of them is in charge of it. */
   readonly #shared = new SharedContainers<TaskRunner>();
   readonly #namer: ContainerNamer;
   readonly #runnerDeps: RunnerDeps;
@@ -262,6 +266,7 @@ export class Agent implements AgentPort {
     // A task that has made progress during the save keeps its state.
     if (!isNew(runner.record)) return runner;
     const { assigned, goal, status } = runner.record;
+    // The runner has not started, so it is replaced by one that begins in the state `rejected`.
     this.#delete(assigned.task);
     const err = `this node cannot save the task: ${errorMessage(error)}`;
     const timestampMs = this.#deps.clock.nowMs();
@@ -278,11 +283,15 @@ export class Agent implements AgentPort {
     return refused;
   }
 
+  /** Resolves when the kernel has the routes and rules of all assignments so far. */
   async programmed(): Promise<void> {
     await this.#deps.networks.programmed();
   }
 
-  /** Called when the leader has sent all tasks of this node, so that other containers can be removed. */
+  /**
+   * Called when the leader has sent all tasks of this node. Only from then on is a container without a task
+   * certainly an orphan, which may be removed.
+   */
   #confirmTaskList(): void {
     this.#audit.confirm();
     if (this.#hasListed) this.#group?.start("orphans", signal => this.#audit.tryOnce(signal));
@@ -307,7 +316,10 @@ export class Agent implements AgentPort {
     return [runner];
   }
 
-  /** Triggers a rename if a task adopts a container or has a `container_name`. Others are never renamed. */
+  /**
+   * Makes the namer check the names of containers if one of these tasks may need a rename: an adopted
+   * container still has its predecessor's name, and a `container_name` passes from task to task.
+   */
   #updateNames(records: readonly TaskRecord[]): void {
     const mayNeedName = ({ assigned: { task, containerName } }: TaskRecord): boolean =>
       task.adopts !== undefined || containerName !== undefined;
@@ -485,7 +497,10 @@ export class Agent implements AgentPort {
       throw new SwarmError("unavailable", "the previous task still runs in the container");
   }
 
-  /** Handles a (re)connect to the Engine. Inspects all containers: a listing hides restarts and health. */
+  /**
+   * Handles a (re)connect to the Engine. Events may have been missed, so all containers are inspected
+   * again. The audit's listing is not enough: it shows neither a restart nor a change of health.
+   */
   async #onEngineConnected(signal: AbortSignal): Promise<void> {
     this.#description.expire();
     // Called to refresh the cached description.
@@ -497,7 +512,8 @@ export class Agent implements AgentPort {
   #runnersOf(event: ContainerEvent): readonly TaskRunner[] {
     if (event.kind === "disconnected")
       return [...this.#runners.values()].filter(runner => runner.containerId === event.containerId);
-    // Skip tasks that are only about to adopt the container: they inspect it after the adoption.
+    // `event.taskId` is the creator of the container. Skip tasks that are only about to adopt it: they
+    // inspect it after the adoption.
     return this.#shared.usersOf(event.taskId).filter(({ creatorId }) => creatorId === event.taskId);
   }
 

@@ -32,7 +32,7 @@ export function genericPool(resources: readonly GenericResourceSpec[]): GenericP
   return pool;
 }
 
-/** The resources of one kind that a task needs: a number of any, and these names. */
+/** What a task needs of one kind: the resources in `named`, and `count` further ones, whichever are free. */
 export interface GenericWish {
   readonly count: number;
   readonly named: readonly string[];
@@ -66,8 +66,9 @@ export function hasGeneric(pool: GenericPool, wanted: GenericDemand): boolean {
 }
 
 /**
- * The resources that a task gets. The pool must satisfy the request (hasGeneric). Resources without
- * a requested name are taken in the node's order.
+ * The resources that a task gets from the pool, for which `hasGeneric` must be true. First come those that
+ * it asks for by name. Its `count` is taken from the other names, in the order in which the node lists
+ * them, or from the number if the node declares no names.
  */
 export function claimGeneric(
   pool: GenericPool,

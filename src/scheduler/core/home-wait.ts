@@ -7,7 +7,10 @@ import { type Hold, holdText } from "../../model/volumes/holds.ts";
 import { homesOf, hostOfVolume, isHome, recordOn } from "../../model/volumes/homes.ts";
 import type { DataNeed } from "./data-need.ts";
 
-/** The messages that tell users about a task and the nodes of its volumes. */
+/**
+ * The messages that tell users why a task waits for its volumes, or starts without their data. The "home"
+ * of a volume is the node whose copy is in use. A copy on any other node is "old".
+ */
 
 /** The limit of volume names in a message, because each waiting task stores it. */
 const NAMES_MAX = 10;
@@ -21,6 +24,7 @@ interface Home {
 export function homeWait(view: StateView, task: Task, home: Home, refusal: string): string {
   const { nodeId, volumes } = home;
   const node = view.table("nodes").get(nodeId);
+  // A stateful replica is tied to its node even without volumes, so that it never runs twice.
   const reason =
     volumes.length === 0
       ? `it may still run ${task.serviceName}.${task.slot}`
@@ -67,6 +71,7 @@ export function holdWait(hold: Hold): string {
   return waitReason("hold", { reason: holdText(hold) });
 }
 
+/** Why a task waits whose volumes have their homes on several nodes, so that no node has them all. */
 export function splitWait(view: StateView, homes: DataNeed["homes"]): string {
   const copies = [...homes].flatMap(([nodeId, volumes]) => {
     return volumes.map(name => `${hostOf(view, { nodeId, volumes })}/${name}`);
@@ -78,7 +83,14 @@ export function oldCopyWait(view: StateView, copy: SlotVolume): string {
   return waitReason("oldCopy", { volume: `${hostOfVolume(view, copy)}/${copy.name}` });
 }
 
-/** Tells users which data a task does not get on this node. Null if it gets all of it. */
+/**
+ * Tells users which data a task does not get on this node. Null if it gets all of it. For each volume:
+ * - If the data stays behind on another node, the note names that node, and what the task gets instead.
+ * - If there is no such node but the copy here is old, the note says that.
+ *
+ * Replicas with a copy each (`isSpread`) change nodes in order to spread. They get a note only if the node
+ * of their last run has become unavailable.
+ */
 export function volumeNoteOn(
   view: StateView,
   node: Node,
@@ -88,7 +100,7 @@ export function volumeNoteOn(
   const notes = [...need.kept, ...need.plain].flatMap(name => {
     const here = recordOn(view, node.id, name);
     const isAtHome = here !== undefined && isHome(here);
-    // A home is a node whose copy is in use. `home` is the one whose data the task leaves behind, if any.
+    // `home` is the home whose data the task leaves behind, if any: preferably that of its last run.
     const otherHomes = homesOf(view, name).filter(({ nodeId }) => nodeId !== node.id);
     const ofLastRun = otherHomes.find(({ nodeId }) => nodeId === lastRun?.nodeId);
     const home = ofLastRun ?? (isAtHome || need.isSpread ? undefined : otherHomes[0]);

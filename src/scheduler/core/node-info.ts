@@ -8,9 +8,9 @@ import { consumeGeneric, type GenericPool, genericPool } from "./generic.ts";
 export type Counts = Map<string, number> | null;
 
 /**
- * A node as the scheduler sees it: its declared resources less the reservations of its tasks. A
- * task keeps its reservation from ASSIGNED until its end, whatever its desired state. It counts as
- * a task of its service while it should be alive.
+ * A node as the scheduler sees it: its declared resources less the reservations of its tasks. A task that
+ * was told to stop keeps its resources and ports until it has ended. But it is no longer "wanted", and
+ * leaves the counts `tasks` and `tasksByService` at once.
  */
 export interface NodeInfo {
   node: Node;
@@ -23,7 +23,7 @@ export interface NodeInfo {
   /** Tasks that should be alive. */
   tasks: number;
   tasksByService: Counts;
-  /** Position in the order of ids. The tracker maintains it. */
+  /** The node's position among all nodes, sorted by id. `ClusterTracker` (cluster-info.ts) maintains it. */
   place: number;
 }
 
@@ -66,8 +66,8 @@ export function addClaim(info: NodeInfo, claim: Claim): void {
 }
 
 /**
- * Gives the task's resources back, except generic ones. Nodes with generic resources are read again
- * instead.
+ * Gives the task's resources back, except generic ones, such as GPUs. The caller must restore those, or
+ * read the node from the state again.
  */
 export function removeClaim(info: NodeInfo, claim: Claim): void {
   count(info, claim, -1);

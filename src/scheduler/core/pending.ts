@@ -13,12 +13,15 @@ import { mayHaveLocalVolumes } from "../../model/volumes/slot-volumes.ts";
 import { awaitsScheduler, ServiceQueue } from "./service-queue.ts";
 
 interface Entry {
-  /** Whether the service must be planned: something has changed since its last plan without effect. */
+  /** Whether the service must be planned. Cleared by a plan that finishes and changes nothing. */
   dirty: boolean;
   /** When a delayed explanation may be written; null if there is none. */
   refreshAtMs: number | null;
   readonly queue: ServiceQueue;
-  /** Whether it is a companion. Companions are planned first, before other tasks take their resources. */
+  /**
+   * Whether it is a companion: a sidecar, which can only run on the node of its main task. Companions are
+   * planned first, before other tasks take the resources of that node.
+   */
   readonly isFirst: boolean;
 }
 
@@ -42,8 +45,11 @@ export interface ServiceProgress {
 const PLANS_IN_A_ROW_MAX = 10;
 
 /**
- * An index of the services that may have waiting tasks. It only says where to look: the tasks
- * themselves are always read from the state.
+ * An index of the services that may have waiting tasks. It only says where to look: the tasks themselves
+ * are always read from the state.
+ *
+ * Each waiting task stores an "explanation" of why it has no node. If only the numbers in it change, the
+ * scheduler delays the write, and the service is due again at `refreshAtMs`.
  */
 export class PendingServices {
   readonly #entries = new Map<string, Entry>();
@@ -110,6 +116,8 @@ export class PendingServices {
         this.#mark(after.serviceId, { isFirst: after.mainTaskId !== undefined });
       return true;
     }
+    // A task that frees its resources, or stops counting as a replica on its node, may make room for any
+    // other.
     if (before === null || !occupiesNode(before)) return false;
     const released = after === null || !occupiesNode(after);
     const unwanted =
@@ -197,6 +205,7 @@ function changesAffinity(event: RowEvent): boolean {
     const { before, after } = event;
     return before?.spec !== after?.spec || before?.pendingDelete !== after?.pendingDelete;
   }
+  // The table `access` defines projects, and another service's rule applies only within the same project.
   if (event.table !== "tasks") return event.table === "access";
   const { before, after } = event;
   return after !== null && occupiesNode(after) && (before === null || !occupiesNode(before));

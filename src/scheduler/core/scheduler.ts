@@ -40,8 +40,8 @@ import type { ServiceQueue, VersionQueue } from "./service-queue.ts";
 import { filtersOf, Survey, type TaskGroup } from "./survey.ts";
 
 /**
- * The only key. All services share the nodes' resources, so one plan follows the other: two plans
- * at the same time could use the same resources.
+ * The planner loop plans by key, and the scheduler has only this one. All services share the nodes'
+ * resources, so one plan must follow the other: two at the same time could give out the same resources.
  */
 export const SCHEDULER_KEY = "cluster";
 
@@ -51,8 +51,9 @@ export const SCHEDULER_KEY = "cluster";
 export const CHANGES_PER_PLAN_MAX = 1_000;
 
 /**
- * Limits of examined nodes and tasks in one plan. A task costs a tenth of a node. These limits keep usual
- * plans short, and `PlanContext.isTimeUp` ends the rest.
+ * Limits of "visits" in one plan. A visit is one examination of a node or of a task, and a task takes about
+ * a tenth of the time of a node. These limits keep usual plans short. If a plan is slow anyway,
+ * `PlanContext.isTimeUp` ends it.
  */
 const NODE_VISITS_PER_PLAN_MAX = 10_000;
 const TASK_VISITS_PER_PLAN_MAX = 100_000;
@@ -99,9 +100,10 @@ function limitsOf(limits: PlanLimits, plan: number): PlanLimits {
 }
 
 /**
- * The numbers in an explanation are updated at most this often. The interval grows by this much for every
- * EXPLAIN_REFRESH_TASKS tasks that share the explanation. Otherwise a full cluster with many waiting
- * tasks would write all the time.
+ * A waiting task stores an explanation, such as "insufficient resources on 3 nodes". If only its numbers
+ * change, it is updated at most this often. The interval grows by this much for every EXPLAIN_REFRESH_TASKS
+ * tasks that share the explanation. Otherwise a full cluster with many waiting tasks would write all the
+ * time.
  */
 export const EXPLAIN_REFRESH_MS = 10_000;
 const EXPLAIN_REFRESH_TASKS = 1_000;
@@ -109,7 +111,7 @@ const EXPLAIN_REFRESH_TASKS = 1_000;
 const ASSIGNED_MESSAGE = "scheduler assigned task to node";
 const CONFIRMED_MESSAGE = "scheduler confirmed task can run on preassigned node";
 
-/** Keeps the last survey while it is valid. */
+/** Keeps the last `Survey`, the ranking of the nodes for one group of tasks, while it is valid. */
 class SurveyCache {
   readonly #cluster: ClusterTracker;
   #survey: Survey | null = null;
@@ -140,7 +142,10 @@ class SurveyCache {
 export class Scheduler implements Planner, PlannerCache {
   readonly name = "scheduler";
   readonly caches = [this];
-  /** Each change names the version of its task, and no two changes use the same resources. */
+  /**
+   * The changes of a plan need not be committed together: each expects a certain version of its task, and
+   * no two use the same resources.
+   */
   readonly changesAreIndependent = true;
   readonly #limits: PlanLimits;
   readonly #pairs = new PairDemands();
@@ -191,7 +196,9 @@ export class Scheduler implements Planner, PlannerCache {
     let left = due.length;
     let unfinished = false;
     const coming = failoverTasks(view);
-    // Services that fail over get a separate plan first, in which their room is not held.
+    // When a node is lost, its tasks with a standby move to the node with the copy of their volumes.
+    // `holdRoom` reserves their resources there, so that other tasks do not take them. If such services are
+    // due themselves, this plan is only for them, and reserves nothing.
     const first =
       coming.length === 0 ? [] : due.filter(id => coming.some(task => task.serviceId === id));
     try {
@@ -333,6 +340,8 @@ class Pass {
       this.#planByData(group, spec, [...placeable(bound), ...placeable(free)]);
       return;
     }
+    // Each step may set `#unfinished`, which leaves the rest to the next plan: at a limit, or if a
+    // placement has changed which nodes meet the affinity rules.
     this.#planPreassigned(group, placeable(bound));
     const others =
       reusesContainers && !this.#unfinished ? this.#planByContainer(group, placeable(free)) : free;
@@ -375,8 +384,8 @@ class Pass {
     const changesBefore = this.changes.length;
     const volumes = localMounts(readService(spec), []).length;
     for (const [examined, task] of tasks.entries()) {
-      // Stop at the limit only if most examined tasks have changed. The next plan examines the waiting
-      // tasks again, and must still make progress.
+      // At the limit, stop only if most examined tasks have changed. The next plan starts again with the
+      // tasks that still wait. If those alone used up the limit, it would never reach the tasks after them.
       const changed = this.changes.length - changesBefore;
       this.#unfinished = changed > examined - changed && this.exhausted;
       if (this.#unfinished || this.#changesLeft === 0) return;

@@ -6,8 +6,9 @@ import type { StateView } from "../../model/state/view.ts";
 import { hasFailed } from "./failures.ts";
 
 /**
- * Whether the task waits for the scheduler. A companion first waits for the node of its main task,
- * and a task with local volumes until it is known where they are.
+ * Whether the task waits for the scheduler. Two kinds of pending task do not yet: a companion (a sidecar)
+ * until it gets the node of its main task, and a task whose volumes are still being searched for on the
+ * nodes.
  */
 export function awaitsScheduler(task: Task): boolean {
   if (task.mainTaskId !== undefined && task.nodeId === "") return false;
@@ -29,8 +30,8 @@ function newTasks(): SortedSet<Task> {
 }
 
 /**
- * The waiting and the failed tasks of a service. They are read from the state once, in portions,
- * and then updated with each change.
+ * The waiting tasks of a service, and its failed tasks, which show the nodes to avoid. They are read from
+ * the state once, in portions, and then updated with each change.
  */
 export class ServiceQueue {
   readonly #versions = new Map<number, VersionQueue>();

@@ -12,12 +12,16 @@ import {
 type Item = Candidate & HeapItem;
 
 /**
- * Nodes grouped by the values of the spread preferences, outermost first (SwarmKit's decision
- * tree). A task goes to the branch with the fewest tasks of its service that has room; among equal
- * branches, to the one with the better node. Nodes without the label share the branch of the empty
- * value. The innermost branches, the leaves, contain the nodes.
+ * Nodes grouped by the values of the spread preferences, outermost first (SwarmKit's decision tree). With
+ * the preferences `zone` and `rack`, the root has a branch for each zone, and each of those has a leaf for
+ * each rack, which contains the nodes. Nodes without the label share the branch of the empty value.
+ *
+ * A node "has room" if it can run a further task, and a branch if one of its nodes has. A task goes to the
+ * branch with room that has the fewest tasks of its service; among equal branches, to the one with the
+ * better node.
  */
 export class SpreadTree<T extends Item> implements HeapItem {
+  /** The position in the parent's heap, which the heap maintains. -1 while it is not in the heap. */
   at = -1;
   /** Tasks of the service on all nodes of the branch, including nodes without room. */
   #tasks = 0;
@@ -42,7 +46,7 @@ export class SpreadTree<T extends Item> implements HeapItem {
     return this.#tasks;
   }
 
-  /** The best node of the next branch; undefined if no node has room. */
+  /** The node that gets the next task in this branch; undefined if no node has room. */
   get best(): T | undefined {
     return this.#best;
   }
@@ -96,7 +100,8 @@ export class SpreadTree<T extends Item> implements HeapItem {
   }
 
   /**
-   * The best node by a per-task order. The heaps do not help here, so all nodes of equal branches are read.
+   * The best node for the random strategy, whose order differs for each task. The heaps cannot keep that
+   * order, so this reads all nodes of the branches with the fewest tasks.
    */
   #bestBy(compare: Compare): T | undefined {
     let best = least(this.#candidates.items(), compare);

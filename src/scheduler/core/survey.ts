@@ -17,6 +17,7 @@ import { SpreadTree } from "./spread-tree.ts";
 export interface TaskGroup {
   readonly serviceId: string;
   readonly demand: Demand;
+  /** Nodes to use last, for example because such tasks keep failing there. A higher number is worse. */
   readonly lastResorts: LastResorts;
   /** Sick hosts, which get a task only if no other node fits. */
   readonly avoided: ReadonlySet<string>;
@@ -39,12 +40,15 @@ interface Entry extends Candidate, HeapItem {
 }
 
 /**
- * Which nodes have room for a group of tasks, and in which order. A survey examines nodes in
- * portions and stays valid if it learns of each changed node. So one examination of a node serves
- * many plans.
+ * Which nodes have room for a group of tasks, and in which order. A survey examines nodes in portions and
+ * stays valid if it learns of each changed node. So one examination of a node serves many plans.
  *
- * If tasks go to the node with the fewest tasks, nodes are examined in that order, and only until
- * the best one is certain. Otherwise all nodes are examined, in order of id.
+ * There are three ways to examine the nodes:
+ * - By "level", a node's number of tasks. If tasks go to the node with the fewest tasks, nodes are examined
+ *   from the lowest level up, and only until the best one is certain.
+ * - By id. With any other strategy, or with spread preferences, all nodes are examined.
+ * - A "shortlist" comes before either. If the tasks must run on a node with a certain other service, only
+ *   the nodes of that service can fit. The rest is examined only if none does, to explain the refusal.
  */
 export class Survey {
   readonly group: TaskGroup;
@@ -53,7 +57,7 @@ export class Survey {
   readonly #tree: SpreadTree<Entry>;
   readonly #entries = new Map<string, Entry>();
   readonly #byLevel: boolean;
-  /** A level is a number of tasks. Lower levels are examined, and this one up to the id `#examinedTo`. */
+  /** The progress: lower levels are examined, and this one up to the id `#examinedTo`. */
   #level = 0;
   #examinedTo = "";
   #complete = false;
@@ -72,7 +76,8 @@ export class Survey {
   /** Whether `choose` can answer. */
   get ready(): boolean {
     if (this.#complete || (this.#hasShortlist && this.#tree.best !== undefined)) return true;
-    // The emptiest node so far is certainly the best if nothing counts against it.
+    // No later node can beat the emptiest one so far, unless that has tasks of this service (`own`), misses
+    // a soft affinity rule (`unmet`), or is a node to avoid (`penalty`).
     const best = this.#byLevel ? this.#tree.best : undefined;
     if (best === undefined || best.own > 0 || best.unmet > 0 || best.penalty > 0) return false;
     return this.#hasPassed(best.tasks, best.nodeId);
@@ -187,7 +192,8 @@ export class Survey {
   #add(info: NodeInfo): void {
     const { lastResorts, avoided, demand } = this.group;
     const { node } = info;
-    // A full disk has a penalty of 1, and a healthy host of 0.
+    // The penalty sorts healthy hosts (0) first, then those with a full disk (1), then last resorts, then
+    // sick hosts. Only a node with an old copy of the task's data is worse (rank.ts).
     const byHealth = avoided.has(node.id) ? SICK_RANK : Number(hasCondition(node, "disk-space"));
     const entry: Entry = {
       nodeId: node.id,

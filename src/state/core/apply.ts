@@ -58,8 +58,9 @@ class Draft {
   }
 
   /**
-   * Replaces `before` with `row`, merged with `fields` and given a new version and timestamps. Returns
-   * a refusal, or null on success. The row is copied only once, because this runs very often.
+   * Stores `row`, merged with `fields` and given a new version and timestamps. `before` is the stored row,
+   * if there is one. Returns a refusal, or null on success. `fields` is a separate parameter so that a
+   * patch copies the row only once, because this runs very often.
    */
   write(
     table: TableName,
@@ -139,6 +140,7 @@ function checkVersion(row: RowMeta | undefined, what: string, ifVersion: number)
   return row.version === ifVersion ? null : outOfSequence();
 }
 
+/** Stores a node's report of a task. A late or repeated report is skipped, and is no error. */
 function applyStatus(draft: Draft, id: string, status: TaskStatus): Refusal | null {
   const task = draft.get("tasks", id) as Task | undefined;
   if (task === undefined) return null;
@@ -169,7 +171,10 @@ function applyChange(draft: Draft, change: Change): Refusal | null {
   return null;
 }
 
-/** Adds the features to the cluster's row, which names every feature that was ever stored. */
+/**
+ * Adds the features to the cluster's row. A feature names content of the state that older releases cannot
+ * read. The row lists all that were ever stored, so that a manager that is too old can be refused.
+ */
 function recordFeatures(draft: Draft, state: StateTables, features: readonly string[]): void {
   const [cluster] = state.table("cluster").all();
   const known = cluster?.stateFeatures ?? [];

@@ -10,7 +10,10 @@ import { StateTables, type StateTablesOptions } from "./tables.ts";
 
 /** Encodes the whole state as a Raft snapshot, and decodes it. The format is lines of JSON; see `lines`. */
 
-/** The format of a state without features, which name content that older releases cannot read. */
+/**
+ * The format of a state without "features". A feature is the name of some content that older releases
+ * cannot read.
+ */
 const PLAIN_FORMAT = 1;
 /** The format of a state whose header names its features. Older releases refuse it. */
 const FEATURES_FORMAT = 2;
@@ -43,9 +46,9 @@ function featuresOf({ tables }: StateImage): readonly string[] {
 }
 
 /**
- * Yields the image as lines of JSON: a header, `[table, row]` for each row in order of id, and a
- * trailer with the number of rows, which shows whether the snapshot is complete. A null in between lets
- * the caller yield to the event loop.
+ * Yields the image as lines of JSON: a header, `[table, row]` for each row in order of id, and a trailer
+ * with the number of rows, which shows whether the snapshot is complete. While it sorts a large table, it
+ * yields null now and then, so that the caller can let the event loop run.
  */
 function* lines(image: StateImage): Generator<string | null> {
   let rows = 0;
@@ -105,6 +108,7 @@ export class ImageDecoder {
   readonly #state: StateTables;
   readonly #known: readonly StateFeature[];
   readonly #decoder = new TextDecoder("utf-8", { fatal: true });
+  /** The bytes of the current line, whose newline has not arrived yet. */
   #partial: Uint8Array[] = [];
   #partialBytes = 0;
   #rows = 0;

@@ -44,7 +44,9 @@ export interface IndexRule<Row> {
   keyOf(row: Row): string | null;
 }
 
-/** The rows with one key. */
+/**
+ * The rows that an index has under one key. It is unrelated to the table `bucket`, which is about backups.
+ */
 interface Bucket<Row> {
   readonly ids: SortedSet<string>;
   /**
@@ -179,6 +181,7 @@ export class Table<Row extends RowMeta> implements TableView<Row> {
     return index;
   }
 
+  /** Registers an index, which is told of every later change. The table must still be empty. */
   follow(index: RowIndex<Row>): void {
     this.#indexes.push(index);
   }
@@ -311,8 +314,8 @@ export class StateTables implements StateView {
   /** Raft index of the last applied entry. */
   index = 0;
   /**
-   * The leader's time in the last applied transaction. Membership changes, which have no time, use it
-   * too.
+   * The leader's time in the last applied transaction. A change of the Raft members carries no time, so its
+   * row gets this one.
    */
   nowMs = 0;
   readonly #tables = newTables();
@@ -331,7 +334,7 @@ export class StateTables implements StateView {
   readonly #volumesOfSlot = this.#tables.volumes.addIndex({
     keyOf: row => `${row.serviceName}.${row.slot}`,
   });
-  /** A companion is a service that runs beside a main service. The key is the name of that one. */
+  /** A companion is a sidecar service. The key is the name of the main service beside which it runs. */
   readonly #companions = this.#tables.services.addIndex({
     keyOf: row => (row.pendingDelete ? null : mainNameOf(row.spec.Labels ?? {})),
   });

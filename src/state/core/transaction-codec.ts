@@ -61,9 +61,11 @@ export type DecodedTransaction =
   | { readonly ok: false; readonly message: string };
 
 /**
- * Decodes a transaction. Managers of every release must get the same result, so an entry may use only
- * what all releases understand, plus the features that it names. Throws failed_precondition for a newer
- * format or an unknown feature, because skipping the entry would make the managers' states differ.
+ * Decodes a transaction. Managers of all releases must get the same result, or their states would differ.
+ * - A malformed entry gives `ok: false`, and every manager skips it. So does an entry that uses a feature
+ *   without naming it, because an older manager could not notice that feature.
+ * - A newer format or an unknown feature throws failed_precondition. Newer managers apply such an entry, so
+ *   this one must not skip it.
  */
 export function decodeTransaction(
   bytes: Uint8Array,

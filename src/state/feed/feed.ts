@@ -10,6 +10,9 @@ import { changesOf, snapshotOf } from "./core/changes.ts";
 /**
  * The feed is the stream behind `GET /swarmd/v1/watch`, from which the command line and the web UI follow
  * the cluster (docs/design/feed.md).
+ *
+ * A new reader first gets a snapshot: a `reset` line, a line for each object, and a `ready` line. A reader
+ * that reconnects gets a `resumed` line and the commits that it missed, if they are still kept.
  */
 
 /** Number of recent commits to keep. A reader that missed no more can resume without a snapshot. */
@@ -79,7 +82,8 @@ export class Feed {
     try {
       const isOtherCluster = cluster !== "" && cluster !== this.#cluster;
       const missed = since === null || isOtherCluster ? null : this.#commitsAfter(since);
-      // The reader has the state up to this index, so the watch's commits up to it are skipped.
+      // The watch is opened first, so that no commit is lost. The snapshot or the missed commits bring the
+      // reader up to this index, so the watch's commits up to it are skipped.
       let index = store.view.index;
       if (missed === null) yield* this.#snapshot();
       else yield this.#readyLine("resumed", since ?? 0) + missed.map(this.#textOf).join("");

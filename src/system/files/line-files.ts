@@ -151,6 +151,7 @@ export class LineFiles {
 
   /** Removes files that are too old, and the oldest files until there is room for a new one. */
   async #prune(nowMs: number): Promise<void> {
+    // Count the new file at its full size, then add the others from the newest to the oldest.
     let bytes = this.#options.maxFileBytes;
     for (const { path, size, mtimeMs } of (await this.#files()).toReversed()) {
       bytes += size;
@@ -160,9 +161,10 @@ export class LineFiles {
   }
 
   /**
-   * Yields the values of each file that may have lines since `sinceMs`, oldest file first. Damaged
-   * lines and lines without the prefix are skipped. `until` returns the end of the period as an ISO
-   * time, or null.
+   * Yields the values of each file that may have lines since `sinceMs`, oldest file first. The caller must
+   * filter them by time. Damaged lines, and lines whose JSON text does not start with `prefix`, are
+   * skipped. `until` is asked before each file, and returns the end of the period as an ISO time, or null
+   * for no end.
    */
   async *read(
     sinceMs: number,

@@ -35,7 +35,7 @@ interface Entry {
 
 type ReadEntries = () => Promise<readonly Entry[]>;
 
-/** The function that reads, loaded on first use, and the latest read. */
+/** `reader` calls libuv, and is loaded on first use. `last` is the latest read, for which the next waits. */
 const loaded: { reader?: Promise<ReadEntries>; last?: Promise<unknown> } = {};
 
 export async function readInterfaces(): Promise<HostInterfaces> {
@@ -53,6 +53,7 @@ export async function readInterfaces(): Promise<HostInterfaces> {
 
 async function loadReader(): Promise<ReadEntries> {
   const { default: koffi } = await import("koffi");
+  // koffi calls C functions. Null loads this process itself, which contains libuv. `.async` uses a thread.
   const library = koffi.load(null);
   const sockaddr = koffi.array("uint8_t", SOCKADDR_BYTES);
   const entry = koffi.struct({
@@ -91,6 +92,7 @@ function addressOf({ address, netmask, isInternal }: Entry): InterfaceAddress {
   const mask = netmask.subarray(from, to);
   return {
     address: isIpv4 ? bytes.join(".") : ipv6Text(bytes),
+    // The number of one bits in the mask.
     prefixBits: numberOf(mask).toString(2).replaceAll("0", "").length,
     internal: isInternal !== 0,
   };

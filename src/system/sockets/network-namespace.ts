@@ -10,12 +10,13 @@ import { errorMessage, SwarmError } from "../../base/errors.ts";
 import { groupBy } from "../../base/group-by.ts";
 
 /**
- * Sockets in the network namespaces of containers and overlay networks. The kernel creates a socket in
- * the namespace of the calling thread, and the socket stays there. Node.js cannot change its namespace,
- * so these functions call the C library. A namespace is given by a file, such as /proc/PID/ns/net.
+ * Sockets in the network namespaces of containers and overlay networks. The kernel creates a socket in the
+ * namespace of the calling thread, and the socket stays there. Node.js cannot change its namespace, so
+ * these functions call the C library. A namespace is given by a file, such as /proc/PID/ns/net.
  *
- * /proc/net and the daemon's pid refer to the namespace of the main thread, which briefly enters those
- * of containers. So other programs and threads must use `homeNamespace` and `readHostRoutes`.
+ * The main thread briefly enters a container's namespace for each socket. In that moment, /proc/net and
+ * /proc/PID/ns/net of the daemon show the container's network. So other programs and threads must use
+ * `homeNamespace` and `readHostRoutes` to get the host's.
  */
 
 /** Constants of Linux, which are equal on all processors that swarmd supports. */
@@ -83,7 +84,10 @@ export function homeNamespace(): string {
   return `/proc/${process.pid}/fd/${home()}`;
 }
 
-/** Returns the host's IPv4 routes as in /proc/net/route. Without /proc, the text is empty. */
+/**
+ * Returns the host's IPv4 routes as in /proc/net/route. The file is read by a thread of the pool, which
+ * never leaves the host's namespace. Without /proc, the text is empty.
+ */
 export function readHostRoutes(): Promise<string> {
   return readFile("/proc/thread-self/net/route", "utf8").catch(() => "");
 }
@@ -173,8 +177,8 @@ export async function sendPackets(
 /** A netlink(7) subscription to the kernel's events in one namespace. It keeps the namespace alive. */
 export interface Subscription {
   /**
-   * Returns the first 32 bytes of the next event without waiting; null if there is none. The bytes are
-   * all zero if the kernel has dropped events.
+   * Returns the first 32 bytes of the next event without waiting; null if there is none. The bytes are all
+   * zero if the kernel has dropped events. The next call overwrites the array.
    */
   next(): Uint16Array | null;
   close(): void;

@@ -24,9 +24,9 @@ import { stackOf } from "../../../model/state/stack-names.ts";
 import { isWanted } from "../../../model/state/task-state.ts";
 
 /**
- * The fields of each object in the feed. Every field is named here, so a new field of a row does
- * not appear by accident. Data of secrets, variables, commands, labels, certificates and
- * credentials must never appear.
+ * The fields of each object in the feed, the stream of changes that the command line and the web UI read.
+ * Every field is named here, so a new field of a row does not appear by accident. Data of secrets,
+ * variables, commands, labels, certificates and credentials must never appear.
  */
 
 export interface FeedNode {
@@ -52,7 +52,7 @@ export interface FeedService {
   readonly stack: string;
   /** Present if `swarmd compose` has deployed it. COMPAT(0.3): always absent. */
   readonly isCompose?: true;
-  /** For a companion: the name of its main service. */
+  /** For a companion (a sidecar): the name of the main service beside which it runs. */
   readonly main?: string;
   readonly mode: string;
   /**
@@ -196,8 +196,8 @@ export function feedService(service: Service): FeedService | null {
 }
 
 /**
- * The sites of a service. Its Traefik labels count only if it has no routes of swarmd's own, and has
- * ports for the edge.
+ * The host names and paths that the edge, swarmd's reverse proxy, routes to the service. Its Traefik labels
+ * count only if it has no routes of swarmd's own, and has ports for the edge.
  */
 function servedAt({ spec, endpoint }: Service): readonly string[] {
   const { hostRoutes, traefikRoutes } = readService(spec);
@@ -210,8 +210,8 @@ function feedUpdate(
   service: Service,
   { state, message, startedAtMs, completedAtMs }: UpdateStatus,
 ): FeedUpdate {
-  // While a newer update waits for other services, the status still describes the spec that is running.
-  // `runs` is the version of that spec, or 0 if none is running.
+  // If a newer spec still waits for the services that it depends on, the status describes the previous
+  // update. `startWait.runs` is then the version that is running, or 0 if none is.
   const runningVersion = service.startWait?.runs || Infinity;
   const firstVersion = Math.min(firstVersionOfUpdate(service), runningVersion);
   return { state, message, startedAtMs, completedAtMs, firstVersion };

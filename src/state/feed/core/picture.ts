@@ -1,7 +1,13 @@
 import type { FeedChange } from "./changes.ts";
 import type { FeedObjects, FeedType } from "./objects.ts";
 
-/** The reader's side of the feed, for the command line and the web UI (docs/design/feed.md). */
+/**
+ * The reader's side of the feed, for the command line and the web UI (docs/design/feed.md).
+ *
+ * The feed begins with a snapshot: `reset`, a `put` for each object, and `ready`. A reader that reconnects
+ * and has missed little gets `resumed` instead. Then each commit follows as `put` and `gone` lines, which
+ * all have the Raft index of that commit.
+ */
 
 /** The commit that made a change. The fields are absent in the lines of a snapshot. */
 interface Origin {
@@ -111,6 +117,7 @@ export class Picture {
     const after = line.kind === "put" ? line.object : null;
     if (after === null) table.delete(id);
     else table.set(id, after);
+    // The first line of a new commit shows that the previous commit has arrived completely.
     if (line.index !== undefined && line.index !== this.index) {
       this.since = this.index;
       this.index = line.index;
