@@ -20,7 +20,10 @@ export interface ContainerAuditDeps {
   readonly slots: StepSlots;
   /** By task id. */
   readonly runners: ReadonlyMap<string, TaskRunner>;
-  /** Finds the tasks that use a container, by the id of the task that created it. */
+  /**
+   * Finds the tasks that use a container, by the id of the task that created it. There can be several,
+   * because a task may take over the stopped container of its predecessor.
+   */
   readonly shared: SharedContainers;
   /** Called after each comparison. */
   readonly onCompared: () => void;
@@ -31,7 +34,8 @@ export interface ContainerAuditDeps {
 }
 
 /**
- * Compares the Engine's containers with the node's tasks, and removes containers without a task.
+ * Compares the Engine's containers with the node's tasks. Each task's runner learns the state of its
+ * container, and "orphans", containers of this cluster without a task, are removed.
  */
 export class ContainerAudit {
   readonly #deps: ContainerAuditDeps;
@@ -87,7 +91,7 @@ export class ContainerAudit {
     }
   }
 
-  /** Removes files of ended tasks that a killed daemon left behind. */
+  /** Removes the secrets and configs of ended tasks, which a killed daemon may have left on the host. */
   async #removeFiles(): Promise<void> {
     const { executor, shared, logger } = this.#deps;
     const isUnknown = (taskId: string): boolean => shared.usersOf(taskId).length === 0;
@@ -103,7 +107,8 @@ export class ContainerAudit {
   /** Removes all containers of this cluster on this node. */
   async removeAll(signal: AbortSignal): Promise<void> {
     const left = await this.#deps.executor.list(signal);
-    // A container that is not named like a task may be a user's, with labels inherited from its image.
+    // An image made by `docker commit` of a task keeps the task's labels. So a container that is not named
+    // like a task may be a user's, and stays.
     const own = left.filter(({ hasOtherName }) => !hasOtherName);
     await Promise.all(own.map(container => this.#remove(container, signal)));
   }

@@ -80,7 +80,14 @@ export class EngineOutage {
     this.#outages = [...this.#outages.slice(0, -1), { ...last, backAtMs: nowMs }];
   }
 
-  /** Whether the Engine or the host ended the container. `finishedAtMs` is 0 if it has not ended. */
+  /**
+   * Whether an outage of the Engine or the host ended the container. `finishedAtMs` is 0 if it has not
+   * ended. That is assumed if the container ended:
+   * - before the host booted,
+   * - before the present Engine started,
+   * - with `LOST_EXIT_CODE` around the start of swarmd, or
+   * - during a recorded outage, or just before it.
+   */
   hasInterrupted({
     finishedAtMs,
     exitCode,
@@ -88,10 +95,11 @@ export class EngineOutage {
     if (finishedAtMs === 0) return false;
     const endedMonoMs = this.#clock.monoMs() - (this.#clock.nowMs() - finishedAtMs);
     if (endedMonoMs < this.#bootedAtMonoMs) return true;
-    // With `live-restore`, an outage stops no container. Only those that the Engine reports as lost count.
+    // With `live-restore`, containers outlive the Engine, so the other cases need `LOST_EXIT_CODE` as
+    // proof.
     if (this.#keepsContainers && exitCode !== LOST_EXIT_CODE) return false;
-    // The container ended before this Engine started. Its exit code proves nothing: many programs exit
-    // with 0.
+    // The previous Engine probably stopped it. The exit code cannot tell: many programs exit with 0 on
+    // SIGTERM.
     if (endedMonoMs < this.#engineSinceMonoMs) return true;
     // After a power loss, swarmd starts together with the Engine and so has recorded no outage.
     if (exitCode === LOST_EXIT_CODE && isWithin(this.#startedAtMs, this.#firstAnswerAtMs)) {

@@ -9,7 +9,10 @@ import type { ContainerEvent, Executor, ExecutorEvent } from "./executor.ts";
 
 /** Shorter outages are not mentioned in the tasks' status. */
 export const ENGINE_LOST_REPORT_MS = 10_000;
-/** Interval of `onStillLost`. The first delay lets the leader learn of the outage before any task ends. */
+/**
+ * Interval of `onStillLost`, which may end tasks. The first call comes this long after `onLost`, so that
+ * the leader learns of the outage before any task ends.
+ */
 export const STILL_LOST_EVERY_MS = 5_000;
 /** Delay before processes are checked. A working Engine has reported the container's state by then. */
 const PROCESS_CHECK_MS = 500;
@@ -26,13 +29,16 @@ export interface EngineWatchDeps {
    */
   readonly onConnected: (signal: AbortSignal) => Promise<void>;
   readonly onContainer: (event: ContainerEvent) => void;
-  /** The first attempt to reach the Engine has ended, with or without success. */
+  /** Called after each attempt to reach the Engine and list its containers, whether or not it succeeded. */
   readonly onListed: () => void;
   /** True when the outage is long enough to be mentioned, false when the Engine is back. */
   readonly onLost: (lost: boolean) => void;
   /** Called periodically until the Engine is back. */
   readonly onStillLost: (mayKeepContainers: boolean) => void;
-  /** Called shortly after events, and periodically while the Engine is unreachable. */
+  /**
+   * Checks, without the Engine, whether the processes of tasks still live. Called shortly after events, and
+   * periodically while the Engine is unreachable.
+   */
   readonly checkProcesses: (isEngineAway: boolean) => void;
 }
 
@@ -101,7 +107,10 @@ export class EngineWatch {
     });
   }
 
-  /** Schedules a check of the processes. A stopping Engine still sends events, but answers no requests. */
+  /**
+   * Schedules a check of the processes. An Engine that is shutting down still sends the event that a
+   * container has died, but no longer answers the inspection that would confirm it.
+   */
   #checkSoon(): void {
     this.#checkTimer ??= this.#deps.clock.setTimer("processes", PROCESS_CHECK_MS, () => {
       this.#checkTimer = null;

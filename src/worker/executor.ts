@@ -8,7 +8,10 @@ import type { ContainerView, FoundContainer } from "./core/container-view.ts";
 import type { LogRecord } from "./core/log-frames.ts";
 import type { TaskWork } from "./core/task-work.ts";
 
-/** A task's container, by id if it is known, else by name. */
+/**
+ * A task's container, by id if it is known, else by name. A task may "adopt" the stopped container of its
+ * predecessor, so the task that created a container is not always the one that uses it.
+ */
 export interface ContainerRef {
   /** The task that has created the container. */
   readonly taskId: string;
@@ -82,15 +85,15 @@ export interface Executor {
   create(work: TaskWork, signal: AbortSignal): Promise<CreatedContainer>;
   start(containerId: string, work: TaskWork, signal: AbortSignal): Promise<void>;
   /**
-   * Makes a health check in the container of that process. Rejects with the reason if there is no
-   * good answer in time.
+   * Makes one of swarmd's own checks (`startup`, `ready` or `live`) against the container of that process.
+   * Rejects with the reason if there is no good answer in time.
    */
   ask(pid: number, target: CheckTarget, signal: AbortSignal): Promise<void>;
-  /** Runs the health check of a container once. The Engine does not count the result. */
+  /** Runs Docker's health check of a container once. The Engine does not count the result. */
   passesHealthCheck(containerId: string, signal: AbortSignal): Promise<boolean>;
   /** Runs a hook until it ends. Returns null if it succeeds, and else its exit code and last output. */
   runHook(containerId: string, hook: Hook, signal: AbortSignal): Promise<string | null>;
-  /** Requests a site from a task. Resolves with the answer, or rejects. */
+  /** Sends the task an HTTP request for a site, a host name that the reverse proxy routes to it. */
   requestSite(target: SiteTarget, check: SiteCheck, signal: AbortSignal): Promise<SiteAnswer>;
   /** Whether the container's process has certainly ended. This needs no Engine, and never rejects. */
   hasEnded(pid: number, containerId: string): Promise<boolean>;
@@ -106,8 +109,8 @@ export interface Executor {
   /** Throws `already_exists` if another container has the name. */
   rename(containerId: string, name: string, signal: AbortSignal): Promise<void>;
   /**
-   * Removes the task's files, and a container by force. Anonymous volumes stay if it is damaged, or with
-   * `keepsVolumes`.
+   * Removes the task's secrets and configs, and its container by force. Anonymous volumes stay with
+   * `keepsVolumes`, or if the container is so damaged that the Engine cannot inspect it.
    */
   remove(
     containerId: string,

@@ -15,13 +15,19 @@ export interface TaskRecord {
   readonly stopReason: StopReason | null;
   /** When the container got its stop signal, if it did not end at once. */
   readonly signaledAtMs?: number;
-  /** When the task has started a database on a volume that had none. */
+  /**
+   * When the task started a database server on a volume without a database. A failure soon afterwards may
+   * have left the database half initialized.
+   */
   readonly firstStartAtMs?: number;
   /** Set if the task has the container of its predecessor. */
   readonly adoption?: {
     /** The container's log before this time is not the task's. */
     readonly atMs: number;
-    /** The container's exit time at the adoption. While the Engine still shows it, this task has not run. */
+    /**
+     * When the container last exited before this task took it over. As long as the Engine shows this time,
+     * the exit is the predecessor's, and this task has not run.
+     */
     readonly finishedAtMs: number;
   };
 }
@@ -69,6 +75,7 @@ export class LevelLocalStore implements LocalStore {
   /** Rows to write, the latest of each key; null deletes the row. */
   readonly #pending = new Map<string, string | null>();
   #writing: Promise<void> = Promise.resolve();
+  /** The write that waits for `#writing`, and will take all of `#pending`. Null if none is queued. */
   #next: Promise<void> | null = null;
   /** After a failure of the disk, LevelDB refuses all writes until it is opened again. */
   #mustReopen: boolean;
@@ -79,8 +86,9 @@ export class LevelLocalStore implements LocalStore {
   }
 
   /**
-   * Opens or creates the store. Throws data_loss if it is damaged, and unavailable if it cannot be
-   * used now. On a full disk it can be read, and each write tries to open it.
+   * Opens or creates the store. Throws data_loss if it is damaged, and unavailable if it cannot be used
+   * now. LevelDB cannot open on a full disk. The store is then returned anyway: reads use a temporary copy,
+   * and each write tries to open the database again.
    */
   static async open(dir: string): Promise<LevelLocalStore> {
     const db = new ClassicLevel<string, string>(dir, MEMORY);

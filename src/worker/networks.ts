@@ -15,8 +15,8 @@ export interface NetworkUpdate {
 }
 
 /**
- * The overlay networks of this node, as the worker uses them. It throws the errors of Executor:
- * `unavailable` is tried again, any other rejects the task.
+ * The overlay networks of this node, as the worker uses them. If a method throws `unavailable`, the task's
+ * step is tried again. Any other error rejects the task.
  */
 export interface TaskNetworks {
   /**
@@ -30,7 +30,10 @@ export interface TaskNetworks {
   programmed(): Promise<void>;
   /** Prepares the networks of a task on this node and its Engine. */
   prepare(assigned: AssignedTask, signal: AbortSignal): Promise<PreparedNetworks>;
-  /** False if the daemon was killed before it saved the task's addresses, until managers send them. */
+  /**
+   * Whether this node's network driver knows the task's addresses, without which the container cannot
+   * start. If the daemon was killed before it saved them, this is false until the managers send them again.
+   */
   knowsAddresses(assigned: AssignedTask): boolean;
   /**
    * Called after the container was started and before the task counts as running. It may be called

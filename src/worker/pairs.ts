@@ -26,7 +26,7 @@ export class TaskPairs {
   readonly #partners: ReadonlyMap<string, Partner>;
   /** Ids of companions by main task. */
   readonly #companions = new Map<string, Set<string>>();
-  /** The last state of a main task that its companions know. */
+  /** By main task: its pid and whether it has ended, as last told to its companions. */
   readonly #announced = new Map<string, string>();
   /** Main tasks that will stop when their companions have ended. */
   readonly #stoppingMains = new Map<string, Deferred<void>>();
@@ -48,6 +48,7 @@ export class TaskPairs {
     this.#stoppingMains.delete(id);
     for (const companion of this.#companionsOf(id)) companion.poke();
     const others = this.#companions.get(mainTaskId);
+    // If it was a companion, its main task may have been waiting for it to end.
     others?.delete(id);
     if (others?.size === 0) this.#companions.delete(mainTaskId);
     this.#resolveIfAlone(mainTaskId);
@@ -84,7 +85,7 @@ export class TaskPairs {
     const now = `${pid} ${isTerminal(record.status.state)}`;
     if (this.#announced.get(id) === now) return;
     this.#announced.set(id, now);
-    // A restarted container has another network namespace.
+    // A restarted main task has a new network namespace, so each companion must check whether it is in it.
     for (const companion of this.#companionsOf(id)) companion.invalidate();
   }
 
@@ -98,6 +99,7 @@ export class TaskPairs {
     await withSignal(companionsEnded.promise, signal);
   }
 
+  /** Lets a main task that waits in `endCompanions` continue, once none of its companions runs. */
   #resolveIfAlone(mainTaskId: string): void {
     if (!this.#hasLiveCompanion(mainTaskId)) this.#stoppingMains.get(mainTaskId)?.resolve();
   }

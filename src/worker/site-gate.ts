@@ -61,7 +61,11 @@ export class SiteGate {
     this.#deps = deps;
   }
 
-  /** Starts checking this target. With null, or without checks, checking stops. */
+  /**
+   * Starts requesting the sites from this target, and repeats that until all answer well. A call with the
+   * same arguments changes nothing. With null the requests stop, and the task stays not ready unless
+   * `checks` is empty.
+   */
   follow(target: SiteTarget | null, checks: readonly SiteCheck[]): void {
     if (deepEqual({ target, checks }, this.#asked)) return;
     this.#asked = { target, checks };
@@ -72,7 +76,9 @@ export class SiteGate {
     if (this.#asking !== null) void this.#ask(0, this.#asking.signal);
   }
 
-  /** Adds the gate to the result of the task's other checks. */
+  /**
+   * Returns the result of the task's other checks, changed to not ready while a site has not answered well.
+   */
   applyTo(status: CheckStatus): CheckStatus {
     const hasPassed = this.#asked.checks.length === 0 || this.#result === "passed";
     if (hasPassed || !status.isReady || !status.isLive) return status;

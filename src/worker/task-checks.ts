@@ -29,7 +29,11 @@ export interface TaskChecksDeps {
   readonly rng: Rng;
 }
 
-/** Makes the `startup`, `ready` and `live` checks of one task for as long as its process lives. */
+/**
+ * Makes the checks of one task for as long as its process lives. `startup` runs first, until it has passed.
+ * Then `ready` decides whether the task gets connections, and `live` whether it may keep running. A "tally"
+ * counts the answers of one check, and has its current result.
+ */
 export class TaskChecks {
   readonly #checks: Checks;
   readonly #deps: TaskChecksDeps;
@@ -51,7 +55,8 @@ export class TaskChecks {
   /**
    * Starts checking this process. With 0, checking stops and the last results stay.
    *
-   * @param was - the state of the task before swarmd restarted. It stays until a check fails.
+   * @param was - how far this process had come when checking last stopped, as at a restart of swarmd:
+   * `started` has passed `startup`, and `ready` was also ready. That holds until a check fails.
    */
   follow(pid: number, was: "new" | "started" | "ready" = "new"): void {
     if (pid === this.#pid) return;

@@ -8,7 +8,10 @@ import type { HookKind, Hooks } from "../model/service/options/hooks.ts";
 import type { Executor } from "./executor.ts";
 import { stopGraceMs } from "./graceful-stop.ts";
 
-/** Time-out of `pre_stop`, unless the grace period is longer. Compose has none, but a drain must end. */
+/**
+ * Time-out of `pre_stop`, unless the stop grace period is longer. docker compose has no time-out, but a
+ * hanging hook must not block the drain of a node forever.
+ */
 const PRE_STOP_LIMIT_MS = 10 * MS_PER_MINUTE;
 
 interface HookDeps {
@@ -18,8 +21,9 @@ interface HookDeps {
 }
 
 /**
- * Runs the hooks of one task. A failed hook is reported, and stops no container: it may only have failed
- * because its work was done at an earlier start.
+ * Runs the hooks of one task: the commands `post_start` and `pre_stop` of a compose file, in its container.
+ * A failed hook is reported, and stops no container: it may only have failed because its work was done at
+ * an earlier start.
  */
 export class TaskHooks {
   readonly #hooks: Hooks;
@@ -65,7 +69,7 @@ export class TaskHooks {
     this.#postStart = "done";
   }
 
-  /** A task that has lost its grace period does not wait for `pre_stop` either. */
+  /** Stops waiting for `pre_stop` if the leader has cut the task's stop grace period short. */
   observe({ task }: AssignedTask): void {
     if (task.isGraceOver)
       this.#preStop.abort(new SwarmError("canceled", "the grace period is over"));

@@ -63,8 +63,10 @@ export interface RunnerDeps {
   readonly clock: Clock;
   readonly rng: Rng;
   readonly logger: Logger;
+  /** Limits how many steps of each kind run at once on this node. */
   readonly slots: StepSlots;
   readonly pairs: TaskPairs;
+  /** Tasks that the managers have dropped, but whose containers may still write to their volumes. */
   readonly formerWriters: FormerWriters;
   readonly shared: SharedContainers;
   /** Called after each change of status, because the container may need another name. */
@@ -290,7 +292,9 @@ export class TaskRunner implements Partner {
     if (!isTerminal(this.#record.status.state)) this.invalidate();
   }
 
-  /** Applies the result of a listing; undefined if the container was not in it. */
+  /**
+   * Applies this task's entry in a list of all containers; undefined if its container was not in the list.
+   */
   observe(found: FoundContainer | undefined): void {
     // In these two cases, the listing agrees with what is known.
     if (found === undefined && this.#container?.phase === "absent") return;
@@ -310,8 +314,9 @@ export class TaskRunner implements Partner {
   }
 
   /**
-   * Reports that the process has exited, so that the task gets no more connections. Whether the
-   * task has ended too is decided later. This is not a step, because a step may be waiting for the Engine.
+   * Checks without the Engine whether the process has exited, and reports that, so that the task gets no
+   * more connections. Whether the task has ended too is decided later. This runs outside the loop of steps,
+   * because a step may be waiting for the Engine.
    */
   async checkProcess(isEngineAway: boolean): Promise<void> {
     const { assigned, goal, status } = this.#record;
@@ -328,13 +333,16 @@ export class TaskRunner implements Partner {
     this.report();
   }
 
-  /** Ends the task if it certainly has no process, so that another node can replace it. */
+  /**
+   * While the Engine is lost, ends the task if it certainly has no process, so that another node can
+   * replace it. `mayKeepContainers` says that the Engine may have `live-restore`.
+   */
   async checkWithoutEngine(mayKeepContainers: boolean): Promise<void> {
     const { assigned, goal, status } = this.#record;
     const { state, pid, containerId } = status;
     // With `live-restore`, only the Engine knows whether a task that runs once has succeeded.
     if (mayKeepContainers && pid !== 0 && !isEndingGoal(goal) && runsOnce(assigned)) return;
-    // The Engine may have started the container without answering.
+    // A starting task without a pid may have a process: the Engine may have started it without answering.
     if (isTerminal(state) || (state === "starting" && pid === 0)) return;
     const hasEnded = pid === 0 || (await this.#deps.executor.hasEnded(pid, containerId));
     this.#isDeadWithoutEngine = hasEnded && this.#engineLost && status === this.#record.status;
@@ -391,6 +399,7 @@ export class TaskRunner implements Partner {
         ...(hookFailure !== null && { hookFailure }),
         timestampMs: this.#deps.clock.nowMs(),
       };
+      // A database that fails during its first start may leave its volume half initialized.
       const failedInit =
         stamped.exitCode !== 0 && (await hasFailedInit(this.#record, stamped, this.#deps, signal));
       await this.#save({
@@ -406,6 +415,9 @@ export class TaskRunner implements Partner {
     }
     if (step.kind === "forget") return true;
     if (step.kind === "again") return false;
+    // Each wait ends this call, because the next decision may differ. There are three: for a change, for
+    // the rest of a grace period whose stop signal was already sent, and for the backoff after a failed
+    // step. Only without any of them does the step run.
     const hasBackedOff = this.#hasBackedOff;
     this.#hasBackedOff = false;
     const graceMs = step.kind === "stop" ? this.#stop.leftMs(this.#record) : 0;
@@ -455,7 +467,8 @@ export class TaskRunner implements Partner {
     // The pid is reported only after `post_start`, so a restarted daemon can tell whether the hook has run.
     if (isStopping || isTerminal(status.state)) this.#hooks.abandon();
     else if (container?.phase === "running" && status.pid === 0) this.#hooks.started(container.id);
-    // In swarm mode, a task waits for the Engine's first check.
+    // For a compose service, swarmd runs Docker's health check itself, to learn sooner that it passes.
+    // Other tasks wait for the Engine's first check, as in swarm mode.
     const checksHealthEarly =
       !isStopping && status.state === "starting" && readService(assigned.spec).isCompose;
     if (!checksHealthEarly) this.#health.follow(null);
@@ -578,7 +591,10 @@ export class TaskRunner implements Partner {
     return isLong ? this.#failure?.message || null : null;
   }
 
-  /** Before a stop, waits for open connections to end. Skipped if the task may still get new connections. */
+  /**
+   * Before a stop, waits for open connections to end. That is useful only once other nodes send no new
+   * ones: if the task is to end, or is reported as unhealthy or disconnected.
+   */
   async #drainConnections(signal: AbortSignal): Promise<void> {
     const { networks, clock } = this.#deps;
     const { assigned, goal, stopReason } = this.#record;
@@ -635,6 +651,8 @@ export class TaskRunner implements Partner {
     const { assigned } = this.#record;
     if (await createsDatabase(this.#record, this.#deps, signal))
       await this.#save({ ...this.#record, firstStartAtMs: this.#deps.clock.nowMs() });
+    // False if the daemon was killed before it saved the task's addresses. The start is then likely to
+    // fail.
     const knowsAddresses = networks.knowsAddresses(assigned);
     try {
       await executor.start(this.containerId, this.#deps.workOf(assigned), signal);
@@ -656,7 +674,8 @@ export class TaskRunner implements Partner {
     const isNew = view.phase === "running" && view.pid !== status.pid;
     const isWanted = !isEndingGoal(goal) && !isTerminal(status.state);
     if (isNew && isWanted) await this.#deps.networks.started(assigned);
-    // Keep the flag of a companion that was stopped for its restart, so that the restart is completed.
+    // A companion in an old namespace is stopped and started again. If only the stop has succeeded, the
+    // flag must stay set, or the exit would count as the end of the task.
     if (view.phase !== "exited") this.#hasStaleNetwork = await this.#isInOldNamespace(view, signal);
     this.#container = invalidations === this.#invalidations ? view : null;
   }
@@ -727,6 +746,7 @@ export class TaskRunner implements Partner {
       note = null,
     } = await this.#deps.executor.create(work, signal);
     this.#note = note;
+    // Forget an earlier adoption. `finishedAtMs` is set only if this call has adopted a container.
     const { adoption: _earlier, ...record } = this.#record;
     this.#record = record;
     if (finishedAtMs !== undefined) {

@@ -48,8 +48,9 @@ interface Sample {
 const FRESH_MS = 2_000;
 /** An older sample tells nothing about the load of this moment. */
 const STALE_MS = 30_000;
+/** Without a recent sample, two are taken this far apart. */
 const FIRST_SPAN_MS = 500;
-/** Containers that have not been read by then are left out, because managers wait only 3 s. */
+/** Time limit of one sample. Containers that take longer are left out, because managers wait only 3 s. */
 const SAMPLE_LIMIT_MS = 1_000;
 const READS_AT_ONCE = 8;
 
@@ -68,6 +69,7 @@ export class UsageMeter {
   read(signal: AbortSignal): Promise<NodeUsage> {
     const { clock } = this.#deps;
     if (this.#answer === null || clock.monoMs() >= this.#freshUntilMs) {
+      // While the measurement runs, all callers get its promise.
       this.#freshUntilMs = Number.POSITIVE_INFINITY;
       // The measurement is shared between callers, so no single caller may abort it.
       this.#answer = this.#measure(new AbortController().signal).finally(() => {
@@ -92,7 +94,8 @@ export class UsageMeter {
       tasks: [...now.tasks].map(([taskId, reading]) => ({
         taskId,
         ...load(before.tasks.get(taskId), reading, spanNs),
-        // Use the flag of the earlier sample, because the load covers the whole time since then.
+        // The load covers the time since the earlier sample, so it includes start-up work if the task was
+        // starting then.
         ...((before.tasks.get(taskId) ?? reading).isStarting && { isStarting: true as const }),
       })),
     };
@@ -115,7 +118,9 @@ export class UsageMeter {
     return { atMs, host, tasks };
   }
 
-  /** Reads one container. Null on any error: the host's load matters most when the Engine fails. */
+  /**
+   * Reads one container. Null on any error, so that the host's load is still reported if the Engine fails.
+   */
   async #readContainer(
     taskId: string,
     container: RunningContainer,

@@ -3,7 +3,10 @@ import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { type FailedProbes, PROBED, type ProbedCondition } from "../../model/state/host-faults.ts";
 
-/** Time is counted in ticks, so that a stall of the daemon does not count as a failure of the host. */
+/**
+ * Time is counted in ticks of a timer, not read from the clock. If the daemon itself stalls, only one tick
+ * passes, so that does not count as a failure of the host.
+ */
 const TICK_MS = 5_000;
 /** Interval between probes while they succeed. */
 const INTERVAL_TICKS = 4;
@@ -27,7 +30,10 @@ export interface HostMonitorDeps {
 interface Watch {
   readonly name: ProbedCondition;
   readonly probe: Probe;
-  /** The tick at which the next probe is due. It only advances after a success. */
+  /**
+   * The tick at which the next probe is due. It only advances after a success, so a failed probe is
+   * repeated at every tick, and `TIMEOUT_TICKS` counts from the first attempt.
+   */
   dueAt: number;
   isRunning: boolean;
   /** The error of the last run; null if it succeeded, or if no run has ended yet. */

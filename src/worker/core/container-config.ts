@@ -86,7 +86,10 @@ export interface ContainerNetworks {
   readonly nameservers: readonly string[];
   /** Replace the service's own resolver options; absent: keep them. */
   readonly resolverOptions?: readonly string[];
-  /** Absent: the container is on no network that has a DNS server, such as only on the ingress network. */
+  /**
+   * The settings for a resolv.conf of swarmd's own. Absent if none of the container's networks has a DNS
+   * server, as the ingress network has none.
+   */
   readonly resolver?: ResolverSettings;
   /** None of the networks leads outside. */
   readonly isInternal?: boolean;
@@ -114,7 +117,7 @@ export function containerConfig(
     Image: nameOnNode(work.imageCopy ?? image),
     Labels: labels(work, container),
     ...processConfig(container),
-    // Close the program's stdin when the attached client closes its input.
+    // For a one-off job, close the program's stdin when the attached client closes its input.
     ...(oneOff !== null && container.OpenStdin && { StdinOnce: true }),
     ...(env.length > 0 && { Env: env }),
     ...(hostname !== "" && { Hostname: hostname }),
@@ -277,8 +280,8 @@ function resources({ resources, container }: ServiceSettings): Readonly<Record<s
 }
 
 /**
- * Converts the largest int64 to -1 (unlimited). JavaScript rounds it up to 2^63, which the Engine
- * refuses.
+ * Replaces the largest int64 in a ulimit with -1, which also means unlimited. JavaScript has rounded that
+ * value up to 2^63, which the Engine refuses.
  */
 function engineUlimit<T extends object>(ulimit: T): T {
   const largest = Object.entries(ulimit).filter(([, value]) => value === 2 ** 63);
@@ -373,7 +376,11 @@ function mainContainerOf({ mainContainerId }: TaskWork): string {
   throw new SwarmError("unavailable", "the task whose network it shares does not run");
 }
 
-/** A task that shares no network namespace uses its first overlay network, or a predefined one. */
+/**
+ * The container's `NetworkMode`. A sidecar (`mainTaskId`), or a one-off job that joins a task, uses the
+ * network namespace of that task's container. Any other task uses its first overlay network, or else a
+ * predefined network that its spec names.
+ */
 function networkMode(
   work: TaskWork,
   { endpoints }: ContainerNetworks,

@@ -54,9 +54,9 @@ export interface HostsFileFacts {
 }
 
 /**
- * Builds an /etc/hosts in which the host name has only the first network's address. The Engine's file
- * lists the address of every network, ingress included, in changing order. Null to keep the Engine's
- * file.
+ * Builds an /etc/hosts in which the container's host name has only the address on its service's first
+ * network, as with docker compose. The Engine's file gives it the address of every network, ingress
+ * included, in changing order. Returns null to keep the Engine's file.
  */
 export function hostsFile(
   work: TaskWork,
@@ -65,7 +65,7 @@ export function hostsFile(
   const { task, spec } = work.assigned;
   const address = firstAddress(work.assigned);
   const extra = extraHosts(work);
-  // Only compose tasks have a first address. With a single network, the Engine's file is right.
+  // `address` is null unless the task is from a compose file. With one network, the Engine's file is right.
   if (address === null || task.networks.length === 1) return null;
   if (extra.some(entry => entry.address === HOST_GATEWAY)) return null;
   const { ReadOnly, Sysctls = {} } = readService(spec).container;

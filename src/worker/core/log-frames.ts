@@ -17,7 +17,9 @@ const PART_BYTES = 16 * 1024;
 /** The Engine writes all times with nine decimals, as `2026-01-02T15:04:05.000000000Z`. */
 const STAMP_BYTES = 30;
 const HEADER_BYTES = 8;
-/** By the number in a frame's header. "engine" has the Engine's own errors. */
+/**
+ * By the number in a frame's header. 0 is stdin, which counts as stdout. "engine" has the Engine's errors.
+ */
 const STREAMS = ["stdout", "stdout", "stderr", "engine"] as const;
 /** Begins the Engine's own errors (moby api/server/httputils/write_log_stream.go). */
 const ENGINE_ERROR_TEXT = "Error grabbing logs: ";
@@ -25,10 +27,11 @@ const NEWLINE = 10;
 const SPACE = 32;
 
 /**
- * Cuts the Engine's log stream into messages. A message is a line with its newline, or a part of a
- * long line. Without a TTY each one is in a frame: an 8-byte header (stream, three zeros, length as
- * 32 bits big-endian) and the payload (Docker API, `ContainerAttach`). With a TTY they follow one
- * another without a mark. Expects `timestamps` and `details`.
+ * Cuts the Engine's log stream into messages. A message is a line with its newline, or a part of a long
+ * line. Without a TTY each one is in a frame: an 8-byte header (stream, three zeros, length as 32 bits
+ * big-endian) and the payload (Docker API, `ContainerAttach`). With a TTY they follow one another without a
+ * mark. The log must be requested with the options `timestamps` and `details`, so that each message has the
+ * form `TIMESTAMP ATTRIBUTES DATA`.
  */
 export class LogDecoder {
   readonly #tty: boolean;
@@ -99,7 +102,11 @@ export class LogDecoder {
     });
   }
 
-  /** Cuts off one TTY message: a line, or a full-size part of a line if the next timestamp follows it. */
+  /**
+   * Cuts off one TTY message; null if it is incomplete. Usually it ends with a newline. But the Engine
+   * splits a long line into parts of `PART_BYTES` without one. So if the data has no newline by then
+   * (`partEnd`) and another timestamp follows, the message ends there.
+   */
   #cutTerminal(buffer: Uint8Array): Cut | null {
     const attrsStart = buffer.indexOf(SPACE) + 1;
     const partEnd = buffer.indexOf(SPACE, attrsStart) + 1 + PART_BYTES;

@@ -13,9 +13,11 @@ import { CLIENT_WAIT_MS } from "../../model/state/client-wait.ts";
 import type { CheckStatus } from "./check-tally.ts";
 
 /**
- * Rules about the ports on which a task listens. A task without a check counts as starting until it
- * listens on a port of its service. port-watch.ts polls the ports, and usage-meter.ts marks the load of a
- * starting task.
+ * Rules about the ports on which a task listens. They have two users:
+ * - usage-meter.ts marks the load of a task during its "start-up". For a task without a check, that lasts
+ *   until it listens on a port of its service (`awaitedPorts`).
+ * - port-watch.ts polls the ports. Each poll is a "reading". An update may keep a new task from being ready
+ *   until certain ports are open (`withAwaitedPorts`).
  */
 
 /** The start-up ends after this time anyway: some programs never listen, or hide their sockets. */
@@ -54,8 +56,12 @@ export function portsInTable(protocol: Protocol, table: string): readonly number
 export type PortWaiter = "clients" | "update" | "nobody";
 
 /**
- * Delay until the ports are polled again. It grows with `watchedMs`, the time since polling began, because
- * each poll walks all sockets of the host.
+ * Delay until the ports are polled again. Each poll walks all sockets of the host, so the delay grows with
+ * `watchedMs`, the time since polling began. The first case that applies decides:
+ * - Clients wait, for at most `CLIENT_WAIT_MS`: from 0.1 s to 1 s.
+ * - An update waits, or clients still do: it doubles up to 1 s.
+ * - A declared port is still closed during the start-up: it doubles up to 1 s or 1/30 of `watchedMs`.
+ * - Otherwise it doubles up to 10 minutes.
  */
 export function nextReadingMs(
   spec: ServiceSpec,
@@ -74,7 +80,8 @@ export function nextReadingMs(
   const lacksPort = declaredTcpPorts(service).some(
     range => !listening.some(port => isInRange(port, range)),
   );
-  // Back off slowly: a command waits for a new site's ports, but many programs never open a declared port.
+  // A command that deploys a new site waits for its ports, so they must be noticed soon. But many programs
+  // never open a declared port, so the delay still grows.
   if (lacksPort && awaitsListening(service) && watchedMs < START_UP_MAX_MS)
     return Math.min(doubledMs, Math.max(START_UP_READING_MS, CLOSED_PORT_SHARE * watchedMs));
   return Math.min(doubledMs, LATE_READING_MS);

@@ -76,7 +76,10 @@ export interface MachineInput {
   readonly container: ContainerView | null;
   /** The task's IPv4 address on each of its networks. */
   readonly addresses: readonly string[];
-  /** The result of the checks that labels define, for the running container. */
+  /**
+   * The result of swarmd's own checks, as opposed to Docker's health check in `container.health`. A task
+   * that is not `isReady` gets no connections. One that is not `isLive` is stopped.
+   */
   readonly checks: CheckStatus;
   /** The `post_start` hook is running. Until it ends, the container does not count as started. */
   readonly isInHook?: boolean;
@@ -101,7 +104,9 @@ export interface MachineInput {
   readonly engineLost: boolean;
   /** The Engine is lost, and the task certainly has no process. */
   readonly isDeadWithoutEngine?: boolean;
-  /** The error of the inspection, if the container is damaged (container-damage.ts). */
+  /**
+   * Set if the container is damaged, so that the Engine lists it but cannot inspect it: the Engine's error.
+   */
   readonly damage?: string | undefined;
 }
 
@@ -121,7 +126,16 @@ const LOST_TEXT = "the task's container is gone: it was removed without swarmd";
 const DAMAGED_TEXT = "the task's container was damaged";
 export const DISCONNECTED_TEXT = "the task's container was disconnected from one of its networks";
 
-/** Returns the next step of a task, for every combination of inputs. */
+/**
+ * Returns the next step of a task, for every combination of inputs. The first case that applies decides:
+ * 1. The status must start or stop saying that the Engine is lost.
+ * 2. The task has ended: clean up its container.
+ * 3. The Engine is lost and the task has no process: end the task.
+ * 4. The container is damaged: remove it, and end the task.
+ * 5. The status must stop saying that the container's state is unknown.
+ * 6. The goal is to end: stop the container.
+ * 7. Otherwise the handler of the task's state advances it (`ADVANCE`).
+ */
 export function decide(given: MachineInput): Decision {
   const input = withHealthAsReadiness(given);
   const outage = outageChange(input);
@@ -178,7 +192,8 @@ export function report(input: MachineInput, change: Partial<StatusChange>): Deci
     hasExited,
     ...now
   } = input.status;
-  // `health` and `hasExited` are kept only if the change sets no state.
+  // A change that sets the state, even to the same one, clears `health` and `hasExited`. Any change clears
+  // `isAwaitingSites`, unless it sets that again.
   const kept = change.state === undefined && {
     ...(health && { health }),
     ...(hasExited && { hasExited }),
@@ -231,7 +246,8 @@ function discardDamaged(input: MachineInput, { phase }: ContainerView): Decision
   if (phase === "running") {
     return step(hasStopFailed || failure?.step === "remove" ? "remove" : "stop", input);
   }
-  // `damage` is absent if only the saved `stopReason` tells of it.
+  // After a restart of swarmd, only the saved `stopReason` tells of the damage. `damage` is then absent if
+  // the container is gone or can be inspected again.
   if (damage !== undefined && phase !== "absent") return step("remove", input);
   const err = damage === undefined ? DAMAGED_TEXT : `${DAMAGED_TEXT}: ${damage}`;
   return report(
@@ -273,7 +289,10 @@ function create(input: MachineInput): Decision {
   return step(input.pulled ? "create" : "pull", input);
 }
 
-/** Inspects the container again after a backoff, to poll for a change that needs no action of swarmd. */
+/**
+ * Inspects the container again after a backoff, to poll for a change that needs no action of swarmd. To get
+ * the backoff, it pretends that the last inspection has failed. `lastingError` is shown in the status.
+ */
 function recheck(input: MachineInput, lastingError: string | null = null): Decision {
   const failure = { step: "inspect", kind: "temporary", message: lastingError ?? "" } as const;
   return step("inspect", { ...input, failure, lastingError });
@@ -306,6 +325,7 @@ function whenReady(input: MachineInput): Decision {
   });
 }
 
+/** Starts the container, and reports `running` once its hook has ended and all its checks pass. */
 function start(input: MachineInput): Decision {
   const { container, failure } = input;
   if (container === null) return step("inspect", input);
@@ -332,7 +352,11 @@ function start(input: MachineInput): Decision {
   return input.checks.isReady ? reportRunning(input, container) : awaitReady(input);
 }
 
-/** Waits for the unpause event, then polls: the Engine sends no event for checks that fail afterwards. */
+/**
+ * Handles the health `unsure`: the Engine calls a paused container unhealthy, and keeps that status until
+ * its next good check. This waits for the unpause event and then polls, because the Engine sends no event
+ * if the checks fail from then on.
+ */
 function awaitHealth(input: MachineInput, container: ContainerView): Decision {
   return container.isPaused ? WAIT : recheck(input);
 }
@@ -340,7 +364,8 @@ function awaitHealth(input: MachineInput, container: ContainerView): Decision {
 /** Waits for the task to become ready, and keeps the reason up to date in its status. */
 function awaitReady(input: MachineInput): Decision {
   const err = notReadyText(input);
-  // Unlike a check from a label, Docker's health check has used up its retries when it says "unhealthy".
+  // Docker's health check says "unhealthy" only after all its retries, so that is reported as `health`. A
+  // failing readiness check of swarmd may just mean that the task is still starting.
   const health = input.container?.health === "unhealthy" && { health: "notReady" as const };
   const sites = input.checks.isAwaitingSites && err !== "" && { isAwaitingSites: true as const };
   return input.engineLost || input.status.err === err
@@ -364,6 +389,10 @@ function reportRunning(input: MachineInput, container: ContainerView): Decision 
   });
 }
 
+/**
+ * Watches a running task. While nothing is wrong, it only reports changes of readiness. If the container
+ * must stop, it first reports the task as unhealthy, and stops it at the next decision.
+ */
 function run(input: MachineInput): Decision {
   const { container } = input;
   if (container === null) return step("inspect", input);
@@ -379,7 +408,7 @@ function run(input: MachineInput): Decision {
       ? awaitHealth(input, container)
       : decision;
   }
-  // Report this first, so that other nodes send no more connections. Stop the container afterwards.
+  // The report comes before the stop, so that other nodes send no more connections.
   if (!isReportedUnhealthy && input.stopReason === null) {
     const err = reason === "disconnected" ? DISCONNECTED_TEXT : UNHEALTHY_TEXT;
     return report(input, { err, health: "unhealthy" });

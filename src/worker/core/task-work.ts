@@ -24,7 +24,7 @@ export interface TaskFile {
 
 /** Everything that is needed to create the container of a task. */
 export interface TaskWork {
-  /** The name of a manager's copy of the image, if this node has that instead of the registry's. */
+  /** Managers can store a copy of an image. If this node has only that copy, this is its name. */
   readonly imageCopy?: string;
   readonly assigned: AssignedTask;
   readonly node: NodeFacts;
@@ -76,8 +76,10 @@ export function taskFiles(
 }
 
 /**
- * docker compose copies inline content into the container. Here a secret stays a mount, because it must
- * not reach a disk. So does a config inside another mount, where a copy could overwrite data.
+ * Adapts a file whose content is "inline", written in the compose file itself. docker compose copies such
+ * content into the container, where it is writable. Here only a config is copied. A secret stays a mount,
+ * because it must not reach a disk. So does a config inside another mount, where a copy could overwrite
+ * data.
  */
 function asInline(file: TaskFile, { isCompose, container, mounts }: ServiceSettings): TaskFile {
   if (!isCompose || container.ReadOnly) return file;

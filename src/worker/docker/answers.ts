@@ -96,7 +96,10 @@ const HEALTH: ReadonlyMap<string, ContainerHealth> = new Map([
 /** The Engine's default. */
 const HEALTH_RETRIES = 3;
 
-/** A paused container is "unhealthy" too. That status is certain only after enough failed checks. */
+/**
+ * The Engine also calls a container "unhealthy" during a pause, and until its first good check afterwards.
+ * So that status becomes "unsure" unless the container is not paused and has failed enough checks in a row.
+ */
 function healthOf({ State, Config }: InspectAnswer): ContainerHealth {
   const { Status = "", FailingStreak = Number.POSITIVE_INFINITY } = State.Health ?? {};
   const health = HEALTH.get(Status) ?? "none";
@@ -104,7 +107,7 @@ function healthOf({ State, Config }: InspectAnswer): ContainerHealth {
   return health === "unhealthy" && (State.Status === "paused" || !hasFailed) ? "unsure" : health;
 }
 
-/** Exit codes after SIGTERM and after SIGKILL, which usually come from a stop. */
+/** Exit codes that a requested stop usually causes: a clean exit, SIGTERM (143) and SIGKILL (137). */
 const STOPPED = [0, 143, 137];
 
 /** Describes an ended task from its container alone, because the task's record may be long gone. */
@@ -183,7 +186,8 @@ export function foundContainer({ Id: id, Names, Labels, State }: ListItem): Foun
   // Other entries are links, such as /web/db.
   const name = Names?.find(path => path.lastIndexOf("/") === 0)?.slice(1);
   if (!taskId || !firstName || !name) return null;
-  // A task that adopts the container renames it, but the new name differs only in the task id.
+  // `firstName` is the name at the container's creation. A later task of the same replica may take over the
+  // container and rename it, but the new name differs only in the task id.
   const withoutId = (text: string): string => text.replace(/\.[0-9a-z]{25}$/, ".");
   const isOfTask = withoutId(name) === withoutId(firstName);
   const phase = PHASES.get(State) ?? "exited";

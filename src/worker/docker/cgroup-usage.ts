@@ -31,7 +31,7 @@ export async function readCgroupUsage(
     readers.set(key, read);
     return reading;
   } catch {
-    // A cached reader may be outdated, so try once more without it.
+    // The cached folder may no longer be the container's cgroup, so look it up once more.
     const wasCached = readers.delete(key);
     if (wasCached) return readCgroupUsage(container, root);
     // The container may just have ended. The caller falls back to the Engine.
@@ -46,6 +46,8 @@ async function readerOf(
   const paths = cgroupPaths(await readFile(join(root, `proc/${pid}/cgroup`), "utf8"));
   const folderOf = (controller: string): string => {
     const path = paths.get(controller) ?? "";
+    // Without its id in the path, the cgroup is not the container's own, and would count other processes
+    // too.
     if (!path.includes(containerId)) throw new Error("other containers share this account");
     return join(root, CGROUPS, controller, path);
   };

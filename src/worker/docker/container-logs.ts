@@ -16,8 +16,9 @@ export interface LogSource {
 }
 
 /**
- * Reads the log of a container. The Engine's `tail` counts lines of both streams and then drops the
- * unwanted stream. Here `tail` counts lines of the wanted stream.
+ * Reads the log of a container. The Engine's `tail` counts lines of both stdout and stderr, and then drops
+ * the unwanted stream. Here `tail` counts only lines of the wanted stream. To get that, a first pass finds
+ * the time of the first such line, and the log is then read from that time on.
  */
 export async function* readContainerLogs(
   engine: DockerEngine,
@@ -36,7 +37,10 @@ export async function* readContainerLogs(
   yield* read(engine, source, { ...query, ...since }, signal);
 }
 
-/** The time of the first of the last `tail` lines of the wanted stream; null to read all. */
+/**
+ * The timestamp at which the last `tail` lines of the wanted stream begin; null if there are fewer. It
+ * reads a growing window at the end of the log, until that contains enough of them.
+ */
 async function lastLinesSince(
   engine: DockerEngine,
   source: LogSource,

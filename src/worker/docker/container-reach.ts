@@ -65,9 +65,10 @@ export class ContainerReach {
   }
 
   /**
-   * Prepares a request of `docker cp`, and ignores any other. For a copy, the Engine mounts the
-   * container's secrets and configs, but swarmd has removed those of a stopped task. So they get empty
-   * placeholder files. Throws if the copy would contain a placeholder.
+   * Prepares a request of `docker cp`, and ignores any other. Even for a stopped container, the Engine sets
+   * up all mounts before it copies, and fails if a source is missing. But swarmd removes the secrets and
+   * configs of a stopped task, so they get empty placeholder files. Throws if a copy out of the container
+   * would contain a placeholder.
    */
   async prepareCopy(
     { method, path, query }: Pick<RequestHead, "method" | "path" | "query">,
@@ -112,6 +113,8 @@ export class ContainerReach {
     if (!isList) await this.#checkContainer(head, signal);
     await this.prepareCopy(head, signal);
     const query = isList ? this.#ofTasksOnly(head.query) : head.query;
+    // Only this first request is checked, so the Engine must close the connection instead of taking
+    // another.
     const headers = head.headers.filter(line => !CONNECTION.test(line));
     const upgrade = headers.some(line => UPGRADE.test(line)) ? "Upgrade, " : "";
     const version = await this.#nearestVersion(head.version, signal);
@@ -165,6 +168,7 @@ export class ContainerReach {
 const CONNECTION = /^connection[ \t]*:/i;
 const UPGRADE = /^upgrade[ \t]*:/i;
 
+/** Normalizes a path in the container, and drops the leading slash: "/a/../b" becomes "b". */
 function fromRoot(path: string): string {
   return posix.resolve("/", path).slice(1);
 }

@@ -78,7 +78,9 @@ export class EngineNetworks {
     await this.#remove(engineId, signal);
   }
 
-  /** Removes a network by the Engine's id. Returns false if it has containers. */
+  /**
+   * Removes a network by the Engine's id. Returns false if the Engine refuses, as it does with containers.
+   */
   async #remove(engineId: string, signal: AbortSignal): Promise<boolean> {
     try {
       await this.#engine.docker(signal).getNetwork(engineId).remove();
@@ -168,7 +170,8 @@ export class EngineNetworks {
     } catch (error) {
       if (!isSwarmError(error, "already_exists")) throw error;
     }
-    // Use a qualified name: a user's network has the plain name, or the Engine's own swarm may create it.
+    // Add the id to the name. Either a user's own network has the plain name, or the Engine is still in
+    // swarm mode, which may create a network with that name later.
     return this.#create(network, qualifiedName(network.name, network.id), signal);
   }
 
@@ -191,8 +194,9 @@ export class EngineNetworks {
       Driver: NETWORK_DRIVER,
       EnableIPv6: network.subnets.some(({ subnet }) => familyOf(subnet) === "ipv6"),
       Internal: network.internal,
-      // An Engine that leaves swarm mode disconnects all containers from attachable networks. Local
-      // networks accept standalone containers without this flag.
+      // An Engine that leaves swarm mode disconnects all containers from attachable networks. To the Engine
+      // this is a local network, which accepts standalone containers without the flag. So the user's
+      // setting is kept in a label instead.
       Attachable: false,
       Options: { [NETWORK_OPTION]: network.id },
       Labels: {

@@ -124,7 +124,10 @@ export interface DockerExecutorOptions {
   readonly clusterId: string;
 }
 
-/** Wraps the create and start steps of a task whose volumes have a standby. `names` are those volumes. */
+/**
+ * Wraps the create and start steps of a task whose volumes have a standby, a copy on another node that can
+ * take over. `names` are those volumes.
+ */
 export interface TaskStandbys {
   /** May remove the container, and create it again. */
   create(
@@ -162,7 +165,13 @@ interface NewContainer {
 
 const NO_NETWORKS: PreparedNetworks = { endpoints: [], nameservers: [] };
 
-/** Runs tasks as containers of the local Docker Engine. */
+/**
+ * Runs tasks as containers of the local Docker Engine.
+ *
+ * A task may "adopt" the stopped container of its predecessor instead of creating one. The labels and files
+ * of that container keep the id of its "creator", the first task. "Project files" are the files of a
+ * compose project that the task mounts. "Notes" are warnings for the task's status.
+ */
 export class DockerExecutor implements Executor {
   readonly #clusterId: string;
   readonly #engine: DockerEngine;
@@ -184,7 +193,10 @@ export class DockerExecutor implements Executor {
    * networks.
    */
   readonly #fullyConnected = new Map<string, PreparedNetworks>();
-  /** Whether containers can use all files that swarmd writes (see `separatesFiles`). */
+  /**
+   * Whether containers can use all files that swarmd writes. SELinux, user namespaces or a rootless Engine
+   * may prevent that, and then containers keep the Engine's /etc/hosts and usually its resolv.conf.
+   */
   #sharesFiles = false;
   /** Whether `watch` was called before. On the first call, the cached Engine version is still valid. */
   #hasWatched = false;
@@ -246,7 +258,8 @@ export class DockerExecutor implements Executor {
     const owner = { clusterId: this.#clusterId, taskId: ref.taskId };
     if (answer === null || !belongsTo(answer.Config.Labels, owner)) return ABSENT_CONTAINER;
     const view = containerView(answer);
-    // Write the task's changes back to its volumes before its end is reported, because callers expect them.
+    // The task may have changed its project files. Write them back to their volumes before its end is
+    // reported, because whoever waits for the end expects them there.
     if (view.phase === "exited") await this.#projectFiles?.finish(ref.taskId);
     return view;
   }
@@ -272,7 +285,8 @@ export class DockerExecutor implements Executor {
       imagesOf(service).filter(image => !isNeverPulled(work.assigned.spec, image)),
     );
     const pulls = [...images].map(name => this.#images.pull(name, registryAuth, signal));
-    // Pull other services' images without this service's credentials. A manager has copies of private ones.
+    // `volumeSources` are images of other services whose files fill the task's new volumes. They are pulled
+    // without this service's credentials. A manager has copies of private ones.
     const ofOthers = (work.assigned.task.volumeSources ?? [])
       .filter(({ image }) => !images.has(image) && image.includes("@"))
       .map(({ image }) => this.#images.pull(image, "", signal));
@@ -334,7 +348,11 @@ export class DockerExecutor implements Executor {
     return file === null ? [] : [file];
   }
 
-  /** The task's resolv.conf. Empty if the service mounts its own, or if the Engine's file must be used. */
+  /**
+   * The task's resolv.conf. Empty if the service mounts its own, or if containers may be unable to use
+   * swarmd's files. Some Engines do not forward DNS queries on internal networks (`engineDropsDns`). There
+   * the file is needed in any case.
+   */
   async #resolverFile(
     work: TaskWork,
     { resolver, isInternal = false }: PreparedNetworks,
@@ -419,7 +437,8 @@ export class DockerExecutor implements Executor {
       logLimitBytes,
     );
     const volumeNotes = await this.#volumeNotes(asked, task, signal);
-    // This must follow `#volumeNotes`, because it creates missing volumes and would hide the loss of one.
+    // `prepare` creates missing volumes. So it runs after `#volumeNotes`, which would not notice a lost
+    // one.
     const { body = asked, notes = [] } =
       (await this.#projectFiles?.prepare(work, asked, signal)) ?? {};
     return { body, notes: [...volumeNotes, ...notes] };
@@ -599,7 +618,8 @@ export class DockerExecutor implements Executor {
   }
 
   async kill(containerId: string, signal: AbortSignal): Promise<void> {
-    // A conflict means that the container has already stopped.
+    // Ignore a missing container, and a conflict (`already_exists`), which means that it has already
+    // stopped.
     await orNull(orNull(this.#container(containerId, signal).kill()), "already_exists");
   }
 
@@ -740,7 +760,8 @@ function containerEvent(
   if (action === "disconnect") return { kind: "disconnected", containerId: container };
   if (attributes[CLUSTER_LABEL] !== clusterId) return null;
   if (taskId === undefined) return null;
-  // SIGKILL announces no orderly stop, and the event `die` follows it.
+  // A `kill` event with another signal may begin a `docker stop` or `restart`. One with SIGKILL can be
+  // ignored, because `die` follows at once.
   if (action === "kill" && (signal ?? SIGKILL) === SIGKILL) return null;
   const containerId = actor?.ID ?? "";
   if (action === "kill") return { kind: "stopping", taskId, containerId };

@@ -35,8 +35,8 @@ export class HostRequirements {
   }
 
   /**
-   * Forgets the missing devices that only the Engine can detect: after a restart it may have their
-   * driver.
+   * Forgets missing GPUs and similar devices, which only a failed start reveals. The restarted Engine may
+   * have their driver now, so tasks get another try.
    */
   engineStarted(): void {
     for (const requirement of this.#missing) {
@@ -44,7 +44,7 @@ export class HostRequirements {
     }
   }
 
-  /** Returns the required devices and runtimes that the host still lacks. */
+  /** Checks the remembered requirements again, forgets those that are met now, and returns the rest. */
   async missing(): Promise<readonly string[]> {
     for (const requirement of this.#missing) {
       if (isCheckable(requirement) && (await this.#has(requirement))) {
@@ -54,7 +54,7 @@ export class HostRequirements {
     return [...this.#missing].sort();
   }
 
-  /** Returns the requirements that the host does not meet, after reporting them to the managers. */
+  /** Checks device paths and runtimes, and returns the missing ones after reporting them to the managers. */
   async findMissing(requirements: readonly string[]): Promise<readonly string[]> {
     const missing: string[] = [];
     for (const requirement of requirements.filter(isCheckable)) {

@@ -28,8 +28,12 @@ interface Reply {
 const CLOSED_REPLY: Reply = { status: CLOSED, headers: {} };
 
 /**
- * Requests a site from a task, and rejects if there is no response. It connects from the network's
- * namespace, so that the request reaches the container the same way as a visitor's.
+ * Requests a "site", a host name with an optional path, from a task, and rejects if there is no response.
+ * It connects from the overlay network's namespace, so that the request reaches the container the same way
+ * as one from the reverse proxy.
+ *
+ * Besides HTTP statuses, the result can be `CLOSED` (the program closed the connection without a response),
+ * `PHP_ERROR` (the page shows a PHP error) or `REDIRECT_LOOP`.
  */
 export function requestSite(
   namespacePath: string,
@@ -70,7 +74,8 @@ export async function finalAnswer(
     if (!isOnRoute(check, url)) return { status, location: shownTarget(check, url) };
     asked = { ...check, path: url.pathname + url.search };
     wantsHttp ||= url.protocol === "http:";
-    // The check always claims HTTPS, so a loop through an http: URL may not be a loop for real visitors.
+    // The same path with the same cookies again is a loop. But each request claims to have come by HTTPS,
+    // even after a redirect to an http: URL. So a loop through such a URL may not be one for real visitors.
     if (visited.has(`${asked.path} ${cookie()}`) || visited.size > REDIRECTS_MAX)
       return { status: wantsHttp ? status : REDIRECT_LOOP };
   }
@@ -89,8 +94,8 @@ function redirectTarget(
 }
 
 /**
- * The redirect target for display, without the parts that can hold a token: the password, the query, and
- * the path if it repeats the check's own path.
+ * The redirect target for display, without the parts that can hold a token: the password and the query. The
+ * path is dropped too if it contains the path of the check, which may be secret.
  */
 function shownTarget({ path }: SiteCheck, { protocol, host, pathname }: URL): string {
   const [asked = path] = path.split("?");
@@ -141,6 +146,7 @@ function byHttp1(
   { host, path, protocol }: SiteCheck,
   headers: Headers,
 ): Promise<Reply> {
+  // A reset counts as `CLOSED` only after the TLS handshake. Before it, the program has seen no request.
   let isEstablished = protocol !== "https";
   const createConnection = (): Socket =>
     protocol === "https"

@@ -9,7 +9,7 @@ const DIR_MODE = 0o700;
 
 export interface TaskFileOptions {
   readonly dir: string;
-  /** The folder for tasks with secrets. Absent: `dir` is in memory, and is used for all. */
+  /** A folder in memory, for tasks with secrets. Absent if `dir` is in memory itself, and is used for all. */
   readonly secrets?: Pick<MemoryFolder, "dir" | "ensure">;
 }
 
@@ -50,7 +50,7 @@ export class TaskFileStore {
     return mounts;
   }
 
-  /** Chooses the in-memory folder if the task has any secret, because a config's template may include it. */
+  /** If the task has any secret, all its files go to memory, because a templated config may include it. */
   async #rootFor(files: readonly TaskFile[]): Promise<string> {
     if (this.#secrets === undefined || files.every(({ kind }) => kind === "config"))
       return this.#dir;
@@ -59,8 +59,9 @@ export class TaskFileStore {
   }
 
   /**
-   * Creates an empty file at the path of a removed one, until the next `retain`. Returns whether the path
-   * has such a placeholder. A path that is not of this store has none.
+   * Puts an empty file where one was removed, because `docker cp` fails on a stopped container whose mounts
+   * have no source. The next `retain` removes it. Returns whether the file at the path is empty, and false
+   * for a path outside this store.
    */
   async ensurePlaceholder(hostPath: string): Promise<boolean> {
     const dir = dirname(hostPath);
@@ -90,8 +91,8 @@ async function foldersIn(root: string): Promise<readonly string[]> {
 }
 
 /**
- * Changes the file's owner. Without root, a file for root keeps this user, who is root in a rootless
- * Engine.
+ * Changes the file's owner. If swarmd may not do that and the file is for root, it stays with swarmd's
+ * user: a rootless Engine maps that user to root in the container.
  */
 async function giveTo(path: string, { uid, gid, target }: TaskFile): Promise<void> {
   try {

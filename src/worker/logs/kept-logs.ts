@@ -17,7 +17,10 @@ import {
   totalLimit,
 } from "../core/log-retention.ts";
 
-/** Line counts to try in turn: the Engine's `tail` counts lines, not bytes. The last covers 1 MB. */
+/**
+ * A kept log is limited in bytes, but the Engine's `tail` counts lines. So these numbers of lines are read
+ * in turn, until they fill the limit or the log has no more. The last is enough for 1 MB.
+ */
 const WINDOWS = [2_000, 10_000, 30_000];
 /** The removal of the container waits this long at most. */
 const READ_TIMEOUT_MS = 10_000;
@@ -39,7 +42,10 @@ interface Line {
   readonly atMs: number;
 }
 
-/** Stores the last lines of the logs of removed containers, in the files `TASK.log` and `TASK.json`. */
+/**
+ * Stores the last lines of the logs of removed containers. For each task, `TASK.log` has the lines, and
+ * `TASK.json` describes them.
+ */
 export class KeptLogs {
   readonly #dir: string;
   readonly #deps: KeptLogsDeps;
@@ -53,6 +59,7 @@ export class KeptLogs {
     void this.#enqueue(() => this.#load());
   }
 
+  /** Answers the requests of managers: the list of a service's kept logs, and a page of one log. */
   readonly answers: Answerers<"kept-logs" | "kept-log"> = {
     "kept-logs": async ({ service }) => {
       await this.#work;
@@ -105,10 +112,13 @@ export class KeptLogs {
   async #store(task: EndedTask, lines: readonly Line[]): Promise<void> {
     const data = Buffer.concat(lines.map(({ json }) => json));
     const times = { fromMs: lines[0]?.atMs, untilMs: lines.at(-1)?.atMs };
+    // Validate the description in the same way as when it is loaded.
     const kept = decodeKeptLog({ ...task, ...times, bytes: data.length });
     // Skip a log that is invalid, empty or stored already.
     if (kept === null || data.length === 0 || this.#logs.has(kept.taskId)) return;
     const { taskId, hasFailed } = task;
+    // The first failure of a crash loop most likely shows the cause, so `surplusOf` prefers to keep its
+    // log.
     const isFirstFailure = hasFailed && beginsCrashLoop([...this.#logs.values()], kept);
     const log = { ...kept, hasFailed, isFirstFailure, keptAtMs: this.#deps.clock.nowMs() };
     try {

@@ -12,8 +12,8 @@ import { mergeArrivals, mergeSorted } from "./merge.ts";
 const CONTAINER_POLL_MS = 200;
 
 /**
- * The part of a container's log that belongs to one task. Several tasks can use one container in turn
- * (shared-containers.ts), and each part ends where the next begins.
+ * A "run" is the part of a container's log that belongs to one task. Several tasks can use one container in
+ * turn (shared-containers.ts), and each run ends where the next begins.
  */
 export interface ContainerRun {
   readonly taskId: string;
@@ -76,8 +76,8 @@ function isInOrder(a: LogMessage, b: LogMessage): boolean {
 }
 
 /**
- * Reads the log of a container as far as possible. The reason of an early end goes to `problems`. A
- * follower may never reach the end, so it gets the reason as a line of the log.
+ * Reads the log of a container as far as possible. If it fails, the reason goes to `problems`, which are
+ * reported at the end. With `follow` there may be no end, so the reason becomes a line of the log instead.
  */
 async function* readableLog(
   taskIds: readonly string[],
@@ -123,7 +123,8 @@ async function* containerLog(
   const isAsked = ({ taskId }: ContainerRun): boolean => taskIds.includes(taskId);
   const first = runs.findIndex(isAsked);
   const last = runs.findLastIndex(isAsked);
-  // The oldest known task also gets the lines of earlier tasks that have left the history.
+  // Read from the start of the first requested run. The oldest known run also gets all earlier lines, whose
+  // tasks are no longer known, unless it has started only during this call.
   const startMs = first === 0 && !wasPending ? 0 : (runs[first]?.sinceMs ?? 0);
   const part = { ...options, sinceMs: Math.max(options.sinceMs, startMs) };
   const read = (how: LogReadOptions): AsyncIterable<LogRecord> =>

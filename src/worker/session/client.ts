@@ -11,7 +11,10 @@ import type { LeasedAddress } from "./lease-calls.ts";
 import type { ManagerSessionDeps } from "./manager-session.ts";
 import { ManagerSession } from "./manager-session.ts";
 
-/** Time for a manager's first message, including the handshake. It doubles after each time-out. */
+/**
+ * Time for a manager's first message, its "welcome" or a redirect, including the handshake. It doubles
+ * after each time-out.
+ */
 const WELCOME_TIMEOUT: BackoffOptions = { baseMs: 3_000, maxMs: 12_000 };
 /**
  * Limits of the connections that `dial` makes. Keepalive pings are rare, because heartbeats detect a
@@ -139,7 +142,8 @@ export class SessionClient {
   async run(signal: AbortSignal): Promise<void> {
     const { clock, rng } = this.#deps;
     const backoff = new Backoff(RECONNECT, rng);
-    // Both count since the last open session: direct connections, and managers that were silent.
+    // Since the last open session: `attempt` counts direct connections, and `timeouts` the managers that
+    // did not answer in time.
     let attempt = 0;
     let timeouts = 0;
     while (!signal.aborted) {
@@ -165,7 +169,8 @@ export class SessionClient {
       this.#previousManager = route.addr;
       // Add jitter, because all nodes lose a dead leader at the same moment.
       const jitterMs = randomInt(rng, spreadMs + 1);
-      // Follow the first redirects, and try a relay, without a backoff.
+      // A relay is tried at once, and so is a redirect in the first two attempts. Later redirects wait,
+      // because managers may point at each other during an election.
       const isImmediate = next !== null && (attempt <= 2 || next.via);
       const retryMs = isImmediate ? 0 : backoff.nextMs();
       const waitMs = Math.max(jitterMs, retryMs);
@@ -179,7 +184,10 @@ export class SessionClient {
     if (this.#connectedTo !== null) await this.#session?.describeNow();
   }
 
-  /** Leases an address on an attachable network. Throws `unavailable` without a session. */
+  /**
+   * Gets an address for a standalone container on an attachable network. Throws `unavailable` without a
+   * session.
+   */
   lease(networkRef: string, asked: AskedAddress): Promise<LeasedAddress> {
     return this.#leader().leases.lease(networkRef, asked);
   }
@@ -190,8 +198,10 @@ export class SessionClient {
   }
 
   /**
-   * The next route: a redirect's target, or a relay if that target was silent. Null to try the next
-   * manager.
+   * The route to try after a session has ended:
+   * - After a redirect: directly to the leader that it names.
+   * - If that leader then sends nothing: to it again, relayed by another manager.
+   * - Otherwise null, which means the next manager in the list.
    */
   #routeAfter(route: Route, { redirectedTo, wasHeard }: SessionEnd): Route | null {
     const { addr, via } = route;
@@ -217,6 +227,7 @@ export class SessionClient {
       try {
         await sleep(clock, DIRECT_EVERY_MS, signal);
         await detours?.greet(addr);
+        // End the session as if by a redirect, so that the next one goes directly to the same manager.
         session.redirectedTo = addr;
         return session.end();
       } catch (error) {
@@ -286,8 +297,8 @@ export class SessionClient {
   #nextAddr(attempt: number): string {
     const addrs = this.#deps.managers();
     if (addrs.length === 0) throw new SwarmError("failed_precondition", "no manager is known");
-    // The list starts with the last known leader. After a lost session, try that manager last, and
-    // start at a random other manager, because all nodes lose a dead leader at the same moment.
+    // The list starts with the last known leader. After a lost session, that manager is probably dead, so
+    // it is tried last. All nodes lose it at the same moment, so each starts at a random one of the others.
     const others = addrs.filter(addr => addr !== this.#lostManager);
     if (attempt === 0 && this.#lostManager !== null)
       this.#first = randomInt(this.#deps.rng, Math.max(1, others.length));

@@ -16,6 +16,7 @@ export class LogPublisher {
   readonly #agent: Pick<AgentPort, "readLogs">;
   readonly #client: DispatcherClient;
   readonly #clock: Clock;
+  /** By subscription id: the controller that ends all calls of `#publish` for that subscription. */
   readonly #readers = new Map<string, AbortController>();
 
   constructor(deps: {
@@ -30,7 +31,8 @@ export class LogPublisher {
 
   stop(subscriptionId: string): void {
     this.#readers.get(subscriptionId)?.abort();
-    // Delete the entry here too: with `follow`, it outlives its readers, for tasks that start later.
+    // With `follow`, the entry stays after its logs have ended, for tasks that start later. So delete it
+    // here.
     this.#readers.delete(subscriptionId);
   }
 
@@ -38,7 +40,10 @@ export class LogPublisher {
     for (const reader of this.#readers.values()) reader.abort();
   }
 
-  /** Starts a subscription. If it exists already, only the new tasks of this node are added. */
+  /**
+   * Starts sending the logs of the listed tasks. The leader sends a subscription again when further tasks
+   * come to this node. It then lists only those, and they get a stream of their own.
+   */
   start(subscription: LogSubscription): void {
     const known = this.#readers.get(subscription.id);
     if (known === undefined && this.#readers.size >= MAX_LOG_SUBSCRIPTIONS) {
@@ -62,6 +67,7 @@ export class LogPublisher {
     const ended = new LinkedController(signal);
     const upstream = this.#client.publishLogs(() => ended.abort());
     upstream.on("error", () => ended.abort());
+    // Aborts if the subscription is stopped, or if the stream to the leader ends.
     const both = ended.signal;
     let problem = "";
     try {

@@ -22,11 +22,13 @@ import { SessionTimers } from "./session-timers.ts";
 import type { StatusOutbox } from "./status-outbox.ts";
 import { StatusSender } from "./status-sender.ts";
 
-/** Number of missing heartbeats after which the manager counts as silent. */
+/**
+ * The manager counts as silent after `MAX_SILENT_BEATS` heartbeat intervals without a message. In large
+ * clusters, where heartbeats are rare, that time is cut to `LONG_SILENCE_MS`, but never to fewer than
+ * `MIN_SILENT_BEATS` intervals.
+ */
 const MAX_SILENT_BEATS = 3;
-/** Lower limit of that number. It applies in large clusters, where heartbeats are rare. */
 const MIN_SILENT_BEATS = 2;
-/** Fewer than `MAX_SILENT_BEATS` are awaited if they would take longer than this. */
 const LONG_SILENCE_MS = 8_000;
 const DESCRIBE_EVERY_MS = 20_000;
 const ANSWER_WAIT_MS = 1_000;
@@ -39,7 +41,7 @@ export interface ManagerSessionOptions {
   readonly via?: string | undefined;
   /** This node's cluster address, for display. */
   readonly addr: string;
-  /** Random, the same in all sessions of this process. */
+  /** A random id of this daemon process, by which managers notice two hosts with the same identity. */
   readonly process: string;
   /** Time for the manager's first message. */
   readonly welcomeMs: number;
@@ -55,7 +57,7 @@ export interface ManagerSessionDeps {
   /** Turns a gRPC failure into a SwarmError. */
   readonly toError: (error: unknown) => SwarmError;
   readonly onWelcome: () => void;
-  /** The leader sent the managers' addresses and this node's role. */
+  /** The leader sent the managers' addresses, this node's role, and whether to renew its certificate. */
   readonly onManagers: (addrs: readonly string[], role: NodeRole | null, renew: boolean) => void;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -245,7 +247,8 @@ export class ManagerSession {
     this.#expectWithin(this.#silenceMs);
     this.#statuses.setSpread(spreadMs);
     this.#heartbeats?.cancel();
-    // Aligned heartbeats wake the leader only once. In a large cluster, such a burst would stall it.
+    // A "routine" timer fires on a full second, so the heartbeats of all nodes arrive together and wake the
+    // leader only once. In a large cluster, where `spreadMs` is not 0, such a burst would stall it.
     const timing = spreadMs === 0 && heartbeatMs % MS_PER_S === 0 ? "routine" : "exact";
     this.#heartbeats = this.#timers.every("heartbeat", heartbeatMs, () => this.#beat(), timing);
     if (!isFirst) return;
