@@ -31,7 +31,10 @@ export interface FillManifest {
   readonly data: readonly string[];
   /** Where the volume differs from the image, for users; empty if nowhere. */
   readonly differences: string;
-  /** The untracked paths that the last fill has created, and the version that the volume had before. */
+  /**
+   * The untracked `paths` that the last fill has created, and the version that the volume had before it
+   * (`to`). A rollback to that version removes them again.
+   */
   readonly added?: { readonly to: string; readonly paths: readonly string[] };
 }
 
@@ -45,7 +48,7 @@ export function replacedVolumeOf(volume: string): string {
   return `${volume}.replaced`;
 }
 
-/** Whether the Finder or Windows makes files of this name. They are not content. */
+/** Whether this is a file that macOS or Windows leaves in folders, such as `.DS_Store`. */
 export function isClutter(path: string): boolean {
   return /(?:^|\/)(?:\.DS_Store|\._[^/]*|Thumbs\.db|[dD]esktop\.ini)$|:Zone\.Identifier$/.test(
     path,
@@ -70,7 +73,10 @@ export interface FillTarget {
   readonly ignored?: readonly string[] | undefined;
   /** The folders inside the ignored ones that get all their files. */
   readonly code?: readonly string[] | undefined;
-  /** Whether a rollback asks for this version, rather than a checkout that may just lack some files. */
+  /**
+   * Whether a rollback asks for this version. Only then are untracked files removed that the last fill has
+   * added. In a deployment, the user's checkout may just lack them.
+   */
   readonly isRollback?: boolean | undefined;
 }
 
@@ -152,7 +158,8 @@ export function unaffectedFile(
   path: string,
 ): FileEntry | undefined {
   const [old, next] = [sent.get(path), tree.get(path)];
-  // The entry proves nothing if an interrupted fill may have changed the file, or a checkout is the source.
+  // The manifest may be wrong about the file after an interrupted fill, or if docker compose made the
+  // content.
   if (old?.kind !== "file" || pending.has(path) || image === CHECKED_OUT) return undefined;
   if (next === undefined) {
     const mayRemove = old.isTracked || isClutter(path) || (added && isIn(added.paths, path));
@@ -181,7 +188,13 @@ function removable(
 }
 
 /**
- * Plans the changes that bring a volume to the target version.
+ * Plans the changes that bring a volume to the target version. For each path of the target:
+ * - Data is never overwritten.
+ * - If the volume's entry is still as it was sent (*untouched*), it gets the target's.
+ * - If a container has changed it, it stays. It is listed in `kept` if the project has changed it too.
+ *
+ * A path that the target lacks is removed only if it is untouched, and is tracked, clutter, or was added by
+ * the fill that a rollback undoes. Other untouched files stay, and are listed in `stale`.
  *
  * @param present - the paths of the manifest and of the target that exist, and all other entries of the
  * directories among them.
@@ -190,6 +203,8 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
   const { image } = target;
   // 1. Establish what was sent, and what the volume should get.
   const data = [...new Set([...manifest.data, ...target.data])];
+  // After a migration from docker compose, no fill has sent anything yet, so the tracked files count as
+  // sent.
   const recorded =
     manifest.image === CHECKED_OUT ? trackedPart(present, target.tree) : manifest.sent;
   const sent = sentSoFar({ ...manifest, sent: recorded, data }, present);
@@ -215,6 +230,7 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
   );
   const writes = new Map<string, FileEntry>();
   const kept: string[] = [];
+  // Entries may be written only into these directories: the root, and those that this loop has accepted.
   const writableDirectories = new Set([""]);
   for (const [path, asked] of [...wanted].sort(([a], [b]) => (a < b ? -1 : 1))) {
     const [old, now] = [sent.get(path), present.get(path)];
@@ -227,6 +243,7 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
     const entry = withTraitsOf(old, asked);
     const isCurrent = isSameContent(entry, now);
     const database = databaseOfJournal(path);
+    // The project's journal must not appear beside the volume's database, which it could damage.
     const isJournalOfDatabase = database !== null && present.has(database);
     // A file is in the way of a directory, or the reverse, and could not be removed.
     const isBlocked = now !== undefined && needsRemoval(now, entry) && !removals.has(path);
@@ -291,9 +308,9 @@ function addedBy(
 }
 
 /**
- * Whether an ignored directory has received these untracked entries as ordinary files, and so keeps
- * receiving them. COMPAT(0.5): that release sent such directories each time, and projects deploy build
- * output that way.
+ * Whether earlier fills have written the untracked files of an ignored directory as ordinary files, not as
+ * seeds. Such a directory keeps getting updates. `sent` has those files' entries in the manifest.
+ * COMPAT(0.5): that release sent such directories each time, and projects deploy build output that way.
  */
 export function hasAlwaysFollowed(sent: readonly FileEntry[]): boolean {
   return sent.some(entry => entry.kind === "file") && !sent.some(entry => entry.isSeed);
@@ -363,7 +380,10 @@ function trackedPart(present: FileTree, wanted: FileTree): FileTree {
   return new Map([...present].filter(([path]) => wanted.get(path)?.isTracked));
 }
 
-/** Adds the old entry's traits to the new one, so that a checkout that knows less, as in CI, removes none. */
+/**
+ * Gives the new entry what it lacks of the old one's owner, mode and marks. A deployment from a checkout
+ * that does not know them, such as one without git in CI, then does not remove them.
+ */
 function withTraitsOf(old: FileEntry | undefined, entry: FileEntry): FileEntry {
   if (old?.kind !== entry.kind) return entry;
   const { access, isTracked, isSeed } = old;

@@ -30,7 +30,8 @@ export function affinityNames(spec: ServiceSpec): readonly string[] {
 
 /**
  * The bonds from a service's own labels. A rule that names a companion (a sidecar) applies to its main
- * service, which decides about the node. `written` is a service whose new spec is not in the state yet.
+ * service, because a companion always runs on that service's node. `written` is a service whose new spec is
+ * not in the state yet; it takes the place of the stored one.
  */
 export function ownBonds(
   view: StateView,
@@ -72,8 +73,9 @@ export function bondsOf(view: StateView, service: NamedService): readonly Bond[]
 }
 
 /**
- * Whether both names belong to the same projects. This is checked on use, because a label may name a
- * service that does not exist yet.
+ * Whether both names belong to the same projects, of those in which users have rights. A label of one
+ * project must not restrict where the services of another run. This cannot be checked when the label is
+ * set, because it may name a service that does not exist yet.
  */
 function isSameProject(view: StateView, a: string, b: string): boolean {
   const entries = view.table("access").unordered();
@@ -81,8 +83,9 @@ function isSameProject(view: StateView, a: string, b: string): boolean {
 }
 
 /**
- * Returns a function that gives a node's place: its value of the label `unit`, or its id if there is no
- * unit. Nodes without that label share one place.
+ * Returns a function that gives a node's *place*. Tasks are near each other if their nodes have the same
+ * place. With a `unit` such as `zone`, the place is the value of that node label, and nodes without the
+ * label share one place. With an empty `unit`, each node is a place of its own.
  */
 export function placeReader(unit: string): (node: Node) => string {
   const readLabel = unit === "" ? null : labelReader(`node.labels.${unit}`);

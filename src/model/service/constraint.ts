@@ -14,7 +14,10 @@ export interface Constraint {
 
 const OPERATORS = ["==", "!="] as const;
 const KEY_PATTERN = /^[a-z_][a-z0-9\-_.]+$/i;
-/** Swarm mode accepts these characters too, to reserve operators such as `>` and `~`. */
+/**
+ * The characters that swarm mode accepts in a value. Others, such as `>` and `~`, are reserved for
+ * operators.
+ */
 const VALUE_PATTERN = /^[a-z0-9:\-_ \t\n\f\r.*()?+[\]\\^$|/]+$/i;
 const NODE_LABEL_PREFIX = "node.labels.";
 const ENGINE_LABEL_PREFIX = "engine.labels.";
@@ -60,9 +63,9 @@ export type NodeTest = (node: Node) => boolean;
 const CACHED_FROM = 50;
 
 /**
- * Whether a node satisfies all constraints. Values ignore upper and lower case, keys of labels do
- * not. A missing label or description has the empty value. No node satisfies a constraint with an
- * unknown key, whatever its operator.
+ * Returns a test of whether a node satisfies all constraints. Values are compared ignoring case, but the
+ * keys of labels are not. A missing label or description counts as the empty value. No node satisfies a
+ * constraint with an unknown key, whatever its operator.
  */
 export function compileConstraints(constraints: readonly Constraint[]): NodeTest {
   const tests = constraints.map(compileConstraint);
@@ -88,7 +91,7 @@ export function compileConstraint(constraint: Constraint): NodeTest {
   if (constraint.key.toLowerCase() === "node.ip")
     return compileAddress(constraint.value, wantEqual);
   const wanted = constraint.value.toLowerCase();
-  // After the takeover of a swarm, a constraint may still name the id that the node had there.
+  // After a migration from Docker's swarm mode, a constraint may still name the id that the node had there.
   if (constraint.key.toLowerCase() === "node.id")
     return ({ id, spec }) => [id, spec.Labels?.[FORMER_ID_LABEL]].includes(wanted) === wantEqual;
   const read = readerOf(constraint.key);
@@ -96,7 +99,7 @@ export function compileConstraint(constraint: Constraint): NodeTest {
   return node => (read(node).toLowerCase() === wanted) === wantEqual;
 }
 
-/** Keys for one value of a node. */
+/** The keys that are not labels, each with a function that reads its value from a node. */
 const FIXED_KEYS: ReadonlyMap<string, (node: Node) => string> = new Map([
   ["node.hostname", node => node.description?.hostname ?? ""],
   ["node.role", node => node.certRole],

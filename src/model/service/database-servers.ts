@@ -16,7 +16,10 @@ import { readService, type ServiceSettings } from "./read-service.ts";
 const SERVERS = known("server");
 const LAUNCHERS = known("launcher");
 
-/** What may stand before the program in a command. */
+/**
+ * What may precede the program in a command: `sh -c`, `exec`, `VAR=value`, an entrypoint script, `gosu
+ * USER`.
+ */
 const WRAPPERS =
   /^(?:(?:\S*sh -\w*c|exec|then|else|env|\w+=\S*|\S*entrypoint\S*|(?:gosu|su-exec) \S+)\s+)*/;
 
@@ -71,8 +74,9 @@ function contains(directory: string, path: string): boolean {
 }
 
 /**
- * The database server that the service runs. Its command decides, or its image if the command has no
- * program.
+ * The database server that the service runs; undefined if none is recognized. If the service's command
+ * names a program, that decides: `pg_dump` in the image `postgres` is no server. Otherwise the image
+ * decides.
  */
 function serverOf(service: ServiceSettings): DatabaseServer | undefined {
   const command = commandOf(service);
@@ -119,7 +123,10 @@ function chosenDirectory(
   return [byFlag, byVariable].find(path => path?.startsWith("/"));
 }
 
-/** The server's directory if the service has mounts, and none of them contains it. */
+/**
+ * The data directory that the service's command or a variable chooses, if the service has mounts but none
+ * of them contains it. The database then ends up in the container, and not in a volume.
+ */
 export function unmountedDirectory(spec: ServiceSpec): string | undefined {
   if (!hasMounts(spec)) return undefined;
   const service = readService(spec);
@@ -172,7 +179,11 @@ export interface InitDirectory {
   readonly marker: string;
 }
 
-/** Null unless the compose service runs a database with init scripts, on a volume with a fixed name. */
+/**
+ * Where a compose service creates its database at the first start. If an init script fails then, the next
+ * start would skip the scripts and run on a half-created database. Null unless the database has init
+ * scripts, and is in a volume with a fixed name.
+ */
 export function initDirectoryOf(spec: ServiceSpec): InitDirectory | null {
   // Skips the second volume of MongoDB's image, which only a sharded cluster uses.
   const directories = databaseDirectories(spec);

@@ -26,7 +26,7 @@ import { completePort, isHostPort, type ServicePort } from "./service-port.ts";
 
 export type ModeKind = "replicated" | "global" | "replicated-job" | "global-job";
 
-/** A network of a service, by id, or by name for those of the Engine. */
+/** A network of a service. `Target` is its id, or the name of one of the Engine's own, such as `host`. */
 type ServiceNetwork = Required<NetworkAttachmentConfig>;
 
 interface PlacementSettings {
@@ -102,7 +102,7 @@ export interface DockerSettings {
   readonly mounts: readonly Mount[];
   readonly secrets: readonly SecretReference[];
   readonly configs: readonly ConfigReference[];
-  /** The driver and its options; empty for those of the Engine. */
+  /** The log driver and its options. If empty, the Engine's defaults apply. */
   readonly logDriver: Driver;
   /** Settings that only the Engine reads, as the client sent them. */
   readonly container: ContainerSpec;
@@ -149,7 +149,10 @@ function restartOf(policy: RestartPolicy): DockerRestart {
   };
 }
 
-/** A monitor period that does not exceed the delay becomes the delay plus this (SwarmKit updater.go). */
+/**
+ * If an update's monitor period is not longer than its delay, it becomes the delay plus this time, as in
+ * swarm mode (SwarmKit updater.go).
+ */
 const MONITOR_AFTER_DELAY_MS = 1000;
 
 function updateOf(config: UpdateConfig): DockerUpdate {

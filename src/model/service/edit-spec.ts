@@ -17,7 +17,10 @@ import { PUBLISH_ADDRESS_LABEL } from "./options/publish-address.ts";
 import { CANARY_LABEL } from "./options/update-canary.ts";
 import { readService } from "./read-service.ts";
 
-/** Changes of a spec. Each function returns a new one, and keeps everything else as it was sent. */
+/**
+ * Functions that edit the spec of a service. Each returns a new spec, and keeps everything else as the
+ * client sent it. A parameter `present` is the spec that the service has now.
+ */
 
 function withTask<S extends ServiceSpec>(spec: S, fields: TaskSpec): S {
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ...fields } };
@@ -129,8 +132,9 @@ export const IMAGE_NOTE = "com.docker.stack.image";
 const OPERATIONAL_LABELS: readonly string[] = [IMAGE_NOTE, CANARY_LABEL, STOPPED_LABEL];
 
 /**
- * Returns `spec` with those fields of `next` that the role `operate` may change: the image, the number of
- * replicas, forced restarts, whether the service is stopped, and the canary phase of updates.
+ * Returns `spec` with those fields of `next` that a user with the role `operate` may change: the image, the
+ * number of replicas, forced restarts, whether the service is stopped, and the canary label, which makes an
+ * update try one task first. If the result differs from `next`, the update needs a greater role.
  */
 export function withOperationalFieldsOf(spec: ServiceSpec, next: ServiceSpec): ServiceSpec {
   const labels = [
@@ -165,7 +169,7 @@ export function withLogDriver(spec: ServiceSpec, LogDriver: Driver): ServiceSpec
   return spec.TaskTemplate?.LogDriver === undefined ? withTask(spec, { LogDriver }) : spec;
 }
 
-/** Replaces the name of each network. */
+/** Replaces the `Target` of each network, its name or id, with the result of `resolve`. */
 export function withTargets<S extends ServiceSpec>(
   spec: S,
   resolve: (target: string) => string,
@@ -202,8 +206,9 @@ export function authOf(spec: ServiceSpec): string {
 }
 
 /**
- * Gives an earlier spec the registry credentials of a current spec, because tokens expire. Only a spec
- * that uses the same registries qualifies, so that no other registry gets the token.
+ * Gives an earlier spec, as in a rollback, the registry credentials of one of the `present` specs, because
+ * its own may have expired. That spec must use all registries of the earlier one, so that no token goes to
+ * a registry for which it was not meant.
  */
 export function withNewestAuth<S extends ServiceSpec>(
   earlier: S,
@@ -260,7 +265,10 @@ export function withLabel<S extends ServiceSpec>(
   return { ...spec, Labels: value === undefined ? labels : { ...labels, [key]: value } };
 }
 
-/** Replaces each secret or config that is gone with the one that `present` mounts at the same path. */
+/**
+ * For a rollback to a spec whose secrets or configs are gone: replaces each of those with the one that
+ * `present` mounts at the same path.
+ */
 export function withSuccessors<S extends ServiceSpec>(
   spec: S,
   present: ServiceSpec,

@@ -51,13 +51,16 @@ const CONFINED_TYPES: ReadonlySet<string> = new Set([
 ]);
 
 const WEB_PORTS: readonly number[] = [80, 443];
-/** Lower ports are reserved for programs of the host itself, such as its ssh server. */
+/** Lower ports, except 80 and 443, are reserved for programs of the host itself, such as its ssh server. */
 const FIRST_FREE_PORT = 1_024;
 
 /** The Engine's networks that reach beyond the service. `bridge` has the host's other containers. */
 const HOST_NETWORKS: readonly string[] = ["host", "bridge"];
 
-/** Mount options that expose a host directory. mount(2) obeys them for every type of file system. */
+/**
+ * Mount options that expose a host directory. mount(2) ignores the type with these, so even a volume with
+ * `type=nfs` would be a bind mount.
+ */
 const MOUNTS_A_FOLDER = /(?:^|,)\s*(?:r?bind|move|remount)\s*(?:,|$)/i;
 
 /** Options of log drivers that can name a socket or a file of the host. */

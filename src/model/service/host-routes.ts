@@ -13,7 +13,11 @@ import { addressesAt } from "./options/publish-address.ts";
 import { TRAEFIK_RULES } from "./options/traefik-labels.ts";
 import { readService } from "./read-service.ts";
 
-/** Decides which service gets the requests to each host name and path of the edge (the reverse proxy). */
+/**
+ * Decides which service gets the requests to each host name and path of the *edge*, the reverse proxy. A
+ * host name with an optional path is a *site*, and a *route* leads a site to a port of a service. Here,
+ * `host` always means such a name, and never a server of the cluster.
+ */
 
 /** Requests to a name and path go to a port of a service's containers. */
 export interface EdgeRoute extends HostRoute, HostGuard {
@@ -24,19 +28,23 @@ export interface EdgeRoute extends HostRoute, HostGuard {
 
 const NONE: readonly EdgeRoute[] = [];
 const OWN_ROUTES = new WeakMap<ServiceSpec, readonly EdgeRoute[]>();
-/** The refusal of a Traefik route with an allow-list or redirect, until the cluster enables those rules. */
+/**
+ * Why a Traefik route with an allow-list or a redirect is not served. An earlier release served no such
+ * route, and an upgrade must not change that until a user enables these rules (`TRAEFIK_RULES`).
+ */
 const NEW_RULES =
   "its middlewares count after you run swarmd update --foreign-labels again, on upgraded managers";
 
 /**
- * Reads the routes of services from swarmd's labels, and from those of Traefik if the cluster
- * understands them and Traefik does not run in it.
+ * Reads the routes of services from swarmd's labels. A service without those may have labels for Traefik,
+ * which count if the cluster is set to read them (`--foreign-labels`) and Traefik itself does not run in
+ * it.
  */
 export class HostRoutes {
   readonly #view: StateView;
   /** Caches each spec's routes by host name, because `at` is called once for each of its names. */
   readonly #byHost = new Map<ServiceSpec, ReadonlyMap<string, readonly EdgeRoute[]>>();
-  /** Whether labels of Traefik count. Null until a service has some. */
+  /** Whether labels of Traefik count. Null until it is first needed. */
   #usesTraefik: boolean | null = null;
 
   constructor(view: StateView) {
@@ -172,7 +180,10 @@ export function mostSpecific<Route extends Pick<HostRoute, "path">>(
   return above.sort((a, b) => b.path.length - a.path.length)[0];
 }
 
-/** The host names whose certificates swarmd orders. Wildcards are left out: they need a DNS challenge. */
+/**
+ * The host names whose certificates swarmd orders. Wildcards are left out, because an authority issues
+ * those only after a DNS challenge, which swarmd cannot answer.
+ */
 export function wantedNames(view: StateView): ReadonlySet<string> {
   if (frontOf(view).noCertificates) return new Set();
   const services = [...view.table("services").all()].filter(({ pendingDelete }) => !pendingDelete);

@@ -50,16 +50,20 @@ function namedHost(spec: ServiceSpec | undefined): string | null {
   return hasSeveral ? null : (hosts.at(-1) ?? null);
 }
 
-/** The only host on which a service of a compose project can run. Null for other services. */
+/**
+ * The host to which a constraint ties a compose service. Null without such a constraint, and for global
+ * services and the jobs of `compose run` (`oneOff`).
+ */
 export function tiedHost(spec: ServiceSpec | undefined): string | null {
   const { isCompose, isGlobal, oneOff } = readService(spec);
   return isCompose && !isGlobal && oneOff === null ? namedHost(spec) : null;
 }
 
 /**
- * Constrains earlier specs to the hosts to which their services have moved since, because the earlier
- * host has an old copy of their paths. Tied services without a path move too, because they may have to
- * run beside the others.
+ * For a rollback: gives the earlier specs the constraints of their services' newest versions, if those have
+ * moved to another host. For example, release 3 ran on host a and release 4 on host b. A rollback to 3 then
+ * stays on b, because the mounted paths on a are outdated. A service that is tied to a host without
+ * mounting a path is treated alike, because it may have to run beside the others.
  *
  * @param history - the services of the project at several times, the newest first.
  */

@@ -23,9 +23,10 @@ export function keepsContainers(spec: ServiceSpec | undefined): boolean {
 }
 
 /**
- * A restart, which keeps the containers, raises `ForceUpdate` by this step. A forced update, which
- * replaces them, raises it by 1. Clients and earlier managers see an ordinary update in both cases. But if
- * the values of two specs differ by a multiple of this step, only restarts lie between them.
+ * `compose restart` must keep the containers, and a forced update must replace them, but both can only
+ * raise the spec's counter `ForceUpdate`. So a restart raises it by this step, and a forced update by 1. If
+ * the counters of two specs differ by a multiple of this step, only restarts lie between them. Clients and
+ * earlier managers see an ordinary update in both cases.
  */
 const RESTART_STEP = 1_000_000;
 
@@ -41,7 +42,10 @@ export function restarted<S extends ServiceSpec>(spec: S): S {
 /** Caches the specs that `sameContainers` compares, so that `sameTasks` can cache its results for them. */
 const WITH_FORCE_UPDATE_OF = new WeakMap<ServiceSpec, WeakMap<ServiceSpec, ServiceSpec>>();
 
-/** Whether a task of one spec can run in a container of the other. `slot` is as in `sameTasks`. */
+/**
+ * Whether a task of one spec can run in a container of the other. The replica's `slot` matters, because
+ * scaling up from one replica renames anonymous volumes in a way that changes nothing in slot 1.
+ */
 export function sameContainers(
   a: ServiceSpec | undefined,
   b: ServiceSpec | undefined,
@@ -72,7 +76,10 @@ export type Replica = Pick<Task, "serviceId" | "slot" | "nodeId" | "specVersion"
 
 const inSlot = lookupBy(({ slot }: Task) => slot);
 
-/** The tasks of the replica, the oldest first. Replicas of a global service have no numbers. */
+/**
+ * The tasks of the replica, the oldest first. A global service's replica has slot 0, and is found by its
+ * node.
+ */
 export function tasksOfReplica(
   view: StateView,
   { serviceId, slot, nodeId }: Replica,
@@ -85,8 +92,9 @@ export function tasksOfReplica(
 }
 
 /**
- * The task whose container the replica would reuse; that task may still run. Null if the replica needs
- * a new container on any host.
+ * The *holder*: the task whose container the replica would reuse. It is the newest started task with a
+ * matching container, unless a task of another version has replaced it since. It may still run. Null if the
+ * replica needs a new container.
  */
 export function containerHolder(view: StateView, replica: Replica): Task | null {
   const spec = specOfTask(view, replica)?.spec;

@@ -2,10 +2,15 @@
  * A table of everything that swarmd knows about particular programs, mostly databases. Each field of
  * `KnownProgram` is a heuristic, and its comment says what swarmd concludes from it. Some conclusions are
  * stored in specs, so a change of the table can change deployed projects.
+ *
+ * A path that "is not sent" is left out when `swarmd compose` sends a project's files to the cluster,
+ * because it holds data. A *start-first* update starts the new task before it stops the old one;
+ * *stop-first* is the reverse.
  */
 
 /** How to recognise a database server, and where it keeps its data. */
 export interface DatabaseServer {
+  /** The file name of the server's executable. */
   readonly program: RegExp;
   /** The last part of the names of images that run it by default. */
   readonly image: RegExp;
@@ -28,17 +33,22 @@ export interface FileSignature {
 export interface KnownProgram {
   readonly name: string;
   /**
-   * If set, a second server on the same data is refused, and handovers and rollbacks treat it as a
-   * database.
+   * If set, a second server on the same data is refused, and the service counts as a database when it is
+   * rolled back, or when its volume passes to another service.
    */
   readonly server?: DatabaseServer;
-  /** An image with this command runs a server, and not a tool. */
+  /**
+   * A script that starts a server. An image with this command is a database, not a tool based on its image.
+   */
   readonly launcher?: RegExp;
   /** The port of a database. `up` and `status` warn if it is public. */
   readonly port?: number;
   /** A directory with this entry belongs to a database server, and is not sent with a project. */
   readonly marker?: string;
-  /** Its images run init scripts unless `marker` exists, so a failed first start fails the release. */
+  /**
+   * Its images run init scripts only while `marker` does not exist. After a failed first start, the next
+   * one would run on a half-created database, so that failure fails the release.
+   */
   readonly hasInitScripts?: true;
   /** A directory with all these entries is an embedded database, and is not sent. */
   readonly storeEntries?: readonly RegExp[];
@@ -51,8 +61,8 @@ export interface KnownProgram {
   /** The suffixes that the program's journal files add to the name of their database. */
   readonly journals?: readonly string[];
   /**
-   * Updates of the web server's stock images are start-first, even with writable mounts, unless a mount
-   * holds the PID file.
+   * A service with writable mounts is normally updated stop-first. With this web server's stock image it is
+   * updated start-first anyway, unless a mount holds the PID file, which both tasks would then share.
    */
   readonly webServer?: {
     readonly image: RegExp;

@@ -6,7 +6,8 @@ import type { LabelRow } from "./options/option.ts";
 
 /**
  * Validates the `swarmd.*` labels of a service. Their rules come from the options in
- * options/all-options.ts.
+ * options/all-options.ts. A *rule* covers one label. A *family* covers labels with a part that the user
+ * chooses, such as `swarmd.network.NETWORK.ipv4`.
  */
 
 /** The prefix of all labels that swarmd reads. */
@@ -44,8 +45,8 @@ export function validateServiceLabels(labels: Labels | undefined): void {
 }
 
 /**
- * Refuses options that the service cannot have. Checks them in reverse order, so that the companion
- * option, which excludes most others, gives its error first.
+ * Refuses options that do not fit the rest of the service. They are checked in reverse order, so that
+ * `swarmd.with`, which is late in the list and excludes most other options, gives its error first.
  */
 export function validateOptions(spec: ServiceSpec): void {
   const docker = readDockerSettings(spec);

@@ -47,7 +47,7 @@ interface LocalVolumes {
  * both.
  */
 const LOCAL_VOLUMES = new WeakMap<MountSettings, Map<string, LocalVolumes>>();
-/** Limits the cached names of one service. Only templates that read the node can exceed it. */
+/** Limits the cached names of one service whose templates read the node, and so differ for each node. */
 const KNOWN_NAMES_MAX = 100_000;
 
 function localVolumes(
@@ -100,8 +100,8 @@ const ANY_NODE = { id: "node", hostname: "node", os: "linux", architecture: "x86
 
 /**
  * The names of the local volumes that a task at this place would mount. Without a task id, names that
- * depend on it are left out. Equal arguments return the same array, so that `isIn` can cache its
- * lookups.
+ * depend on it are left out. Equal arguments return the very same array, because callers build lookup sets
+ * (`isIn`) that are cached for each array.
  */
 export function volumeNames(
   service: MountSettings,
@@ -159,7 +159,10 @@ export function sharedVolume(service: MountSettings): string | null {
   return firstVolumeWhere(service, { slot: "1" }, { slot: "2" }, "match");
 }
 
-/** The first local volume whose names at the two places match, or differ. Any service id will do. */
+/**
+ * Expands the volumes' names for two sample tasks, `a` and `b`, and returns the template of the first
+ * volume whose two names match, or differ. The service id is a dummy, because it is the same for both.
+ */
 function firstVolumeWhere(
   service: MountSettings,
   a: VolumePlace,

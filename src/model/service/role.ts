@@ -30,8 +30,8 @@ type Named = Pick<Service, "id" | "spec">;
  */
 const STEP_MS = 10 * MS_PER_MINUTE;
 /**
- * An exit with 0 after this time is unexpected. A worker opens no port, so only its run time tells it
- * from a step.
+ * A task that exits with 0 after this time was not a step. A worker opens no port, so only its run time
+ * tells it from a step.
  */
 const LONGEST_STEP_MS = 180 * MS_PER_MINUTE;
 
@@ -61,18 +61,20 @@ export function runsContinuously(spec: ServiceSpec | undefined): boolean {
 /** Whether the last task has exited with 0, and is not meant to start again. */
 function hasFinished(view: StateView, { id, spec }: Named): boolean {
   const { isCompose, startsFirst } = readService(spec);
-  // With any other lifetime, a task that exits with 0 is followed by another.
+  // `once` means that a task that exits with 0 is not followed by another.
   if (lifetimeOf(spec) !== "once") return false;
-  // With start-first, an earlier task may still serve. In a compose project, `lifetimeOf` has already
-  // excluded the servers among such services.
+  // With the update order start-first, an earlier task may still serve although the last one has ended.
+  // That does not matter in a compose project, where a server with this order never has the lifetime
+  // `once`.
   if (startsFirst && !isCompose) return false;
   const [last] = view.tasksOfService(id).toSorted((a, b) => b.createdAtMs - a.createdAtMs);
   return last?.status.state === "complete" && !isUnexpectedExit(view, last);
 }
 
 /**
- * Whether a task that exited with 0 was a server or worker rather than a step. A stopped database exits
- * with 0 too, but unlike a long step, it has had clients.
+ * Whether a task that exited with 0 was a server or worker rather than a step, and nothing restarts it. A
+ * stopped database exits with 0 too. The task counts as no step if it ran for `STEP_MS` and has had
+ * clients, or if it ran for `LONGEST_STEP_MS`.
  */
 export function isUnexpectedExit(view: StateView, task: Task): boolean {
   if (task.status.state !== "complete" || ranMs(task) < STEP_MS) return false;

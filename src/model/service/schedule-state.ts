@@ -18,8 +18,9 @@ function openFrom(nowMs: number): Pick<ScheduleState, "open"> {
 }
 
 /**
- * Returns the state of the schedule for a service with this spec; null without a schedule. If the
- * service ran without one before, its tasks become the first run.
+ * Returns the state of the schedule for a service that gets this spec; null without a schedule. `service`
+ * is its row before the change, or null if it is new. If it had no schedule, its tasks count as the first
+ * run.
  */
 export function nextScheduleState(
   view: StateView,
@@ -89,8 +90,8 @@ export function nextDue({ open }: ScheduleState, times: DueTimes, nowMs: number)
 const OPEN_SPANS_MAX = 8;
 
 /**
- * Removes a due time from the open spans. Earlier due times stay open: if the leader's clock was
- * ahead, they are still to come.
+ * Marks a due time as handled, by splitting its open span there. Earlier due times stay open. For example,
+ * if the leader's clock jumps a day ahead and is then corrected, the runs of that day must still happen.
  */
 function withoutDueTime(
   { open }: ScheduleState,

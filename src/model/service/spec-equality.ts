@@ -115,7 +115,7 @@ function containerFields(spec: ServiceSpec): object {
     Networks,
     EndpointSpec,
     Labels: taskLabels(Labels),
-    // A first host name needs the ingress network, which the running task may lack.
+    // When a service gets its first `swarmd.host`, its tasks must be replaced to join the ingress network.
     isOnIngress: readService(spec).usesIngress,
   };
 }
@@ -154,7 +154,7 @@ export function sameAddresses(a: ServiceSpec, b: ServiceSpec): boolean {
   );
 }
 
-/** Whether only the older field outside the task template has other networks. */
+/** Whether an update changes the deprecated `Networks` of the spec, but not `TaskTemplate.Networks`. */
 export function changesOldNetworks(a: ServiceSpec, b: ServiceSpec): boolean {
   const isSame = (value: unknown, other: unknown): boolean =>
     JSON.stringify(value ?? []) === JSON.stringify(other ?? []);

@@ -17,7 +17,11 @@ import { shownTarget } from "../state/predefined-networks.ts";
 import { SERVICE_DEFAULTS } from "./defaults.ts";
 import { withPlainImageName } from "./edit-spec.ts";
 
-/** Converts stored specs to the JSON that Docker's API returns, with the same fields present and absent. */
+/**
+ * Converts stored specs to the JSON that Docker's API returns, with the same fields present and absent.
+ * Each `…Dto` function builds one part of that JSON. A *shape* describes the Go type of a part
+ * (api/shape.ts).
+ */
 
 /** A client's object as Docker would return it, without the fields that Go leaves out. */
 export function asGoJson(shape: Shape | undefined, value: unknown): unknown {
@@ -171,7 +175,7 @@ export function portDto(port: PortConfig): object {
   };
 }
 
-/** The spec with the defaults of fields that the user left out (`insertDefaults`). */
+/** The spec with the defaults of fields that the user left out, for the query parameter `insertDefaults`. */
 export function withDefaults(spec: ServiceSpec): ServiceSpec {
   const template = spec.TaskTemplate ?? {};
   const container = template.ContainerSpec;

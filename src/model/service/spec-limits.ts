@@ -23,8 +23,8 @@ interface ListLimit {
 }
 
 /**
- * Limits placement preferences. Each subdivides the groups of the one before, so more would have no
- * effect.
+ * Limits placement preferences. Each subdivides the groups of nodes that the one before has made, so after
+ * this many, more would have no effect.
  */
 export const PREFERENCES_MAX = 10;
 const DEPENDENCIES_MAX = 100;
@@ -95,14 +95,17 @@ const LIMITS: readonly ListLimit[] = [
 interface TotalLimit {
   readonly unit: string;
   readonly max: number;
-  /** The amount per replica that is allowed whatever the total. */
+  /**
+   * Up to this amount per replica, the limit does not apply, so ordinary services can have any number of
+   * replicas.
+   */
   readonly alwaysAllowed: number;
   readonly perReplica: (spec: ServiceSpec) => number;
 }
 
 const TOTAL_LIMITS: readonly TotalLimit[] = [
   {
-    // Each volume has a row, and an entry in its task.
+    // Each volume of each replica takes a row in the state, and an entry in its task.
     unit: "local volumes",
     max: 20_000,
     alwaysAllowed: 0,

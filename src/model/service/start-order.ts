@@ -40,8 +40,8 @@ export function findDependency<S extends Named>(
 }
 
 /**
- * The names of the services after which this one starts. A companion starts after its main service,
- * even without a label.
+ * The names of the services after which this one starts. A companion (a sidecar) starts after its main
+ * service, even without `swarmd.after`.
  */
 export function startsAfter(spec: ServiceSpec): readonly string[] {
   const { main, startsAfter: dependencies } = readService(spec);
@@ -61,7 +61,10 @@ export function cycleThrough(
     name === service.spec.Name
       ? service
       : (view.serviceByName(name) ?? view.departingServices(name)[0]);
-  /** For each service found: the one that starts after it. */
+  /**
+   * For each service that the search has reached: the one that depends on it, and through which it was
+   * found.
+   */
   const foundFrom = new Map<Named, Named>();
   const unvisited = [service];
   for (let other = unvisited.pop(); other !== undefined; other = unvisited.pop()) {
@@ -111,7 +114,10 @@ export function allDependencies(view: StateView, service: Named): readonly Found
   return dependenciesThrough(view, service, () => true);
 }
 
-/** The services that should run before this one starts: its dependencies, and those of its jobs. */
+/**
+ * The long-running services that should run before this one starts: its dependencies, and those of the jobs
+ * among them. If `web` waits for the job `migrate`, and that waits for `db`, the result is `db`.
+ */
 export function startDependencies(view: StateView, service: Named): readonly FoundDependency[] {
   const isJob = ({ spec }: Named): boolean => readService(spec).isJob;
   return dependenciesThrough(view, service, isJob).filter(
@@ -156,7 +162,10 @@ export const CONDITION_TEXTS: Readonly<Record<StartCondition, string>> = {
   completed: "to complete",
 };
 
-/** Whether the task has reached `healthy`, or for other conditions, whether its process has started. */
+/**
+ * For the condition `healthy`, whether the task serves. For the others, only whether its process has
+ * started.
+ */
 export function reaches(view: StateView, task: Task, condition: StartCondition): boolean {
   if (condition === "healthy") return isServing(view, task);
   return task.status.pid > 0 || task.runningSinceMs > 0 || task.status.state === "complete";

@@ -12,8 +12,11 @@ import { sameService } from "./spec-equality.ts";
 
 /**
  * Stops and starts a service by editing its spec, for `swarmd compose stop` and `start`. A stopped service
- * has `STOPPED_LABEL` with its former number of replicas. This label, like the traces of `restart` and
- * `pull`, is the service's state and not its version, so releases neither record nor undo it.
+ * has `STOPPED_LABEL` with its former number of replicas.
+ *
+ * Two other commands edit the spec too: `compose restart` raises `ForceUpdate`, and `compose pull` sets
+ * `PULLED_LABEL`. All three edits are the service's *state*, and make no new *version* of it, so a rollback
+ * does not undo them.
  */
 
 /** A constraint that no node meets. It stops a global service, which has no replicas to set to 0. */

@@ -17,6 +17,7 @@ interface Target {
 const RULE_LENGTH_MAX = 2_000;
 /** Limit of the names and paths of one rule. */
 const MATCHES_MAX = 64;
+/** A sign, a text in one of three kinds of quotes, or a word. */
 const TOKEN = /\s*(?:(&&|\|\||[(),!])|`([^`]*)`|"([^"\\]*)"|'([^'\\]*)'|([A-Za-z]+))/y;
 
 /** Returns names with paths, or the reason why swarmd cannot serve the rule. */
@@ -57,7 +58,10 @@ function tokensOf(text: string): readonly Token[] | null {
   return tokens;
 }
 
-/** A recursive-descent parser. Each method returns the alternatives that its part of the rule matches. */
+/**
+ * A recursive-descent parser. Each method returns a list of matches, of which any one satisfies its part of
+ * the rule. So `(Host(a) || Host(b)) && PathPrefix(/p)` becomes the two matches `a/p` and `b/p`.
+ */
 class RuleReader {
   readonly #tokens: readonly Token[];
   #next = 0;

@@ -7,6 +7,9 @@ import type { VisitorErrors } from "./visitor-errors.ts";
  * status` (docs/design/sites.md). There are two sources of evidence: the *check*, a request that swarmd
  * sends itself, and the errors that visitors get. Visitors' errors count only if the check finds nothing
  * wrong. Callers pass each observation to `nextHealth`, and look up the result in consequences.ts.
+ *
+ * *The change* is the update or release that is being judged. Its question is whether the site has become
+ * worse, so the same answer can be `broken` or `unknown`, depending on the site's `Baseline`.
  */
 
 export type SiteState =
@@ -16,7 +19,7 @@ export type SiteState =
   /** It answers, but fails a part of its visitors, or its checked page is gone. */
   | "degraded"
   | "broken"
-  /** It may not work. But a host has not replied, the evidence is thin, or the change is not the cause. */
+  /** It may not work, but the change is not blamed: a host has not replied, or the evidence is too thin. */
   | "unknown";
 
 /** What the site did before the change, which decides how much is expected of it. */
@@ -25,11 +28,11 @@ export type Baseline =
   | "succeeded"
   /** It gave another answer, such as a redirect or 401. */
   | "answered"
-  /** Nobody knows whether it would have answered. */
+  /** Its service did not run, so nobody knows whether it would have answered. */
   | "stopped"
   /** It failed in a different way than now, so the change may be an attempt to fix it. */
   | "changed"
-  /** It was not checked, because a rollback or a restore must not fail. */
+  /** The change is a rollback or a restore. Those must not fail, so the site was not checked before. */
   | "returning"
   | "failed";
 
@@ -46,7 +49,10 @@ export interface Check {
   readonly isDisturbed?: boolean;
   /** Whether the container's health check has failed too. Errors then count at once, however brief. */
   readonly isConfirmed?: boolean;
-  /** Whether a migration may explain the lack of a response, so that the deadline must not fail the site. */
+  /**
+   * Whether a database migration may explain the lack of a response. The site is then not `broken` at the
+   * deadline, but stays `starting` and becomes overdue.
+   */
   readonly mayBeMigrating?: boolean;
 }
 
@@ -158,7 +164,8 @@ function nextVisitorErrors(
   // Hosts that are silent report no errors, which does not show that the errors have ended.
   if (visitors === undefined || visitors.extent === "unknown") return last;
   let errors = last;
-  // Errors that began with the change start a series. The site's usual errors only extend one.
+  // Errors that began with the change (`new`) start a series. Errors at the site's earlier rate (`usual`)
+  // only extend one.
   if (visitors.extent === "new" || (visitors.extent === "usual" && last !== null)) {
     errors = {
       firstMs: last?.firstMs ?? atMs,
@@ -169,7 +176,11 @@ function nextVisitorErrors(
   return errors !== null && atMs - errors.lastMs < PAUSE_MS ? errors : null;
 }
 
-/** Judges the site by what visitors get now, and by `errors`, their series of errors since the change. */
+/**
+ * Judges the site by what visitors get now, and by `errors`, their series of errors since the change.
+ * `most` means that most requests fail, and `many` that clearly more fail than usual. Anything less
+ * degrades the site only if the series has lasted, and is proven to come from the change.
+ */
 function judgeVisitors(
   visitors: VisitorErrors | undefined,
   errors: ErrorRun | null,

@@ -24,6 +24,10 @@ import {
  * Judges the errors that real visitors of a site get, for `nextHealth`. Visitors find broken pages that
  * swarmd's own check does not request. The rules keep one misbehaving client, or the short burst of errors
  * during a restart, from counting as a fault. Their numbers are in thresholds.ts.
+ *
+ * A *change* is an update or release of the site's service. `requests` and `errors` are counts of the last
+ * few minutes, and a *share* is their ratio. `failures` is a sample of those errors, each with its client,
+ * path and age.
  */
 
 const PATHS_NAMED = 3;
@@ -62,8 +66,8 @@ export function recentErrors(traffic: SeenTraffic): VisitorErrors {
 }
 
 /**
- * Whether errors may remain after a problem. Only successful requests end it, because visitors who have
- * given up cause no errors either.
+ * Whether a site's earlier errors have ended (`none`), or may remain (`possible`). Only successful requests
+ * show an end, because visitors who have given up cause no errors either.
  */
 export function remainingErrors(traffic: Traffic): VisitorErrors {
   return { extent: traffic.requests > 0 && shareOf(traffic) < SHARE_MIN ? "none" : "possible" };
@@ -78,7 +82,8 @@ export function errorsSince(traffic: SeenTraffic, change: SiteChange): VisitorEr
 
 /**
  * The errors of the last seconds, without comparing them to earlier ones. `ageMs` is the time since the
- * newest task started.
+ * newest task started. Errors within `HANDOVER_MS` of that start are left out, because they may be the old
+ * task's.
  */
 export function presentErrors(traffic: SeenTraffic, ageMs: number): VisitorErrors {
   const failures = failuresWithin(traffic, Math.min(PAUSE_MS, ageMs - HANDOVER_MS));
@@ -94,7 +99,10 @@ export function visitorErrorsText(service: string, paths: string): string {
   return `visitors of ${service} get errors, most at ${paths}`;
 }
 
-/** The errors since a canary started. They fail its update, so those of a single client never count. */
+/**
+ * The errors since the start of a *canary*, the one task with which an update tries a new version. They
+ * fail that update, so those of a single client never count.
+ */
 export function errorsOfCanary(traffic: SeenTraffic, change: SiteChange): VisitorErrors {
   return { extent: isFromSeveralClients(addedFailures(traffic, change)) ? "many" : "none" };
 }
@@ -113,9 +121,10 @@ function usualShare({ total, requests, errors }: SeenTraffic): number {
 }
 
 /**
- * The share of errors with which a change is compared: the recent one, or the usual one if that is larger.
- * After an outage, that share is so high that no release could exceed it `RISE_FACTOR` times. So once the
- * errors have ended, it is lowered until `SHARE_ALWAYS` counts as a rise.
+ * The share of errors before a change, with which the errors after it are compared: the recent one, or the
+ * usual one if that is larger. After an outage, that share may be so high that no release could exceed it
+ * `RISE_FACTOR` times. So once the errors have ended, it is capped such that a share of `SHARE_ALWAYS`
+ * still counts as a rise.
  */
 export function knownShare(traffic: SeenTraffic): number {
   const share = Math.max(shareOf(traffic), usualShare(traffic));
@@ -137,15 +146,17 @@ function cappedCount(failures: readonly Failure[]): number {
 }
 
 function isFromSeveralClients(failures: readonly Failure[]): boolean {
-  // A client that always fails must not make the burst of the others look long.
+  // The client with the oldest failure is left out when the duration is measured. If it fails all the time,
+  // it would make a short burst of the others look long.
   const [oldest] = failures.toSorted((a, b) => b.agoMs - a.agoMs);
   const others = failures.filter(({ client }) => client !== oldest?.client);
   return cappedCount(failures) >= FAILURES_MIN && isMoreThanBurst(others);
 }
 
 /**
- * Whether the failures show a real fault. One client suffices if it is the only client and mostly
- * succeeds, as a proxy in front does.
+ * Whether the failures show a real fault. They must come from several clients. But behind another proxy,
+ * all visitors look like one client, so one suffices if it is the only one and most of its requests
+ * succeed.
  */
 function isEvidence(failures: readonly Failure[], traffic: SeenTraffic): boolean {
   if (isFromSeveralClients(failures)) return true;

@@ -4,6 +4,9 @@ import type { RowMeta } from "./row-meta.ts";
  * The stored rows about backups: the bucket, and one row for each volume (docs/design/bucket.md). A backup
  * counts as complete only with its *receipt*, a file in the bucket that has a sequence number, its
  * `order`.
+ *
+ * The *bucket* is the storage outside the cluster that has the backups. A *check* restores a backup as a
+ * test.
  */
 
 /** All that is needed to read and write a bucket. The recovery file has the same. */
@@ -29,13 +32,16 @@ export interface Bucket extends RowMeta, BucketAccess {
    * counts.
    */
   readonly writer?: number;
-  /** A user has accepted that backups with receipts before this order may be gone. */
+  /** A user has accepted that backups whose receipts have a lower number than this may be gone. */
   readonly acceptedOrder?: number;
-  /** The time of the last forced new cluster, or of a replacement that a user has overruled. */
+  /**
+   * When this cluster last declared itself the valid one: the time of its recovery from a manager's data or
+   * a backup, or the `replacedAtMs` that a user has overruled. No replacement up to this time counts.
+   */
   readonly recoveredAtMs?: number;
   /**
-   * When another cluster replaced this one while it was off. This cluster's kept volumes are then
-   * outdated.
+   * Set if another cluster was restored from this one's backups while this one was off: the time of that
+   * restore. This cluster's volumes are then outdated.
    */
   readonly replacedAtMs?: number | null;
   /** An outage for which the bucket has not yet shown whether another cluster replaced this one. */
@@ -97,7 +103,10 @@ export interface Backup extends RowMeta {
   readonly isRequested: boolean;
   /** Like `isRequested`, for a backup of the volume's whole project. */
   readonly isProjectRequested?: boolean;
-  /** The requested project backup is only prepared, and pauses nothing until a release claims it. */
+  /**
+   * The project's backup was requested ahead of a deployment. It gets ready, but pauses no container until
+   * the deployment asks for it.
+   */
   readonly isUnclaimed?: boolean;
   /** For a project's backup: the local copy that the current job has made, or else the last one. */
   readonly copy?: LocalCopy | null;
@@ -116,12 +125,15 @@ export interface UnsentCopy {
   readonly atMs: number;
 }
 
+/** The copy of a volume that a backup makes on its node, before it uploads that to the bucket. */
 export interface LocalCopy {
   /** The `atMs` of its snapshot. */
   readonly atMs: number;
-  /** As in `Snapshot`. */
+  /** When the leader began the project's backup. It is the same for all volumes of that backup. */
   readonly moment: number;
+  /** The release that the project had then. */
   readonly release: number;
+  /** Whether all volumes of that backup were paused at the same instant. */
   readonly isTogether: boolean;
 }
 

@@ -57,7 +57,10 @@ export function patchOf<T extends TableName>(
 export interface Transaction {
   readonly nowMs: number;
   readonly changes: readonly Change[];
-  /** Names of the state features in the changes. Absent: none. */
+  /**
+   * The *state features* in the changes: the names of kinds of data that managers of earlier releases would
+   * misread. Absent: none.
+   */
   readonly features?: readonly string[];
   /**
    * Who requested the changes, as users read it: the name of a person, or `a user of host-1's
@@ -102,7 +105,7 @@ export type RowEvent = {
   };
 }[TableName];
 
-/** An applied transaction with an effect. Watchers and the planner loop get it. */
+/** A transaction that was applied and has changed rows. Watchers and the planner loop get it. */
 export interface Commit {
   readonly index: number;
   readonly nowMs: number;

@@ -17,7 +17,8 @@ export type ConditionName = ProbedCondition | "engine-stopped" | "network" | "di
 /**
  * - `avoid`: new tasks go to other hosts if one fits, and so do tasks that have not started.
  * - `skip`: the host cannot start or stop containers, so updates do not wait for it.
- * - `divert`: connections go to the replicas of other hosts, and the host's health path fails.
+ * - `divert`: connections go to the replicas of other hosts, and the host's reverse proxy fails the health
+ *   checks of a load balancer in front of it.
  */
 export type Effect = "avoid" | "skip" | "divert";
 
@@ -89,8 +90,9 @@ export function hasConditionWith(node: Evidence, effect: Effect): boolean {
 }
 
 /**
- * The ids of the nodes to which the effect applies. It applies to none if most ready nodes have such a
- * condition: then the cause is not in a host, and the few other nodes could not carry the load.
+ * The ids of the nodes to which the effect applies: those that have a condition with that effect. But if
+ * most ready nodes have one, it applies to none. The cause is then not in a single host, and the few other
+ * nodes could not carry the load.
  */
 export function nodesUnder(view: StateView, effect: Effect): ReadonlySet<string> {
   const nodes = view.table("nodes").unordered();

@@ -31,7 +31,10 @@ import { TRAEFIK_LABELS } from "./traefik-labels.ts";
 import { UPDATE_CANARY } from "./update-canary.ts";
 import { UPDATE_DEADLINE } from "./update-deadline.ts";
 
-/** swarmd's own options, by their field names in `readService`. A new option needs no other registration. */
+/**
+ * The options that swarmd adds to Docker's services, mostly as `swarmd.*` labels. Each key is the field in
+ * which `readService` returns the option's value. A new option needs no other registration.
+ */
 const OPTIONS = {
   startsAfter: START_ORDER,
   strategy: STRATEGY,
@@ -80,19 +83,25 @@ export function readOptions(service: DockerSettings): OptionValues {
   return values as OptionValues;
 }
 
-/** The resources and privileges that the options of a service use outside its containers. */
+/**
+ * The *claims* of a service's options: the resources and privileges that they use outside its containers,
+ * such as a host name or a device. They decide which users may deploy the service.
+ */
 export function claimsOfOptions(values: OptionValues, labels: Labels): readonly Claim[] {
   const known: Readonly<Record<string, unknown>> = { ...values };
   return ENTRIES.flatMap(([name, option]) => option.claims(known[name], labels));
 }
 
-/** The kinds of conflict that a service's options can have with the rest of the cluster. */
+/** The kinds of conflict that a service's options can have with other services, as over a host name. */
 export function conflictsOfOptions(values: OptionValues): readonly ConflictKind[] {
   const known: Readonly<Record<string, unknown>> = values;
   return ENTRIES.flatMap(([name, option]) => option.conflicts(known[name]));
 }
 
-/** The abilities that a node needs to run a service with these values. */
+/**
+ * The abilities that a node needs to run a service with these values. Nodes of earlier releases may lack
+ * them.
+ */
 export function abilitiesFor(values: OptionValues): readonly NodeAbility<unknown>[] {
   const known: Readonly<Record<string, unknown>> = values;
   const needed: NodeAbility<unknown>[] = [];

@@ -6,7 +6,10 @@ import { NO_CLAIMS, NO_CONFLICTS, OPTION_DEFAULTS, type ServiceOption } from "./
 
 /** The labels `swarmd.backup*`, which say when and how a service's volumes are backed up. */
 
-/** A state feature: an earlier release would start tasks with an empty volume although it has a backup. */
+/**
+ * The name under which the cluster stores backups only once all managers know them (a *state feature*). An
+ * earlier release would start tasks with an empty volume although it has a backup.
+ */
 export const BUCKET_FEATURE = "backups in a bucket";
 
 export const BACKUP_LABEL = "swarmd.backup";
@@ -22,6 +25,7 @@ export interface BackupLabels {
   readonly keep: Retention | null;
   /** 0: the containers are not paused. */
   readonly pauseMs: number | null;
+  /** A shell command that runs in a task before each backup, such as a database dump. */
   readonly before: string | null;
   /** The targets of mounts whose volumes are not backed up. */
   readonly skipped: readonly string[];
@@ -31,6 +35,7 @@ const PAUSE_MAX_MS = 600_000;
 const SCHEDULE_LENGTH_MAX = 256;
 const COMMAND_LENGTH_MAX = 4_096;
 
+/** Parses a value such as `48h` or `24h,14d,8w`. Null if it is invalid. */
 function parseRetention(text: string): Retention | null {
   const [, hours, days = 0, weeks = 0] =
     /^([1-9]\d{0,2})h(?:,(\d{1,3})d)?(?:,(\d{1,3})w)?$/.exec(text) ?? [];
@@ -66,7 +71,7 @@ function read(labels: Labels): BackupLabels {
 
 export const BACKUP: ServiceOption<BackupLabels> = {
   ...OPTION_DEFAULTS,
-  // No claims, because the command runs in the service's own container.
+  // The option needs no extra rights, because the `before` command runs in the service's own container.
   claims: NO_CLAIMS,
   conflicts: NO_CONFLICTS,
   labels: [

@@ -12,9 +12,10 @@ import {
 } from "./option.ts";
 
 /**
- * Checks that a node makes for a service's tasks, as labels request them. A task is not RUNNING
- * before `swarmd.ready` succeeds. A task that fails `swarmd.live` is replaced. Both begin after
- * `swarmd.startup` has succeeded, if there is one. A task that fails it is replaced too.
+ * The HTTP or TCP checks that labels request for a service's tasks, like the probes of Kubernetes:
+ * - `swarmd.startup`: the other checks begin after it has succeeded. A task that fails it is replaced.
+ * - `swarmd.ready`: a task does not count as running before it has succeeded.
+ * - `swarmd.live`: a task that fails it is replaced.
  */
 export const CHECK_KINDS = ["startup", "ready", "live"] as const;
 export type CheckKind = (typeof CHECK_KINDS)[number];
@@ -87,7 +88,7 @@ function count(usual: number, effect: string): OptionRule {
   };
 }
 
-/** Kubernetes' defaults. */
+/** The options of a check, such as `swarmd.ready.timeout`. Their defaults are those of Kubernetes. */
 const OPTIONS = {
   interval: duration(10_000, 1_000, "Time between two requests. Default: 10s."),
   timeout: duration(1_000, 1, "Time after which a request counts as failed. Default: 1s."),
@@ -179,6 +180,7 @@ function checkOf(kind: CheckKind, labels: Labels): Check | null {
   };
 }
 
+/** Parses a value such as `http://:8080/health` or `tcp://:5432`. Null if it is invalid. */
 export function readTarget(text: string): Pick<Check, "scheme" | "port" | "path"> | null {
   const [, tcp, tcpPort, http, httpPort, path = "/"] = TARGET.exec(text) ?? [];
   const port = Number(tcpPort ?? httpPort ?? 0);

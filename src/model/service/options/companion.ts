@@ -13,8 +13,9 @@ import { type CheckedService, labelsWith, OPTION_DEFAULTS, type ServiceOption } 
 export const WITH_LABEL = "swarmd.with";
 
 /**
- * The full name of the main service; null for a service that is not a companion. A one-off job with the
- * label is not one: it only joins the network of one task (`taskToJoin`).
+ * The full name of the main service; null for a service that is not a companion. A *one-off job*, such as
+ * that of `compose run`, is no companion even with the label: it runs once, in the network namespace of one
+ * task.
  */
 export function mainNameOf(labels: Labels): string | null {
   return labels[RUN_LABEL] === undefined ? networkOwnerOf(labels) : null;
@@ -26,8 +27,8 @@ export function joinedNameOf(labels: Labels): string | null {
 }
 
 /**
- * The full name of the service whose network namespace a companion or one-off job shares. In a stack the
- * label has the name from the stack's file.
+ * The full name of the service whose network namespace a companion or one-off job shares. In the stack
+ * `shop`, the label may say `web` for `shop_web`.
  */
 export function networkOwnerOf(labels: Labels): string | null {
   const name = labels[WITH_LABEL];
@@ -63,7 +64,8 @@ function refuse(service: CheckedService): void {
   const { labels, name, schedule, isJob } = service;
   const main = networkOwnerOf(labels);
   if (main === null) return;
-  // A foreign schedule comes only from the labels of swarm-cronjob, which the cluster may ignore.
+  // A "foreign" schedule is in the labels of the tool swarm-cronjob. The cluster may be set to ignore
+  // those, so it is no reason to refuse the service.
   const hasOwnSchedule = schedule?.isForeign === false;
   if (hasOwnSchedule || (isJob && joinedNameOf(labels) === null)) {
     throw refusal(

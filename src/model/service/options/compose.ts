@@ -23,12 +23,15 @@ export const STOPPED_LABEL = "swarmd.compose.stopped";
 /** The image that `swarmd compose pull` has found for the next deployment. */
 export const PULLED_LABEL = "swarmd.compose.pulled";
 
-/** A state feature: an earlier release would stop unhealthy containers, and forget the files of projects. */
+/**
+ * The name under which the cluster stores compose services only once all managers know them (a *state
+ * feature*). An earlier release would stop unhealthy containers, and forget the files of projects.
+ */
 export const COMPOSE_FEATURE = "compose projects";
 
 /**
- * Validates mounts with a project's files. They need the compose label, or the task could go to a node
- * that does not support them.
+ * Validates the mounts that get files of the project, such as `./conf`. Their service needs the compose
+ * label, because only that keeps its tasks away from older nodes, which cannot provide these files.
  */
 function checkProjectFiles({ labels, mounts }: CheckedService): void {
   for (const mount of mounts.filter(other => filesOf(other) !== null)) {

@@ -67,7 +67,7 @@ const SECURITY_OPTION = new RegExp(
     "label=(?:disable|(?:user|role|type|level):[\\w:.,-]+))$",
 );
 
-/** The options that give no power. Other AppArmor profiles on the host may confine nothing. */
+/** The security options that any user may set. Another AppArmor profile of the host might confine nothing. */
 const CONFINES = /^(?:no-new-privileges(?:=true)?|apparmor=docker-default|label=level:.*)$/;
 
 function securityOptions(text: string): HostOptions | null {
@@ -213,8 +213,8 @@ function powersOf(labels: Labels): readonly Claim[] {
 }
 
 /**
- * The options that give the container power over its host, as `ipc=host`. The cluster's setting
- * `--allow-privileged` must allow them.
+ * The options, such as `ipc=host`, that not even an admin may set unless the cluster has
+ * `--allow-privileged`. They are a subset of those with `isPower`.
  */
 export function hostAccess({ Privileged, IpcMode, PidMode }: HostOptions): readonly string[] {
   return [

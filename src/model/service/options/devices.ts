@@ -25,8 +25,9 @@ export interface DeviceOptions {
 }
 
 const PATH = "/[^:,\\0-\\x1f]+";
+/** `HOST_PATH[:CONTAINER_PATH][:ACCESS]`, where the access is any of r (read), w (write) and m (mknod). */
 const DEVICE = new RegExp(`^(${PATH})(?::(${PATH}))?(?::([rwm]{1,3}))?$`);
-/** A device of the Container Device Interface: vendor/class=name. */
+/** A device of the Container Device Interface (CDI): vendor/class=name. */
 const CDI_DEVICE = /^[a-zA-Z][\w.-]*\/[a-zA-Z][\w-]*=[a-zA-Z0-9][\w.:-]*$/;
 const ALL_ACCESS = "rwm";
 
@@ -63,7 +64,9 @@ function gpuCount(text: string): number | null {
   return /^[1-9]\d{0,3}$/.test(text) ? Number(text) : null;
 }
 
-/** One request in the form of `docker run --gpus`. */
+/**
+ * Parses one value of `docker run --gpus`, such as `all`, `2` or `driver=nvidia,count=2`. Null if invalid.
+ */
 function gpuRequest(text: string): DeviceRequest | null {
   // A bare number or `all` is short for `count=…`.
   const pairs = csvPairs(text).map(([key, value]) =>

@@ -91,8 +91,10 @@ function validateNetworkLabel(key: string, text: string): void {
 }
 
 /**
- * Refuses an address that two labels ask for, a virtual address for a service without any, and an address
- * of a task if the service can have a second task.
+ * Refuses:
+ * - an address that two labels ask for;
+ * - a virtual address for a service in endpoint mode dnsrr, which has none;
+ * - a task's address if the service can have two tasks at once, because both would need it.
  */
 function refuse(service: CheckedService): void {
   const asked = new Map<string, string>();

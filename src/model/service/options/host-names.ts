@@ -13,7 +13,7 @@ import {
   type ServiceOption,
 } from "./option.ts";
 
-/** Service label with the host names at which the edge serves the service. */
+/** Service label with the DNS names at which the *edge*, the cluster's reverse proxy, serves the service. */
 export const HOST_LABEL = "swarmd.host";
 /** Service label with further names, which redirect to the first name in `HOST_LABEL`. */
 export const REDIRECT_LABEL = "swarmd.host.redirect";
@@ -98,7 +98,10 @@ export function routeKey({ host, path }: Pick<HostRoute, "host" | "path">): stri
   return `${host}${path}`;
 }
 
-/** The routes of `HOST_LABEL`, and the redirects, which lead to its first name that is not a wildcard. */
+/**
+ * The routes of `HOST_LABEL`, and one for each name in `REDIRECT_LABEL`. Those redirect to the first name
+ * in `HOST_LABEL` that is not a wildcard.
+ */
 export function hostRoutesOf(labels: Labels): readonly HostRoute[] {
   const routes = parseHostRoutes(labels[HOST_LABEL] ?? "") ?? [];
   const first = routes.find(({ host }) => !isWildcard(host));
@@ -146,7 +149,7 @@ export const HOST_NAMES: ServiceOption<readonly HostRoute[]> = {
   read: hostRoutesOf,
   features: [
     {
-      // An earlier release would give the edge no way to the containers.
+      // An earlier release would not allocate the ports through which the edge reaches the containers.
       name: "host names of services",
       tables: ["edge", "certificates"],
       isIn: change =>

@@ -41,7 +41,7 @@ export interface NodeAbility<T> {
 
 /** The settings of a service that an option's `refuse` may read. */
 export interface CheckedService extends DockerSettings {
-  /** For a companion: the name of the service that it accompanies. */
+  /** For a companion (a sidecar): the name of the service that it accompanies. */
   readonly main: string | null;
   /** `isForeign`: the schedule comes only from the labels of the tool swarm-cronjob. */
   readonly schedule: { readonly isForeign: boolean } | null;
@@ -68,9 +68,9 @@ export interface ServiceOption<T> {
    */
   claims(value: T, labels: Labels): readonly Claim[];
   /**
-   * Returns the kinds of conflict that a value can have with the rest of the cluster. A write of the
-   * service takes the locks and passes the checks of these kinds. `NO_CONFLICTS` if the value only
-   * concerns the service.
+   * Returns the kinds of conflict that a value can have with the rest of the cluster, as when two services
+   * want the same host name. For each kind, a write of the service takes a lock and runs a check, so that
+   * two concurrent writes cannot both pass. `NO_CONFLICTS` if the value only concerns the service.
    */
   conflicts(value: T): readonly ConflictKind[];
   /** Throws invalid_argument for a service that cannot have the option. */
@@ -78,7 +78,10 @@ export interface ServiceOption<T> {
   /** The labels on which a container depends. If one changes, the tasks are replaced. */
   readonly ofTasks: ((labels: Labels) => Labels) | null;
   readonly ability: NodeAbility<T> | null;
-  /** The part of the stored state that managers of earlier releases would misread. */
+  /**
+   * The data of this option that managers of earlier releases would misread. The leader stores it only once
+   * all managers know it.
+   */
   readonly features: readonly StateFeature[];
 }
 

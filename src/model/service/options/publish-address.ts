@@ -64,7 +64,10 @@ export function parsePublishAddresses(text: string): PublishAddresses | null {
 /** The suffix for 0.0.0.0 and ::, which as listen addresses stand for all addresses of their family. */
 const ALL_ADDRESSES = "/0";
 
-/** The form in which places are compared. Null if the text is neither an address nor a network. */
+/**
+ * The form in which places are compared. Null if the text is neither an address nor a network. `0.0.0.0`
+ * becomes `0.0.0.0/0`, so that it covers all IPv4 addresses, and `::` becomes `::/0`.
+ */
 function canonicalPlace(text: string): string | null {
   const address = parseIp(text);
   if (address !== null) {
@@ -85,8 +88,7 @@ function networkOf(place: string): { readonly base: bigint; readonly prefixBits:
 }
 
 /**
- * Leaves out addresses and networks that are inside others, because the kernel's sets allow no
- * overlaps.
+ * Leaves out places that are inside others, because they go into an nftables set, which allows no overlaps.
  */
 function outermost(places: readonly string[]): readonly string[] {
   const unique = [...new Set(places)].sort();
@@ -123,8 +125,9 @@ export interface AddressedPort {
 }
 
 /**
- * Whether the address is empty, `0.0.0.0` or `::`. As in Docker's services, each means all addresses of
- * both families.
+ * Whether the address is empty, `0.0.0.0` or `::`. In a port that a user publishes, such as
+ * `0.0.0.0:80:80`, each means all addresses of both families, as in Docker's services. Only in the label is
+ * it one family.
  */
 function isEverywhere(address: string): boolean {
   return /^[0.:]*$/.test(address);
@@ -138,7 +141,7 @@ export function addressesByPort(
   ports: readonly AddressedPort[],
 ): ReadonlyMap<number, readonly string[]> {
   const byPort = groupBy(ports, ({ port }) => port.PublishedPort ?? 0);
-  // The ports under 0 get their numbers from the cluster, so the label cannot name them.
+  // Ports without a published number get one from the cluster later, so the label cannot name them.
   for (const { port, address } of byPort.get(0) ?? []) {
     if (isEverywhere(address)) continue;
     throw refusal(

@@ -33,7 +33,10 @@ export interface Scale {
 
 export interface ScaleGoal {
   readonly kind: "cpu" | "memory" | "metric";
-  /** The average that each task should have. For CPU and memory in percent of `capacityOf`. */
+  /**
+   * The wanted average over all tasks. For CPU and memory, in percent of the reservation, or else the
+   * limit.
+   */
   readonly target: number;
 }
 

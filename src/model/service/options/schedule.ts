@@ -12,7 +12,10 @@ import {
   type ServiceOption,
 } from "./option.ts";
 
-/** The labels `swarmd.cron*`, which run a service on a schedule. The labels of swarm-cronjob are read too. */
+/**
+ * The labels `swarmd.cron*`, which run a service on a schedule. The labels `swarm.cronjob.*` are read too.
+ * They belong to swarm-cronjob ("the tool"), a third-party scheduler for Docker's swarm mode.
+ */
 
 /** The schedule in a service's labels. */
 export interface Schedule {
@@ -85,7 +88,10 @@ function scheduleOfTool(labels: Labels): Schedule | null {
   };
 }
 
-/** Whether the expression has a field such as `5/15`. */
+/**
+ * Whether the expression has a field such as `5/15` (every 15, from 5 on), which early releases cannot
+ * read.
+ */
 function hasOpenStep(labels: Labels = {}): boolean {
   return /(?:^|[\s,])\d+\//.test(labels[CRON_LABEL] ?? "");
 }

@@ -35,11 +35,13 @@ export function shortName({ name, labels }: Pick<CheckedService, "name" | "label
 function reasonAgainst(service: CheckedService): string | null {
   const { mode, schedule, update, rollback, replicas, container } = service;
   if (mode !== "replicated") return `the service must be replicated, and its mode is ${mode}`;
-  // A foreign schedule comes only from the labels of swarm-cronjob, which the cluster may ignore.
+  // A "foreign" schedule is in the labels of the tool swarm-cronjob. The cluster may be set to ignore
+  // those, so it is no reason to refuse the service.
   const hasOwnSchedule = schedule?.isForeign === false;
   if (hasOwnSchedule) return "the service cannot have a schedule";
   const problem = reasonAgainstUpdate(update) ?? reasonAgainstUpdate(rollback);
   if (problem !== null) return problem;
+  // Replicas get the host names `db-1`, `db-2` and so on, so the last one has the longest.
   const hostname = `${shortName(service)}-${replicas}`;
   if (!container.Hostname && hostname.length > HOSTNAME_MAX_CHARS) {
     return `host name ${hostname} has more than ${HOSTNAME_MAX_CHARS} characters: set --hostname`;

@@ -12,6 +12,10 @@ import { GO_TRUE, NO_CONFLICTS, OPTION_DEFAULTS, type ServiceOption } from "./op
 /**
  * Reads the labels with which users of Traefik give services their host names. A service with an option
  * that swarmd does not know is not served, because that option may protect a page.
+ *
+ * In these labels, a *router* has a rule that matches host names and paths, and listens at *entry points*
+ * such as `websecure`. It passes requests through *middlewares* to a Traefik *service*, which names the
+ * port. Each name and path that a router matches becomes one *route* of swarmd's reverse proxy.
  */
 
 export interface TraefikRoute extends HostRoute {
@@ -54,7 +58,8 @@ function read(labels: Labels): readonly TraefikRoute[] {
   // If a route has routers for both HTTP and HTTPS, the HTTPS router wins. The other one only redirects.
   const plain = routers.filter(({ isPlain }) => isPlain).flatMap(({ routes }) => routes);
   const all = new Map([...plain, ...secure].map(route => [routeKey(route), route]));
-  // One refused route refuses all. Otherwise the route of the whole site would expose a protected path.
+  // One refused route refuses all. If only `/admin` were dropped for its unknown password middleware, the
+  // route of the whole site would serve that path without a password.
   const routes = [...all.values()];
   const refusal = routes.find(route => route.refusal !== "")?.refusal ?? differentLists(routes);
   const hasRules = routers.some(router => router.hasRules);
@@ -101,7 +106,9 @@ interface Router {
   readonly routes: readonly TraefikRoute[];
 }
 
-/** Converts one router to routes. Each function that finds a refusal returns an empty string for none. */
+/**
+ * Converts one router to routes. They all get the first refusal that is found; an empty string means none.
+ */
 function routerOf(name: string, options: Options, parts: Parts): Router {
   const entries = listOf(options.get("entrypoints"));
   const hasTls = [...options].some(([key, value]) => /^tls(\.|$)/.test(key) && value !== "false");
@@ -207,7 +214,7 @@ function withoutProvider(name: string): string {
   return name.replace(/@(docker|swarm)$/, "");
 }
 
-/** The routes of Traefik's labels. They have an effect only if the cluster understands them. */
+/** The routes of Traefik's labels. They have an effect only with the cluster's setting `--foreign-labels`. */
 export const TRAEFIK_LABELS: ServiceOption<readonly TraefikRoute[]> = {
   ...OPTION_DEFAULTS,
   claims: routes =>
