@@ -13,9 +13,9 @@ export interface DataHistory {
   /** The release whose services ran, and the fingerprint of its code. */
   readonly release: number;
   readonly code: string;
-  /** The fingerprints of the jobs whose work the data has. */
+  /** The fingerprints of the jobs, such as migrations, that have run on the data. */
   readonly jobs: readonly string[];
-  /** Code that has run too, and whose changes the release may not understand. */
+  /** Other code that has run on the data, and may have changed it in ways that this release cannot read. */
   readonly others: readonly OtherCode[];
   /** The periods whose writes recent restores have discarded, the oldest restore first. */
   readonly gaps: readonly Gap[];
@@ -50,10 +50,12 @@ export function lossBeginsAt(
   const presentGaps = present?.gaps ?? [];
   // A full list has dropped its oldest gaps, so gaps up to this time cannot be compared.
   const forgottenMs = presentGaps.length === GAPS_MAX ? (presentGaps[0]?.toMs ?? 0) : 0;
+  // The gaps that only the saved data has. A gap is identified by its end, the time of its restore.
   const savedOnly = (saved.history?.gaps ?? []).filter(
     ({ toMs }) => toMs > forgottenMs && presentGaps.every(gap => gap.toMs !== toMs),
   );
-  // Skips gaps of the current data: writes that it already lacks cannot be lost again.
+  // The first time from `atMs` on whose writes the present data still has. Writes in one of its own gaps
+  // are lost already, so this restore does not discard them.
   const firstKept = (atMs: number): number => {
     const gap = presentGaps.find(
       ({ fromMs, toMs, isWhole }) => isWhole && fromMs <= atMs && atMs < toMs,
@@ -74,7 +76,7 @@ export type OtherCode =
 export interface ProjectRecord {
   /** All its volumes that get backups, also those that were not due. */
   readonly volumes: readonly string[];
-  /** The services that made no new dump, because they did not run. */
+  /** The services whose database dump before the backup was not renewed, because they did not run. */
   readonly oldDumps: readonly string[];
   /** Absent without a release, and if containers changed during the copy. */
   readonly history?: DataHistory | undefined;

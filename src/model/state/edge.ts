@@ -7,6 +7,9 @@ import type { StateView, TableView } from "./view.ts";
 /**
  * The *edge* is the reverse proxy that serves the host names of services. This file has the settings that
  * the leader sends to its nodes (docs/design/edge.md).
+ *
+ * The proxy does not connect to containers. It connects to a loopback address and an *edge port* on its own
+ * host, and the kernel forwards the connection to a task of the service.
  */
 
 /** The id of the row in the table `edge`, and of the settings that nodes get. No host has this name. */
@@ -58,7 +61,7 @@ export interface SiteRoute {
   readonly allow?: readonly string[];
   /** Absent: no password is needed. */
   readonly users?: SiteLogins;
-  /** `compose down` has removed its service. It is answered as in maintenance. */
+  /** Set if `compose down` has removed the route's service. Visitors then get the maintenance page. */
   readonly isDown?: true;
 }
 
@@ -89,7 +92,7 @@ export function encodePage(html: string): string {
   return Buffer.from(html.replace(/\p{Cc}/gu, " ")).toString("base64");
 }
 
-/** Load balancers ask here whether a host takes visitors. */
+/** An external load balancer requests this URL path to learn whether a host should get visitors. */
 export const HEALTH_PATH = "/.well-known/swarmd/health";
 
 /** The settings if there is no load balancer or CDN in front of the edge. */
@@ -113,13 +116,16 @@ export interface EdgeSettings {
   readonly id: typeof EDGE_ID;
   /** The account's thumbprint, which ends the answer to each ACME challenge (RFC 8555 section 8.1). */
   readonly thumbprint: string;
-  /** The proxy in front. Here, `trusted` has only networks: `cloudflare` is already expanded. */
+  /**
+   * The load balancer or CDN in front of the edge. Here, its `trusted` list has only networks: the word
+   * `cloudflare` is already replaced with Cloudflare's.
+   */
   readonly front?: EdgeFront;
   /** Whether the node that gets the settings is drained, or so sick that visitors should go elsewhere. */
   readonly isDrained?: true;
 }
 
-/** External account binding: what an authority such as ZeroSSL or Google gives its customers. */
+/** The credentials that a certificate authority such as ZeroSSL requires for a new ACME account. */
 export interface AccountBinding {
   readonly id: string;
   /** The secret, in base64url. It is used once, and not stored. */
@@ -145,8 +151,9 @@ export type EdgeChange =
   | { readonly action: "remove"; readonly kind: "edge" | "site"; readonly id: string };
 
 /**
- * The certificate for a host name: its own, or its wildcard's if that lasts longer and its own was not
- * imported. So a failed order does not hide an imported wildcard.
+ * The certificate for a host name, which may have a row of its own and one for its wildcard. Its own wins
+ * if a user has imported it, or if it lasts at least as long. A failed order leaves a row without a
+ * certificate, and that must not hide an imported wildcard.
  */
 export function certificateFor(
   certificates: TableView<SiteCertificate>,

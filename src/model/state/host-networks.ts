@@ -24,7 +24,7 @@ const DEFAULT_ROUTE_BITS_MAX = 7;
 const V4_OFFSET_BITS = 96;
 /** The assumed size of a data center's network (/16). Clouds and companies give each host a part of one. */
 const SITE_BITS = 16 + V4_OFFSET_BITS;
-/** 169.254.0.0/16 and 127.0.0.0/8 are never used for networks. */
+/** Link-local and loopback addresses. Overlay networks never get them, so hosts need not report them. */
 const NEVER_GIVEN = ["169.254.0.0/16", "127.0.0.0/8"].flatMap(text => parseCidr(text) ?? []);
 
 /** The networks, sorted, without default routes and without networks that lie inside others. */
@@ -48,7 +48,7 @@ export function hostNetworks(cidrs: Iterable<string>): readonly string[] {
   return outermost.map(cidrText).sort().slice(0, MAX_HOST_NETWORKS);
 }
 
-/** The data center's network of which a host's own network is probably a part. */
+/** The data center's network (the "site") of which a host's own network is probably a part. */
 export function siteOf(network: IpNetwork): IpNetwork {
   return masked({ ...network, prefixBits: Math.min(network.prefixBits, SITE_BITS) });
 }

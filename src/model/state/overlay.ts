@@ -3,9 +3,10 @@ import type { ClientWait } from "./client-wait.ts";
 import type { MeshKey } from "./rows.ts";
 
 /**
- * The parts of the replicated state that the data path of a node needs. A node gets only the
- * networks of its own tasks (G9) and the ingress network, because every node answers at published
- * ports.
+ * What the leader sends to a node about overlay networks, so that it can set up tunnels, routes and names.
+ * A node gets only the networks of its own tasks, and the ingress network, because every node answers at
+ * published ports. The *mesh* is the set of WireGuard tunnels that carry encrypted networks. Its keys are
+ * rotated, and each set of keys is a *generation*.
  */
 
 /** Driver of the cluster's networks on the Engine, and its option with the network's id. */
@@ -18,6 +19,7 @@ export const NETWORK_OPTION = "swarmd.network";
 export const NETWORK_ID_LABEL = "swarmd.network.id";
 export const NETWORK_ATTACHABLE_LABEL = "swarmd.network.attachable";
 
+/** The option of a network with its VXLAN id (VNI). */
 export const VNI_OPTION = "com.docker.network.driver.overlay.vxlanid_list";
 
 const QUALIFIER_CHARS = 12;
@@ -66,14 +68,14 @@ export interface OverlayHost {
    * because the leader is of release 0.2, or the host is and has a translated address.
    */
   readonly sources?: readonly string[];
-  /** Its tasks get new connections only if their service has no others. */
+  /**
+   * Set if the host loses packets or its disk fails. Its tasks then get new connections only if their
+   * service has no others.
+   */
   readonly isSick?: true;
   /** WireGuard public key in base64. Without one, the node cannot use encrypted networks. */
   readonly publicKey: string;
-  /**
-   * Whether the IPv6 addresses of its containers work. If absent, the tables may still contain
-   * some.
-   */
+  /** Whether the IPv6 addresses of its containers work. Its endpoints may have such addresses even if not. */
   readonly ipv6?: true;
   /** The public keys of its devices for encrypted networks. */
   readonly meshKeys?: readonly MeshKey[];
@@ -83,10 +85,10 @@ export interface OverlayHost {
 export interface OverlayMesh {
   readonly id: typeof MESH_ID;
   readonly generation: number;
-  /** Base64; empty if there is none. */
+  /** WireGuard's pre-shared key in base64; empty if there is none. */
   readonly psk: string;
   readonly previousPsk: string;
-  /** The previous generation is no longer used. */
+  /** Whether all nodes use this generation, so that the previous one is no longer needed. */
   readonly settled: boolean;
 }
 
@@ -154,13 +156,16 @@ export interface OverlayService {
    * both services.
    */
   readonly formerNames?: readonly string[];
-  /** Without prefix length. Empty if the name leads to the tasks. */
+  /** The virtual IPv4 address, without prefix length. Empty if the service's name resolves to its tasks. */
   readonly vip: string;
   /** The virtual IPv6 address; absent if there is none. */
   readonly vip6?: string;
   /** Published through every node; on the ingress network only. */
   readonly ports: readonly OverlayPort[];
-  /** A task is being replaced. The wait applies while the service has no backend. */
+  /**
+   * Set while a task is being replaced. For as long as no task gets connections, new connections to these
+   * ports wait instead of being refused.
+   */
   readonly wait?: ClientWait;
 }
 
@@ -194,7 +199,7 @@ export interface OverlayEndpoint {
    * task.
    */
   readonly lastResort?: true;
-  /** The ports of its predecessor on which the task does not listen yet. */
+  /** The ports of the task's predecessor on which it does not listen yet. New connections to them wait. */
   readonly wait?: ClientWait;
 }
 

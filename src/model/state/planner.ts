@@ -15,9 +15,10 @@ export interface PlanNote {
 }
 
 /**
- * A decision as data. The loop may write a long list of `changes` in several transactions. So after
- * any prefix of them, planning again must lead to the same result. `wakeAtMs` says when to plan
- * again without a change (epoch milliseconds on the leader's clock). Null: never.
+ * A planner's decision. The loop may write a long list of `changes` in several transactions, and the leader
+ * may fail in between. So if only the first changes were applied, planning again must lead to the same end
+ * result. `wakeAtMs` says when to plan again even if the state has not changed (epoch milliseconds on the
+ * leader's clock). Null: never.
  */
 export interface Plan {
   readonly changes: readonly Change[];
@@ -38,9 +39,9 @@ export interface PlanContext {
   /** A plan for several services calls this before each one, so that a slow one can be named. */
   readonly onService?: (serviceId: string) => void;
   /**
-   * How long this leader has watched a node without a break: it was the leader, heard from the node,
-   * and its clock did not jump. With an empty id, only the leader's own conditions count. Absent:
-   * forever.
+   * How long this leader has watched a node without a break: it was the leader, heard from the node, and
+   * its clock did not jump. Deadlines count only this time, so that an outage does not make a task late.
+   * With an empty id, only the leader's own conditions count. Absent: forever.
    */
   readonly watchedForMs?: ((nodeId: string) => number) | undefined;
 }

@@ -7,7 +7,10 @@ import type { ReleaseSites } from "./site-check.ts";
 
 /** The stored form of a release: one deployment of a stack or compose project (docs/design/releases.md). */
 
-/** A state feature: an older swarmd would neither finish a deployment nor keep the images of the history. */
+/**
+ * The name under which the cluster stores releases only once all managers know them (a *state feature*). An
+ * older swarmd would neither finish a deployment nor keep the images of the history.
+ */
 export const RELEASES_FEATURE = "releases of stacks";
 
 /**
@@ -27,8 +30,9 @@ export interface Release extends RowMeta {
   /** From 1, in each stack. */
   readonly number: number;
   /**
-   * `outside`: other clients had made these specs, and a deployment has found them. `restore`: the same
-   * services with other data.
+   * What has made the release. `outside`: the services were changed by other means, such as `docker service
+   * update`, and the next deployment has recorded that as a release. `restore`: the services are the same,
+   * with other data.
    */
   readonly origin:
     | "compose up"
@@ -37,7 +41,10 @@ export interface Release extends RowMeta {
     | "rollback"
     | "restore"
     | "outside";
-  /** Who made the release, as in `Transaction.by`, preceded by the name that a user of the socket gave. */
+  /**
+   * Who made the release, as text for users. A user of the socket is not authenticated, so the name that
+   * the client gave precedes that text.
+   */
   readonly by: string;
   /** The `container_name` of each service. Read it with `containerNamesOf`. Each release inherits it. */
   readonly containerNames?: Readonly<Record<string, string>>;
@@ -45,20 +52,26 @@ export interface Release extends RowMeta {
   readonly commit?: string;
   /** The variables that came from an env file, by name, and the files of `env_file`. */
   readonly inputs?: readonly string[];
-  /** Fingerprints of the advice in its plan, which the next plan does not repeat. */
+  /** Fingerprints of the advice that the user saw with this deployment. The next one does not repeat it. */
   readonly advice?: readonly string[];
   readonly services: readonly NamedSpec[];
   /**
-   * The services whose results decide the release's state. For the origin `outside`: those that did not
-   * work.
+   * The services whose results decide the release's state. For the origin `outside`, it lists the services
+   * that did not work when the release was recorded.
    */
   readonly watched: readonly string[];
   /** What it has changed, for users: `web: image, variable PORT`. */
   readonly changes: readonly string[];
   readonly state: ReleaseState;
-  /** The release that it repeats, or to which the stack has returned after its failure. */
+  /**
+   * For a rollback: the release whose specs it deploys. After a failure: the one to which the stack
+   * returned.
+   */
   readonly returnsTo?: number;
-  /** For the origin `outside`: the number of a failed release whose `keptImages` are the only changes. */
+  /**
+   * The rollback of a failed release may leave new images in place (`keptImages`), which then look like
+   * changes from outside. If they are the only such changes, this is the number of that failed release.
+   */
   readonly keptFrom?: number;
   readonly failure?: ReleaseFailure;
   /** Set when the release fails, if its automatic rollback needs images or networks. COMPAT(0.7): ignored. */
@@ -101,6 +114,7 @@ export interface Down {
   readonly pulled: Readonly<Record<string, string>>;
 }
 
+/** A `compose run` with code that no release has deployed. It may have changed the data, like a migration. */
 export interface RunOfNewCode {
   readonly service: string;
   readonly images: readonly string[];
@@ -112,6 +126,7 @@ export interface DataBefore {
   /** The release that had this data. */
   readonly release: number;
   readonly atMs: number;
+  /** Whether all volumes were copied at the same instant. */
   readonly isOneMoment: boolean;
   readonly volumes: readonly (BackedUpVolume | ReplacedVolume)[];
   /** COMPAT(0.5): absent. */

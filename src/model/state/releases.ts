@@ -29,9 +29,9 @@ export function isUndo({ restored, origin }: ReleaseFields): boolean {
 }
 
 /**
- * Whether a rollback may choose the release by default. An undo counts even in the state `replaced`: a
- * deployment that waited for it replaces it before its services are proven, and only the undo's code is
- * known to fit the data.
+ * Whether a rollback may choose the release by default. Normally it must have been `deployed`. An undo
+ * counts even in the state `replaced`, which it gets if the next deployment begins before its services have
+ * proven to work, because only the undo's code is known to fit the restored data.
  */
 export function isRollbackTarget(release: ReleaseFields): boolean {
   return release.state === "deployed" || (release.state === "replaced" && isUndo(release));
@@ -39,8 +39,8 @@ export function isRollbackTarget(release: ReleaseFields): boolean {
 
 /**
  * The release to which the stack returns if its last release fails. Releases from before an undo are
- * skipped, because their code does not fit the data. So are those from before a long `compose down`,
- * because nobody expects them to return.
+ * skipped, because their code does not fit the data. So are those from before a release in the state
+ * `down`, which means that the project stayed down for an hour: nobody expects them to return.
  */
 export function fallbackOf(releases: readonly Release[]): Release | undefined {
   const earlier = releases.slice(0, -1);
@@ -113,7 +113,7 @@ export function currentNumber(view: StateView, stack: string): number {
   return currentOf(releasesOf(view, stack))?.number ?? 0;
 }
 
-/** The data that was saved before the release, and before its runs. */
+/** The data that was saved before the release, and before each `compose run` of new code during it. */
 export function savedData({ dataBefore, runs = [] }: ReleaseFields): readonly DataBefore[] {
   return [dataBefore, ...runs.map(run => run.dataBefore)].filter(data => data !== undefined);
 }

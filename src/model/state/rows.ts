@@ -32,6 +32,9 @@ import type { SlotVolume, VolumeMove } from "./volume-rows.ts";
  * The rows of the replicated state, one type for each table (`Tables`). They are stored, and managers of
  * other releases read them, so a field's name and meaning never change. "Read it with X" means that the
  * function X interprets the field, for example for rows of earlier releases.
+ *
+ * A *release* is a version of swarmd in "earlier release", and otherwise one deployment of a project. The
+ * *edge* is the reverse proxy, and a *site* is a host name, perhaps with a path, that it serves.
  */
 
 export type NodeRole = "manager" | "worker";
@@ -100,7 +103,10 @@ export interface NodeDescription extends Abilities {
   readonly isEngineLost?: true;
   /** Set when the daemon of this manager is about to stop. */
   readonly isStopping?: true;
-  /** Read it with `conditionsOf`. Absent: all probes succeed, or the node's release has none. */
+  /**
+   * The host's failing self-tests, as of its disk or Engine. Read it with `conditionsOf`. Absent: all
+   * succeed, or the node's release has none.
+   */
   readonly failedProbes?: FailedProbes;
   /** A digest of the hardware, which tells the server from a clone of it. Absent: unknown. */
   readonly machine?: string;
@@ -146,7 +152,7 @@ export interface OverlayCapability {
   readonly changesKeys?: true;
   /** The keys of the devices that are up. Absent: there are none. */
   readonly meshKeys?: readonly MeshKey[];
-  /** Ids of nodes to which this node still uses an older generation. The list has a limit. */
+  /** The ids of nodes with which this node still uses older WireGuard keys. A long list is cut. */
   readonly lagging?: readonly string[];
   /** Why tasks on overlay networks cannot run on the node. Empty if they can. */
   readonly problem: string;
@@ -191,21 +197,27 @@ export interface Node extends RowMeta {
    * Behind NAT, its tunnels come from there too.
    */
   readonly seenFrom?: readonly string[];
-  /** What the probes between hosts have found. The list has a limit. */
+  /** The connections to other hosts on which test packets get lost. A long list is cut. */
   readonly linkFaults?: readonly LinkFault[];
   /** Whether the cluster's broken links have this host in common, so that it is their likely cause. */
   readonly losesPackets?: boolean;
   /** When it was last down, or had a probe that failed. */
   readonly troubledUntilMs?: number;
   /**
-   * The last stamp that the node has written beside its volumes. An older one shows that its disk was
-   * reverted.
+   * The time that the node has last written into a file beside its volumes. If that file ever has an older
+   * one, the disk was reverted to a snapshot.
    */
   readonly diskStampMs?: number;
+  /**
+   * Set if another server, such as a copy of the node's virtual machine, has tried to connect as this node.
+   */
   readonly clone?: Clone;
   /** The number of the host in the data path. The allocator assigns it. */
   readonly overlayIndex?: number;
-  /** On a manager: the state features that it can read. Absent: none. */
+  /**
+   * On a manager: the *state features* that it can read. These are names for kinds of stored data that
+   * earlier releases would misread. Absent: none.
+   */
   readonly stateFeatures?: readonly string[];
 }
 
@@ -247,11 +259,17 @@ export interface UpdateStatus {
   readonly message: string;
   /** Present if the spec has changed while the update continued. Read it with `firstVersionOfUpdate`. */
   readonly firstVersion?: number;
-  /** Read it with `isAutomaticRollback`. */
+  /** Set if a failed update has started this rollback, and not a user. Read it with `isAutomaticRollback`. */
   readonly isAutomatic?: true;
-  /** The other tasks wait for the first new one (`swarmd.update.canary`). */
+  /**
+   * Set while only one task has the new version, and the others wait for its result
+   * (`swarmd.update.canary`).
+   */
   readonly isOnTrial?: true;
-  /** A task that may be migrating has missed the deadline. The update waits, and `message` says for what. */
+  /**
+   * Set if a new task has missed the update's deadline, but may be migrating a database and so must not be
+   * stopped. The update waits, and `message` says for what.
+   */
   readonly isOverdue?: true;
 }
 
@@ -350,9 +368,9 @@ export interface Service extends RowMeta {
   readonly jobLastExecutionMs: number;
   /** The number of replicas that autoscaling has chosen. Read it with `replicasOf`. */
   readonly scaledTo?: number | null;
-  /** The `runKey` of a run of this job whose effects a restore has discarded. Read it with `isUndone`. */
+  /** Identifies a run of this job whose effects a restore of data has discarded. Read it with `isUndone`. */
   readonly undoneRun?: string;
-  /** Null or absent unless one of its sites locks its visitors out. */
+  /** Set if one of its sites used to work, and now turns nearly all visitors away, as with the status 400. */
   readonly lockout?: Lockout | null;
   /** Null or absent if the service has no schedule. */
   readonly schedule?: ScheduleState | null;
@@ -420,13 +438,17 @@ export interface TaskStatus {
   readonly isAwaitingSites?: true;
   /** The process of a running task is gone. Unlike a failed check, this only keeps connections away. */
   readonly hasExited?: true;
-  /** Read it with `wasInterrupted`. */
+  /**
+   * Set if the container ended with its Engine or host, through no fault of its own. See `wasInterrupted`.
+   */
   readonly isInterrupted?: true;
-  /** The task has failed while it created a database. */
+  /** The task has failed while its database was first being set up, so the database may be incomplete. */
   readonly hasFailedInit?: true;
   /** The node has stopped the task before it counted as running. Its container may have files. */
   readonly wasStarting?: true;
-  /** The error of a failed hook. Such a failure neither stops the task nor keeps it from stopping. */
+  /**
+   * The error of a failed hook, such as `post_start`. The task runs or stops as if the hook had succeeded.
+   */
   readonly hookFailure?: string;
   /** For a rejected task: whether the disk of its node was full. Read it with `failedOnFullDisk`. */
   readonly isDiskFull?: boolean;
@@ -531,17 +553,17 @@ export interface Task extends RowMeta {
    */
   readonly hostname?: string;
   /**
-   * Set if the replica came from swarm mode with data on this node, and has not run since. Until it
-   * has, only a drain moves it elsewhere.
+   * Set if the replica was migrated from Docker's swarm mode with data on this node, and has not run since.
+   * Until it has, only a drain moves it elsewhere.
    */
   readonly awaitsFirstRun?: true;
   /** The task counts as running only when it listens on these TCP ports, as its predecessor does. */
   readonly awaitedPorts?: readonly number[];
-  /** Set while clients of the replaced task wait for this one. Null or absent: none do. */
+  /** Set while new connections wait for this task to listen, because its predecessor has stopped. */
   readonly clientWait?: ClientWait | null;
   /**
-   * The site checks that the task must pass to count as running. The leader drops those that the old
-   * version failed.
+   * The HTTP requests that the task must answer well to count as running. The leader drops those that the
+   * old version failed too.
    */
   readonly awaitedAnswers?: readonly SiteCheck[];
   /**
@@ -550,8 +572,8 @@ export interface Task extends RowMeta {
    */
   readonly adopts?: Adoption;
   /**
-   * The release in which the task's container was replaced after failed starts. The container is kept
-   * while that release is the newest.
+   * Set if the task's container failed to start several times, so that the replica got a new one: the
+   * number of the project's release then. The old container is kept for its files until the next release.
    */
   readonly replacedInRelease?: number;
   /** A rollback of a project has made the task. COMPAT(0.6): its nodes ignore it. */
@@ -561,13 +583,16 @@ export interface Task extends RowMeta {
   /** Overrides the grace period of the task's spec. Null or absent: no override. */
   readonly grace?: Grace | null;
   /**
-   * Set if the task has failed its health check without returning errors, while data may have been
-   * migrating.
+   * Set if the new task fails its health check, but its site gives no errors and it may be migrating a
+   * database. It keeps running, because stopping a migration half-way could damage the data.
    */
   readonly awaitsMigration?: true;
   /** Why the task's responses to site checks fail its update. */
   readonly siteFailure?: string;
-  /** Why the task gets no visitors for now. Empty or absent: it gets some. */
+  /**
+   * Why the leader has taken the task out of its site's load balancing for now. Empty or absent: it has
+   * not.
+   */
   readonly ejection?: string;
   /** Whether the task has the identity of its slot (stateful.ts). */
   readonly stateful?: true;
@@ -579,11 +604,14 @@ export interface Task extends RowMeta {
   readonly volumeSources?: readonly VolumeSource[];
   /** The volumes that fail over together with the task's own, sorted. Absent: they have no standby. */
   readonly standbyVolumes?: readonly string[];
-  /** Whether its node has ceased to be the home of a volume since the task got the node. */
+  /**
+   * Set if a volume of the task has moved away or was given up since the task got its node. The task then
+   * no longer shows where the data is.
+   */
   readonly hasLeftVolumes?: true;
   /**
-   * Set once `status.hasFailedInit` was copied to the volume's record. A user may have accepted the
-   * data since.
+   * Set once `status.hasFailedInit` was copied to the volume's row. It must not be copied again, because a
+   * user may have accepted the data since.
    */
   readonly isFailedInitRecorded?: true;
   /**
@@ -640,7 +668,9 @@ export interface Network extends RowMeta {
   /** The VXLAN id and the subnets, chosen when the network is created. */
   readonly vni: number;
   readonly subnets: readonly { readonly subnet: string; readonly gateway: string }[];
-  /** The cluster's `encryptsAll`. */
+  /**
+   * Whether the network is encrypted because of the cluster's `encryptsAll`, whatever its own options say.
+   */
   readonly isEncryptedByCluster?: boolean;
 }
 
@@ -690,7 +720,7 @@ export interface NextRoot {
 }
 
 /**
- * The only row of the cluster table. `id` is the cluster id, which every certificate contains (O).
+ * The only row of the cluster table. `id` is the cluster id, which certificates have as their organization.
  */
 export interface Cluster extends RowMeta {
   readonly spec: SwarmSpec;
@@ -734,7 +764,7 @@ export interface Cluster extends RowMeta {
     readonly startedAtMs: number;
   };
   /**
-   * The `Bucket.writer` for each bucket of this cluster, by which it knows its own backups. Absent:
+   * The number that marks backups as this cluster's, in any bucket (`Bucket.writer`). Absent:
    * `createdAtMs`.
    */
   readonly bucketWriter?: number;

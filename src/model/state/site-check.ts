@@ -1,13 +1,14 @@
 import type { HostProtocol } from "./host-protocol.ts";
 
 /**
- * The HTTP requests with which swarmd checks a site, and the meaning of their status codes. A *pseudo
- * status* stands for a result that has no real status code (docs/design/sites.md).
+ * The HTTP requests with which swarmd checks a *site*, a host name with an optional path that the reverse
+ * proxy serves (also called a *route*), and the meaning of their status codes. A *pseudo status* stands for
+ * a result that has no real status code (docs/design/sites.md).
  */
 
 /** A request that swarmd makes to a task of a site, as the reverse proxy would (docs/design/sites.md). */
 export interface SiteCheck {
-  /** The route, as in `routeKey`. Two versions of a service are compared by it. */
+  /** The host name and path of the site. The answers of two versions of a service are matched by it. */
   readonly site: string;
   readonly host: string;
   readonly path: string;
@@ -37,7 +38,9 @@ export const REDIRECT_LOOP = 1_000;
 /** A pseudo status: the real one is 200, but the page has a fatal error of PHP. */
 export const PHP_ERROR = 1_001;
 
-/** Frameworks send this status to every visitor if they do not know the site's name. */
+/**
+ * Frameworks such as Django send this status to every visitor if the site's name is not in their settings.
+ */
 export const BAD_REQUEST = 400;
 
 export const NOT_FOUND = 404;
@@ -138,12 +141,12 @@ export interface ReleaseSites {
   readonly errorShares: Readonly<Record<string, number>>;
   /** Whether the release still waits for its sites to answer. */
   readonly isOpen: boolean;
-  /** What the release waits for. After its end: the sites that do not work and were not judged. */
+  /** What the release waits for. After its end: the sites that do not work, but did not count against it. */
   readonly notes?: readonly string[];
   /** A site has missed the deadline, and the release goes on waiting, because data may be migrating. */
   readonly overdue?: { readonly service: string; readonly reason: string };
   readonly failure?: { readonly service: string; readonly reason: string };
-  /** A site is degraded. The command fails, and the release stays. */
+  /** Set if a site has become worse. The user's command then fails, but the release is not rolled back. */
   readonly blame?: Blame;
   /** The sites that gave 2xx before the release, and now redirect elsewhere or give a 4xx. */
   readonly turnedAway?: readonly { readonly service: string; readonly reason: string }[];

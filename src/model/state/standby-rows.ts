@@ -12,7 +12,10 @@ import type { RowMeta } from "./row-meta.ts";
 export interface CopyChain {
   /** The id of the chain's first round. */
   readonly id: string;
-  /** The boot epochs of the two nodes. After an unclean boot of either, a new chain begins. */
+  /**
+   * The *epochs* of the two nodes: ids that change when a host boots after a crash or power cut. Its
+   * snapshots may be damaged then, so a new chain begins.
+   */
   readonly epochs: string;
   /** When a round last had the same files on both nodes. */
   readonly verifiedAtMs?: number;
@@ -33,7 +36,11 @@ export interface StandbyCopy {
   readonly chain?: CopyChain;
   /** What the snapshot leaves out of the volumes. */
   readonly omitted?: string;
-  /** Set if the home lacks this snapshot for a known reason. Otherwise that would suggest a reverted disk. */
+  /**
+   * The home normally keeps the last snapshot that it has sent, so its absence suggests that the home's
+   * disk was reverted. This is set if it is absent for a known reason, as after a user has chosen other
+   * data.
+   */
   readonly isDetached?: true;
   /** Set if the home sent this snapshot while it shut down. Read it with `hasAllWrites`. */
   readonly isLast?: true;
@@ -54,7 +61,7 @@ export interface Failover {
   readonly fromId: string;
   readonly toId: string;
   readonly names: readonly string[];
-  /** The names of the volumes on the old home, once that node has returned. */
+  /** Once the old home has returned: the names under which its copies of the volumes were set aside. */
   readonly keptAs?: readonly string[];
   /** The old home had shut down, and had sent all its writes. */
   readonly isLossless?: true;
@@ -87,15 +94,22 @@ export interface Standby extends RowMeta {
   };
   readonly failover?: Failover;
   /**
-   * Whether the home has lost data that the copy has, since the last round. No later round may replace
-   * the copy.
+   * Whether the home has lost data since the last round, so that the copy has more than the home. No later
+   * round may replace the copy then. Despite the name, the home need not be empty.
    */
   readonly isHomeEmpty?: boolean;
   /** With `isHomeEmpty`: the home has older data, on which its services could run. */
   readonly isHomeOlder?: boolean;
-  /** The specs for which a move into or out of the pool was tried without success. */
+  /**
+   * Volumes with a standby must be in their node's *pool*, a btrfs file system. This identifies the last
+   * attempt to move them into or out of it, by the versions of their services' specs. An attempt may
+   * restart the services, so a failed one is repeated only after one of them was updated.
+   */
   readonly triedFor?: string;
-  /** Why the volumes stay in the pool, although no service has the label. Empty or absent: no reason. */
+  /**
+   * Why the volumes cannot leave the pool, although no service wants a standby now. Empty or absent: they
+   * can.
+   */
   readonly exitObstacle?: string;
 }
 

@@ -79,15 +79,15 @@ export function wasInterrupted(status: {
 }
 
 /**
- * Prefixes a task's error with a reason, unless it already has it. The end stays, as `wasInterrupted`
- * reads it.
+ * Prefixes a task's error with a reason, unless it already has it. The reason must not be appended, because
+ * `wasInterrupted` recognizes errors by their end.
  */
 export function withReason(reason: string, err: string): string {
   if (err.startsWith(reason)) return err;
   return err === "" ? reason : `${reason}; ${err}`;
 }
 
-/** Begins the error of a node that has no room for an image of the cluster. */
+/** The beginning of the error of a task whose node has no disk space for its image. */
 export const NO_IMAGE_ROOM_TEXT = "not enough disk space for the image";
 
 /** The error of a task that must stop because its container is unhealthy. */

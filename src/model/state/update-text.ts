@@ -14,13 +14,16 @@ export function canaryText(time: string): string {
   return `${CANARY_WAIT} ${time}`;
 }
 
-/** Whether the update waits for its canary or for other services. */
+/** Whether the update waits for other services, or for its *canary*: the first new task, which runs alone. */
 export function saysWaiting(message: string): boolean {
   const isForOthers = isWaitReason("service", message) || isWaitReason("settle", message);
   return isForOthers || message.startsWith(CANARY_WAIT);
 }
 
-/** For an update or release that has missed its deadline and still waits. `rollback` is a command. */
+/**
+ * The message of an update or release that has missed its deadline and still waits. `rollback` is the
+ * command with which the user can go back.
+ */
 export function overdueText(reason: string, rollback: string): string {
   return (
     `${reason}. Nothing was stopped, because the new version may be migrating its data. ` +
@@ -64,14 +67,17 @@ export function withLaterFailure(completed: string, reason: string): string {
 }
 
 /**
- * The reason in a message from `withLaterFailure`; null for others. COMPAT(0.6): its managers give no
- * code for it.
+ * The reason in a message from `withLaterFailure`; null for others.
+ * COMPAT(0.6): its managers report such a failure only in this text.
  */
 export function laterFailureOf(message: string): string | null {
   return /^(?:update|rollback) completed, but (.+)$/s.exec(message)?.[1] ?? null;
 }
 
-/** Swarm mode names a failed task by its id. Its name, its host and the cause follow. */
+/**
+ * Matches the part of a message that names a failed task by its id, as swarm mode does. swarmd appends the
+ * task's name, its host and the cause, which tell users more, so `updateText` drops this part.
+ */
 const FAILED_TASK =
   / due to (?:failure or early termination of task \w+|task \w+ (not running after \d+s)): /g;
 

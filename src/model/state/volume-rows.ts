@@ -5,6 +5,10 @@ import type { RowMeta } from "./row-meta.ts";
  * The stored rows about local volumes: a record for each copy on a node, and the moves between nodes. The
  * *home* of a volume is the node whose copy the tasks use. A copy is *left* when tasks no longer use it
  * (docs/design/volumes.md).
+ *
+ * A volume is *kept* if its tasks wait for its data instead of starting without it. In `keptAs`, the word
+ * means something else: the name of a volume in which replaced data is set aside. A move first copies new
+ * data into a *stage*, a hidden volume, and then *installs* it in place of the real volume's data.
  */
 
 /** A local volume on one node, as it is stored. `readVolume` says what the row means. */
@@ -18,8 +22,8 @@ export interface SlotVolume extends RowMeta {
   readonly serviceName: string;
   readonly slot: number;
   /**
-   * Null while the node is the home. For a left copy: the id of the last task of the owner's slot that had
-   * a container when the copy was left, or an empty string.
+   * Says whether the copy is left. Null: it is the home. Any string: it is left. The string is the id of
+   * the last task of the owner's slot that had a container then, or is empty.
    */
   readonly releasedTask: string | null;
   /**
@@ -27,7 +31,10 @@ export interface SlotVolume extends RowMeta {
    * volume from elsewhere, so no node is a home for this name. Absent: the owner is stateful.
    */
   readonly kind?: "kept" | "plain" | "remote";
-  /** For a kept volume: the id of its owner. Only a later service of that name may start without the data. */
+  /**
+   * For a kept volume: the id of its owner. It tells that service, which must wait for the data, from a
+   * later service of the same name, which may start without it.
+   */
   readonly serviceId?: string;
   /** Set when the node is removed, so that the host is recognized if it joins again. */
   readonly hostname?: string;
@@ -43,7 +50,11 @@ export interface SlotVolume extends RowMeta {
   readonly lineage?: string;
   /** The mark that the leader last had the node write to its disk, or has read from there. */
   readonly mark?: VolumeMark;
-  /** For a home that comes from a restored state: see `Trust`. It is dropped when a home is chosen. */
+  /**
+   * Set after the cluster's state was restored from a backup, because the volume may have moved since. It
+   * says whether the nodes were asked for a newer copy, and with which result (`Trust`). It is dropped when
+   * a home is chosen.
+   */
   readonly trust?: "unverified" | "verified" | "outdated";
   /** For an outdated home: the id of the node with the newer copy, if that is known. */
   readonly newerOn?: string;
@@ -54,11 +65,14 @@ export interface SlotVolume extends RowMeta {
    * data.
    */
   readonly wentBack?: { readonly byMs: number; readonly hasNewerBackup: boolean };
-  /** Read it with `failedInitOf`. It is dropped when the user chooses the data. */
+  /**
+   * Set if the first start of the volume's database has failed, so that it may be incomplete. Read it with
+   * `failedInitOf`. It is dropped when the user chooses the data.
+   */
   readonly hasFailedInit?: true;
 }
 
-/** The failover whose new home lacks the last writes of a copy. */
+/** Describes a failover to a standby that lacked the last writes. Only the old home's copy has those. */
 export interface LostWrites {
   /** The volume's original name. The copy gets another name when it is set aside. */
   readonly name: string;
@@ -97,9 +111,14 @@ export type MovePhase = "copying" | "stopping" | "stopped" | "done" | "failed";
 /** Volumes that get a new home, or new data, while their tasks stop (docs/design/volumes.md). */
 export interface VolumeMove extends RowMeta {
   /**
-   * The data comes from node `fromId` (`move`), is there already (`use`), was uploaded (`import`), comes
-   * from the bucket (`restore`), or is the standby's (`failover`). `pool` and `unpool` copy it into the
-   * node's pool and out of it.
+   * Where the data on node `toId` comes from:
+   * - `move`: from node `fromId`.
+   * - `use`: it is there already, and a user has chosen that copy.
+   * - `import`: from an upload.
+   * - `restore`: from a backup in the bucket.
+   * - `failover`: from the standby.
+   * - `pool`, `unpool`: from the same node. It is copied into or out of the *pool*, the btrfs file system
+   *   for volumes with a standby.
    */
   readonly kind: "move" | "use" | "import" | "restore" | "failover" | "pool" | "unpool";
   /** The standby of a failover, or of a move to the node with the standby's copy. */
@@ -114,7 +133,10 @@ export interface VolumeMove extends RowMeta {
     readonly keptAs: string;
     /** In place of a snapshot: the target's volume whose data is copied. Empty: the volume gets no data. */
     readonly copyOf?: string;
-    /** In place of a snapshot: the time of the copy that the target holds for its upload. */
+    /**
+     * In place of a snapshot: the time of the local copy that a backup has made on the target, and still
+     * has.
+     */
     readonly heldAtMs?: number;
   }[];
   /** Set if this restore is one of several that give a whole project other data. */
@@ -134,8 +156,8 @@ export interface VolumeMove extends RowMeta {
   /** The user who accepted the data after the restore failed half-way. */
   readonly acceptedBy?: string;
   /**
-   * What the move waits for while `copying`: other moves (`turn`), or the end of a job, of a scheduled
-   * run or of slow workers.
+   * What the move waits for while `copying`: other moves (`turn`), or the end of a job, of a scheduled run,
+   * or of background workers with a long stop grace period, which are stopped before the other tasks.
    */
   readonly waitsFor?: "turn" | "job" | "schedule" | "workers" | null;
   readonly names: readonly string[];
@@ -173,6 +195,7 @@ export interface ProjectRestore {
   readonly atMs: number;
   /** The release whose services come with the data. Absent: the present ones stay. */
   readonly returnsTo?: number;
+  /** Whether the user has allowed the restore to stop running jobs, instead of waiting for them. */
   readonly interruptsJobs: boolean;
   /** The history of the restored data. Absent if it was not recorded. */
   readonly history?: DataHistory;

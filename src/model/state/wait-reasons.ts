@@ -183,6 +183,7 @@ const WAIT_REASONS = {
 } as const satisfies Readonly<Record<string, WaitReason>>;
 
 type Reasons = typeof WAIT_REASONS;
+/** The names of the placeholders in a text: `"node" | "state"` for `waits for {node} ({state})`. */
 type ValuesIn<Text extends string> = Text extends `${string}{${infer Name}}${infer Rest}`
   ? Name | ValuesIn<Rest>
   : never;
@@ -224,7 +225,7 @@ export function waitReasonRows(): readonly string[] {
   });
 }
 
-/** Why a companion does not run yet. */
+/** Why a companion (a sidecar) does not run yet. The argument is the main task, for which it waits. */
 export function waitsText({ serviceName, slot }: Pick<Task, "serviceName" | "slot">): string {
   return waitReason("main", { task: slot === 0 ? serviceName : `${serviceName}.${slot}` });
 }

@@ -51,6 +51,7 @@ function parseV6(text: string): bigint | null {
   const tail = halves.length === 2 ? parseGroups(halves[1] ?? "") : [];
   if (head === null || tail === null) return null;
   const missing = V6_GROUPS - head.length - tail.length;
+  // "::" must stand for at least one group of zeros. Without it, all groups must be there.
   if (halves.length === 2 ? missing < 1 : missing !== 0) return null;
   const zeros = new Array<bigint>(missing).fill(0n);
   return [...head, ...zeros, ...tail].reduce((value, group) => (value << 16n) | group, 0n);
@@ -135,7 +136,7 @@ function longestZeros(groups: readonly string[]): { readonly at: number; readonl
   return best;
 }
 
-/** The length of the prefix in a CIDR of this family. */
+/** The length of the prefix as a CIDR has it: 24 for 10.0.0.0/24, whose `prefixBits` is 120. */
 export function prefixBitsOf(network: IpNetwork): number {
   return isV4(network.base) ? network.prefixBits - V4_OFFSET_BITS : network.prefixBits;
 }

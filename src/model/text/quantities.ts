@@ -65,6 +65,7 @@ function decimal(ns: number, unit: number): string {
   return rest === "" ? String(whole) : `${whole}.${rest}`;
 }
 
+/** The first letters of the units, from 1024^1 to 1024^5. */
 const BINARY = "kmgtp";
 /**
  * What may follow the letter of a unit, as in `64mb` and `64MiB`. Unlike Docker, this also accepts `64Mi`.
@@ -76,7 +77,7 @@ const GO_FLOAT = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i;
  * Reads "64M", "1.5 GiB" or a plain number in bytes. Units are powers of 1024 (units.RAMInBytes).
  */
 export function parseSize(text: string): number {
-  // The number ends at the last digit, dot or space. The rest is the unit.
+  // As in Docker, the number ends at the last digit, dot or space, and the rest is the unit.
   const at = Math.max(...[..."0123456789. "].map(char => text.lastIndexOf(char)));
   if (at < 0) throw badRequest(`invalid size: '${text}'`);
   const number = text.slice(0, text[at] === " " ? at : at + 1);

@@ -75,7 +75,7 @@ export function taggedNameOf(image: string): string {
   return `${domain}/${path}:${tag || "latest"}`;
 }
 
-/** Whether the name has the host of another registry than the default one. */
+/** Whether the name begins with the host of a registry other than Docker Hub. */
 export function isOfRegistry(image: string): boolean {
   return parseImageReference(image).domain !== DEFAULT_DOMAIN;
 }

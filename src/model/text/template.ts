@@ -6,7 +6,7 @@ import { GoStruct, type Value } from "./go-template/values.ts";
 
 /** Expands the placeholders in a service's spec, such as `{{.Task.Slot}}`. */
 
-/** Limit of characters in a template. It is above the largest config. */
+/** Limit of characters in a template. Configs can be templates, and even the largest one fits. */
 const TEMPLATE_LIMIT_CHARS = 1_024_000;
 
 /** The values for the placeholders of a service (SwarmKit template/context.go). */
@@ -54,9 +54,9 @@ export function placeholderContext({ service, node, task }: PlaceholderFacts): G
 const FUNCTIONS: ReadonlyMap<string, TemplateFunction> = new Map([["join", join]]);
 
 export interface TemplateExtras {
-  /** Functions besides those of all placeholders. */
+  /** Functions in addition to Go's built-in ones and `join`. */
   readonly functions?: ReadonlyMap<string, TemplateFunction>;
-  /** Default: a new budget for this template alone. */
+  /** Limits the steps and characters of the evaluation. Default: a new budget for this template alone. */
   readonly budget?: TemplateBudget | undefined;
 }
 

@@ -3,12 +3,16 @@ import type { Shape, ShapeOf } from "../api/shape.ts";
 import { badRequest } from "../api/validate-errors.ts";
 import { base64Problem } from "../text/base64.ts";
 
-/** Decodes a client's JSON by a shape (api/shape.ts), with the rules and errors of Go's encoding/json. */
+/**
+ * Decodes a client's JSON by a *shape*, the description of a Go type in Docker's API (api/shape.ts). It has
+ * the rules and errors of Go's encoding/json: names of fields ignore case, unknown fields are dropped, and
+ * null means absent.
+ */
 
 /** Limit of entries in one JSON object or array. */
 export const JSON_ENTRIES_MAX = 10_000;
 
-/** A place in the document: the innermost Go struct, and the fields from the root. */
+/** Where a value is, for error messages: the innermost Go struct, and the fields from the root. */
 interface Place {
   readonly struct: string;
   readonly path: readonly string[];

@@ -108,8 +108,8 @@ export function validateNetworkSpec(spec: NetworkSpec): void {
 }
 
 /**
- * A larger prefix leaves no room for a gateway and other addresses between the first and the last
- * one.
+ * The longest IPv6 prefix. A subnet's first and last addresses are not used, and a smaller subnet would
+ * have no others for the gateway and a container.
  */
 const V6_PREFIX_MAX = 126;
 
@@ -131,6 +131,7 @@ function validateFamilies({ EnableIPv4, EnableIPv6, IPAM }: NetworkSpec): void {
 function validateMtu({ Options, EnableIPv6 }: NetworkSpec): void {
   const asked = Options?.[MTU_OPTION];
   if (asked === undefined) return;
+  // `parseMtu` returns null for a number that is too large too, so one comparison checks both limits.
   const mtu = parseMtu(asked) ?? 0;
   const least = EnableIPv6 === true ? MTU_MIN.ipv6 : MTU_MIN.ipv4;
   if (mtu >= least) return;

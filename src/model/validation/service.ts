@@ -98,8 +98,9 @@ function normalizeContainer(container: ContainerSpec): ContainerSpec {
 }
 
 /**
- * Sorts references by name, with the file of the same name first. The order has no meaning, but the
- * docker command line sends a different one each time, which would restart the tasks.
+ * Sorts references to secrets or configs by name, and then by file. A file that is named like its secret
+ * comes first. The order has no meaning, but the docker command line sends a different one each time, which
+ * would restart the tasks.
  */
 function inOrder<R extends { readonly File?: FileTarget }>(
   refs: readonly R[],
@@ -237,7 +238,7 @@ export function validateServiceSpec(spec: ServiceSpec, present?: ServiceSpec): v
   checkSpecLimits(spec, present);
 }
 
-/** Swarm mode reads a larger number as a negative one. */
+/** Swarm mode reads a count from this value on as a negative int64, and refuses it with that error. */
 const NEGATIVE_FROM = 2 ** 63;
 
 function validateMode(mode: ServiceMode): void {
@@ -254,7 +255,7 @@ function validateMode(mode: ServiceMode): void {
   }
 }
 
-/** Validates an update or rollback config. Unlike swarmd, swarm mode does not check `RollbackConfig`. */
+/** Validates an update or rollback config. Swarm mode checks only the former. */
 function validateUpdateConfig(what: "update" | "rollback", config: UpdateConfig | undefined): void {
   const { Delay: delay = 0, Monitor: monitor = 0, MaxFailureRatio: ratio = 0 } = config ?? {};
   if (delay < 0) throw refusal(`TaskSpec: ${what}-delay cannot be negative`);

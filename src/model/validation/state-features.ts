@@ -45,6 +45,7 @@ export const STATE_FEATURES: readonly StateFeature[] = [
   },
   { name: RELOCATION_FEATURE, isIn: change => Boolean(fieldsFor("tasks", change)?.relocation) },
   { name: PROJECT_RESTORE_FEATURE, isIn: change => Boolean(fieldsFor("moves", change)?.project) },
+  // No change is detected as this feature. Its users ask `managerWithout` whether all managers have it.
   { name: STOP_ORDER_FEATURE },
   ...ALL_OPTIONS.flatMap(({ features }) => features),
 ];

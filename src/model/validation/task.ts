@@ -19,8 +19,8 @@ import { isImageReference } from "../text/reference.ts";
 
 /**
  * Checks a task spec as SwarmKit does, in the same order and with the same errors
- * (manager/controlapi/service.go). Also refuses what SwarmKit does not check: invalid generic
- * resources, too large numbers, and mounts that no node can create.
+ * (manager/controlapi/service.go). Also refuses some things that SwarmKit does not check, such as invalid
+ * generic resources and too large numbers.
  */
 export function validateTaskSpec(task: TaskSpec): void {
   validateAmounts(task.Resources?.Limits);
@@ -133,6 +133,7 @@ function validateConfigReferences(container: ContainerSpec): void {
       hasTarget: file !== undefined || Runtime !== undefined,
     })),
   );
+  // A config with a `Runtime` target is no file. It holds the credentials of a Windows container.
   const credentials = container.Privileges?.CredentialSpec?.Config ?? "";
   const found = references.some(
     ({ Runtime, ConfigID }) => Runtime !== undefined && ConfigID === credentials,

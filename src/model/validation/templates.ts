@@ -11,8 +11,8 @@ import type { GoStruct } from "../text/go-template/values.ts";
 import { expandName, expandTemplate, placeholderContext } from "../text/template.ts";
 
 /**
- * A budget for all templates of one service together. Using it up takes less time than an election
- * timeout.
+ * Limits the work for all templates of one service together. They are evaluated on the leader's event loop,
+ * so even the whole budget must take less time than a Raft election timeout.
  */
 export function serviceBudget(): TemplateBudget {
   const scope = " together with the service's other templates";
@@ -54,8 +54,8 @@ type Expand = (text: string) => string;
 const MAX_HOSTNAME_CHARS = 63;
 
 /**
- * Values for placeholders before there is a task. Ids and the host name have their usual or
- * greatest length, because templates may use parts of them.
+ * Sample values for placeholders, because there is no task yet. Ids have their real length and the host
+ * name its greatest, so that a template such as `slice .Node.ID 0 8` does not fail.
  */
 export function samplePlaceholders({ Name = "", Labels = {} }: ServiceSpec): GoStruct {
   const id = "0123456789abcdefghijklmno";

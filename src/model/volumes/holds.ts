@@ -20,6 +20,9 @@ import { isKept, type Mounting, namesOfSlot, withCompanions } from "./users.ts";
  * A volume is *on hold* while it may have the wrong data. A hold forbids certain actions, such as starting
  * tasks or making backups, usually until a user chooses the data. Holds are derived from the state and
  * never stored. docs/design/volumes.md explains why each kind forbids what it does.
+ *
+ * A volume's *home* is the node whose copy the tasks use. A disk was *reverted* if it has gone back to an
+ * earlier state, as from a snapshot of its virtual machine.
  */
 
 export type HoldKind =
@@ -37,8 +40,8 @@ export type HoldKind =
   | "older-disk";
 
 /**
- * What a hold can forbid. `run` applies to tasks that have already started, and `removal` to copies
- * other than the home.
+ * What a hold can forbid: that tasks `start`, that started tasks continue to `run`, a `backup`, a `move` to
+ * another node, and the `removal` of copies other than the home's.
  */
 export type HeldAction = "start" | "run" | "backup" | "move" | "removal";
 
@@ -149,7 +152,10 @@ export function holdOnProject(
   return restore && { ...partlyRestored(restore), kind };
 }
 
-/** The hold that forbids the action for the task on the node. With an empty `nodeId`: on every node. */
+/**
+ * The hold that forbids the action for the task on the node. With an empty `nodeId`, only holds that
+ * concern all nodes count. The volumes of the task's companions (sidecars) count too.
+ */
 export function holdOnTask(
   view: StateView,
   task: Task,
@@ -188,7 +194,10 @@ function neededVolumes(
   return [...mounted].filter(name => !acceptsAnyCopy || isKept(view, name));
 }
 
-/** Whether a hold begins or ends with this change. Planners watch the records of volumes anyway. */
+/**
+ * Whether a hold begins or ends with this change. Changes of the table `volumes` can do that too, but are
+ * left out, because planners react to all of those anyway.
+ */
 export function togglesHold({ table, before, after }: RowEvent): boolean {
   if (table === "bucket") return Boolean(before?.replacedAtMs) !== Boolean(after?.replacedAtMs);
   if (table === "moves") return Boolean(before?.isTorn) !== Boolean(after?.isTorn);
@@ -197,8 +206,9 @@ export function togglesHold({ table, before, after }: RowEvent): boolean {
 
 /** Whether the standby's copy has newer data than the home, the node whose copy the tasks use. */
 function isAheadOfHome(row: Standby | null): boolean {
-  // `isHomeEmpty` means that the home has lost data that the copy has, and `isHomeOlder` that it still has
-  // older data. If the copy is detached, the difference has a known reason.
+  // `isHomeEmpty`: the home has lost data that the copy has. `isHomeOlder`: it still has older data, on
+  // which tasks could run. `isDetached`: the difference has a known reason, such as a user's choice of
+  // other data.
   return Boolean(row?.isHomeEmpty && row.isHomeOlder && row.copy && !row.copy.isDetached);
 }
 

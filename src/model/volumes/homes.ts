@@ -11,6 +11,8 @@ import { slotVolumeId, volumesOfTask } from "./slot-volumes.ts";
 /**
  * The *home* of a local volume is the node with the copy that its tasks use. These functions find homes,
  * and make the changes with which a volume leaves one (docs/design/volumes.md).
+ *
+ * The state has a *record* for each node's copy of a volume. A copy that tasks no longer use is *left*.
  */
 
 export function isHome(volume: VolumeFields): boolean {
@@ -26,7 +28,10 @@ export function recordOn(view: StateView, nodeId: string, name: string): SlotVol
   return view.table("volumes").get(slotVolumeId(nodeId, name));
 }
 
-/** The lineage of the node's copy (see `VolumeRecord`). Null if it has none, or is not recorded. */
+/**
+ * The *lineage* of the node's copy: an id that a move gives to both copies, which shows that the left one
+ * is only an older state of the home's data. Null if the copy has none, or is not recorded.
+ */
 export function lineageOn(view: StateView, nodeId: string, name: string): string | null {
   const volume = recordOn(view, nodeId, name);
   return volume === undefined ? null : readVolume(volume).lineage;
@@ -84,7 +89,10 @@ export function putVolume(view: StateView, row: VolumeFields): Change {
   return { op: "update", table: "volumes", row, ifVersion: known.version };
 }
 
-/** Marks the node's tasks that mount these volumes, so that they no longer make the node a home of them. */
+/**
+ * Marks the node's tasks that mount these volumes, so that `lastRuns` ignores them. Otherwise their runs
+ * would show that the data is on this node, and make it a home again.
+ */
 export function forgetRuns(
   view: StateView,
   nodeId: string,
@@ -102,7 +110,8 @@ export function leaveChanges(
   fields: Pick<Partial<SlotVolume>, "releasedTask" | "lineage" | "lostWrites"> = {},
 ): readonly Change[] {
   const { id, version: ifVersion } = volume;
-  // With a lineage, the copy would count as left by a move, and a later move could overwrite it.
+  // Clear the lineage unless the caller gives one. With it, the copy would count as a mere older state of
+  // the home's data, which a later move may overwrite.
   const withoutLineage = readVolume(volume).lineage && { lineage: "" };
   const left = { ...AS_LEFT, ...withoutLineage, ...fields };
   return [

@@ -32,7 +32,7 @@ export function isInUse(view: StateView, volume: VolumeFields): boolean {
     const { stateful, startedReplicas } = readService(service.spec);
     return stateful && volume.slot > startedReplicas;
   };
-  // The copy still ties a slot of the recorded service to this node, or another service mounts it.
+  // The copy is in use if the replica in its record still needs it, or if another service mounts it.
   if (ownService && !isScaledDown(ownService) && isTie(view, ownService, volume.slot, volume))
     return true;
   return usersOf(view, volume.name).some(({ service }) => {
@@ -48,6 +48,7 @@ function isKeptRecord(view: StateView, volume: VolumeFields): boolean {
 function viewOf(view: StateView, volume: VolumeFields): VolumeView {
   const { name, nodeId, serviceName: service, slot } = volume;
   const record = readVolume(volume);
+  // "Left behind": the tasks did not wait for this data, and have started elsewhere without it.
   const isBehind = record.state === "left" && record.owner === "plain" && !volume.isSuperseded;
   const unusedState = isBehind ? "left behind" : "left";
   const state = isInUse(view, volume) ? "in use" : unusedState;
@@ -69,7 +70,10 @@ function viewOf(view: StateView, volume: VolumeFields): VolumeView {
   };
 }
 
-/** The volumes of stateful services and the kept ones. Scripts remove those that are left. */
+/**
+ * The volumes of stateful services and the kept ones. Users' scripts remove the unused copies in this list,
+ * so it leaves out unused copies that a plain service has made.
+ */
 export function keptVolumes(view: StateView): readonly VolumeView[] {
   const all = [...view.table("volumes").all()];
   const listed = all.filter(volume => {
@@ -136,7 +140,8 @@ export function allVolumes(
     const serviceName = usersOf(view, name)[0]?.service.spec.Name ?? "";
     return { id, name, nodeId, serviceName, slot: 0, kind: "plain", ...AS_LEFT };
   });
-  // If a copy is in several of these lists, the entry of the last list wins.
+  // A copy may be in several of these lists. A stored record wins over a task's mount, and that over a
+  // report.
   const rows = [...copies, ...mounted.values(), ...view.table("volumes").all()];
   return [...new Map(rows.map(row => [row.id, row])).values()]
     .filter(row => !isRemote(view, row.name) && !isDormant(view, row))
@@ -165,6 +170,7 @@ function dataOf(
 ): VolumeDetails["data"] {
   if (isKeptRecord(view, volume))
     return readVolume(volume).owner === "stateful" ? "stateful" : "kept";
+  // `prefer`: tasks go to the node with their data if they can, and otherwise start without it.
   const preferringHome = users.filter(({ spec }) => {
     const { data, isGlobal } = readService(spec);
     return data === "prefer" && !isGlobal;

@@ -18,6 +18,11 @@ import { namesOfSlot, servicesOfVolumes, withCompanions } from "./users.ts";
  * A *move* is any operation that changes a volume's home or data while its tasks are stopped: a move to
  * another node, but also an import, a restore or a failover. These functions tell which tasks a move
  * stops, and which services it must start again (docs/design/volumes.md).
+ *
+ * The *home* is the node whose copy the tasks use, and the *target* is the node that has the data
+ * afterwards. The target gets the data in a hidden volume, and finally *installs* it in place of the real
+ * one's. *Slow workers* are background services, such as queue consumers, with a long stop grace period.
+ * They stop first, so that the other services are not down while they finish.
  */
 
 /** The most volumes in one move, because their records change in one transaction. */
@@ -91,7 +96,8 @@ export function isInterruptedBy(view: StateView, task: Task, move: MoveScope): b
   if (spec === undefined) return false;
   const isOnTarget = task.nodeId === move.toId;
   if (MOVE_KINDS[move.kind].sparesTarget && isOnTarget) return false;
-  // `unpool` concerns only the target's old copy, which tasks on other nodes do not use.
+  // `unpool` copies a volume out of the target's storage for standbys. Tasks on other nodes do not use that
+  // copy.
   if (move.kind === "unpool" && !isOnTarget && task.nodeId !== "") return false;
   // A global service has a separate copy on each node, so its tasks on other nodes keep running.
   if (readService(spec).isGlobal && !isOnTarget && task.nodeId !== move.fromId) return false;
@@ -134,7 +140,12 @@ export function keepsOrder({ kind }: VolumeMove): boolean {
   return kind !== "failover";
 }
 
-/** The move for which the task must stop, or must not start. */
+/**
+ * The move for which the task must stop, or must not start. That is one of:
+ * - a move of its volumes that is in a phase without tasks;
+ * - a move of its volumes that waits for slow workers, if the task is one or is a job without a node yet;
+ * - a restore of its project, if the task is a job that has not started.
+ */
 export function interruptingMove(view: StateView, task: Task): VolumeMove | undefined {
   const moves = view.table("moves");
   if (moves.size === 0) return undefined;

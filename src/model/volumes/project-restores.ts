@@ -40,10 +40,13 @@ function phaseOf(parts: readonly VolumeMove[]): RestorePhase {
     return parts.some(({ stopped }) => stopped?.length) ? "starting" : "done";
   // A move records its first step after it has fetched its data.
   if (parts.some(({ step }) => step === undefined)) return "fetching";
+  // phase === "copying")) => All have their data, but a move stays in the phase `copying` until it begins
+  // to stop its tasks.
   if (parts.every(({ phase }) => phase === "copying")) return "waiting";
   return isAny("copying") || isAny("stopping") ? "stopping" : "replacing";
 }
 
+/** Records that a user accepts the half-replaced data, so that the restore no longer counts as partial. */
 export function acceptPartialRestore(move: VolumeMove, acceptedBy: string): Change {
   return patchOf("moves", move, { isTorn: false, stopped: [], acceptedBy });
 }
@@ -89,8 +92,8 @@ export function commandToRepeat({ stack, returnsTo, atMs }: ProjectRestore): str
 }
 
 /**
- * Whether any part has got the order to install. From then on, the volumes may not fit each other until
- * all have their data.
+ * Whether any part has got the order to *install*, which replaces its volumes' data with the fetched data.
+ * From then on, the volumes may not fit each other until all have their data.
  */
 export function isIrreversible(parts: readonly VolumeMove[]): boolean {
   return parts.some(({ asideNames }) => asideNames !== undefined);

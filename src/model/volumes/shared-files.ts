@@ -9,13 +9,15 @@ import { filesOf, outranksLabel, splitRank } from "../service/options/project-fi
 import { readService } from "../service/read-service.ts";
 
 /**
- * `compose up SERVICE` can change files in a volume that other services also mount. A task fills its
- * volumes from its own spec, so those services would bring the old files back. This returns new specs,
- * with the new files and the remounts, for the affected services among `leftOut`. Jobs without a schedule
- * are skipped, because they get no new task unless their spec changes.
+ * `compose up SERVICE` can change a project's files in a volume that other services also mount. Each task
+ * writes the files that its own spec names into its volumes, so those services would bring the old files
+ * back. This returns new specs with the new files for the affected services among `leftOut`. Jobs without a
+ * schedule are skipped, because they get no new task unless their spec changes.
  *
  * @param leftOut - the project's services that the command does not deploy.
  * @param changed - the new specs of the services that it deploys.
+ * @param remounts - the client's requests to replace a `Stale` mount of a left-out service with other
+ * `Mounts`.
  */
 export function withSharedFiles(
   leftOut: readonly NamedSpec[],
@@ -32,9 +34,9 @@ export function withSharedFiles(
     mount => pathOf(mount) !== null && !mount.VolumeOptions?.Subpath,
   );
   const volumes = [...new Map(wholeVolumeMounts.map(mount => [mount.Source, mount])).values()];
-  // The mount with the labels of the deployed one, which name the new files. It keeps its own `outranks`
-  // label, the only one that differs between mounts of a volume. Returns the same object if the files are the
-  // same.
+  // Gives a mount the labels of the deployed mount of the same volume, which name the new files. Returns
+  // the same object if the files are the same. The mount keeps its own `outranks` label, which decides
+  // whose user owns the files, and is the only one that differs between the mounts of a volume.
   const renewed = (mount: Mount): Mount => {
     const other = isFilled(mount) ? newest.get(mount.Source) : undefined;
     if (other === undefined || filesOf(other) === filesOf(mount)) return mount;
@@ -54,7 +56,10 @@ export function withSharedFiles(
   });
 }
 
-/** The spec stays as it is if another release has replaced the stale mount since the client saw it. */
+/**
+ * Applies a remount: new mounts in place of and below a stale one, which does not show what other services
+ * write. The spec stays as it is if another release has replaced that mount since the client saw it.
+ */
 function remounted(spec: NamedSpec, { Stale = {}, Mounts = [] }: Remount): NamedSpec {
   const { mounts, labels, isGlobal } = readService(spec);
   const identity = ({ Target, Source = "", ReadOnly = false, VolumeOptions }: Mount): string =>
@@ -68,6 +73,7 @@ function remounted(spec: NamedSpec, { Stale = {}, Mounts = [] }: Remount): Named
   return withLabel(withMounts(spec, [...kept, ...added]), DATA_LABEL, data);
 }
 
+/** The targets that are longer than this mount's, and so may lie inside it. */
 function targetsBelow({ Target: top = "" }: Mount, mounts: readonly Mount[]): readonly string[] {
   return mounts.map(({ Target = "" }) => Target).filter(target => target.length > top.length);
 }

@@ -10,8 +10,9 @@ import { readVolume } from "./read-volume.ts";
 import { namesOfSlot } from "./users.ts";
 
 /**
- * The local volumes of one slot (replica) of a service, and its *ties*: the records of those volumes'
- * homes, by which the scheduler sends the slot's tasks to the node with their data.
+ * The local volumes of one slot (replica) of a service, and its *ties*. The state has a record for each
+ * node's copy of a volume, and the copy that tasks use is the *home*. A tie is the record of a home that
+ * the slot mounts. The scheduler sends the slot's tasks to that node.
  */
 
 export function slotVolumeId(nodeId: string, name: string): string {
@@ -19,8 +20,8 @@ export function slotVolumeId(nodeId: string, name: string): string {
 }
 
 /**
- * Whether a node may have data for the service's mounts. Other drivers count too, as their scope may be
- * unknown.
+ * Whether a node may have data for the service's mounts. Volumes of drivers other than `local` count too,
+ * because only a node knows whether such a driver shares its volumes between hosts.
  */
 export function mayHaveLocalVolumes(spec: ServiceSpec): boolean {
   return localMounts(readService(spec), []).length > 0;
@@ -60,8 +61,8 @@ export function hasSameVolumesOnAllNodes(spec: ServiceSpec): boolean {
 }
 
 /**
- * The homes of the volumes that the slot mounts; first those that it owns. The node of a kept volume
- * may have been removed.
+ * The homes of the volumes that the slot mounts, first those whose records name this slot as their owner.
+ * The result may have a kept volume whose node was removed.
  */
 export function tiesOf(
   view: StateView,

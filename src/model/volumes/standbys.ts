@@ -33,8 +33,8 @@ export const LEASE_MS = 30_000;
 export const PROMOTE_LIVING_AFTER_MS = 90_000;
 
 /**
- * The most nodes in `Standby.sent`. Rounds on a node that has dropped out of that list are kept as
- * volumes.
+ * The most nodes in `Standby.sent`, which records the newest round that each node may have. If a node has
+ * dropped out of that list, its snapshots may be newer than is known, so they are kept as volumes.
  */
 const SENT_NODES_MAX = 16;
 
@@ -115,14 +115,17 @@ export function standbyOn(
   });
 }
 
-/** Raises the versions of the standbys when a move starts, so that a write that was decided earlier fails. */
+/**
+ * Called when a move starts. The empty patch raises the version of each standby's row, so that a write that
+ * was decided before the move, such as the record of a round, fails its version check.
+ */
 export function fenceStandbys(view: StateView, names: readonly string[]): readonly Change[] {
   return standbysOf(view, names).map(row => patchOf("standbys", row, {}));
 }
 
 /**
- * Takes a volume out of its standby, because a user has removed the volume. In no other case is a copy
- * given up when its home is gone.
+ * Takes a volume out of its standby, because a user has removed the volume. If a home's data is gone for
+ * any other reason, the standby's copy stays, because it may be the last one.
  */
 export function withoutStandby(view: StateView, name: string): readonly Change[] {
   return standbysOf(view, [name]).map(({ id, names: all }) => {
@@ -140,6 +143,7 @@ export function hasAllWrites({ isArmed, copy }: Standby): boolean {
   return isArmed && copy?.isLast === true;
 }
 
+/** A round's id begins with the Raft index at which the round began, so that rounds can be ordered. */
 export function roundId(index: number, unique: string): string {
   return `${index}_${unique}`;
 }
@@ -174,7 +178,10 @@ export function sentTo(
   return { sent: [...raised, ...others].slice(0, SENT_NODES_MAX) };
 }
 
-/** Marks the copy as one whose snapshot the home lacks for a known reason. */
+/**
+ * Marks the copy as one whose snapshot the home lacks for a known reason. Without the mark, that would
+ * suggest that the home's disk was reverted.
+ */
 export function detached({ copy }: Standby): Pick<Standby, "copy"> {
   return { copy: copy && { ...copy, isDetached: true } };
 }

@@ -13,9 +13,14 @@ import {
   type Value,
 } from "./values.ts";
 
-/** Executes a parsed Go template. As in Go, `dot` is the current value, which a template writes as `.`. */
+/**
+ * Executes a parsed Go template. As in Go, `dot` is the current value, which a template writes as `.`. A
+ * *pipeline* is a series of commands with `|` between them, and a *command* is a list of operands such as
+ * `len .Name`. Users write these templates, so a *budget* limits the steps and the characters that they may
+ * use.
+ */
 
-/** How the execution handles missing fields. */
+/** The caller's additional functions, its rules for the keys of maps, and its budget. */
 export interface ExecuteOptions {
   readonly functions: ReadonlyMap<string, TemplateFunction>;
   /** The result for a key that a map does not have. */
@@ -42,6 +47,7 @@ const MAX_CALL_DEPTH = 100;
 /** Functions that do not read all of a list or map, so that its size is not charged to the budget. */
 const LOOKUPS: ReadonlySet<string> = new Set(["index", "len", "not"]);
 
+/** A `break` or `continue` on its way out to the enclosing `range`. Null: the statements ran to their end. */
 type Jump = "break" | "continue" | null;
 
 export function execute(template: Template, data: Value, options: ExecuteOptions): string {

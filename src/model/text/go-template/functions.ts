@@ -17,8 +17,8 @@ const HTML: Readonly<Record<string, string>> = {
 };
 
 /**
- * The functions of every Go template. `and` and `or` are missing, because they do not evaluate all
- * arguments.
+ * The functions of every Go template. execute.ts implements `and` and `or` itself, because they do not
+ * evaluate all arguments.
  */
 export const BUILTINS: ReadonlyMap<string, TemplateFunction> = new Map<string, TemplateFunction>([
   ["not", ([value]) => !isTrue(value)],
@@ -45,7 +45,7 @@ export const BUILTINS: ReadonlyMap<string, TemplateFunction> = new Map<string, T
   ["ge", ([a, b]) => ordered(a, b) >= 0],
 ]);
 
-/** The smallest and largest number of arguments of each function. */
+/** The smallest and largest number of arguments. Functions that are not listed take any number. */
 export const ARGUMENTS: ReadonlyMap<string, readonly [number, number]> = new Map([
   ["not", [1, 1]],
   ["len", [1, 1]],
@@ -92,7 +92,7 @@ function itemOf(value: Value, key: Value): Value {
   if (typeof value === "string") {
     const bytes = new TextEncoder().encode(value);
     const byte = typeof key === "number" ? bytes[key] : undefined;
-    // An empty list throws the right error for any invalid key.
+    // The key is invalid. Looking it up in an empty list always throws, with the error that Go has for it.
     return byte ?? itemOf([], key);
   }
   if (isList(value)) {
@@ -150,6 +150,10 @@ function compare(a: Value, b: Value): number {
   return a === b ? 0 : 1;
 }
 
+/**
+ * Negative if `a` is less than `b`, 0 if they are equal, else positive. Only numbers and strings have an
+ * order.
+ */
 function ordered(a: Value, b: Value): number {
   if (typeof a === "number" && typeof b === "number") return a - b;
   if (typeof a === "string" && typeof b === "string") return compareText(a, b);

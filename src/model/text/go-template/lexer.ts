@@ -54,7 +54,10 @@ const PIECES: readonly (readonly [TokenKind, RegExp])[] = [
   ["symbol", /:=|[=|(),]/y],
 ];
 
-/** Splits a template into texts and the tokens of its actions. Throws SyntaxFault. */
+/**
+ * Splits a template into plain texts and the tokens of its *actions*, the parts in `{{ }}`. Throws
+ * SyntaxFault.
+ */
 export function tokenize(source: string): readonly Token[] {
   const tokens: Token[] = [];
   let position = 0;
@@ -83,6 +86,7 @@ interface ActionEnd {
 function readAction(source: string, open: number, tokens: Token[]): ActionEnd {
   const trimmed = TRIM_OPEN.test(source.slice(open + 2, open + 4));
   let position = open + OPEN.length + (trimmed ? 1 : 0);
+  // A comment begins right after `{{`, or after `{{-` and one white space.
   const afterSpace = position + source.slice(position, position + 2).search(/\S|$/);
   if (source.startsWith("/*", trimmed ? afterSpace : position))
     return readComment(source, position);

@@ -2,7 +2,12 @@ import type { TemplateBudget } from "./budget.ts";
 import { SyntaxFault, type Token, type TokenKind, tokenize } from "./lexer.ts";
 import type { Command, Operand, OperandValue, Pipeline, Statement, Template } from "./syntax.ts";
 
-/** A recursive-descent parser for Go templates. Its error messages are those of Go's text/template. */
+/**
+ * A recursive-descent parser for Go templates. Its error messages are those of Go's text/template. An
+ * *action* is a part in `{{ }}`. It usually has a *pipeline*: commands with `|` between them. A *command*
+ * is a list of *operands*, such as `len .Name`. A parameter `context` names the construct that is being
+ * parsed, for error messages.
+ */
 
 /** Limit of nested blocks and parentheses. Go has none, but here the stack would overflow. */
 const MAX_DEPTH = 100;
@@ -122,6 +127,7 @@ class Parser {
     });
   }
 
+  /** Parses the rest of a block after the word `else`, including its `end`. */
   #otherwise(kind: "if" | "with" | "range"): readonly Statement[] {
     this.#skipSpace();
     const word = this.#peek();
@@ -197,6 +203,7 @@ class Parser {
     }
   }
 
+  /** Parses `$x :=`, `$x =` or, for `range`, `$i, $x :=`. If there is none of these, it consumes nothing. */
   #declarations(context: string): Pick<Pipeline, "variables" | "assigns"> {
     const start = this.#next;
     const variables: string[] = [];
@@ -245,7 +252,8 @@ class Parser {
     let at = start;
     while (this.#peek().kind === "field") {
       const field = this.#take();
-      // For errors, Go uses the position of the second name.
+      // Go reports an error at the first field after a value, or else at the second field: at `.A` in
+      // `$x.A`, and at `.B` in `.A.B`.
       const isSecondName = fields.length === 1 || value.kind !== "dot";
       if (isSecondName && at === start) at = field.at;
       fields.push(field.text.slice(1));
@@ -300,6 +308,7 @@ class Parser {
     throw this.#fault(`undefined variable ${JSON.stringify(variable)}`);
   }
 
+  /** Consumes the `}}` that must end the action. */
   #close(context: string): void {
     this.#skipSpace();
     const token = this.#take();

@@ -3,11 +3,15 @@ import { show, typeName, type Value } from "./values.ts";
 
 /** Go's `fmt.Sprintf`, for the function `printf` of templates. */
 
+/** A directive such as `%-8.2f`: flags, width, precision and verb. `*` takes a number from the arguments. */
 const VERB = /%([-+# 0]*)(\d+|\*)?(?:\.(\d+|\*)?)?(.|$)/gsu;
 const HAS_PRECISION = /\./;
 /** Go's limit. */
 const MAX_WIDTH = 1_000_000;
-/** Nothing is printed after this many characters. The budget of a template is smaller. */
+/**
+ * Limits memory: further directives print nothing. The template then fails anyway, because its limit is
+ * lower.
+ */
 const MAX_LENGTH = 10_000_000;
 const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
 const MAX_CODE_POINT = 0x10_ffff;
@@ -109,11 +113,12 @@ function printNumber({ verb, precision, flags }: Directive, value: number): stri
   if (verb === "U" && Number.isInteger(value)) {
     return `U+${size.toString(16).toUpperCase().padStart(4, "0")}`;
   }
-  // In Go, an integer is not a float64.
+  // Whole numbers count as Go's int, for which the verbs of floats below are errors.
   if (Number.isInteger(value)) return null;
   if (verb === "f" || verb === "F") return sign + size.toFixed(precision ?? 6);
   if (verb === "g")
     return sign + (precision === null ? goFloat(size) : size.toPrecision(precision));
+  // Go writes at least two digits in the exponent. `$10$2` is group 1, a zero, and group 2.
   if (verb === "e")
     return sign + size.toExponential(precision ?? 6).replace(/e([+-])(\d)$/, "e$10$2");
   return null;
