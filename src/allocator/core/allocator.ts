@@ -3,7 +3,7 @@ import { groupBy } from "../../base/group-by.ts";
 import { isIn } from "../../base/lookups.ts";
 import {
   containerHolder,
-  holdsKeptContainer,
+  keepsContainers,
   tasksOfReplica,
 } from "../../model/service/kept-containers.ts";
 import { readService } from "../../model/service/read-service.ts";
@@ -231,11 +231,12 @@ class TaskAllocator implements Planner {
     }
     if (event.table !== "tasks") return [];
     const { before, after } = event;
-    if (after === null) return [...this.#waiting];
-    if (before !== null && mayFreeAddresses(before, after)) {
-      const passesContainerOn = isTerminal(after.status.state) && holdsKeptContainer(view, after);
-      return [...this.#waiting, ...(passesContainerOn ? [after.serviceId] : [])];
-    }
+    // When a task ends or is deleted, its successor may be able to inherit addresses.
+    const heirsOf = (task: Task | null): readonly string[] =>
+      task !== null && keepsContainers(specOfTask(view, task)?.spec) ? [task.serviceId] : [];
+    if (after === null) return [...this.#waiting, ...heirsOf(before)];
+    if (before !== null && mayFreeAddresses(before, after))
+      return [...this.#waiting, ...(isTerminal(after.status.state) ? heirsOf(after) : [])];
     return before === null && after.serviceId !== "" ? [after.serviceId] : [];
   }
 
@@ -269,7 +270,11 @@ class TaskAllocator implements Planner {
     const message = "pending task scheduling";
     const admitted = statusChange(task, { state: "pending", timestampMs: nowMs, message, err: "" });
     if (networks.value.length === 0 || task.networks.length > 0) return [...takenOver, admitted];
-    const fields = { networks: networks.value };
+    const hasInterimAddresses = hasLivePredecessor(view, task);
+    const fields = {
+      networks: networks.value,
+      ...(hasInterimAddresses && { hasInterimAddresses }),
+    };
     return [...takenOver, { op: "patch", table: "tasks", id: task.id, fields }, admitted];
   }
 
@@ -279,9 +284,11 @@ class TaskAllocator implements Planner {
    */
   #inheritLater(view: StateView, task: Task): Change[] {
     if (task.status.state !== "pending" || !isWanted(task.desiredState)) return [];
-    const networks = this.#inherit(view, task);
-    const isSame = networks === null || deepEqual(networks, task.networks);
-    return isSame ? [] : [patchOf("tasks", task, { networks })];
+    const holder = containerHolder(view, task);
+    if (holder === null || !isTerminal(holder.status.state)) return [];
+    const networks = this.#inherit(view, task) ?? task.networks;
+    const isDone = !task.hasInterimAddresses && deepEqual(networks, task.networks);
+    return isDone ? [] : [patchOf("tasks", task, { networks, hasInterimAddresses: false })];
   }
 
   /**
@@ -372,6 +379,14 @@ class TaskAllocator implements Planner {
     }
     return { ok: true, value };
   }
+}
+
+/** Whether an earlier task of the replica has not ended yet, and may pass its container on to this one. */
+function hasLivePredecessor(view: StateView, task: Task): boolean {
+  if (!keepsContainers(specOfTask(view, task)?.spec)) return false;
+  return tasksOfReplica(view, task).some(
+    other => other.id !== task.id && !isTerminal(other.status.state),
+  );
 }
 
 /** Whether the task should end, but its node is down or removed, so nobody can tell when it has ended. */

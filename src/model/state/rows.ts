@@ -572,6 +572,11 @@ export interface Task extends RowMeta {
    */
   readonly adopts?: Adoption;
   /**
+   * The task got its addresses while its predecessor still ran. When that task has ended, the allocator
+   * exchanges them for those of its container, and clears this field. Only then can the task adopt it.
+   */
+  readonly hasInterimAddresses?: boolean;
+  /**
    * Set if the task's container failed to start several times, so that the replica got a new one: the
    * number of the project's release then. The old container is kept for its files until the next release.
    */

@@ -38,7 +38,13 @@ function predecessorOf(view: StateView, task: Task): Task | null {
  */
 export function awaitsContainer(view: StateView, task: Task): boolean {
   const holder = predecessorOf(view, task);
-  if (holder === null || isTerminal(holder.status.state)) return false;
+  if (holder === null) return false;
+  // The predecessor may have ended after the allocator's last turn. With other addresses, the node would
+  // have to replace the container.
+  if (isTerminal(holder.status.state)) {
+    const isAllocated = view.table("services").get(task.serviceId)?.allocated === true;
+    return isAllocated && task.hasInterimAddresses === true;
+  }
   const node = view.table("nodes").get(holder.nodeId);
   if (node === undefined || holder.relocation || holder.hasLeftVolumes) return false;
   return (

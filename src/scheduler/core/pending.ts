@@ -111,6 +111,7 @@ export class PendingServices {
         before !== null &&
         awaitsScheduler(before) &&
         before.nodeId === after.nodeId &&
+        before.hasInterimAddresses === after.hasInterimAddresses &&
         before.desiredState === after.desiredState;
       if (!isOnlyNewMessage)
         this.#mark(after.serviceId, { isFirst: after.mainTaskId !== undefined });
