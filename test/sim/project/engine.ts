@@ -52,6 +52,8 @@ export class SimEngine extends SimExecutor {
   isUp = true;
   /** By container id. */
   readonly #tasks = new Map<string, string>();
+  /** By container. It identifies the container, because a new machine of the same name repeats the ids. */
+  readonly #firstTasks = new Map<string, string>();
   readonly #scene: Scene;
   readonly #clock: Clock;
 
@@ -95,6 +97,8 @@ export class SimEngine extends SimExecutor {
 
   override start(containerId: string, work: TaskWork, signal: AbortSignal): Promise<void> {
     this.#tasks.set(containerId, work.assigned.task.id);
+    if (!this.#firstTasks.has(containerId))
+      this.#firstTasks.set(containerId, work.assigned.task.id);
     return super.start(containerId, work, signal);
   }
 
@@ -147,10 +151,11 @@ export class SimEngine extends SimExecutor {
     const mounts = new Map(volumesOf(work).map(name => [name, this.volumes.create(name).folder]));
     const listensAtMs =
       startMs + (this.#scene.behaviourOf(work).listensAfterMs?.[PORT] ?? Number.POSITIVE_INFINITY);
+    const [containerId = ""] = [...this.#tasks].findLast(([, taskId]) => taskId === id) ?? [];
     const container = {
       ...programOf(work),
       id,
-      containerId: [...this.#tasks].findLast(([, taskId]) => taskId === id)?.[0] ?? "",
+      containerId: this.#firstTasks.get(containerId) ?? "",
       host,
       addresses: work.assigned.task.networks.flatMap(({ addresses }) => addresses),
       mounts,
