@@ -81,13 +81,15 @@ export function joinPages<Request extends LoggedRequest>(
  * The `.1.ID` in a task's name such as `shop.1.ID`. Cutting at a dot would not do: projects may have dots.
  */
 const TASK_SUFFIX = /\.[0-9a-z]+\.[0-9a-z]{25}$/;
+const REPLICA_SUFFIX = /\.\d+$/;
 
 export function matchesFilter(
-  { person, object }: LoggedRequest,
+  { person, route, object }: LoggedRequest,
   filter: Pick<RequestFilter, "person" | "project">,
 ): boolean {
   if (filter.person !== "" && person !== filter.person) return false;
-  return owns(filter.project, object.replace(TASK_SUFFIX, ""));
+  const suffix = route.includes("/replicas/") ? REPLICA_SUFFIX : TASK_SUFFIX;
+  return owns(filter.project, object.replace(suffix, ""));
 }
 
 const MAX_NAME_BYTES = 256;

@@ -61,7 +61,8 @@ t.test("a project has its tasks, but no objects of a project with a longer name"
   const ofShop = [`shop.1.${id}`, `shop.${id}.${id}`];
   const ofOther = ["shop.eu", "shop.eu_data", "shop.eu_tls.key"];
   for (const object of [...ofShop, ...ofOther]) log.add(request(object));
-  t.same(await objects({ project: "shop" }), ofShop);
+  log.add({ ...request("shop.1"), route: "/swarmd/v1/replicas/{ref}/release" });
+  t.same(await objects({ project: "shop" }), [...ofShop, "shop.1"]);
   t.same(await objects({ project: "shop.eu" }), ofOther);
 });
 
