@@ -56,7 +56,7 @@ const RELEASES: readonly Accepted[] = [
   {
     difference: "A build that gives the same image replaces no container.",
     reason:
-      "Nothing has changed. `docker compose` sometimes restarts a service whose build is identical to that of another one.",
+      "Nothing has changed. `docker compose` sometimes restarts one of two services that have the same build.",
     // A missed change shows in the container's other facts.
     covers: e =>
       startsFewer(e) &&
@@ -146,7 +146,7 @@ const RELEASES: readonly Accepted[] = [
 const FILES: readonly Accepted[] = [
   {
     difference:
-      "An edit of a mounted file or secret reaches a service with its next `up`. Until then, `restart` and `kill -s HUP` exit with 1 after their work. `start` and `exec` warn that the files differ, and so does `run` for the writable mounts of its dependencies.",
+      "An edit of a mounted file or secret reaches a service with its next `up`. Until then, `restart` and `kill -s HUP` take effect with the old files, and exit with 1. `start` and `exec` warn that the files differ, and so does `run` for the writable mounts of its dependencies.",
     reason: "The hosts do not have your directory.",
     covers: e => {
       if (e.kind === "exit")
@@ -185,7 +185,7 @@ const FILES: readonly Accepted[] = [
   },
   {
     difference:
-      "A service restarts once if another service begins or ceases to write to its read-only path, or to mount a part of its directory, also with `up SERVICE` or `run`. The plan lists it.",
+      "A service restarts once if another service begins or ceases to write to its read-only path, or to mount a part of its directory. That happens even if `up SERVICE` or `run` does not name it. The plan lists it.",
     reason: "While both use it, the path is a volume, so that they see the same files.",
     covers: e => {
       const last = e.steps.slice(0, -1).findLastIndex(one => deploys(one, e));
@@ -249,6 +249,18 @@ const FILES: readonly Accepted[] = [
         (kind === "writable" &&
           swarmd === "yes" &&
           !step.compose[`${subject} process user`]?.startsWith("0:"))),
+  },
+  {
+    difference:
+      "If a container edits a secret that comes from a variable, its next start undoes that. The same holds for an inline config inside another mount.",
+    reason: "A secret is kept only in memory, and a copy of the config could overwrite data.",
+    endsHistory: true,
+    covers: e =>
+      e.kind === "file" &&
+      e.source === "" &&
+      isSecretOrConfig(e) &&
+      e.step.command === "compose restart" &&
+      e.swarmd === e.steps[0]?.swarmd[`${e.subject} file ${e.name}`],
   },
   {
     difference:

@@ -1,4 +1,4 @@
-digest: 9bb455b156c01d6c
+digest: 022c6be92cbd1672
 steps:
   - command: KEY=1 compose up -d
     changes:
@@ -11,3 +11,11 @@ steps:
       web.1 process user: 0:0 in /
       web.1 variable IMAGE: "1"
       web.1 writable /run/secrets/other: yes
+  - command: compose exec -T web sh -c 'echo 2 >/run/secrets/other'
+    changes:
+      web started containers: null
+      web.1 file /run/secrets/other: "2"
+      web.1 kept container: yes
+  - command: compose restart
+    changes:
+      web started containers: "1"

@@ -123,6 +123,8 @@ export const SETTINGS = [
       { secrets: { key: { environment: "KEY" } } },
     ),
     `KEY=1 ${UP}`,
+    "compose exec -T web sh -c 'echo 2 >/run/secrets/other'",
+    "compose restart",
   ),
   history(
     "secret-from-file",
