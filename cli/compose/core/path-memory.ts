@@ -106,6 +106,28 @@ export function dataVolumeAt(
   return [...volumes].find(([, { mounts }]) => mounts.some(isThere))?.[0];
 }
 
+/** The mounts by which a deployed service sees the paths below the one that it has at `target`. */
+export function mountsBelow(
+  memory: PathMemory,
+  project: string,
+  service: string,
+  target: string,
+): readonly (DeployedMount & { readonly volume: string })[] {
+  const outer = dataVolumeAt(memory, service, target);
+  const isNested = (mount: DeployedMount): boolean => {
+    const [shown, rest] = [mount.labels[PATH_LABEL] ?? "", mount.target.slice(target.length)];
+    return (
+      mount.writer?.service === service &&
+      mount.target.startsWith(`${target}/`) &&
+      shown.endsWith(rest) &&
+      volumeOfPath(project, shown.slice(0, -rest.length)) === outer
+    );
+  };
+  return [...memory.volumes].flatMap(([volume, { mounts }]) =>
+    mounts.filter(isNested).map(mount => ({ ...mount, volume })),
+  );
+}
+
 /** Null if the host has not told them. */
 export function factsOf(volume: KnownVolume | undefined): PathVolumeFacts | null {
   const facts = volume?.view?.facts;

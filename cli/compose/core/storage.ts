@@ -21,7 +21,8 @@ import { anonymousVolume, isAnonymousVolume } from "./names.ts";
 import type { Differ } from "./notes.ts";
 import { withObjectsOf } from "./objects.ts";
 import { pathLabels } from "./path-labels.ts";
-import type { Project } from "./project.ts";
+import { dataVolumeAt, mountsBelow, type PathMemory } from "./path-memory.ts";
+import { fullName, type Project } from "./project.ts";
 import { mountTargets, type ProjectPath, type ProjectPaths } from "./project-paths.ts";
 import { hasReplicas, isJob, serviceOfContainer, withServices } from "./services.ts";
 import type { ReadyImage } from "./sources.ts";
@@ -35,8 +36,7 @@ export interface StorageDeps {
   filesOf(source: string): Pick<ReadyImage, "image" | "labels">;
   /** The paths that the image of a service declares as volumes. */
   volumesOf(service: string): readonly string[];
-  /** The volume with data to which the deployed service writes at a path. */
-  deployedVolume(service: string, target: string): string | undefined;
+  readonly memory: PathMemory;
 }
 
 /** Begins the keys of generated volumes. Those of a file cannot have it. */
@@ -91,27 +91,40 @@ export function nestedMounts(
 
 /**
  * As with docker compose, an anonymous mount keeps the volume that the service has there. Otherwise a
- * database would start empty when its line under `volumes` is lost.
+ * database would start empty when its line under `volumes` is lost. The volume of a path comes with those
+ * of the paths below it.
  */
 function inherited(
   mount: ServiceVolume,
   name: string,
-  file: ComposeFile,
+  { file, paths }: ProjectPaths,
   deps: StorageDeps,
-): ServiceVolume {
+): readonly ServiceVolume[] {
   const { type, source = "", target = "" } = mount;
-  const volume = type === "volume" && source === "" ? deps.deployedVolume(name, target) : undefined;
-  const project = deps.project.name;
-  if (volume === undefined || isAnonymousVolume(volume) || volume.includes("{{")) return mount;
+  if (type !== "volume" || source !== "") return [mount];
+  const [project, service] = [deps.project.name, fullName(deps.project, name)];
+  const volume = dataVolumeAt(deps.memory, service, target);
+  if (volume === undefined || isAnonymousVolume(volume) || volume.includes("{{")) return [mount];
   const key = Object.keys(file.volumes).find(
     candidate => volumeName(project, file, candidate) === volume,
   );
   // An external volume must not become one that `down -v` removes.
-  if (key === undefined && !volume.startsWith(scoped(project, ""))) return mount;
+  if (key === undefined && !volume.startsWith(scoped(project, ""))) return [mount];
   deps.differ(
     `${name} keeps volume ${volume} at ${target} until down, although the file names none`,
   );
-  return { ...mount, source: key ?? GENERATED + volume };
+  const nested = mountsBelow(deps.memory, project, service, target).flatMap(inner => {
+    const place = { ...mount, target: inner.target };
+    const path = [...paths.values()].find(
+      ({ volume, subpath }) => volume === inner.volume && subpath === "",
+    );
+    if (path !== undefined) return pathMount(path, place, deps);
+    const options = { labels: inner.labels, nocopy: !inner.copiesImage };
+    // Without the path in the file, no image has the files that such a mount needs.
+    if (inner.image !== null) return [];
+    return { ...place, source: GENERATED + inner.volume, volume: options };
+  });
+  return [{ ...mount, source: key ?? GENERATED + volume }, ...nested];
 }
 
 /** Each replica has its own. The first one keeps its volume when the service gets more. */
@@ -203,7 +216,11 @@ export function withStorage(planned: ProjectPaths, deps: StorageDeps): ComposeFi
       if (!taken.has(mount.target ?? "")) all.push(mount);
       taken.add(mount.target ?? "");
     }
-    const sourced = all.map(mount => inherited(mount, name, file, deps));
+    const sourced = all.flatMap(mount =>
+      inherited(mount, name, planned, deps).filter(
+        ({ target = "" }) => target === mount.target || !taken.has(target),
+      ),
+    );
     for (const { source, target } of sourced) if (source) ofImages.delete(`${name} ${target}`);
     const mounts = sourced.map(mount => named(mount, name, service, project.name));
     done.set(name, mounts);

@@ -32,7 +32,7 @@ import {
   secretsOnDisk,
   withProgramModes,
 } from "./objects.ts";
-import { dataVolumeAt, NO_MEMORY, type PathMemory } from "./path-memory.ts";
+import { NO_MEMORY, type PathMemory } from "./path-memory.ts";
 import { withOwners } from "./path-owners.ts";
 import type { Project } from "./project.ts";
 import { fullName } from "./project.ts";
@@ -232,7 +232,7 @@ export function translate(
     differ,
     filesOf: readyOf,
     volumesOf: service => readyOf(sourceOf(service)).volumes,
-    deployedVolume: (service, target) => dataVolumeAt(memory, fullName(project, service), target),
+    memory,
   });
   const owned = withOwners(stored, {
     project,

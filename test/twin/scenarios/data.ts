@@ -131,6 +131,19 @@ export const DATA = [
     `VERSION=3 ${UP}`,
   ),
   history(
+    "outer-mount-removed-from-image-volume",
+    project({
+      db: { image: DB, volumes: ["./data:/m/db"] },
+      web: { volumes: ["./data/web:/m/web"] },
+    }),
+    UP,
+    project({ db: { image: DB }, web: { volumes: ["./data/web:/m/web"] } }),
+    UP,
+    project({ db: { image: DB, ...VERSIONED }, web: {} }),
+    `VERSION=2 ${UP}`,
+    `VERSION=3 ${UP}`,
+  ),
+  history(
     "image-volume-never-pulled",
     project({ db: { image: DB } }),
     "compose pull",
