@@ -376,10 +376,15 @@ class Contents {
 
   /** The paths in the volume of a place that are data, now or since an earlier deployment. */
   #dataIn({ path }: Place, known: KnownVolume | undefined): readonly string[] {
+    const isDeployedWithFiles = (part: string): boolean =>
+      (known?.mounts ?? []).some(
+        ({ subpath, image }) => image !== null && subpath === relativePath(path, part),
+      );
     const isSendable = (part: string): boolean => {
       const { is } = this.#inspect(part, [], "new");
-      const mayBeBuiltLater = is !== "local data" && (this.#isCode(part) || hasBuildName(part));
-      return is === "file" || is === "directory" || mayBeBuiltLater;
+      if (is === "file" || is === "directory") return true;
+      const mayGetFiles = this.#isCode(part) || hasBuildName(part) || isDeployedWithFiles(part);
+      return is !== "local data" && mayGetFiles;
     };
     const wasData = (shown: string): boolean => {
       const own = this.#memory.volumes.get(volumeOfPath(this.#project.name, shown));

@@ -333,6 +333,13 @@ const SUBFOLDER_OF_TASK: Example = [
   ],
 ];
 
+/** A deployment removes the last file of `a/sub`. The next one must not take that folder for data. */
+const EMPTIED_SUBFOLDER: Example = [
+  "28.0.0",
+  { ...BARE, app: "a", files: ["a/sub/code"], isRepository: true },
+  [{ is: "up", checkout: { ...BARE, app: "a", web: "a/sub" } }],
+];
+
 t.setTimeout(NO_TIMEOUT);
 
 t.test("no history of deployments harms data, or hides it without a word", async t => {
@@ -363,6 +370,7 @@ t.test("no history of deployments harms data, or hides it without a word", async
     UNMOUNTED_SUBFOLDER,
     COVERING_SUBFOLDER,
     SUBFOLDER_OF_TASK,
+    EMPTIED_SUBFOLDER,
   ];
   await t.resolves(
     assertProperty(property, { examples, numRuns: 25 + examples.length, endOnFailure: true }),
