@@ -284,8 +284,7 @@ class TaskAllocator implements Planner {
    */
   #inheritLater(view: StateView, task: Task): Change[] {
     if (task.status.state !== "pending" || !isWanted(task.desiredState)) return [];
-    const holder = containerHolder(view, task);
-    if (holder === null || !isTerminal(holder.status.state)) return [];
+    if (endedHolder(view, task) === null) return [];
     const networks = this.#inherit(view, task) ?? task.networks;
     const isDone = !task.hasInterimAddresses && deepEqual(networks, task.networks);
     return isDone ? [] : [patchOf("tasks", task, { networks, hasInterimAddresses: false })];
@@ -296,8 +295,8 @@ class TaskAllocator implements Planner {
    * if its networks differ or its addresses have another owner now.
    */
   #inherit(view: StateView, task: Task): readonly NetworkAttachment[] | null {
-    const holder = task.stateful === true ? null : containerHolder(view, task);
-    if (holder === null || !isTerminal(holder.status.state)) return null;
+    const holder = task.stateful === true ? null : endedHolder(view, task);
+    if (holder === null) return null;
     const wanted = attachmentsOf(view, specOfTask(view, task)?.spec ?? {});
     const idsOf = (all: readonly Attachment[]): string[] => all.map(({ networkId }) => networkId);
     if (!wanted.ok || !deepEqual(idsOf(wanted.value), idsOf(holder.networks))) return null;
@@ -381,9 +380,16 @@ class TaskAllocator implements Planner {
   }
 }
 
+/** The task whose stopped container this one will reuse. Null if there is none, or if it has not ended. */
+function endedHolder(view: StateView, task: Task): Task | null {
+  const holder = containerHolder(view, task);
+  return holder !== null && isTerminal(holder.status.state) ? holder : null;
+}
+
 /** Whether an earlier task of the replica has not ended yet, and may pass its container on to this one. */
 function hasLivePredecessor(view: StateView, task: Task): boolean {
-  if (!keepsContainers(specOfTask(view, task)?.spec)) return false;
+  if (!keepsContainers(specOfTask(view, task)?.spec) || endedHolder(view, task) !== null)
+    return false;
   return tasksOfReplica(view, task).some(
     other => other.id !== task.id && !isTerminal(other.status.state),
   );
