@@ -30,7 +30,7 @@ import { ipv6Problem } from "./core/plan.ts";
 import type { OverlayTable } from "./core/table.ts";
 import { ingressReplyRouteOf } from "./ingress-reply-route.ts";
 import type { Flows } from "./kernel/flows.ts";
-import { type LocalHost, localAddresses } from "./kernel/host-facts.ts";
+import type { LocalHost } from "./kernel/host-facts.ts";
 import type { NetworkPrograms } from "./kernel/network-programs.ts";
 import type { Sandboxes } from "./kernel/sandboxes.ts";
 import type { LocalLeases } from "./leases.ts";
@@ -227,7 +227,7 @@ export class TaskNetworkAttachments {
       name: `host ports ${[...numbers].join(", ")}`,
       networkId: null,
       families: this.#deps.local.facts.ipv6 ? ["ipv4", "ipv6"] : ["ipv4"],
-      judge: async () => strandedBefore(numbers, await localAddresses()),
+      judge: async () => strandedBefore(numbers, await this.#deps.flows.localAddresses()),
     });
   }
 

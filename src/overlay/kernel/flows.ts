@@ -61,6 +61,15 @@ export class Flows {
   }
 
   /**
+   * The addresses of this host. `readInterfaces` would leave out a device that has lost its link for a
+   * moment, and a flow to it would stay stranded.
+   */
+  async localAddresses(): Promise<ReadonlySet<string>> {
+    const listing = await this.#commands.run(["ip", "-o", "addr", "show"]);
+    return new Set(listing.match(/(?<= inet6? )[^\s/]+/g));
+  }
+
+  /**
    * Deletes stranded UDP flows, so that their next packets choose a server by the current rules. It
    * runs in the background, because it is slow and must not delay the next change of rules.
    */

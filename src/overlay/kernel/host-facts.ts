@@ -272,12 +272,6 @@ export async function underlayOf(addr: string): Promise<Underlay> {
   return { mtu, hasAddr, ownAddrs };
 }
 
-/** The addresses of this host's devices. */
-export async function localAddresses(): Promise<ReadonlySet<string>> {
-  const addrs = Object.values(await readInterfaces()).flat();
-  return new Set(addrs.map(({ address }) => address));
-}
-
 async function defaultDevice(): Promise<string> {
   const routes = await readHostRoutes();
   // In /proc/net/route, the default route has the destination 00000000 after the name of its device.

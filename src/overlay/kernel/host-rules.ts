@@ -21,7 +21,6 @@ import type { NetworkPlan } from "../core/plan.ts";
 import { RetryingWorker, type RetryingWorkerDeps } from "../retrying-worker.ts";
 import { emptyIfAbsent } from "./absent.ts";
 import type { Flows } from "./flows.ts";
-import { localAddresses } from "./host-facts.ts";
 import { sortedListing } from "./namespaces.ts";
 
 const NO_ENGINE_RULES =
@@ -50,7 +49,7 @@ const NOTHING_PUBLISHED: HostRules = {
 
 export interface HostRulesKeeperDeps extends RetryingWorkerDeps {
   readonly commands: Commands;
-  readonly flows: Pick<Flows, "release">;
+  readonly flows: Pick<Flows, "release" | "localAddresses">;
   /**
    * The rules for the programmed networks. Null while the published ports are unknown: then the rules of
    * an earlier daemon stay.
@@ -161,7 +160,7 @@ export class HostRulesKeeper {
   #releaseFlows(rules: HostRules): void {
     const families: readonly IpFamily[] = rules.ipv6 ? ["ipv4", "ipv6"] : ["ipv4"];
     const judge = async (): Promise<IsStranded> => {
-      const addresses = await localAddresses();
+      const addresses = await this.#deps.flows.localAddresses();
       return strandedOnHost(this.#rules() ?? rules, addresses);
     };
     this.#deps.flows.release({ name: "host", networkId: null, families, judge });

@@ -15,6 +15,8 @@ import {
 
 /** Answers that show that a flow stays where it is. */
 const SEVERAL = 5;
+/** The kernel forgets a silent flow by itself after 30 s. */
+const BEFORE_EXPIRY_MS = 20_000;
 
 export async function testUdpClients(t: Test, rig: OverlayRig): Promise<void> {
   const { lab, m1, one } = rig;
@@ -53,6 +55,18 @@ export async function testUdpClients(t: Test, rig: OverlayRig): Promise<void> {
     const create = ["service", "create", "-d", "--name", "echo", ...ports, ...place];
     await must(m1, ...create, ...UDP_SERVER);
     await reached("after the start");
+  });
+
+  await t.test("reach a port that was published while the host had no link", async t => {
+    const late = startUdpClients(t, [`${m1.addr} 7009`], command => lab.clientCommand(command));
+    const hasFlow = async (): Promise<boolean> =>
+      (await m1.tryExec(["conntrack", "-L", "-p", "udp", "--dport", "7009"])).stdout !== "";
+    await until("it sends", hasFlow);
+    await m1.cut();
+    await must(m1, "service", "update", "-d", "--publish-add", `7009:${UDP_PORT}/udp`, "echo");
+    await until("its flow is deleted", async () => !(await hasFlow()), BEFORE_EXPIRY_MS);
+    await m1.heal();
+    await reached("after the link is back", "echo", [late]);
   });
 
   await t.test("reach the task of a host port", async t => {

@@ -89,7 +89,7 @@ async function programmed(test: Test): Promise<{
     signal: stop.signal,
     commands: nft,
     rules: () => rules,
-    flows: { release: () => undefined },
+    flows: { release: () => undefined, localAddresses: async () => new Set() },
     audits: new AuditFindings({ ...deps, counters }),
   });
   await program.sync();
