@@ -181,14 +181,14 @@ export const STORIES: Readonly<Record<string, Story>> = {
     await failStarts(project, "app", 3);
     assert.notEqual(project.only("app").containerId, containerId);
     for (let round = 0; round < 7; round += 1) await project.must("compose restart app");
-    assert.ok(await isThere());
+    assert.ok(await isThere(), "restarts keep the old container");
     const { output } = await project.run("status");
     assert.match(output, new RegExp(`after 3 failed starts.*cp ${containerId}:PATH`, "s"));
     project.version += 1;
     await project.must("compose up");
     await project.scene.sleep(6 * 60_000);
     await project.must("compose restart app");
-    assert.ok(!(await isThere()));
+    assert.ok(!(await isThere()), "the release has removed it");
     assert.doesNotMatch((await project.run("status")).output, /failed starts/);
   },
   "starts that fail while the database is stopped keep the container": keeping(async project => {

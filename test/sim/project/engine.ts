@@ -18,6 +18,8 @@ export interface Container extends ReturnType<typeof programOf> {
   /** That of its task. */
   readonly id: string;
   readonly containerId: string;
+  /** The first task that ran in it. A new machine of the same name repeats the ids of containers. */
+  readonly creatorId: string;
   readonly host: string;
   readonly addresses: readonly string[];
   /** By volume. Like a real mount, it keeps a folder that is exchanged. */
@@ -52,7 +54,7 @@ export class SimEngine extends SimExecutor {
   isUp = true;
   /** By container id. */
   readonly #tasks = new Map<string, string>();
-  /** By container. It identifies the container, because a new machine of the same name repeats the ids. */
+  /** By the id of the container. */
   readonly #firstTasks = new Map<string, string>();
   readonly #scene: Scene;
   readonly #clock: Clock;
@@ -155,7 +157,8 @@ export class SimEngine extends SimExecutor {
     const container = {
       ...programOf(work),
       id,
-      containerId: this.#firstTasks.get(containerId) ?? "",
+      containerId,
+      creatorId: this.#firstTasks.get(containerId) ?? "",
       host,
       addresses: work.assigned.task.networks.flatMap(({ addresses }) => addresses),
       mounts,

@@ -66,9 +66,9 @@ class Life {
   get history(): ProjectHistory {
     const { messages, clock } = this.#scene;
     const containers = this.#scene.containers.flatMap(
-      ({ program: role, endMs, ...run }): ContainerRun[] =>
+      ({ program: role, creatorId, endMs, ...run }): ContainerRun[] =>
         role === "database" || role === "migration"
-          ? [{ ...run, role, endMs: endMs ?? clock.nowMs() }]
+          ? [{ ...run, role, containerId: creatorId, endMs: endMs ?? clock.nowMs() }]
           : [],
     );
     return {
