@@ -90,9 +90,17 @@ function hasSubpaths({ view }: KnownVolume): boolean {
 /**
  * Whether a path now lives in the volume above it. Its own volume has been left out because it had no
  * data, and would cover what containers have written since. A rollback may have mounted it again.
+ *
+ * @param isData - the outer path is listed as data, so the files that were sent there count as data too.
  */
-function isSuperseded(own: KnownVolume, outer: KnownVolume, subpath: string): boolean {
+function isSuperseded(
+  own: KnownVolume,
+  outer: KnownVolume,
+  subpath: string,
+  isData: boolean,
+): boolean {
   if (mayHaveData(own)) return false;
+  if (isData && hasSubpaths(outer) && outer.view?.occupied?.includes(subpath)) return true;
   // On an old Engine, a deployed mount stays and gets a warning, because a refusal would uncover nothing.
   if (own.mounts.length > 0) return hasSubpaths(outer) && isSurelyOccupied(outer, subpath);
   if (isOccupied(outer, subpath) || outer.mounts.some(mount => mount.subpath === subpath))
@@ -177,7 +185,8 @@ class Layout {
     const { view, mounts } = volume;
     const subpath = relativePath(parent.path, path);
     const own = this.#volumeOf(shown);
-    if (own !== undefined && !isSuperseded(own, volume, subpath)) return path;
+    const isData = this.#facts.isListed(parent.path);
+    if (own !== undefined && !isSuperseded(own, volume, subpath, isData)) return path;
     if (mounts.some(mount => mount.subpath === subpath)) return parent.path;
     if (view === undefined) return path;
     // Files that were only sent can be sent again, to a volume of their own.

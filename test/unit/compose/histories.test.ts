@@ -340,6 +340,21 @@ const EMPTIED_SUBFOLDER: Example = [
   [{ is: "up", checkout: { ...BARE, app: "a", web: "a/sub" } }],
 ];
 
+/** `a` has sent files in `sub`, and becomes data in the deployment that mounts the empty volume of `a/sub`. */
+const LISTED_PARENT: Example = [
+  "28.0.0",
+  { ...BARE, web: "a/sub", listed: "a/sub" },
+  [
+    { is: "up", checkout: BARE },
+    {
+      is: "up",
+      checkout: { ...BARE, app: "a", files: ["a/sub/code", "a/sub/upload"], isRepository: true },
+    },
+    { is: "up", checkout: BARE },
+    { is: "up", checkout: { ...BARE, app: "a/sub", web: "a", listed: "a" } },
+  ],
+];
+
 t.setTimeout(NO_TIMEOUT);
 
 t.test("no history of deployments harms data, or hides it without a word", async t => {
@@ -371,6 +386,7 @@ t.test("no history of deployments harms data, or hides it without a word", async
     COVERING_SUBFOLDER,
     SUBFOLDER_OF_TASK,
     EMPTIED_SUBFOLDER,
+    LISTED_PARENT,
   ];
   await t.resolves(
     assertProperty(property, { examples, numRuns: 25 + examples.length, endOnFailure: true }),
