@@ -12,6 +12,7 @@ import { type ApiDeps, Exchange, type Handler } from "../../../src/api/exchange.
 import { Router } from "../../../src/api/http/router.ts";
 import { isSwarmError } from "../../../src/base/errors.ts";
 import { splitShell } from "../../../src/base/shell-words.ts";
+import type { ControlClient } from "../../../src/control/operations.ts";
 import { STACK_ROUTES } from "../../../src/features/releases/routes.ts";
 import type { StackRequest } from "../../../src/model/answers/stack-request.ts";
 import { readRefusal } from "../../../src/model/api/answer-notes.ts";
@@ -60,7 +61,8 @@ class WorldClient extends ApiClient {
       { ids: this.#world } as unknown as ApiDeps,
     );
     exchange.json = async () => JSON.parse(JSON.stringify(body));
-    exchange.run = (op, args) => this.#world.call(op, args);
+    exchange.control = () =>
+      ({ call: this.#world.call.bind(this.#world) }) as unknown as ControlClient;
     await match.handler(exchange).catch((error: unknown) => {
       if (!isSwarmError(error)) throw error;
       const { status, message, refusal } = toHttpError(error);
