@@ -90,8 +90,8 @@ export function completeIn<T extends Snapshot>(
     .sort((a, b) => b.generation - a.generation || timeOf(b) - timeOf(a));
   const [last] = confirmed;
   if (last === undefined) return older;
-  // The backups of release 0.3 (`older`) normally precede all that have a receipt, and so end the list.
-  // Those that an old node has made later, during an upgrade, begin it.
+  // The backups in `older` normally precede all that have a receipt, and so end the list. Those that an
+  // old node has made later, during an upgrade, begin it.
   const latestMs =
     confirmed.reduce((max, snapshot) => Math.max(max, timeOf(snapshot)), 0) || last.atMs;
   const isLater = (snapshot: T): boolean =>
