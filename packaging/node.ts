@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, readFile, rename, rm } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
+import { errnoOf } from "../src/base/errors.ts";
 import { cacheFolder } from "./cache.ts";
 import { withoutSymbols } from "./elf.ts";
 
@@ -15,7 +16,7 @@ export const ARCHITECTURES = ["x64", "arm64"] as const;
 export type Architecture = (typeof ARCHITECTURES)[number];
 
 /** The Node.js in packages of swarmd: a release with long-term support until April 2028. */
-const RUNTIME = {
+export const RUNTIME = {
   version: "24.24.0",
   integrity: {
     x64: "sha512-xYN4A7XAcYxmqIBttSk7fqc+bJzsZoID7vOkRt0Q15P21Sjc9NdoOQWk94YYs8LQNaCUhN7P0Kz0quC7Q6+/TA==",
@@ -94,7 +95,10 @@ export async function runtimeFolder(architecture: Architecture): Promise<string>
         `Node.js ${RUNTIME.version} for ${architecture} is ${integrity}, not ${expected}`,
       );
     }
-    await rename(fresh, folder);
+    await rename(fresh, folder).catch((error: unknown) => {
+      // Another command has fetched and checked the same package meanwhile.
+      if (errnoOf(error) !== "ENOTEMPTY") throw error;
+    });
     return folder;
   } finally {
     await rm(fresh, { recursive: true, force: true });
