@@ -1,7 +1,7 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import t from "tap";
-import type { NamedVerdict } from "../../src/model/answers/verdict.ts";
+import type { ServiceReport } from "../../src/model/answers/service-report.ts";
 import type { RunResult } from "../lab/run.ts";
 import { ROWS } from "../sim/outcomes/table.ts";
 import { api, labUnavailable, startLab } from "../support/e2e.ts";
@@ -67,10 +67,13 @@ t.test("each command ends when its site works", { skip: labUnavailable() ?? fals
     return stdout.trim();
   };
   const checked: string[] = [];
-  const check = async (line: string): Promise<void> => {
+  /** With `isProven`, the command starts a version that has worked, so it may skip the monitor period. */
+  const check = async (line: string, { isProven = false } = {}): Promise<void> => {
     await must(line);
-    const verdicts = await api<NamedVerdict[]>(m1, "GET", "/swarmd/v1/verdicts");
-    const unready = verdicts.filter(({ state }) => state !== "ready");
+    const reports = await api<ServiceReport[]>(m1, "GET", "/swarmd/v1/reports/services");
+    const unready = reports.filter(
+      report => report.condition !== "working" && !(isProven && report.isProven),
+    );
     t.strictSame([await must("exec shop_site cat /status"), unready], ["200", []], line);
     checked.push(line);
   };
@@ -98,12 +101,12 @@ t.test("each command ends when its site works", { skip: labUnavailable() ?? fals
   await must("compose backup");
   await check("compose restore --yes");
   await check("volume restore --yes shop_data");
-  await check("compose restart site");
+  await check("compose restart site", { isProven: true });
   await check("service update --env-add MORE=1 shop_site");
   await check("service rollback shop_site");
   await check("secret update key edited");
   await check("config update program edited");
-  await check("compose scale worker=2");
+  await check("compose scale worker=2", { isProven: true });
   await check("scale shop_worker=1");
   await check("service scale shop_worker=2");
   await check("service create --name extra --init --update-monitor 500ms busybox sleep 9999");
