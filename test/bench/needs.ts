@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import { CACHE } from "../lab/engines.ts";
+import { CACHE, newestUnavailable } from "../lab/engines.ts";
 import { type Need, programs } from "../lab/needs.ts";
 import { labBlockers } from "../lab/preflight.ts";
 import { programsUnavailable } from "../lab/programs.ts";
@@ -11,7 +11,6 @@ const IMAGES = [...LAB, programsUnavailable];
 const PROXY = programs(["haproxy", "openssl"]);
 const STANDBY = programs(["mkfs.btrfs", "rsync"]);
 const WRK = programs(["wrk"], "apt-get install wrk");
-const IPERF = programs(["iperf3"], "apt-get install iperf3");
 const TRAEFIK = programs(
   [`${CACHE}/traefik/bin/traefik`],
   `micromamba create -p ${CACHE}/traefik -c conda-forge traefik`,
@@ -39,7 +38,7 @@ export function benchNeeds(args: string[]) {
     backup: [...IMAGES, s3Unavailable],
     compare: [
       ...LAB,
-      ...part("traffic", IPERF),
+      newestUnavailable,
       ...part("proxy", PROXY, WRK, TRAEFIK, programsUnavailable),
     ],
     "control-plane": [],

@@ -18,8 +18,8 @@ const PACKAGES = [
   ...["docker.io", "docker-cli", "docker-buildx", "nftables", "iptables", "iproute2", "conntrack"],
   ...["wireguard-tools", "wireguard-go", "procps", "kmod", "busybox-static"],
   ...["haproxy", "rsync", "restic", "btrfs-progs"],
-  // For tests that run on a host, and for Node.js.
-  ...["curl", "openssl", "libstdc++6", "e2fsprogs"],
+  // For tests and benchmarks that run on a host, and for Node.js.
+  ...["curl", "openssl", "libstdc++6", "e2fsprogs", "iperf3"],
 ];
 /** The newest release is also the disk of a server, with the Rust programs of Ubuntu 26.04. */
 const NEWEST_PACKAGES = [
@@ -27,7 +27,7 @@ const NEWEST_PACKAGES = [
   ...["systemd", "systemd-sysv", "dbus", "openssh-server", "ca-certificates", "netbase"],
 ];
 /** It changes with the packages, so that an earlier preparation is not used. */
-const EDITION = 2;
+const EDITION = 3;
 
 /**
  * How Engine 29.0 starts, which Debian does not have yet: images are in containerd's store, and
