@@ -46,6 +46,8 @@ export class Outside {
     // The kernel forgets all neighbours when the address of a bridge changes with its ports.
     await outside.run("ip", "link", "set", BRIDGE, "address", "02:77:00:00:00:fe");
     await keepNeighbours(lab, underlayName(lab.dir), BRIDGE);
+    // A host that has reached the registry would keep sending to the bridge's old address.
+    for (const host of lab.hosts()) await host.exec(["ip", "neigh", "flush", "dev", "eth0"]);
     return outside;
   }
 
