@@ -13,6 +13,7 @@ import { failParts } from "../../model/volumes/project-restores.ts";
 import { interruptedTasks } from "../../orchestrator/core/move-planner.ts";
 import { runningStepsAfter } from "../../orchestrator/core/stop-order.ts";
 import { commitChanges, forgetChanges } from "./core/move-end.ts";
+import { checkComplete } from "./core/move-plan.ts";
 import { copyInPlace, copyToTarget, download, flushSource, inRounds } from "./move-copy.ts";
 import { install, overwritingOlderState, replacingPresentData } from "./move-install.ts";
 import { endWait, type MoverDeps, OpenMove, type Step } from "./open-move.ts";
@@ -154,6 +155,8 @@ async function stopWorkers(move: OpenMove): Promise<void> {
 }
 
 function stopTasks(move: OpenMove): Promise<void> {
+  // The commit checks this again, but failing now spares the tasks a useless pause.
+  checkComplete(move.deps.store.view, move.row);
   return move.patch({ phase: "stopping", waitsFor: null, message: "" });
 }
 
@@ -168,7 +171,10 @@ async function commit(move: OpenMove): Promise<void> {
   const nextBatch = (): readonly Change[] =>
     forgetChanges(view, move.row).slice(0, MAX_CHANGES_PER_TRANSACTION);
   while (nextBatch().length > 0) await move.write(nextBatch);
-  await move.write(() => commitChanges(view, move.row));
+  await move.write(() => {
+    checkComplete(view, move.row);
+    return commitChanges(view, move.row);
+  });
 }
 
 /** Records the failure. The tasks wait for this record, so it is retried as long as this manager leads. */

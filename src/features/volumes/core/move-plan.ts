@@ -1,5 +1,6 @@
 import { listed } from "../../../base/text.ts";
 import { MIB } from "../../../base/units.ts";
+import { refuse } from "../../../control/core/errors.ts";
 import type { DiskAmount, VolumeReport } from "../../../model/node/volume-work.ts";
 import { DATA_LABEL } from "../../../model/service/options/data.ts";
 import { readService } from "../../../model/service/read-service.ts";
@@ -8,6 +9,7 @@ import { conditionLabels, hasConditionWith } from "../../../model/state/conditio
 import { hostnameOf, type Node } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
+import type { VolumeMove } from "../../../model/state/volume-rows.ts";
 import { whyHeld } from "../../../model/volumes/holds.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
 import { isUnderWay, MOVED_AT_ONCE_MAX, whyMoving } from "../../../model/volumes/moves.ts";
@@ -37,6 +39,15 @@ const SPARE_BYTES = 64 * MIB;
 /** The volumes of the node that must move together with this one, and the services that mount them. */
 export function movingWith(view: StateView, nodeId: string, name: string): VolumeGroup {
   return groupOf(view, [name], other => homesOf(view, other).some(home => home.nodeId === nodeId));
+}
+
+/** Throws if a deployment has given the services of a move another volume, which would stay behind. */
+export function checkComplete(view: StateView, { kind, names, fromId }: VolumeMove): void {
+  if (kind !== "move") return;
+  const together = names.flatMap(name => movingWith(view, fromId, name).names);
+  const added = together.find(name => !names.includes(name));
+  if (added !== undefined)
+    refuse(`its services now also use volume ${added}: repeat the command to move them together`);
 }
 
 /** Why the group cannot leave its node, whatever the target. Null if it can. */

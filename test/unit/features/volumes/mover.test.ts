@@ -9,6 +9,7 @@ import { mayTake } from "../../../../src/images/core/rights.ts";
 import { STILL_PULLING } from "../../../../src/model/node/image-status.ts";
 import type { NodeQuestion } from "../../../../src/model/node/questions.ts";
 import type { StreamJob } from "../../../../src/model/node/volume-work.ts";
+import { HOMES_FEATURE } from "../../../../src/model/service/options/data.ts";
 import { BUCKET_ID } from "../../../../src/model/state/bucket-rows.ts";
 import type { VolumeMove } from "../../../../src/model/state/volume-rows.ts";
 import { isUnderWay } from "../../../../src/model/volumes/moves.ts";
@@ -245,6 +246,29 @@ t.test("the kept volumes of a removed service still move together", async t => {
   t.same(movingWith(sim.store.view, "n1", "data").names, ["data", "wal"], "while its task stops");
   t.same(movingWith(sim.rest().store.view, "n1", "data").names, ["data", "wal"]);
 });
+
+for (const phase of ["copying", "stopping"] as const) {
+  t.test(`a move leaves no volume behind that a deployment adds while it is ${phase}`, async t => {
+    const { sim, move, finish } = aMove(t, ["data"], { phase });
+    for (const id of ["n3", "n4", "n5"])
+      sim.store.put({
+        op: "patch",
+        table: "nodes",
+        id,
+        fields: { stateFeatures: [HOMES_FEATURE] },
+      });
+    sim.deploy("old", { data: "keep", host: "==n1", volumes: ["wal"] }).rest();
+    sim.remove("old").rest();
+    const phases = new Set<unknown>();
+    await finish(() => {
+      if (phases.size === 0) sim.deploy("db", { data: "keep", volumes: ["data", "wal"] }).rest();
+      phases.add(move()?.phase);
+    });
+    t.match(move(), { phase: "failed", message: /also use volume wal: repeat the command/ });
+    t.equal(phases.has("stopped"), phase === "stopping", "no task stops for it");
+    t.equal(sim.rest().where("db"), "n1");
+  });
+}
 
 for (const [kind, when, lacks] of [
   ["move", "after a slow pull", [STILL_PULLING.lack, "no room"]],
