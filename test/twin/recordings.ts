@@ -37,6 +37,8 @@ export function readRecording(scenario: History): Facts[] | null {
 }
 
 export function writeRecording(scenario: History, recorded: readonly Facts[]): void {
+  if (recorded.length < scenario.steps.length)
+    throw new Error(`docker compose cannot take step ${recorded.length + 1} of ${scenario.name}`);
   const steps = scenario.steps.map(({ command }, index) => {
     const [before = {}, now = {}] = [recorded[index - 1], recorded[index]];
     const keys = Object.keys({ ...before, ...now }).filter(key => before[key] !== now[key]);

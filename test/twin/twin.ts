@@ -26,6 +26,12 @@ export const DOCKER_COMPOSE = condaProgram(`docker-compose=${COMPOSE_VERSION}`, 
 /** After `up -d`, a rolling update may still replace other replicas. */
 const AGREEMENT_TIMEOUT_MS = 45_000;
 
+/**
+ * `docker compose down SERVICE` removes a network that only stopped containers use. These can never start
+ * again, so there is nothing left to compare with.
+ */
+const BROKEN_BY_COMPOSE = /network [0-9a-f]{64} not found/;
+
 export interface Comparison {
   /** Up to the first step with a fault. */
   readonly steps: readonly Played[];
@@ -61,12 +67,12 @@ export class Twin {
     }
   }
 
-  /** Returns the facts of `docker compose` after each step. */
+  /** Returns the facts of `docker compose` after each step, until it has broken its own project. */
   async record(history: History): Promise<Facts[]> {
     const checkout = await this.#open(this.#compose);
     const recorded: Facts[] = [];
     for (const [index, step] of history.steps.entries()) {
-      await checkout.take(step);
+      if (BROKEN_BY_COMPOSE.test(await checkout.take(step))) break;
       const facts = await checkout.observe();
       await checkout.storeData(facts, index);
       recorded.push(facts);
@@ -81,8 +87,9 @@ export class Twin {
     this.#checkouts.add(checkout);
     try {
       for (const [index, step] of history.steps.entries()) {
+        const expected = recorded[index];
+        if (expected === undefined) break;
         if (step.event) await this.#cause(step.event, checkout.project);
-        const expected = recorded[index] ?? {};
         steps.push(await this.#betweenEvents(() => play(checkout, step, expected, steps)));
         const { faults, accepted } = judge(steps);
         if (faults.length > 0 || accepted.some(row => row.endsHistory)) break;

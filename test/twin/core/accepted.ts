@@ -23,8 +23,9 @@ import type { Service } from "./history.ts";
 
 /**
  * The accepted differences from `docker compose`. `npm run docs` makes the manual's list from this table.
- * No row may accept lost data, lost write access, a service that stops, or old code or files that stay
- * in use without a word. Where a row promises a message, it covers a difference only with that message.
+ * No row may accept lost data, a service that stops, or old code or files that stay in use without a word.
+ * Only a service that would take write access from another one may lack it. Where a row promises a message,
+ * it covers a difference only with that message.
  */
 
 export interface Accepted {
@@ -185,7 +186,7 @@ const FILES: readonly Accepted[] = [
   },
   {
     difference:
-      "A service restarts once if another service begins or ceases to write to its read-only path, or to mount a part of its directory. That happens even if `up SERVICE` or `run` does not name it. The plan lists it.",
+      "A service restarts once if another service of the file begins or ceases to write to its read-only path, or to mount a part of its directory. That happens even if `up SERVICE` or `run` does not name it. The plan lists it.",
     reason: "While both use it, the path is a volume, so that they see the same files.",
     covers: e => {
       const last = e.steps.slice(0, -1).findLastIndex(one => deploys(one, e));
@@ -249,6 +250,31 @@ const FILES: readonly Accepted[] = [
         (kind === "writable" &&
           swarmd === "yes" &&
           !step.compose[`${subject} process user`]?.startsWith("0:"))),
+  },
+  {
+    difference:
+      "A deployed service keeps its writable path when a service with another `user` joins it, even if that user owns the path on your machine. The second service cannot write there, and the plan says how to allow it.",
+    reason: "A new backup service must not take the files away from a running database.",
+    endsHistory: true,
+    covers: ({ kind, swarmd, source, service, step, steps }) => {
+      const note = new RegExp(`(\\S+) has one owner, and (\\w+) .* comes before ${service} `, "g");
+      const wroteBefore = (owner: string, path: string): boolean => {
+        const before = steps.at(-2);
+        return Object.entries(before?.compose ?? {}).some(([key, mounted]) => {
+          const writable = key.replace(" source ", " writable ");
+          const isPath = key.startsWith(`${owner}.1 source `) && mounted === path;
+          return isPath && before?.swarmd[writable] === "yes" && step.swarmd[writable] === "yes";
+        });
+      };
+      return (
+        kind === "writable" &&
+        swarmd === undefined &&
+        [...step.output.matchAll(note)].some(
+          ([, path = "", owner = ""]) =>
+            `${source}/`.startsWith(`${path}/`) && wroteBefore(owner, path),
+        )
+      );
+    },
   },
   {
     difference:

@@ -37,9 +37,13 @@ export function evidenceOf(
   return { ...difference, service, definition, source, previous, step, steps };
 }
 
-function definitionOf(steps: readonly Step[], service: string): Service {
+function servicesOf(steps: readonly Step[]): Readonly<Record<string, Service>> {
   const file = steps.findLast(({ files }) => "compose.yaml" in files)?.files["compose.yaml"];
-  return (typeof file === "object" && file?.services[service]) || {};
+  return (typeof file === "object" && file?.services) || {};
+}
+
+function definitionOf(steps: readonly Step[], service: string): Service {
+  return servicesOf(steps)[service] ?? {};
 }
 
 /** Whether swarmd has replaced containers that `docker compose` has kept, each of them once. */
@@ -80,14 +84,14 @@ export function stepsSinceEdit(steps: readonly Played[], source: string): readon
   return index < 1 ? [] : steps.slice(index);
 }
 
-/** Whether the step runs one of these commands for the service, by its name or for all services. */
+/** Whether the step runs one of these compose commands for the service, by its name or for all services. */
 export function addresses({ command }: Step, verbs: readonly string[], service: string): boolean {
   return command.split("&&").some(part => {
     const words = part.trim().split(" ");
     const named = words.filter(word => /^(web|db|worker|tool|cache|job)$/.test(word));
     const isActive = service !== "tool" || words.includes("tools");
     const isMeant = named.length > 0 ? named.includes(service) : isActive;
-    return isMeant && words.some(word => verbs.includes(word));
+    return isMeant && words[0] !== "docker" && words.some(word => verbs.includes(word));
   });
 }
 
@@ -147,17 +151,17 @@ export function lastDeployed(evidence: Evidence): Service {
 
 /** The paths that other services mount at, above or below one of this service's paths. */
 export function sharedPaths(evidence: Evidence): string[] {
-  const { step, service } = evidence;
+  const { step, steps, service } = evidence;
   const isWithin = (outer: string, inner: string): boolean => `${inner}/`.startsWith(`${outer}/`);
   const own = sourcesOf(evidence).filter(source => source.startsWith("."));
   const ofContainers = Object.entries(step.compose).flatMap(([key, path]) =>
     key.includes(" source ") && !key.startsWith(`${service}.`) ? path : [],
   );
-  // The container of `run` is gone before the facts are read.
-  const ofRun = (/compose run (.*)/.exec(step.command)?.[1]?.split(" ") ?? [])
-    .flatMap(word => definitionOf(evidence.steps, word)["volumes"] ?? [])
+  // A service counts as soon as it is in the file, even if it has no container.
+  const ofFile = Object.entries(servicesOf(steps.slice(0, steps.indexOf(step) + 1)))
+    .flatMap(([name, definition]) => (name === service ? [] : (definition["volumes"] ?? [])))
     .map(mount => String(mount).replace(/:.*/, ""));
-  return [...ofContainers, ...ofRun].filter(path =>
+  return [...ofContainers, ...ofFile].filter(path =>
     own.some(one => isWithin(one, path) || isWithin(path, one)),
   );
 }

@@ -332,6 +332,17 @@ export const DATA = [
     UP,
   ),
   history(
+    "second-writer",
+    project({ db: { user: "nobody", volumes: ["./src:/m/src"] } }),
+    { "src/a": "1" },
+    UP,
+    project({
+      db: { user: "nobody", volumes: ["./src:/m/src"] },
+      web: { ...USER, volumes: ["./src:/m/src"] },
+    }),
+    UP,
+  ),
+  history(
     "nested-path-later",
     mounting("./data:/m/data"),
     `${UP} && compose exec -T web mkdir -p /m/data/sub/kept`,
