@@ -524,6 +524,8 @@ export interface Task extends RowMeta {
    * waits, or is of an earlier release.
    */
   readonly assignedAtMs?: number;
+  /** Replaces `createdAtMs` in the order of a slot's tasks, if the clock was behind (task-age.ts). */
+  readonly orderMs?: number;
   /**
    * End of the restart delay in epoch ms; 0 without one. Until then, the desired state stays READY.
    */

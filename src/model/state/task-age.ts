@@ -9,10 +9,21 @@ import type { Task } from "./rows.ts";
 export function compareByAge(a: Task, b: Task): number {
   return (
     a.specVersion - b.specVersion ||
-    a.createdAtMs - b.createdAtMs ||
+    orderMsOf(a) - orderMsOf(b) ||
     compareEnds(a.endedAtMs, b.endedAtMs) ||
     compareText(a.id, b.id)
   );
+}
+
+/** Makes a new task younger than the other tasks of its slot, even if the clock has been set back. */
+export function asYoungest(task: Task, others: readonly Task[]): Task {
+  const last = others.findLast(({ specVersion }) => specVersion === task.specVersion);
+  const isInOrder = last === undefined || orderMsOf(last) <= task.createdAtMs;
+  return isInOrder ? task : { ...task, orderMs: orderMsOf(last) + 1 };
+}
+
+function orderMsOf({ orderMs, createdAtMs }: Task): number {
+  return orderMs ?? createdAtMs;
 }
 
 /** Compares end times. A task that has not ended has the time 0, and comes last. */

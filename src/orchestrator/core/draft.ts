@@ -11,7 +11,7 @@ import { newTask } from "../../model/state/new-task.ts";
 import { earliest, type Plan, type PlanContext, type PlanNote } from "../../model/state/planner.ts";
 import { type Service, specRowId, type Task } from "../../model/state/rows.ts";
 import type { SiteCheck } from "../../model/state/site-check.ts";
-import { compareByAge } from "../../model/state/task-age.ts";
+import { asYoungest, compareByAge } from "../../model/state/task-age.ts";
 import {
   compareTaskStates,
   type DesiredState,
@@ -227,7 +227,8 @@ export class ServiceDraft {
       jobIteration,
       ...(this.isStateful && { stateful: true as const }),
     });
-    const row = besideJoined(this.view, besideMain(this.view, first), spec);
+    const placed = besideJoined(this.view, besideMain(this.view, first), spec);
+    const row = asYoungest(placed, this.#slots.get(slotKey(placed, this.kind))?.tasks ?? []);
     this.#put(row);
     return row;
   }
