@@ -63,7 +63,10 @@ export async function warnOfUnsentFiles(
   deployed: Pick<Deployed, "project" | "all" | "chosen">,
   extent: Extent = "files",
 ): Promise<void> {
-  const unsent = await findUnsentFiles(context, flags, deployed, extent);
+  warnOf(context, await findUnsentFiles(context, flags, deployed, extent));
+}
+
+function warnOf(context: CliContext, unsent: readonly UnsentFiles[]): void {
   if (unsent.length > 0)
     context.warn([...unsent.map(files => `warning: ${unsentText(files)}`), REMEDY].join("\n"));
 }
@@ -80,7 +83,10 @@ export async function unsentEdits(
 ): Promise<string | null> {
   const project = await likelyProject(context, flags, deployed);
   const unsent = await findUnsentFiles(context, flags, { ...deployed, project });
-  if (unsent.length === 0) return null;
+  if (!unsent.some(({ hasEdit }) => hasEdit)) {
+    warnOf(context, unsent);
+    return null;
+  }
   const up = composeCommand(
     deployed.stack,
     ["up", ...unsent.map(({ service }) => service)].join(" "),
@@ -95,6 +101,8 @@ export async function unsentEdits(
 interface UnsentFiles {
   readonly service: string;
   readonly parts: readonly string[];
+  /** False if mounts or secrets were only added or removed, for which docker compose needs `up` too. */
+  readonly hasEdit: boolean;
 }
 
 function unsentText({ service, parts }: UnsentFiles): string {
@@ -180,11 +188,9 @@ async function differences(
   const found: UnsentFiles[] = [];
   for (const wanted of request.Services ?? []) {
     const present = deployed.find(({ Name }) => Name === wanted.Name);
-    const parts = differingMounts(wanted, present);
     const volumes = readService(wanted).mounts.map(({ Source }) => Source);
-    parts.push(
-      ...withheld.filter(({ volume }) => volumes.includes(volume)).map(({ shown }) => shown),
-    );
+    const heldBack = withheld.filter(({ volume }) => volumes.includes(volume));
+    const parts = [...differingMounts(wanted, present), ...heldBack.map(({ shown }) => shown)];
     for (const { kind, name } of objectsOf(wanted)) {
       // A deployment of other services may have made a version that this one does not have yet.
       const hasNewest = async (): Promise<boolean> => {
@@ -200,9 +206,20 @@ async function differences(
     if (withVariables && !deepEqual(readService(wanted).env, readService(present).env))
       parts.push("the variables");
     const service = unscoped(project.name, wanted.Name ?? "");
-    if (parts.length > 0) found.push({ service, parts });
+    const isInBoth = (part: string): boolean =>
+      [wanted, present].every(spec => partsOf(spec).includes(part));
+    const hasEdit = heldBack.length > 0 || parts.some(isInBoth);
+    if (parts.length > 0) found.push({ service, parts, hasEdit });
   }
   return found;
+}
+
+/** The mounts, secrets and configs of a service, as `UnsentFiles` names them. */
+function partsOf(spec: ServiceSpec | undefined): readonly string[] {
+  return [
+    ...readService(spec).mounts.flatMap(({ Target }) => Target ?? []),
+    ...objectsOf(spec).map(({ kind, name }) => `${kind} ${name}`),
+  ];
 }
 
 /** The targets that have other files, or that the file no longer mounts. */

@@ -371,6 +371,12 @@ secrets: { key: { file: key } }`,
   const inSecret = failure(/project in secret shop_key/);
   t.match(await restart({}, { [DEPLOY]: { objects: ["secret shop_key"] } }), inSecret);
   t.match(await restart({}, { "GET /secrets/shop_key": { ID: "newer" } }), inSecret);
+  const withoutSecret = files["compose.yaml"].replace(", secrets: [key]", "");
+  t.match(
+    await restart({ "compose.yaml": withoutSecret }),
+    { error: null, err: /warning: web differs .* secret shop_key/ },
+    "docker compose needs up for a change of the definition too",
+  );
   t.match(await restart({}, { [DEPLOY]: undefined }), { error: null, err: /cannot tell/ });
   const answers = { "GET /secrets/shop_key": { ID }, "GET /tasks": [] };
   const signal = (name: string, users: string) =>
