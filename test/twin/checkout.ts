@@ -88,6 +88,8 @@ export class Checkout {
   }
 
   async #crash(service: string): Promise<void> {
+    // An earlier crash would be a failed release.
+    await until("the updates have ended", async () => !(await this.#side.isUpdating(this.project)));
     const all = await runningContainers(this.#side, this.project);
     const containers = all.filter(container => container.service === service);
     await Promise.all(containers.map(({ run }) => run("killall -9 sleep")));

@@ -24,6 +24,8 @@ export interface Side {
   identify(labels: Labels): readonly [service: string, replica: number];
   /** Whether containers of the project are about to start or stop. */
   isBusy(project: string): Promise<boolean>;
+  /** Whether a service is being updated, or is in the monitor period of its update. */
+  isUpdating(project: string): Promise<boolean>;
 }
 
 export function composeSide(host: LabHost, program: string): Side {
@@ -40,12 +42,17 @@ export function composeSide(host: LabHost, program: string): Side {
       return [label("service"), Number(label("container-number"))];
     },
     isBusy: async () => false,
+    isUpdating: async () => false,
   };
 }
 
 export function swarmdSide(manager: LabHost, hosts: readonly LabHost[]): Side {
   const client = `swarmd -H unix://${manager.socketPath}`;
   const projectLabel = "com.docker.stack.namespace";
+  const list = <T>(kind: string, project: string): Promise<T[]> => {
+    const filters = encodeURIComponent(JSON.stringify({ label: [`${projectLabel}=${project}`] }));
+    return api<T[]>(manager, "GET", `/${kind}?filters=${filters}`);
+  };
   return {
     name: "swarmd",
     hosts,
@@ -60,15 +67,18 @@ export function swarmdSide(manager: LabHost, hosts: readonly LabHost[]): Side {
       return service.includes("-run-") ? ["one-off", 1] : [own, Number(slot)];
     },
     isBusy: async project => {
-      const filters = encodeURIComponent(JSON.stringify({ label: [`${projectLabel}=${project}`] }));
-      const tasks = await api<ApiTask[]>(manager, "GET", `/tasks?filters=${filters}`);
-      const services = await api<ApiService[]>(manager, "GET", `/services?filters=${filters}`);
+      const tasks = await list<ApiTask>("tasks", project);
+      const services = await list<ApiService>("services", project);
       if (services.some(service => isReplacingTasks(service, tasks))) return true;
       return tasks.some(({ Status: { State }, DesiredState }) =>
         State === "running"
           ? ["shutdown", "remove"].includes(DesiredState)
           : ["assigned", "accepted", "preparing"].includes(State),
       );
+    },
+    isUpdating: async project => {
+      const services = await list<ApiService>("services", project);
+      return services.some(({ UpdateStatus }) => UpdateStatus?.State === "updating");
     },
   };
 }

@@ -79,12 +79,14 @@ const RELEASES: readonly Accepted[] = [
         return [rest, new Set(places(service))];
       };
       const earlier = lastDeployed(e);
+      const isIdleEdit =
+        !isDeepStrictEqual(earlier, e.definition) &&
+        isDeepStrictEqual(essence(earlier), essence(e.definition));
       return (
         startsFewer(e) &&
         deploys(e.step, e) &&
         !e.step.command.includes("--force-recreate") &&
-        !isDeepStrictEqual(earlier, e.definition) &&
-        isDeepStrictEqual(essence(earlier), essence(e.definition))
+        (isIdleEdit || (e.kind === "started" && followsRestart(e, "compose")))
       );
     },
   },
@@ -171,7 +173,7 @@ const FILES: readonly Accepted[] = [
     difference:
       "`up` recreates the containers whose mounted files or secrets have changed. That includes a database whose init script you have edited, and the services that depend on it with `restart: true`.",
     reason: "The files belong to the release, so a rollback takes them back too.",
-    covers: e => startsMore(e) && (getsEditedFiles(e) || followsRestart(e)),
+    covers: e => startsMore(e) && (getsEditedFiles(e) || followsRestart(e, "swarmd")),
   },
   {
     difference:

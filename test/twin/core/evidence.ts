@@ -134,11 +134,15 @@ export function isListed(
   return new RegExp(`^  ${service}: .*\\b${change}\\b`, "m").test(changes);
 }
 
-/** Whether only swarmd has restarted a dependency that has `restart: true`. That is judged by itself. */
-export function followsRestart({ definition, step }: Evidence): boolean {
+/** Whether only this side has restarted a dependency that has `restart: true`. That is judged by itself. */
+export function followsRestart(
+  { definition, step }: Evidence,
+  side: "swarmd" | "compose",
+): boolean {
+  const other = side === "swarmd" ? step.compose : step.swarmd;
   return Object.entries(definition["depends_on"] ?? {}).some(([name, how]) => {
     const key = `${name} started containers`;
-    return how.restart === true && key in step.swarmd && !(key in step.compose);
+    return how.restart === true && key in step[side] && !(key in other);
   });
 }
 
