@@ -51,7 +51,7 @@ export class Checkout {
     });
   }
 
-  /** An event of the cluster may have given replicas other hosts. */
+  /** An event of the cluster, or an advised move, may have given replicas other hosts. */
   expectMoves(): void {
     this.#hostsBeforeEvent = new Map(this.#hosts);
   }
@@ -64,6 +64,7 @@ export class Checkout {
     const { code, stdout, stderr } = await this.#shell(command);
     const [, move] = SEPARATED_VOLUMES.exec(stderr) ?? [];
     if (move !== undefined) {
+      this.expectMoves();
       await this.#must(`${this.#side.client} ${move} --yes`);
       return this.take({ files: {}, command });
     }
