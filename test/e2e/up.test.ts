@@ -264,6 +264,10 @@ t.test(
       );
       await swarmd("service", "rm", "notes");
       t.match(await swarmd("node", "demote", heir.name), { code: 0 });
+      // As in swarm mode, the command ends before the node has changed its role.
+      await eventually(async () => (await heir.sh("swarmd info")).includes("Is Manager: false"), {
+        what: "the demoted host is a worker",
+      });
       t.match(await swarmd("host", "rm", last.name), {
         code: 1,
         stderr: /only manager: add --promote/,

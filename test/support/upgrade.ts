@@ -287,7 +287,11 @@ async function ownRootOfUser(t: Test, lab: Lab): Promise<void> {
   await rotateTo(t, m1, await opensslRoot(t, ["ec", "-pkeyopt", "ec_paramgen_curve:prime256v1"]));
   await m3.stop();
   await m3.start();
-  const { stderr } = await swarmd(m3, ["node", "ls"]);
+  // The socket of that release answers before its manager has started.
+  const { stderr } = await until("m3 is a manager again", async () => {
+    const result = await swarmd(m3, ["node", "ls"]);
+    return words(result.stderr).includes("is being prepared") ? null : result;
+  });
   t.match(words(stderr), "does not have a leader", "m3 does not reach the other managers");
   const before = await census(lab.hosts());
   startAs(PRESENT);
