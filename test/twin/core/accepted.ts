@@ -10,6 +10,7 @@ import {
   isListed,
   isRefusal,
   isSecretOrConfig,
+  isWrittenToUnnamedVolume,
   keepsEverything,
   lastDeployed,
   type Played,
@@ -325,7 +326,9 @@ const DATA: readonly Accepted[] = [
     difference:
       "A replica keeps its anonymous volumes after `down`, a scale-down or a prune of its container, and `run` shares those of the first replica. So files that an earlier image has put there, such as `node_modules`, stay too. `run` says so, and `up` does when the image changes. `down` prints the command that removes them.",
     reason: "A database without a named volume would otherwise start empty.",
-    covers: ({ kind, source, compose, swarmd, name, service, steps }) => {
+    covers: e => {
+      const { kind, source, compose, swarmd, name, service, steps } = e;
+      if (kind === "file" && compose === undefined && isWrittenToUnnamedVolume(e)) return true;
       const since = steps.slice(steps.findLastIndex(({ command }) => /down -v/.test(command)) + 1);
       const isTold = since.some(({ output }) =>
         output.includes(`${service} has the files of its anonymous`),

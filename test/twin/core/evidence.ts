@@ -177,6 +177,24 @@ export function sourcesOf({ service, step }: Evidence): string[] {
   );
 }
 
+/**
+ * Whether `run` has written this file at a path for which the service names no source. The replica may
+ * have kept an earlier mount there, which other services can mount too.
+ */
+export function isWrittenToUnnamedVolume({ name, steps }: Evidence): boolean {
+  const file = name.slice(name.lastIndexOf("/"));
+  return steps.some((step, index) => {
+    const [, service] = /^compose run .* (\w+) sh -c/.exec(step.command) ?? [];
+    if (service === undefined || !step.command.includes(`>$path${file};`)) return false;
+    const mounts = String(definitionOf(steps.slice(0, index + 1), service)["volumes"]);
+    return Object.keys(step.swarmd).some(key => {
+      const [, path] = key.split(`${service}.1 source `);
+      const isShared = `${service}.1 file ${path}${file}` in step.swarmd;
+      return path !== undefined && isShared && !mounts.includes(`:${path}`);
+    });
+  });
+}
+
 export function isSecretOrConfig(evidence: Evidence): boolean {
   const { name, definition } = evidence;
   const configs = JSON.stringify([definition, lastDeployed(evidence)].map(one => one["configs"]));

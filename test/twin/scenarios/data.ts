@@ -172,6 +172,14 @@ export const DATA = [
     UP,
   ),
   history(
+    "run-after-source-removed",
+    mounting("data:/m/data"),
+    UP,
+    mounting("/m/data"),
+    UP,
+    "compose run --rm -T web sh -c 'for path in /m/*/; do echo run >$path/new; done'",
+  ),
+  history(
     "service-renamed",
     mounting("data:/m/data"),
     UP,
