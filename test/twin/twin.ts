@@ -6,7 +6,7 @@ import { eventually } from "../support/eventually.ts";
 import { Checkout } from "./checkout.ts";
 import type { Played } from "./core/evidence.ts";
 import { describe, type Facts } from "./core/facts.ts";
-import type { ClusterEvent, History, Step } from "./core/history.ts";
+import { type ClusterEvent, type History, SHARED_STEPS, type Step } from "./core/history.ts";
 import { judge } from "./core/judge.ts";
 import { cause } from "./events.ts";
 import { COMPOSE_VERSION } from "./recordings.ts";
@@ -65,6 +65,11 @@ export class Twin {
       await machine.docker(["build", ...flags, join(import.meta.dirname, "image")]);
       await machine.publish(image);
     }
+    // Two first builds would each make this layer, and the next build of one would miss its cache.
+    await machine.docker(["build", "--tag=twin/cache", "-"], {
+      input: SHARED_STEPS,
+      env: { DOCKER_BUILDKIT: "0" },
+    });
   }
 
   /** Returns the facts of `docker compose` after each step, until it has broken its own project. */

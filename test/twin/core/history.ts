@@ -48,8 +48,10 @@ export const moveTag = (version: number): string =>
 /** Without a policy, `docker compose` leaves a container down after a fault. */
 export const RESTARTED = { restart: "unless-stopped" };
 export const JOB = { command: ["migrate"] };
+/** The steps whose layers all projects share. */
+export const SHARED_STEPS = `FROM ${APP}\nARG A`;
 /** Histories run at the same time. With a shared build cache, one could get the image of another. */
-export const DOCKERFILE = `FROM ${APP}\nARG A\nENV A=$A\nCOPY code /m/`;
+export const DOCKERFILE = `${SHARED_STEPS}\nENV A=$A\nCOPY code /m/`;
 export const builtFrom = (context: string): Service => ({
   build: { context, args: { A: "$PROJECT" } },
 });
