@@ -1,4 +1,4 @@
-digest: c710fb017f20b2f5
+digest: 2f9ecddebf7f64e5
 steps:
   - command: compose up -d
     changes:
@@ -25,7 +25,9 @@ steps:
       web started containers: null
       web.1 kept container: yes
       web.2 kept container: yes
-  - command: DOCKER_HOST=$(on_hosts sh -c '! docker inspect $PROJECT-sql >/dev/null || echo $DOCKER_HOST') docker exec $PROJECT-sql sh -c 'mkdir -p /m/by-name && cat /dev/shm/index.html' | show
+  - command: VERSION=2 compose up -d --force-recreate db
+    changes: {}
+  - command: DOCKER_HOST=$(on_hosts sh -c '! docker top $PROJECT-sql >/dev/null || echo $DOCKER_HOST') docker exec $PROJECT-sql sh -c 'mkdir -p /m/by-name && cat /dev/shm/index.html' | show
     changes:
       command output text: db
       db started containers: null
@@ -33,15 +35,18 @@ steps:
       db.1 kept container: yes
       db.1 owner /m/by-name: 0:0 755
       db.1 writable /m/by-name: yes
-  - command: DOCKER_HOST=$(on_hosts sh -c '! docker inspect $PROJECT-sql >/dev/null || echo $DOCKER_HOST') docker logs $PROJECT-sql | show
+  - command: DOCKER_HOST=$(on_hosts sh -c '! docker top $PROJECT-sql >/dev/null || echo $DOCKER_HOST') docker logs $PROJECT-sql | show
     changes:
       command output text: db has started
-  - command: DOCKER_HOST=$(on_hosts sh -c '! docker inspect $PROJECT-sql >/dev/null || echo $DOCKER_HOST') docker inspect --format '{{.State.Status}} {{.Config.Cmd}}' $PROJECT-sql | show
+  - command: DOCKER_HOST=$(on_hosts sh -c '! docker top $PROJECT-sql >/dev/null || echo $DOCKER_HOST') docker inspect --format '{{.State.Status}} {{.Config.Cmd}}' $PROJECT-sql | show
     changes:
       command output text: running [serve db]
-  - command: DOCKER_HOST=$(on_hosts sh -c '! docker inspect $PROJECT-sql >/dev/null || echo $DOCKER_HOST') docker cp note $PROJECT-sql:/m/ && DOCKER_HOST=$(on_hosts sh -c '! docker inspect $PROJECT-sql >/dev/null || echo $DOCKER_HOST') docker cp $PROJECT-sql:/m/note - | tar -xO | show
+  - command: DOCKER_HOST=$(on_hosts sh -c '! docker top $PROJECT-sql >/dev/null || echo $DOCKER_HOST') docker cp note $PROJECT-sql:/m/ && DOCKER_HOST=$(on_hosts sh -c '! docker top $PROJECT-sql >/dev/null || echo $DOCKER_HOST') docker cp $PROJECT-sql:/m/note - | tar -xO | show
     changes:
       command output text: "1"
       db.1 file /m/note: "1"
       db.1 owner /m/note: 1000:1000 644
       db.1 writable /m/note: yes
+  - command: docker -H $API exec $PROJECT-sql sh -c 'echo $VERSION' | show
+    changes:
+      command output text: "2"

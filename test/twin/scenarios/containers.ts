@@ -6,7 +6,10 @@ const ONE = project({ web: VERSIONED });
 const REPLICAS = project({ web: { scale: 2 } });
 const CHAIN = project({ web: after("db"), db: VERSIONED, worker: {} });
 const RELEASE = `VERSION=2 ${UP} && compose exec -T web sh -c 'echo $VERSION' | show`;
-const NAMED = project({ web: { scale: 2 }, db: { container_name: "$PROJECT-sql", ...VERSIONED } });
+const SQL = { container_name: "$PROJECT-sql", ...VERSIONED };
+const NAMED = project({ web: { scale: 2 }, db: SQL });
+/** Version 2 moves to another host. */
+const MOVING = { deploy: { placement: { constraints: [`node.hostname==m\${VERSION:-1}`] } } };
 
 /** What scripts do with plain `docker` to the container of this name. */
 const byName = (name: string, docker = "docker -H $API"): string[] => [
@@ -15,9 +18,9 @@ const byName = (name: string, docker = "docker -H $API"): string[] => [
   `${docker} inspect --format '{{.State.Status}} {{.Config.Cmd}}' ${name} | show`,
   `${docker} cp note ${name}:/m/ && ${docker} cp ${name}:/m/note - | tar -xO | show`,
 ];
-/** Makes `docker` use the Engine that has the container. */
+/** Makes `docker` use the Engine that runs the container. On an earlier host, a stopped one has the name. */
 const ON_ITS_HOST =
-  "DOCKER_HOST=$(on_hosts sh -c '! docker inspect $PROJECT-sql >/dev/null || echo $DOCKER_HOST') docker";
+  "DOCKER_HOST=$(on_hosts sh -c '! docker top $PROJECT-sql >/dev/null || echo $DOCKER_HOST') docker";
 
 export const CONTAINERS = [
   history(
@@ -130,11 +133,13 @@ export const CONTAINERS = [
   history("docker-by-container-name", NAMED, { note: "1" }, UP, ...byName("$PROJECT-sql")),
   history(
     "docker-on-the-host",
-    NAMED,
+    project({ web: { scale: 2 }, db: { ...SQL, ...MOVING } }),
     { note: "1" },
     UP,
     `VERSION=2 ${UP}`,
+    `VERSION=2 ${UP} --force-recreate db`,
     ...byName("$PROJECT-sql", ON_ITS_HOST),
+    "docker -H $API exec $PROJECT-sql sh -c 'echo $VERSION' | show",
   ),
   history(
     "docker-by-name-after-stop",
