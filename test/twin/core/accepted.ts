@@ -324,7 +324,7 @@ const DATA: readonly Accepted[] = [
   },
   {
     difference:
-      "A replica keeps its anonymous volumes after `down`, a scale-down or a prune of its container, and `run` shares those of the first replica. So files that an earlier image has put there, such as `node_modules`, stay too. `run` says so, and `up` does when the image changes. `down` prints the command that removes them.",
+      "A replica keeps its anonymous volumes after `down`, a scale-down or a prune of its container, and `run` shares those of the first replica. So files that an earlier image has put there, such as `node_modules`, stay too. `run` says so, and `up` does when the image changes. `down` prints the command that removes them. `run` also shares a mount that the replica has kept after you removed its source from the file.",
     reason: "A database without a named volume would otherwise start empty.",
     covers: e => {
       const { kind, source, compose, swarmd, name, service, steps } = e;
@@ -405,7 +405,7 @@ const COMMANDS: readonly Accepted[] = [
   },
   {
     difference:
-      "`container_name` does not limit a service to one replica, and a name that is taken is no error. Only one container gets the name.",
+      "`container_name` does not limit a service to one replica, and a name that is already in use does not cause an error. On each host, only one container gets the name. On a host that the service has left, its stopped container keeps the name.",
     reason:
       "An update or a staging copy runs two containers of the same definition at the same time.",
     endsHistory: true,
