@@ -33,8 +33,11 @@ const FAILURES_IN_SLICE_MAX = FAILURES_OF_SITE_MAX / SLICES_KEPT;
 /** Limits the failures of one client, so that they do not push out those of other clients. */
 const CLIENT_FAILURES_IN_SLICE_MAX = 4;
 const FAILURES_OF_CLIENT_MAX = CLIENT_FAILURES_IN_SLICE_MAX * SLICES_KEPT;
-/** A client is a scanner if it gets this many 404s in one slice, and they are most of its responses. */
-const SCANNER_MISSES = 5;
+/**
+ * A client is a scanner if it gets 404 at this many paths in one slice, and for most of its requests.
+ * Repeated requests count as one path, because a visitor retries a page that is gone.
+ */
+const SCANNER_PATHS = 5;
 /** How many clients are remembered. It only matters whether a site has more than one. */
 const CLIENTS_NOTED = 2;
 const SCANNERS_MAX = 50;
@@ -121,8 +124,8 @@ export class TrafficWindow {
     endedAtMs: number,
   ): void {
     const client = fnvHash(address) >>> 0;
-    const misses = requests.filter(({ status }) => status === 404).length;
-    if (misses >= SCANNER_MISSES && 2 * misses > requests.length)
+    const misses = requests.filter(({ status }) => status === 404).map(({ path }) => path);
+    if (new Set(misses).size >= SCANNER_PATHS && 2 * misses.length > requests.length)
       this.#scanners = [...this.#scanners, { client, atMs }].slice(-SCANNERS_MAX);
     // Moves the client to the end of the map, so that the first key is the least recently seen.
     this.#clients.delete(address);

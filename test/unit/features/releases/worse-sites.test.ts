@@ -131,6 +131,26 @@ t.test("an outage that has ended does not excuse the errors of the next release"
   t.match(world.release, { state: "deployed", sites: { blame: { reason: /most at \/search/ } } });
 });
 
+t.test("visitors who have retried a page that was gone are not taken for scanners", async t => {
+  const world = await shop();
+  visitAll(world, ...Array.from({ length: 10 }, () => "/search"));
+  await release(world, "app:404");
+  await release(world, "app:search");
+  t.match(world.release, { state: "deployed", sites: { blame: { reason: /most at \/search/ } } });
+});
+
+t.test("the errors of scanners are no problem of the site", async t => {
+  const world = await shop();
+  let tries = 0;
+  world.visitors = () => {
+    world.visit("visitor", "/");
+    for (const scanner of ["a", "b", "c", "d", "e"])
+      for (const status of [404, 404, 404, 500]) world.visit(scanner, `/${tries++}.php`, status);
+  };
+  await world.run(90);
+  t.strictSame(await world.problems(), []);
+});
+
 t.test("errors do not seem to end while the leader's readings are late", async t => {
   for (let phase = 0; phase < 10; phase += 1) {
     const world = await shop();
