@@ -363,11 +363,16 @@ async function wait(
   const onlyStarts = flags.detach === true && flags.wait !== true;
   const history = `swarmd stack history ${name}`;
   const wayBack = `Its services are restarted. For earlier versions: ${history}`;
-  const options = { ...flags, before, wayBack, onlyStarts };
+  // Without a release, the leader asks no site. So the command asks, and warns of those that fail.
+  const asksSites = release === 0 && !onlyStarts;
+  const known = asksSites ? { sites: [], ...before } : before;
+  const options = { ...flags, before: known, wayBack, onlyStarts };
   const isNew = (volume: string): boolean => outcome.volumes[volume] === "";
   // Without a change, the first answers nearly always end the wait.
   if (release === 0 && outcome.changes.length === 0)
-    context.client().readAhead(() => [...firstPoll(context, name), readServices(context, name)]);
+    context
+      .client()
+      .readAhead(() => [...firstPoll(context, name, asksSites), readServices(context, name)]);
   const siteNotes = await waitForRelease(context, name, release, options).finally(async () => {
     if (moment > 0 && release > 0 && !context.interrupt.aborted)
       await warnOfLostBackup(context, name, { release, moment }, isNew);

@@ -7,7 +7,7 @@ import { CliError } from "../errors.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
 import { NO_REPORTS, type Reports } from "../outcome/core/operation.ts";
 import type { Outcome } from "../outcome/core/outcome.ts";
-import { serviceReports } from "../outcome/reports.ts";
+import { serviceReports, siteReports } from "../outcome/reports.ts";
 import { adviceOf, causesOf, findingText, printWarnings, progressLine } from "../outcome/wait.ts";
 import { OutcomeWatch } from "../outcome/watch.ts";
 import { lastLines } from "./failure-log.ts";
@@ -91,8 +91,14 @@ function readRelease(context: CliContext, name: string, release: number): Promis
 }
 
 /** The first requests of `waitForRelease` with number 0, for `ApiClient.readAhead`. */
-export function firstPoll(context: CliContext, stack: string): readonly Promise<unknown>[] {
-  return [readRelease(context, stack, 0), serviceReports(context.client(), { stack })];
+export function firstPoll(
+  context: CliContext,
+  stack: string,
+  asksSites: boolean,
+): readonly Promise<unknown>[] {
+  const client = context.client();
+  const sites = asksSites ? [siteReports(client, { stack }, { patient: true })] : [];
+  return [readRelease(context, stack, 0), serviceReports(client, { stack }), ...sites];
 }
 
 function pending(

@@ -95,5 +95,13 @@ t.test(
       stdout: /shop.test answers with 400, unlike before the release/,
     });
     await site.visited(250, () => says("shop_web serves almost none of its visitors"));
+    t.match(await site.up({ status: 400, search: 400 }), {
+      code: 0,
+      stdout: /Deploying release.*warning: shop.test answers with 400/s,
+    });
+    t.match(await site.upAgain(), {
+      code: 0,
+      stdout: /No changes.*shop is deployed, but shop.test answers with 400/s,
+    });
   },
 );

@@ -79,6 +79,12 @@ export class JudgedSite {
       .tryExec(["sh", "-c", script, this.#lab.dir], { input, timeoutMs: 600_000 });
   }
 
+  /** Deploys the last file once more, as a repeated CI job does. */
+  upAgain(): Promise<RunResult> {
+    const script = 'cd "$0/shop" && swarmd compose up 2>&1';
+    return this.#lab.host("m1").tryExec(["sh", "-c", script, this.#lab.dir]);
+  }
+
   /** The status that visitor number `n` gets; 0 without an answer. The hosts are the visitors. */
   async visit(n: number, path = "/"): Promise<number> {
     const hosts = this.#lab.hosts();

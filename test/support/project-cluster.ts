@@ -144,7 +144,7 @@ export class ProjectCluster extends SimCluster {
       by: this.person?.name ?? "admin",
       signal: never,
       asker: {
-        ask: async (nodeId: string, question: NodeQuestion) => this.#answer(nodeId, question),
+        ask: async (nodeId: string, question: NodeQuestion) => this.answer(nodeId, question),
         progress: () => null,
         expected: () => null,
       },
@@ -162,7 +162,7 @@ export class ProjectCluster extends SimCluster {
     return run(ctx, checkOperation(ctx, access, args));
   }
 
-  #answer(nodeId: string, question: NodeQuestion): unknown {
+  protected answer(nodeId: string, question: NodeQuestion): unknown {
     if (question.kind === "get-image")
       return { lack: this.missing.has(question.image) ? "not found" : "" };
     if (question.kind === "find-images")

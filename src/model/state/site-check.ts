@@ -131,6 +131,18 @@ export interface Lockout {
   readonly status: number;
 }
 
+/**
+ * Whether an answer shows that a lockout lasts. A change gets the same answer before and after, so a
+ * comparison alone would take it for the usual one.
+ */
+export function showsLockout(
+  { lockout }: { readonly lockout?: Lockout | null },
+  site: string,
+  status: number,
+): boolean {
+  return lockout?.site === site && lockout.status === status;
+}
+
 /** What the sites of a project have answered around a release. */
 export interface ReleaseSites {
   /** The routes that answered when the release began. */

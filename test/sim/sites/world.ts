@@ -187,6 +187,11 @@ export class SiteWorld extends ProjectCluster {
     );
   }
 
+  protected override answer(nodeId: string, question: NodeQuestion): unknown {
+    const isOfSites = question.kind === "site-answers" || question.kind === "edge-traffic";
+    return isOfSites ? this.#reply(nodeId, question) : super.answer(nodeId, question);
+  }
+
   #traffic(): Promise<TrafficBySite> {
     return askTraffic(this.store.view, this.#carrier, this.#leadership.signal);
   }

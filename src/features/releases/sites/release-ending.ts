@@ -25,6 +25,7 @@ import {
   NOT_FOUND,
   NOT_FOUND_ADVICE,
   type ReleaseSites,
+  showsLockout,
 } from "../../../model/state/site-check.ts";
 import { mayBeMigrating } from "../../../orchestrator/core/migrations.ts";
 import { isDisturbed, lastStartMs } from "../../edge/core/disturbance.ts";
@@ -148,16 +149,14 @@ export class ReleaseEnding {
         mayBeMigrating: mayBeMigrating(view, release.stack),
       },
     });
+    const text = answerText(check, status, location);
+    if (effect === "succeed" && showsLockout(service, check.site, status))
+      return { effect: "warn", service: service.spec.Name, reason: text };
     // Nothing is reported for a site that did not answer before the release either, such as a new one.
     // `compose up` itself waits until that listens.
     if (effect === "succeed" || (baseline === "failed" && status === NO_ANSWER)) return null;
     const suffix = state === "broken" || isAnswer(status) ? CHANGED_SUFFIX : "";
-    return {
-      effect,
-      service: service.spec.Name,
-      reason: answerText(check, status, location) + suffix,
-      status,
-    };
+    return { effect, service: service.spec.Name, reason: text + suffix, status };
   }
 
   #observe(key: string, seen: Omit<SiteObservation, "atMs">): SiteHealth & Pick<Finding, "effect"> {

@@ -20,6 +20,7 @@ import {
   isAnswer,
   NO_ANSWER,
   NOT_FOUND,
+  showsLockout,
 } from "../../../model/state/site-check.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import { lastStartMs } from "../../edge/core/disturbance.ts";
@@ -106,7 +107,8 @@ async function sitesOf(
     const { status, location } = answers.find(answer => answer.check.site === site) ?? {};
     if (status !== undefined) {
       const text = answerText(check, status, location);
-      return { ...subject, condition: conditionOf(status), status, text };
+      const errors = showsLockout(service, site, status) && { visitorErrors: text };
+      return { ...subject, condition: conditionOf(status), status, text, ...errors };
     }
     // COMPAT(0.5): tasks on nodes of that release are running, but cannot be checked.
     if (running > 0) return [];

@@ -54,6 +54,25 @@ t.test("a checked page that turns to 404 is blamed on the release, which stays",
   }
 });
 
+t.test("later commands hear of a page that is gone, until it is back", async t => {
+  const world = await shop();
+  const reported = async () => {
+    const reports = await world.call("site.reports", {
+      services: "",
+      stack: "shop",
+      patient: true,
+    });
+    return reports.map(report => report.visitorErrors);
+  };
+  await release(world, "app:404");
+  t.match(await reported(), exactly([/shop\.example\.com answers with 404/]));
+  await release(world, "app:404", { team: "a" });
+  t.strictSame(world.release?.sites?.notes, ["shop.example.com answers with 404"]);
+  t.match(await world.problems(["errors", "release"]), exactly([GONE]), "status names it once");
+  world.programs.delete("app:404");
+  t.strictSame(await reported(), [undefined], "even before the leader has noticed its return");
+});
+
 t.test("a 404 during a start, or of a site without a front page, is no fault", async t => {
   const world = await shop();
   world.programs.set("app:slow", ({ ageMs }) => (ageMs < 45_000 ? 404 : 200));
@@ -65,6 +84,8 @@ t.test("a 404 during a start, or of a site without a front page, is no fault", a
     await site.run(90);
     t.strictSame([site.release?.sites?.notes, await site.problems()], [[], []]);
   }
+  const [report] = await api.call("site.reports", { services: "", stack: "shop", patient: true });
+  t.strictSame([report?.status, report?.visitorErrors], [404, undefined]);
 });
 
 t.test("a page that is gone after a new task of its backend is a problem too", async t => {
