@@ -70,7 +70,7 @@ export async function follow<T>(
       throw end(last.late ?? `timed out after ${timeout}: ${last.reason}`);
     if (isLost) throw end(last.reason);
   };
-  for (let lostMs: number | null = null; ; ) {
+  for (let lostMs: number | null = null; ;) {
     try {
       // systemd accepts connections for a daemon that is down, so a request can go without any answer.
       const answer = await watched(poll(progress), () => {

@@ -8,6 +8,7 @@ import { withGivenFlags } from "./printed-commands.ts";
 import { addCommands, newContext, newProgram } from "./program.ts";
 
 const EXIT_INTERRUPTED = 130;
+const NODE_MIN = 26;
 
 /**
  * Prints the error and returns the exit code. After Ctrl-C, or without a reader, streams break off.
@@ -24,6 +25,12 @@ function exitCodeOf(error: unknown, program: Command, { signal, interrupt }: Cli
 }
 
 async function main(): Promise<void> {
+  // npm installs a package for any version of Node.js, and an old one would fail half-way through a command.
+  if (Number.parseInt(process.versions.node, 10) < NODE_MIN) {
+    const need = `swarmd needs Node.js ${NODE_MIN} or newer, but this is ${process.version}`;
+    process.stderr.write(`${need}: see https://nodejs.org/en/download\n`);
+    process.exit(1);
+  }
   // Without a listener, Node.js would open its debugger. The daemon has another one, too.
   process.on("SIGUSR1", () => undefined);
   const interrupt = new AbortController();

@@ -2,9 +2,11 @@ import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { readdir } from "node:fs/promises";
 import { join, relative } from "node:path";
+import type { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { createGzip } from "node:zlib";
 import { type PackOptions, pack } from "tar-fs";
+import { asReadable } from "../src/system/files/tar-streams.ts";
 
 /** `best` takes longer, and uses xz where the format knows it. */
 export type Compression = "fast" | "normal" | "best";
@@ -21,7 +23,7 @@ interface SortedPack extends PackOptions {
  * Makes the same archive of the same files, whoever owns them and whenever they were written. `entries`
  * are paths below the folder; by default all.
  */
-function tar(folder: string, entries?: string[]): NodeJS.ReadableStream {
+function tar(folder: string, entries?: string[]): Readable {
   const options: SortedPack = {
     sort: true,
     ...(entries === undefined ? {} : { entries }),
@@ -34,7 +36,7 @@ function tar(folder: string, entries?: string[]): NodeJS.ReadableStream {
       gid: 0,
     }),
   };
-  return pack(folder, options);
+  return asReadable(pack(folder, options));
 }
 
 /** The entries for an archive that names no folders. */

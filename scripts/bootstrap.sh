@@ -12,8 +12,7 @@
 #   node     Node.js, and node_modules as package-lock.json says
 set -eu
 
-NODE_MIN_MAJOR=20
-NODE_MIN_MINOR=12
+NODE_MIN=26
 # Programs live in sbin as well, which a user's PATH may leave out.
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 POLICY=/usr/sbin/policy-rc.d
@@ -197,16 +196,12 @@ prepare_kernel() { prepare_lab; }
 prepare_visitor() { prepare_lab; }
 
 check_node() {
-  wanted="Node.js $NODE_MIN_MAJOR.$NODE_MIN_MINOR or newer with npm"
+  wanted="Node.js $NODE_MIN or newer with npm"
   has node || die "$wanted is needed, none is installed: see https://nodejs.org/en/download"
   has npm || die "$wanted is needed, npm is missing: see https://nodejs.org/en/download"
   version=$(node -p process.versions.node)
-  major=${version%%.*}
-  minor=${version#*.}
-  minor=${minor%%.*}
-  if [ "$major" -gt "$NODE_MIN_MAJOR" ]; then return; fi
-  if [ "$major" -eq "$NODE_MIN_MAJOR" ] && [ "$minor" -ge "$NODE_MIN_MINOR" ]; then return; fi
-  die "$wanted is needed, $version is installed: see https://nodejs.org/en/download"
+  [ "${version%%.*}" -ge "$NODE_MIN" ] ||
+    die "$wanted is needed, $version is installed: see https://nodejs.org/en/download"
 }
 
 # Compares what npm wrote down of its last installation with the lock file. Optional packages are

@@ -23,7 +23,7 @@ const page = await build({
   bundle: true,
   splitting: true,
   format: "esm",
-  target: "es2022",
+  target: "es2024",
   tsconfig: "ui/tsconfig.json",
   minify: true,
   legalComments: "none",

@@ -9,8 +9,8 @@ import { SCRIPT_HEAD } from "../packaging/node-flags.ts";
  *
  * Node.js keeps the text of all files in memory, on all nodes. So what swarmd never calls is left
  * out: the reader of .proto files of grpc-js, which only its debug services need, and what dockerode
- * needs for ssh, BuildKit and coloured debug output. commander would load node:child_process at each
- * start, for subcommands that are other programs.
+ * needs for ssh, BuildKit, build contexts and coloured debug output. commander would load
+ * node:child_process at each start, for subcommands that are other programs.
  */
 const withoutUnused: Plugin = {
   name: "without-unused",
@@ -24,6 +24,9 @@ const withoutUnused: Plugin = {
     );
     context.onResolve({ filter: /^node:child_process$/ }, ({ path, importer }) =>
       importer.includes("/node_modules/commander/") ? { path, namespace: "left-out" } : undefined,
+    );
+    context.onResolve({ filter: /^tar-fs$/ }, ({ path, importer }) =>
+      importer.includes("/node_modules/dockerode/") ? { path, namespace: "left-out" } : undefined,
     );
     context.onLoad({ filter: /.*/, namespace: "left-out" }, () => ({
       contents: "module.exports = {};",
@@ -82,7 +85,7 @@ export const PROGRAM: BuildOptions = {
   bundle: true,
   splitting: true,
   platform: "node",
-  target: "node20",
+  target: "node26",
   format: "esm",
   external: ["classic-level", "koffi"],
   plugins: [withoutUnused, requiredModules, oneFileForAll],

@@ -2,7 +2,8 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
-import { ARCHITECTURES, fetchNode } from "../packaging/node.ts";
+import { fetchPackage } from "../packaging/fetch.ts";
+import { ARCHITECTURES, nodePackage } from "../packaging/node.ts";
 
 /**
  * `npm run test:node -- VERSION…` runs the build and the unit tests with other versions of Node.js.
@@ -11,7 +12,7 @@ const versions = process.argv.slice(2);
 const architecture = ARCHITECTURES.find(known => known === process.arch);
 if (versions.length === 0 || architecture === undefined) {
   process.stderr.write(
-    "usage, on x64 and arm64: npm run test:node -- VERSION… (for example 22 24.1.0)\n",
+    "usage, on x64 and arm64: npm run test:node -- VERSION… (for example 26 26.0.0)\n",
   );
   process.exit(2);
 }
@@ -19,7 +20,7 @@ const failed: string[] = [];
 for (const wanted of versions) {
   const folder = mkdtempSync(join(tmpdir(), "swarmd-node-"));
   try {
-    const { version } = await fetchNode(wanted, architecture, folder);
+    const { version } = await fetchPackage(nodePackage(wanted, architecture), folder);
     process.stdout.write(`\nNode.js ${version}\n`);
     const PATH = [join(folder, "bin"), process.env["PATH"]].join(delimiter);
     const steps = [["scripts/build.ts"], ["scripts/test.ts", "--only", "unit"]];

@@ -20,6 +20,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - name: Check the packages in the product for known vulnerabilities
         run: npm audit --omit=dev

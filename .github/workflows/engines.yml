@@ -23,7 +23,7 @@ jobs:
         shard: ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '[0]' || '[1, 2, 3, 4, 5]') }}
     container:
       # The lab needs root on Debian, and makes its own namespaces and cgroups.
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init --cgroupns=host
       # The hosts' Engines cannot keep their images on the container's overlay file system.
       volumes:

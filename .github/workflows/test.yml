@@ -13,10 +13,6 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
-    strategy:
-      matrix:
-        # The oldest that swarmd supports, and that of its packages.
-        node: [20, 24]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -25,7 +21,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
           cache: npm
       # CI=true would demand the lab, which needs root on Debian. engines.yml runs those tests.
       - name: Run the checks, the unit tests and clusters of processes

@@ -1,4 +1,3 @@
-import { groupBy } from "../../src/base/group-by.ts";
 import { Semaphore } from "../../src/base/semaphore.ts";
 import type { VolumeDetails, VolumeView } from "../../src/model/answers/slot-views.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
@@ -220,7 +219,7 @@ export class LostHost {
       (a, b) => Number(a.source === "backup") - Number(b.source === "backup"),
     );
     return [
-      ...groupBy(sorted, ({ volume: { service } }) => stacks.get(service) || service).values(),
+      ...Map.groupBy(sorted, ({ volume: { service } }) => stacks.get(service) || service).values(),
     ];
   }
 

@@ -1,5 +1,4 @@
 import type { Command } from "commander";
-import { groupBy } from "../../src/base/group-by.ts";
 import { STACK_LABEL } from "../../src/model/state/stack-names.ts";
 import { offSwitch } from "../argv.ts";
 import { changeEach } from "../changes.ts";
@@ -37,7 +36,7 @@ const STACK_COLUMNS: readonly Column<StackRow>[] = [
 async function list(context: CliContext, flags: FilterFlags): Promise<void> {
   const filters = filtersQuery([`label=${STACK_LABEL}`]);
   const services = await context.client().get<ApiService[]>("/services", { filters });
-  const stacks = groupBy(services, ({ Spec }) => Spec.Labels?.[STACK_LABEL] ?? "");
+  const stacks = Map.groupBy(services, ({ Spec }) => Spec.Labels?.[STACK_LABEL] ?? "");
   const rows = [...stacks].map(([name, { length }]) => ({ name, services: length }));
   rows.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
   const shown = selectRows(rows, flags.filter, { name: stack => stack.name });

@@ -2,12 +2,13 @@ import { createHash } from "node:crypto";
 import { closeSync, constants, openSync, readFileSync, readlinkSync } from "node:fs";
 import { join, posix } from "node:path";
 import { Readable } from "node:stream";
-import { type Headers, pack } from "tar-stream";
+import { type Header, pack } from "tar-stream";
 import { contentDigest } from "../../src/images/content.ts";
 import type { FileEntry } from "../../src/model/node/file-entry.ts";
 import { ACCESS_LABEL, traitLabels } from "../../src/model/project-files/file-traits.ts";
 import { type FileTree, SINGLE_FILE } from "../../src/model/project-files/fill-plan.ts";
 import { FILES_PATH } from "../../src/model/service/options/project-files.ts";
+import { asReadable } from "../../src/system/files/tar-streams.ts";
 import { CliError } from "../errors.ts";
 import { gzipped } from "../layers/compress.ts";
 import type { FileSource } from "./core/sources.ts";
@@ -38,7 +39,7 @@ export interface FilesImage {
   archive(isCompressed?: boolean): Promise<Readable>;
 }
 
-type TarFile = readonly [header: Headers, content: Buffer];
+type TarFile = readonly [header: Pick<Header, "name"> & Partial<Header>, content: Buffer];
 
 export async function packFiles(
   source: FileSource,
@@ -155,12 +156,10 @@ function tarFileOf(root: string, { path, kind, mode, bytes }: PathEntry): TarFil
   }
 }
 
-async function tar(files: readonly TarFile[]): Promise<Buffer[]> {
+function tar(files: readonly TarFile[]): Promise<Buffer[]> {
   const archive = pack();
   for (const [header, content] of files)
     archive.entry({ ...header, mtime: EPOCH, uid: 0, gid: 0 }, content);
   archive.finalize();
-  const parts: Buffer[] = [];
-  for await (const part of archive) parts.push(part);
-  return parts;
+  return asReadable(archive).toArray();
 }

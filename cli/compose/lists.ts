@@ -1,5 +1,4 @@
 import { errorMessage } from "../../src/base/errors.ts";
-import { groupBy } from "../../src/base/group-by.ts";
 import type { VolumeView } from "../../src/model/answers/slot-views.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { runsContinuously } from "../../src/model/service/role.ts";
@@ -77,7 +76,7 @@ export async function ls(context: CliContext, flags: LsFlags): Promise<void> {
   const services = all.filter(
     ({ Spec }) => readService(Spec).isCompose && readService(Spec).oneOff === null,
   );
-  const projects = [...groupBy(services, ({ Spec }) => stackOf(Spec.Labels))]
+  const projects = [...Map.groupBy(services, ({ Spec }) => stackOf(Spec.Labels))]
     .filter(([name]) => patterns.length === 0 || patterns.some(pattern => pattern.test(name)))
     .sort(([a], [b]) => a.localeCompare(b));
   const rows: ProjectRow[] = [];
@@ -175,7 +174,7 @@ export async function volumes(
       (isNamed
         ? chosen.some(({ Name }) => Name === service)
         : service.startsWith(scoped(stack, ""))));
-  const rows = [...groupBy(all.filter(isOwn), ({ name }) => name)]
+  const rows = [...Map.groupBy(all.filter(isOwn), ({ name }) => name)]
     .map(([name, copies]) => ({ name, copies }))
     .sort((a, b) => a.name.localeCompare(b.name));
   printList(context, rows, VOLUME_COLUMNS, flags, row => row.name);

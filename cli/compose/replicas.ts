@@ -1,4 +1,3 @@
-import { groupBy } from "../../src/base/group-by.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import { isTerminal } from "../../src/model/state/task-state.ts";
 import { orNull } from "../client.ts";
@@ -34,7 +33,10 @@ function isRunning({ Status, isLost }: PlacedTask): boolean {
 
 /** Of each replica, the newest container that runs, or else its newest one. */
 export function replicasOf(stack: string, tasks: readonly PlacedTask[]): readonly Replica[] {
-  const replicas = groupBy(tasks, ({ service, Slot, NodeID }) => `${service}.${Slot || NodeID}`);
+  const replicas = Map.groupBy(
+    tasks,
+    ({ service, Slot, NodeID }) => `${service}.${Slot || NodeID}`,
+  );
   return [...replicas.values()].flatMap(all => {
     const byAge = all
       .filter(({ Status }) => Status.ContainerStatus?.ContainerID)

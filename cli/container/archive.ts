@@ -4,6 +4,7 @@ import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { pack } from "tar-fs";
 import { errorMessage } from "../../src/base/errors.ts";
+import { asReadable } from "../../src/system/files/tar-streams.ts";
 import { type ApiClient, ApiError } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
@@ -103,13 +104,13 @@ export async function copyIn(
   const folder = isFolder ? place.path : posix.dirname(place.path);
   const ownName = CONTENT_OF.test(from) ? "." : basename(resolve(from));
   const name = isFolder ? ownName : posix.basename(place.path);
-  const stream = pack(dirname(source), {
+  // The archive starts at the source itself, because tar-fs refuses all entries of the directory `/`.
+  const stream = pack(source, {
     ...KEEP_MODES,
-    entries: [basename(source)],
-    map: renamed(name),
+    map: header => ({ ...header, name: posix.join(name, header.name) }),
     ignore: path => isLeftOut(context, path),
   });
-  await upload(folder, stream);
+  await upload(folder, asReadable(stream));
 }
 
 /** As for docker, a path that ends with a slash means the folder to which a link leads. */

@@ -27,7 +27,7 @@ async function* withHoles(entry: AsyncIterable<Buffer>, size: number): AsyncGene
   const chunks = entry[Symbol.asyncIterator]();
   let rest: Buffer = Buffer.alloc(0);
   async function* read(length: number): AsyncGenerator<Buffer> {
-    for (let left = length; left > 0; ) {
+    for (let left = length; left > 0;) {
       const next = rest.length > 0 ? { done: false, value: rest } : await chunks.next();
       if (next.done) throw new Error("a sparse file ends early");
       const part: Buffer = next.value.subarray(0, left);
@@ -36,7 +36,7 @@ async function* withHoles(entry: AsyncIterable<Buffer>, size: number): AsyncGene
     }
   }
   const numbers: number[] = [];
-  for (let text = ""; numbers.length <= 2 * (numbers[0] ?? 0); ) {
+  for (let text = ""; numbers.length <= 2 * (numbers[0] ?? 0);) {
     for await (const part of read(BLOCK)) text += part.toString("latin1");
     const lines = text.split("\n");
     text = lines.pop() ?? "";

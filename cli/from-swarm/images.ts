@@ -1,4 +1,3 @@
-import { groupBy } from "../../src/base/group-by.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { fieldsOf } from "../../src/model/api/untrusted.ts";
 import { readService } from "../../src/model/service/read-service.ts";
@@ -37,7 +36,7 @@ export async function findImages(
   takeover: Takeover,
   services: readonly ApiService[],
 ): Promise<ImageSources> {
-  const users = groupBy(services.map(settingsOf), ({ image }) => image);
+  const users = Map.groupBy(services.map(settingsOf), ({ image }) => image);
   const { auths, missing } = await tryRegistries(takeover, [...users.keys()]);
   const running = await Promise.all(
     takeover.hosts.map(({ engine }) => engine.get<ListedContainer[]>("/containers/json")),
@@ -53,7 +52,7 @@ export async function findImages(
     else findings.push(differing(image));
   }
   const unavailable = missing.filter(image => !ofManager.includes(image));
-  for (const [registry, images] of groupBy(unavailable, registryOf))
+  for (const [registry, images] of Map.groupBy(unavailable, registryOf))
     findings.push(missingAt(registry, images));
   return { auths, ofManager, findings };
 }
@@ -80,7 +79,7 @@ async function tryRegistries(
   const { warn } = takeover.context;
   const auths = new Map<string, string>();
   const missing: string[] = [];
-  for (const own of groupBy(images, registryOf).values()) {
+  for (const own of Map.groupBy(images, registryOf).values()) {
     const logins = environments.map(environment =>
       registryAuth(own[0] ?? "", { environment, warn }),
     );

@@ -97,7 +97,7 @@ export async function switchToStandbys(
   node: ApiNode,
   timeout: string,
 ): Promise<void> {
-  for (const tried = new Set<string>(); ; ) {
+  for (const tried = new Set<string>(); ;) {
     // Each move takes the other volumes of its services along.
     const volumes = await patiently(context, () => context.client().own("GET /swarmd/v1/volumes"));
     const { name = "", standby } =

@@ -1,4 +1,3 @@
-import { groupBy } from "../../src/base/group-by.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { type ApiClient, orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
@@ -27,7 +26,7 @@ export async function explainStayingServices(
   if (staying.length === 0) return;
   context.out("\nThese services do not move to the new hosts:\n");
   const names = staying.map(({ name }) => name).sort();
-  for (const [reason, alike] of groupBy(names, name => reasons.get(name))) {
+  for (const [reason, alike] of Map.groupBy(names, name => reasons.get(name))) {
     context.out(`  ${alike.join(", ")}: ${reason}\n`);
   }
   if (staying.some(({ data, stateful, hasStandby }) => data === "keep" && !stateful && !hasStandby))

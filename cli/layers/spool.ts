@@ -55,7 +55,7 @@ export async function withSpool<T>(
 }
 
 function* partsOf(file: number, length: number, signal: AbortSignal): Generator<Buffer> {
-  for (let at = 0; at < length; ) {
+  for (let at = 0; at < length;) {
     signal.throwIfAborted();
     const part = Buffer.allocUnsafe(Math.min(MIB, length - at));
     const count = readSync(file, part, 0, part.length, at);

@@ -5,6 +5,7 @@ import { pack } from "tar-stream";
 import { errorMessage } from "../../src/base/errors.ts";
 import { MANIFEST, manifestText } from "../../src/model/project-files/fill-manifest.ts";
 import { NO_MANIFEST, SINGLE_FILE } from "../../src/model/project-files/fill-plan.ts";
+import { asReadable } from "../../src/system/files/tar-streams.ts";
 import { journalsOf } from "../compose/databases.ts";
 import { CHANGED, importFailure } from "./directory-archive.ts";
 
@@ -27,20 +28,21 @@ export async function* archiveOfFile(path: string): AsyncGenerator<Buffer, void>
     const content = (await open(path)).createReadStream();
     archive.entry({ name: MANIFEST }, manifestText({ ...NO_MANIFEST, data: [SINGLE_FILE] }));
     const header = { name: SINGLE_FILE, size, mode: mode & PERMISSIONS, uid, gid, mtime };
-    await pipeline(content, archive.entry(header));
-    if ((await stat(path)).ctimeMs !== ctimeMs) throw new Error(CHANGED);
+    // A change of the size also fails the entry, but with an error that users would not understand.
+    await pipeline(content, archive.entry(header)).finally(async () => {
+      if ((await stat(path)).ctimeMs !== ctimeMs) throw new Error(CHANGED);
+    });
     checkClosed();
     archive.finalize();
   };
-  const failure = write().then(
-    () => null,
-    (error: unknown) => {
-      archive.destroy();
-      return errorMessage(error);
-    },
-  );
-  // A destroyed archive just stops, without its end mark.
-  yield* archive;
-  const reason = await failure;
-  if (reason !== null) throw importFailure(path, reason);
+  const failure = write().catch((error: unknown) => {
+    archive.destroy();
+    return error;
+  });
+  try {
+    yield* asReadable(archive);
+  } catch (error) {
+    // A destroyed archive fails before its end mark.
+    throw importFailure(path, errorMessage((await failure) ?? error));
+  }
 }

@@ -31,7 +31,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
           # Otherwise it looks for the package manager that your package.json names, such as pnpm.
           package-manager-cache: false
       - uses: docker/setup-buildx-action@v4

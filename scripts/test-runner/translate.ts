@@ -71,7 +71,7 @@ export async function translate(files: readonly string[], folder = TRANSLATED): 
     splitting: true,
     packages: "external",
     platform: "node",
-    target: "node20",
+    target: "node26",
     format: "esm",
     keepNames: true,
     define: PLACE,

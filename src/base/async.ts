@@ -2,23 +2,6 @@ import { assert, SwarmError } from "./errors.ts";
 import { firstOf } from "./first-of.ts";
 import { LinkedController } from "./linked-controller.ts";
 
-/** A promise that other code resolves or rejects. */
-export interface Deferred<T> {
-  readonly promise: Promise<T>;
-  resolve(value: T): void;
-  reject(error: unknown): void;
-}
-
-export function newDeferred<T>(): Deferred<T> {
-  let resolve: (value: T) => void = () => undefined;
-  let reject: (error: unknown) => void = () => undefined;
-  const promise = new Promise<T>((ok, fail) => {
-    resolve = ok;
-    reject = fail;
-  });
-  return { promise, resolve, reject };
-}
-
 /**
  * Rejects with the signal's reason if the signal aborts first. Otherwise settles like `promise`.
  */
@@ -69,7 +52,7 @@ export class BoundedQueue<T> implements AsyncIterable<T> {
   readonly #maxBytes: number;
   readonly #bytesOf: (item: T) => number;
   #bytes = 0;
-  #waiter: Deferred<void> | null = null;
+  #waiter: PromiseWithResolvers<void> | null = null;
   #closed = false;
   #error: unknown = null;
 
@@ -120,7 +103,7 @@ export class BoundedQueue<T> implements AsyncIterable<T> {
         if (this.#error !== null) throw this.#error;
         return;
       }
-      this.#waiter ??= newDeferred();
+      this.#waiter ??= Promise.withResolvers();
       await this.#waiter.promise;
     }
   }
@@ -179,7 +162,7 @@ export async function* grouped<T>(
 export class TaskGroup {
   readonly #controller: LinkedController;
   readonly #running = new Set<Promise<void>>();
-  readonly #finished = newDeferred<void>();
+  readonly #finished = Promise.withResolvers<void>();
   #failure: unknown = null;
   #failed = false;
 

@@ -1,4 +1,4 @@
-import { newDeferred, withSignal } from "./async.ts";
+import { withSignal } from "./async.ts";
 import type { Clock, Timer } from "./clock.ts";
 import { SwarmError } from "./errors.ts";
 import { firstOf } from "./first-of.ts";
@@ -74,7 +74,7 @@ export async function waitAtMost(
   work: Promise<unknown>,
   signal: AbortSignal,
 ): Promise<void> {
-  const late = newDeferred<void>();
+  const late = Promise.withResolvers<void>();
   const timer = clock.setTimer("waiting", limitMs, () => late.resolve());
   await withSignal(firstOf([work, late.promise]), signal).finally(() => timer.cancel());
 }

@@ -3,7 +3,7 @@
  * `unlink` when the work has ended, which removes its listeners from the parents.
  *
  * `AbortSignal.any` cannot be released like that. Node.js keeps its result for as long as it has a
- * listener, and Node.js 20 keeps a reference for as long as a parent lives.
+ * listener.
  */
 export class LinkedController {
   readonly #own = new AbortController();

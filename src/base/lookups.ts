@@ -1,6 +1,4 @@
-import { addTo } from "./group-by.ts";
-
-/** Returns the map's value for the key. If there is none, creates it with `make` and stores it. */
+/** Like `Map.prototype.getOrInsertComputed`, which some browsers lack. The page of the UI uses it too. */
 export function remembered<K, V>(
   map: { get(key: K): V | undefined; set(key: K, value: NoInfer<V>): unknown },
   key: K,
@@ -41,4 +39,11 @@ export function lookupBy<T, K>(
     });
     return (index.get(key) ?? []).flatMap(at => list.slice(at, at + 1));
   };
+}
+
+/** Appends items to the group with this key, and creates the group if necessary. */
+export function addTo<T, K>(groups: Map<K, T[]>, key: K, ...items: readonly T[]): void {
+  const group = groups.get(key);
+  if (group === undefined) groups.set(key, [...items]);
+  else group.push(...items);
 }

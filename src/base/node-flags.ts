@@ -2,7 +2,7 @@
  * A flag that disables the debugger, by giving it an address that no TCP connection can reach. On
  * SIGUSR1, Node.js opens its debugger unless the program already listens to that signal, and anyone who
  * connects can run code as this process. `--disable-sigusr1` would hide the signal from the program
- * too, and older versions of Node.js refuse that flag.
+ * too.
  */
 export const UNREACHABLE_DEBUGGER = "--inspect-port=255.255.255.255:9229";
 

@@ -7,7 +7,6 @@ import type {
   NodeLifecycle,
   RestoreRequest,
 } from "../api/ports.ts";
-import { newDeferred } from "../base/async.ts";
 import { timeoutSignal, withDeadline } from "../base/deadline.ts";
 import { errorMessage, isDiskFull, SwarmError } from "../base/errors.ts";
 import { RngIdSource } from "../base/ids.ts";
@@ -84,7 +83,7 @@ export class Lifecycle implements NodeLifecycle {
   readonly #deps: LifecycleDeps;
   readonly #identity: IdentityStore;
   readonly #files: MembershipFiles;
-  readonly #fatal = newDeferred<never>();
+  readonly #fatal = Promise.withResolvers<never>();
   readonly #addresses: AddressWatch;
   #running: RunningNode | null = null;
   /** Set on a locked manager, which waits for the unlock key. */

@@ -6,7 +6,6 @@ import { parseArgs } from "node:util";
 import { OwnApiCredentials } from "../api/access/credentials.ts";
 import { AuditLog } from "../api/audit/audit-log.ts";
 import { ApiServer } from "../api/server.ts";
-import { newDeferred } from "../base/async.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import { firstOf } from "../base/first-of.ts";
 import type { Logger } from "../base/logger.ts";
@@ -164,7 +163,7 @@ async function serve(
   const logger = newLogger({ level: () => settings.current.logLevel }, log);
   // Many calls listen to the same abort signals, so a large number of listeners is not a leak.
   setMaxListeners(0);
-  const stopped = newDeferred<string>();
+  const stopped = Promise.withResolvers<string>();
   for (const signal of ["SIGTERM", "SIGINT"] as const) {
     process.on(signal, () => stopped.resolve(signal));
   }

@@ -1,5 +1,4 @@
 import { deepEqual } from "../base/deep-equal.ts";
-import { groupBy } from "../base/group-by.ts";
 import { askAll, type QuestionCarrier } from "../model/node/ask.ts";
 import type { Change } from "../model/state/change.ts";
 import { patchOf } from "../model/state/change.ts";
@@ -34,7 +33,7 @@ export async function nameLeases(
   /** Polls the nodes that are due. Returns the delay until the next poll; null if no node has a lease. */
   const step = async (): Promise<number | null> => {
     const due = [...polls].filter(([, { dueMs }]) => dueMs <= clock.monoMs());
-    const leases = groupBy(
+    const leases = Map.groupBy(
       due.flatMap(([id]) => store.view.tasksOfNode(id).filter(isLease)),
       ({ nodeId }) => nodeId,
     );

@@ -1,7 +1,7 @@
-import { BoundedQueue, newDeferred } from "../base/async.ts";
+import { BoundedQueue } from "../base/async.ts";
 import { SwarmError } from "../base/errors.ts";
-import { addTo } from "../base/group-by.ts";
 import type { IdSource } from "../base/ids.ts";
+import { addTo } from "../base/lookups.ts";
 import { BIG_NS_PER_MS } from "../base/units.ts";
 import { boundedText } from "../model/api/untrusted.ts";
 import type { LogMessage, LogRequest, LogSubscription } from "../model/node/assignment.ts";
@@ -45,7 +45,7 @@ interface Subscription {
   readonly resumedNs: Map<string, bigint>;
   readonly problems: string[];
   /** Resolves when the reader has taken a line from the full queue. */
-  room: ReturnType<typeof newDeferred<void>> | null;
+  room: ReturnType<typeof Promise.withResolvers<void>> | null;
 }
 
 export interface LogBrokerDeps {
@@ -324,7 +324,7 @@ function isRepeated({ request, lastNs, resumedNs }: Subscription, line: LogMessa
 async function enqueue(subscription: Subscription, line: LogMessage): Promise<boolean> {
   while (!subscription.queue.push(line)) {
     if (subscription.queue.closed) return false;
-    subscription.room ??= newDeferred();
+    subscription.room ??= Promise.withResolvers();
     await subscription.room.promise;
   }
   return true;

@@ -295,7 +295,7 @@ export class NodePresence {
       this.#node(nodeId) !== undefined &&
       (this.#liveness.heardForMs(nodeId, clock.monoMs()) === 0 ||
         this.#liveness.silent(clock.monoMs()).has(nodeId));
-    for (let failures = 0; failures < HOST_PROBE.failures; ) {
+    for (let failures = 0; failures < HOST_PROBE.failures;) {
       if (!isSilent()) return;
       const isOn = await witnesses.isReached(nodeId, HOST_PROBE.timeoutMs);
       if (isOn) this.#hostsOn.set(nodeId, true);

@@ -1,4 +1,4 @@
-import { type Deferred, newDeferred, withSignal } from "../base/async.ts";
+import { withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { SwarmError } from "../base/errors.ts";
 import type { IdSource } from "../base/ids.ts";
@@ -18,7 +18,7 @@ export interface NodeQuestionsDeps {
 
 interface Open {
   readonly nodeId: string;
-  readonly answer: Deferred<unknown>;
+  readonly answer: PromiseWithResolvers<unknown>;
 }
 
 /**
@@ -50,7 +50,7 @@ export class NodeQuestions {
       throw new SwarmError("resource_exhausted", "too many requests to nodes; try again later");
     }
     const id = ids.newId();
-    const answer = newDeferred<unknown>();
+    const answer = Promise.withResolvers<unknown>();
     this.#open.set(id, { nodeId, answer });
     const timer = clock.setTimer("question", timeoutMs, () => {
       const text = `the node did not answer within ${timeoutMs} ms`;

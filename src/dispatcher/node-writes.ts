@@ -1,4 +1,3 @@
-import { newDeferred } from "../base/async.ts";
 import { type ErrorCode, SwarmError } from "../base/errors.ts";
 import type { Change } from "../model/state/change.ts";
 import type { StateStore } from "../state/ports.ts";
@@ -60,7 +59,7 @@ export class NodeWrites {
         new SwarmError("resource_exhausted", "too many changes of nodes wait for the log"),
       );
     }
-    const { promise, resolve, reject } = newDeferred<void>();
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
     this.#waiting.push({ nodeId, change, resolve, reject });
     if (change !== null) this.#pending.set(nodeId, (this.#pending.get(nodeId) ?? 0) + 1);
     if (!this.#isBusy) void this.#work();

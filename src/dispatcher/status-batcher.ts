@@ -1,4 +1,3 @@
-import { newDeferred } from "../base/async.ts";
 import { SwarmError } from "../base/errors.ts";
 import type { TaskStatusUpdate } from "../model/node/assignment.ts";
 import type { Change } from "../model/state/change.ts";
@@ -47,7 +46,7 @@ export class StatusBatcher {
         new SwarmError("resource_exhausted", "too many task statuses wait for the log"),
       );
     }
-    const { promise, resolve, reject } = newDeferred<void>();
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
     this.#waiting.push({ updates, resolve, reject });
     this.#pendingUpdates += updates.length;
     this.#next();

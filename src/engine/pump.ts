@@ -77,15 +77,22 @@ function writerTo(side: () => Duplex | null): Write {
   };
 }
 
+/** The option `handle` of a socket also accepts a native handle, which its type does not say. */
+type Handle = NonNullable<net.SocketConstructorOpts["handle"]>;
+
+function isNativeHandle(value: unknown): value is Handle {
+  return typeof value === "object" && value !== null && "useUserBuffer" in value;
+}
+
 /**
  * Takes the native handle out of a socket, for a new socket to use. Node.js accepts `onread` only when a
  * socket is constructed, so an accepted socket cannot get it otherwise. Null if that is not possible.
  */
-function takeHandle(socket: net.Socket): object | null {
+function takeHandle(socket: net.Socket): Handle | null {
   // The data of a TLS socket is encrypted below its handle.
   if (socket instanceof TLSSocket) return null;
   const handle: unknown = Reflect.get(socket, "_handle");
-  if (typeof handle !== "object" || handle === null || !("useUserBuffer" in handle)) return null;
+  if (!isNativeHandle(handle)) return null;
   Reflect.set(socket, "_handle", null);
   // Without its handle, this closes no connection. It only makes the server stop counting the old socket.
   socket.destroy();
@@ -112,8 +119,7 @@ export function acceptInto(accepted: net.Socket, upstream: () => Duplex | null):
   const handle = takeHandle(accepted);
   if (handle === null) return pipeWithBackpressure(accepted, upstream);
   const sink = new Sink(writerTo(upstream), () => client.resume());
-  const options = { handle, allowHalfOpen: true, onread: sink.onread };
-  const client = new net.Socket(options);
+  const client = new net.Socket({ handle, allowHalfOpen: true, onread: sink.onread });
   client.on("end", () => upstream()?.end());
   return client;
 }

@@ -1,6 +1,5 @@
 import { EventEmitter } from "node:events";
 import type { Duplex, Writable } from "node:stream";
-import { newDeferred } from "../base/async.ts";
 import { SwarmError } from "../base/errors.ts";
 import type { OnRead } from "../base/on-read.ts";
 import type { EngineBody } from "../engine/docker-engine.ts";
@@ -17,7 +16,7 @@ const END_OF_HEAD = "\r\n\r\n";
  */
 export class ArchiveFlow extends EventEmitter implements EngineBody {
   readonly #filter: ArchiveFilter;
-  readonly #headEnd = newDeferred<number>();
+  readonly #headEnd = Promise.withResolvers<number>();
   /** The bytes that arrived before `pipe` was called. */
   #start = Buffer.alloc(0);
   #source: Duplex | null = null;

@@ -60,7 +60,7 @@ export class ArchiveWriter extends EventEmitter implements EngineBody {
 
   async #writeAll(receiver: Writable): Promise<void> {
     for (const { name, sizeBytes, parts } of this.#files) {
-      await this.#add(receiver, headerOf(name, sizeBytes));
+      await this.#add(receiver, await headerOf(name, sizeBytes));
       for await (const part of parts()) await this.#add(receiver, part);
       const paddingBytes = (BLOCK_BYTES - (sizeBytes % BLOCK_BYTES)) % BLOCK_BYTES;
       await this.#add(receiver, END.subarray(0, paddingBytes));
@@ -71,7 +71,7 @@ export class ArchiveWriter extends EventEmitter implements EngineBody {
 
   /** Appends a part to the buffer, and writes the buffer out each time it is full. */
   async #add(receiver: Writable, part: Part): Promise<void> {
-    for (let at = 0; at < part.length; ) {
+    for (let at = 0; at < part.length;) {
       const place = this.#page.subarray(this.#pageBytes, this.#pageBytes + part.length - at);
       if (Buffer.isBuffer(part)) part.copy(place, 0, at);
       else this.#read(place, part.path, at);
@@ -104,7 +104,7 @@ export class ArchiveWriter extends EventEmitter implements EngineBody {
 async function readInto(place: Buffer, path: string | Buffer, position: number): Promise<void> {
   const opened = await file.open(path, FILE_ONLY);
   try {
-    for (let at = 0; at < place.length; ) {
+    for (let at = 0; at < place.length;) {
       const { bytesRead } = await file.read(opened, place, at, place.length - at, position + at);
       if (bytesRead === 0) throw new SwarmError("data_loss", `${path} is too short`);
       at += bytesRead;
@@ -115,10 +115,15 @@ async function readInto(place: Buffer, path: string | Buffer, position: number):
 }
 
 /** The header blocks of a file. tar-stream only formats them: the entry never gets its content. */
-function headerOf(name: string, size: number): Buffer {
+async function headerOf(name: string, size: number): Promise<Buffer> {
   const archive = pack();
   // The pax record is for files above 8 GiB, whose size does not fit in the header.
   const header = { name, size, pax: { size } };
   archive.entry(header);
-  return archive.read();
+  // All blocks of the header are queued at once.
+  await new Promise<void>(resolve => archive.once("readable", resolve));
+  const blocks: Buffer[] = [];
+  for (let block = archive.read(); Buffer.isBuffer(block); block = archive.read())
+    blocks.push(block);
+  return Buffer.concat(blocks);
 }

@@ -3,11 +3,12 @@ import { posix } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
-import { extract, type Headers, type Pack, pack } from "tar-stream";
+import { extract, type Header, type Pack, pack } from "tar-stream";
 import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import type { EngineBody } from "../engine/docker-engine.ts";
 import { fieldsOf } from "../model/api/untrusted.ts";
 import { parseImageReference } from "../model/text/reference.ts";
+import { asReadable } from "../system/files/tar-streams.ts";
 import type { Descriptor } from "./archive-index.ts";
 import { type ManifestItem, PartialLayout } from "./partial-layout.ts";
 
@@ -18,8 +19,6 @@ const FILES_MAX = 10_000;
 const NAME_MAX_CHARS = 1_024;
 /** Each name is looked up in its registry. */
 const TAGS_MAX = 100;
-/** Limit of a file's headers, because tar-stream buffers them whatever their size. */
-const UNREAD_MAX_BYTES = 4 * 1024 * 1024;
 
 /**
  * An image's first layers, which its archive omits because this node has them. Each item is the layer's
@@ -53,10 +52,12 @@ export class CheckedArchive extends EventEmitter implements EngineBody {
 
   pipe(request: Writable): void {
     const target = pack();
-    // End the request only after a success, because tar-stream also ends when a file is cut short.
-    target.pipe(request, { end: false });
+    // If a file is cut short, the request stays open, and `rewrite` fails with the same error.
+    asReadable(target)
+      .on("error", () => undefined)
+      .pipe(request);
     rewrite(this.#source, target, this.#checkName, this.#known).then(
-      () => target.once("end", () => request.end()).finalize(),
+      () => target.finalize(),
       (error: unknown) =>
         this.emit("error", isSwarmError(error) ? error : invalid(errorMessage(error))),
     );
@@ -78,7 +79,7 @@ async function rewrite(
   const layout = blobs.length > 0 ? new PartialLayout(blobs) : null;
   let manifest = "";
   let count = 0;
-  await eachEntry(source, async ({ name: given, type, size = 0, linkname }, content) => {
+  await eachEntry(source, async ({ name: given, type, size, linkname }, content) => {
     count += 1;
     if (count > FILES_MAX) throw invalid(`it has more than ${FILES_MAX} files`);
     if (given.length + (linkname?.length ?? 0) > NAME_MAX_CHARS)
@@ -138,14 +139,9 @@ function readManifest(
 /** Calls `take` for each entry. The source stays open after a failure, so that its sender gets the error. */
 function eachEntry(
   source: Readable,
-  take: (header: Headers, content: Readable) => Promise<void>,
+  take: (header: Header, content: Readable) => Promise<void>,
 ): Promise<void> {
   const entries = extract();
-  // The bytes that have arrived since tar-stream last gave out an entry or content, and that it buffers.
-  let unreadBytes = 0;
-  const onRead = (): void => {
-    unreadBytes = 0;
-  };
   return new Promise((resolve, reject) => {
     const fail = (error: unknown): void => {
       source.unpipe(entries);
@@ -153,15 +149,9 @@ function eachEntry(
     };
     entries.on("error", fail).on("finish", resolve);
     entries.on("entry", (header, content, next) => {
-      take(header, content).then(next, fail);
-      onRead();
-      content.on("data", onRead);
+      take(header, asReadable(content).on("error", fail)).then(() => next(), fail);
     });
     source.on("error", fail).pipe(entries);
-    source.on("data", (chunk: Buffer) => {
-      unreadBytes += chunk.length;
-      if (unreadBytes > UNREAD_MAX_BYTES) fail(invalid("the header of a file is too long"));
-    });
   });
 }
 

@@ -1,4 +1,3 @@
-import { newDeferred } from "../base/async.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { waitAtMost } from "../base/deadline.ts";
 import { isDiskFull, SwarmError } from "../base/errors.ts";
@@ -142,7 +141,7 @@ export class ImageRoom {
     for (const [other, { untilMs }] of this.#declined)
       if (untilMs <= nowMs) this.#declined.delete(other);
     // There are at most two rounds, because the second finds the first one's entry in `#declined`.
-    for (let disk = first; ; ) {
+    for (let disk = first; ;) {
       const declined = this.#declined.get(key);
       const bytes = Math.max(0, roomFor(purpose, disk));
       const neededBytes = Math.max(sizeBytes * SPACE_FACTOR, (declined?.bytes ?? 0) * RETRY_FACTOR);
@@ -170,7 +169,7 @@ export class ImageRoom {
     signal: AbortSignal,
   ): Promise<ImageDisk | null> {
     const { clock, report, measure } = this.#deps;
-    const { promise, resolve: wake } = newDeferred<void>();
+    const { promise, resolve: wake } = Promise.withResolvers<void>();
     const want = { purpose, freeBytes, wake };
     this.#wants.add(want);
     this.#requests += 1;

@@ -1,6 +1,5 @@
 import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
 import { errorMessage } from "../base/errors.ts";
-import { groupBy } from "../base/group-by.ts";
 import { MS_PER_HOUR, MS_PER_MINUTE } from "../base/units.ts";
 import { askNode, type QuestionCarrier } from "../model/node/ask.ts";
 import type { ImageStatus } from "../model/node/image-status.ts";
@@ -81,7 +80,7 @@ export async function spreadImages(
     }
     const waitOf = (key: string): number =>
       Math.max(0, (asked.get(key)?.dueMs ?? 0) - clock.monoMs());
-    const due = groupBy(
+    const due = Map.groupBy(
       [...orders].filter(([key]) => waitOf(key) === 0),
       ([, { nodeId }]) => nodeId,
     );

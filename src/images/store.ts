@@ -2,7 +2,6 @@ import { connect } from "node:net";
 import { Writable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
-import { groupBy } from "../base/group-by.ts";
 import type { ContainerdContent } from "../engine/containerd.ts";
 import type { DockerEngine, EngineBody } from "../engine/docker-engine.ts";
 import { type LoadMessage, loadedImage, loadFailure } from "../model/answers/load-messages.ts";
@@ -176,7 +175,7 @@ export class ImageStore {
   async offerLast(name: string, signal: AbortSignal): Promise<ReadonlyMap<string, OfferedImage>> {
     const offers = new Map<string, OfferedImage>();
     const all = (await this.last?.named(name)) ?? [];
-    for (const [image, users] of groupBy(all, other => other.image)) {
+    for (const [image, users] of Map.groupBy(all, other => other.image)) {
       const copy = await this.copyOf(image, signal);
       const found = await this.#images.inspect(nameOnNode(copy ?? image), signal);
       if (found !== null)

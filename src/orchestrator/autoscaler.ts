@@ -1,7 +1,6 @@
-import { newDeferred, withSignal } from "../base/async.ts";
+import { withSignal } from "../base/async.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { errorMessage, isSwarmError } from "../base/errors.ts";
-import { groupBy } from "../base/group-by.ts";
 import type { Logger } from "../base/logger.ts";
 import { askAll, type QuestionCarrier } from "../model/node/ask.ts";
 import type { Question } from "../model/node/questions.ts";
@@ -47,7 +46,7 @@ export async function measureLoads(
   const needingUsage = tasks.filter(({ scale }) =>
     scale?.goals.some(({ kind }) => kind !== "metric"),
   );
-  const metricTasksByNode = groupBy(
+  const metricTasksByNode = Map.groupBy(
     tasks.flatMap(({ id, nodeId, scale }) =>
       scale?.metric ? { id, nodeId, source: scale.metric } : [],
     ),
@@ -102,7 +101,7 @@ export async function runAutoscaler(deps: AutoscalerDeps, signal: AbortSignal): 
 
 /** Resolves when a service has autoscaling. Reads only changed rows, so the wait costs almost nothing. */
 async function untilScaled(store: StateStore, signal: AbortSignal): Promise<void> {
-  const found = newDeferred<void>();
+  const found = Promise.withResolvers<void>();
   const stop = store.onCommit(({ events }) => {
     if (events.some(event => event.table === "services" && event.after && isScaled(event.after))) {
       found.resolve();

@@ -1,4 +1,4 @@
-import { allOf, type Deferred, newDeferred, withSignal } from "../base/async.ts";
+import { allOf, withSignal } from "../base/async.ts";
 import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { errorMessage } from "../base/errors.ts";
@@ -82,7 +82,7 @@ export class PlannerLoop {
   readonly #stalls: Stalls;
   readonly #watch: Watch;
   #queue: WorkQueue;
-  #wakeSignal: Deferred<void> | null = null;
+  #wakeSignal: PromiseWithResolvers<void> | null = null;
   #sliceStartMs = 0;
   /** Time that planning took in the last round. */
   #planningMs = 0;
@@ -168,7 +168,7 @@ export class PlannerLoop {
       // After a jump of the clock, all wake-up times are wrong. Infinity makes all of them due now.
       this.#queue.wake(this.#hasJumped() ? Number.POSITIVE_INFINITY : clock.nowMs());
       if (this.#queue.hasDirty) return;
-      this.#wakeSignal = newDeferred();
+      this.#wakeSignal = Promise.withResolvers();
       const untilMs = Math.max(0, this.#queue.nextWakeMs - clock.nowMs());
       const timer = clock.setTimer("planner wake-up", Math.min(untilMs, MAX_TIMER_MS), () =>
         this.#wakeUp(),

@@ -1,4 +1,4 @@
-import { newDeferred, withSignal } from "../base/async.ts";
+import { withSignal } from "../base/async.ts";
 import { Backoff, type BackoffOptions } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { errorMessage } from "../base/errors.ts";
@@ -28,7 +28,7 @@ export class RetryingWorker {
   /** The next run, if one was requested and has not begun. */
   #waiting: Promise<void> | null = null;
   /** Resolves at the next failure, and is then replaced. */
-  #failed = newDeferred<void>();
+  #failed = Promise.withResolvers<void>();
   #isRunning = false;
   /** Error of the last run; null if it succeeded. */
   #error: string | null = null;
@@ -111,7 +111,7 @@ export class RetryingWorker {
         if (this.#error !== null) this.problem = text;
         this.#error = text;
         this.#failed.resolve();
-        this.#failed = newDeferred();
+        this.#failed = Promise.withResolvers();
         logger.warn("cannot program the data path", { what: this.#name, error: text });
       }
       await sleep(clock, backoff.nextMs(), signal);

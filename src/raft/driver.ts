@@ -1,4 +1,4 @@
-import { aborted, type Deferred, newDeferred } from "../base/async.ts";
+import { aborted } from "../base/async.ts";
 import { sleep } from "../base/clock.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
 import { firstOf } from "../base/first-of.ts";
@@ -72,13 +72,13 @@ export class RaftDriver implements RaftNode {
   readonly #attendance: Attendance;
   readonly #writer: LogWriter | null;
   readonly #stopping = new AbortController();
-  readonly #failed = newDeferred<never>();
+  readonly #failed = Promise.withResolvers<never>();
   readonly #listeners = new Set<(event: LeadershipEvent) => void>();
   readonly #initialCommit: number;
   #failure: unknown = null;
   #leadership: LeadershipEvent;
   /** Set while the loop sleeps. It resolves with the reason to wake up. */
-  #wakeup: Deferred<"message" | "other"> | null = null;
+  #wakeup: PromiseWithResolvers<"message" | "other"> | null = null;
   /** Whether work has arrived during the current pass of the loop, which must then not sleep. */
   #woken = false;
   #hasCheckedOnlyVoter = false;
@@ -348,7 +348,7 @@ export class RaftDriver implements RaftNode {
    * leader's message at once, because a commit waits for the follower's write.
    */
   async #sleepUntilWoken(): Promise<void> {
-    this.#wakeup = newDeferred();
+    this.#wakeup = Promise.withResolvers();
     const reason = await this.#wakeup.promise;
     const isLeader = this.#leadership.role === "leader";
     if (isLeader || reason !== "message") await this.#deps.nextTurn();

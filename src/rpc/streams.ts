@@ -1,4 +1,4 @@
-import { newDeferred, withSignal } from "../base/async.ts";
+import { withSignal } from "../base/async.ts";
 
 /** The part of a grpc-js stream for reading. */
 export interface GrpcReadable {
@@ -26,7 +26,7 @@ export async function* readAll<T>(
   failure: () => unknown = () => null,
 ): AsyncGenerator<T, void> {
   let ended = stream.readableEnded;
-  let wake = newDeferred<void>();
+  let wake = Promise.withResolvers<void>();
   const onEvent = (): void => wake.resolve();
   const onEnd = (): void => {
     ended = true;
@@ -48,7 +48,7 @@ export async function* readAll<T>(
       if (error !== null) throw error;
       if (ended) return;
       await withSignal(wake.promise, signal);
-      wake = newDeferred();
+      wake = Promise.withResolvers();
     }
   } finally {
     stream.off("readable", onEvent);
@@ -85,7 +85,7 @@ export async function writeOne(
 ): Promise<void> {
   signal.throwIfAborted();
   if (stream.write(message)) return;
-  const drained = newDeferred<void>();
+  const drained = Promise.withResolvers<void>();
   const onDrain = (): void => drained.resolve();
   stream.once("drain", onDrain);
   try {

@@ -1,4 +1,4 @@
-import { newDeferred, withSignal } from "../base/async.ts";
+import { withSignal } from "../base/async.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { errorMessage, isSwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
@@ -40,13 +40,13 @@ export async function onChanges(
   signal: AbortSignal,
 ): Promise<void> {
   const { store, clock, logger } = deps;
-  let changed = newDeferred<void>();
+  let changed = Promise.withResolvers<void>();
   const stop = watch(store, duty, () => changed.resolve());
   duty.onWake?.(() => changed.resolve());
   try {
     while (!signal.aborted) {
       // Renewed before the step, so that a change during the step makes it run again at once.
-      changed = newDeferred();
+      changed = Promise.withResolvers();
       try {
         const dueMs = await duty.step(signal);
         const timer = dueMs === null ? null : clock.setTimer("duty", dueMs, changed.resolve);
@@ -72,7 +72,7 @@ export async function untilState(
   condition: () => boolean,
   signal: AbortSignal,
 ): Promise<void> {
-  const done = newDeferred<void>();
+  const done = Promise.withResolvers<void>();
   const check = (): void => {
     if (condition()) done.resolve();
   };

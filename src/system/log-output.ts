@@ -61,7 +61,7 @@ export class LogOutput {
   }
 
   async #writeAll(bytes: Buffer): Promise<boolean> {
-    for (let rest = bytes; rest.length > 0; ) {
+    for (let rest = bytes; rest.length > 0;) {
       try {
         rest = rest.subarray((await promisify(write)(this.#fd, rest)).bytesWritten);
       } catch (error) {

@@ -1,7 +1,6 @@
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import type { Socket } from "node:net";
 import type { Readable, Writable } from "node:stream";
-import { type Deferred, newDeferred } from "../base/async.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import { SwarmError } from "../base/errors.ts";
 import { unprotected } from "./files/oom-score.ts";
@@ -61,7 +60,7 @@ interface Job {
   readonly mark: string;
   readonly stdout: Output;
   readonly stderr: Output;
-  readonly outcome: Deferred<ProgramResult>;
+  readonly outcome: PromiseWithResolvers<ProgramResult>;
   readonly timer: Timer;
 }
 
@@ -101,7 +100,7 @@ class Shell {
   run(command: readonly string[], input: string): Promise<ProgramResult> {
     this.#jobs += 1;
     const mark = `swarmd_end_${process.pid}_${this.#jobs}`;
-    const outcome = newDeferred<ProgramResult>();
+    const outcome = Promise.withResolvers<ProgramResult>();
     const { timeoutMs } = this.#options;
     const timer = this.#clock.setTimer("command", timeoutMs, () => this.#kill("it took too long"));
     this.#job = { mark, stdout: new Output(), stderr: new Output(), outcome, timer };

@@ -4,7 +4,7 @@ import { unitOfRole } from "../pki/core/names.ts";
 import { TLS_BASE } from "../rpc/listener.ts";
 import type { Credentials } from "../rpc/ports.ts";
 
-/** Uses security level 2, the default since Node.js 24. It refuses short keys, for example. */
+/** Uses security level 2, the default of Node.js. It refuses short keys, for example. */
 const CIPHERS = `${TLS_BASE.ciphers}:@SECLEVEL=2`;
 
 /**

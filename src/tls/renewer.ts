@@ -1,4 +1,3 @@
-import { newDeferred } from "../base/async.ts";
 import { Backoff, type BackoffOptions, backoffMs } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
@@ -58,7 +57,7 @@ export interface RenewerDeps {
  */
 export class Renewer {
   readonly #deps: RenewerDeps;
-  #wake = newDeferred<void>();
+  #wake = Promise.withResolvers<void>();
   /** The role that a manager last reported; null before the first report. */
   #wantedRole: NodeRole | null = null;
   /** Whether `renewSoon` has asked for a renewal that is still to be made. */
@@ -189,7 +188,7 @@ export class Renewer {
     try {
       await firstOf([sleep(this.#deps.clock, delayMs, limit.signal), this.#wake.promise]);
     } finally {
-      this.#wake = newDeferred();
+      this.#wake = Promise.withResolvers();
       limit.abort(new SwarmError("canceled", "woken"));
     }
   }

@@ -1,5 +1,5 @@
 import { setMaxListeners } from "node:events";
-import { type Deferred, newDeferred, TaskGroup, withSignal } from "../base/async.ts";
+import { TaskGroup, withSignal } from "../base/async.ts";
 import { sleep } from "../base/clock.ts";
 import { waitAtMost } from "../base/deadline.ts";
 import { assert, errorMessage, isDiskFull, SwarmError } from "../base/errors.ts";
@@ -98,10 +98,10 @@ export class Agent implements AgentPort {
   #loading: Promise<void> | null = null;
   /** The first attempt to list the Engine's containers has ended, so runners may start. */
   #hasListed = false;
-  readonly #firstListing = newDeferred<void>();
+  readonly #firstListing = Promise.withResolvers<void>();
   #engineLost = false;
   /** Resolves when the last task is gone, while this node leaves. */
-  #allTasksGone: Deferred<void> | null = null;
+  #allTasksGone: PromiseWithResolvers<void> | null = null;
   #isLeaving = false;
 
   constructor(options: AgentOptions, deps: AgentDeps) {
@@ -370,7 +370,7 @@ export class Agent implements AgentPort {
     for (const runner of this.#runners.values()) runner.drop();
     await this.#logIfFailed("leaving", this.#deps.store.save(this.tasks(), []));
     if (this.#runners.size > 0) {
-      this.#allTasksGone ??= newDeferred();
+      this.#allTasksGone ??= Promise.withResolvers();
       await withSignal(this.#allTasksGone.promise, signal);
     }
     await this.#audit.removeAll(signal);

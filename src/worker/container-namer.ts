@@ -1,4 +1,4 @@
-import { newDeferred, withSignal } from "../base/async.ts";
+import { withSignal } from "../base/async.ts";
 import { errorMessage, isSwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { type NamedTask, planNames, type Rename } from "./core/container-naming.ts";
@@ -14,7 +14,7 @@ export interface ContainerNamerDeps {
 /** Renames containers in the background, so that a name conflict never delays or fails a task's start. */
 export class ContainerNamer {
   readonly #deps: ContainerNamerDeps;
-  #due = newDeferred<void>();
+  #due = Promise.withResolvers<void>();
 
   constructor(deps: ContainerNamerDeps) {
     this.#deps = deps;
@@ -29,7 +29,7 @@ export class ContainerNamer {
     const { executor, tasks, logger } = this.#deps;
     for (;;) {
       await withSignal(this.#due.promise, signal);
-      this.#due = newDeferred();
+      this.#due = Promise.withResolvers();
       try {
         const found = await executor.list(signal);
         for (const rename of planNames(tasks(), found)) await this.#rename(rename, signal);

@@ -59,7 +59,7 @@ export class EarlyHealth {
   async #check({ id, pid }: ContainerView, signal: AbortSignal): Promise<void> {
     const { executor, clock, onChange } = this.#deps;
     const beganMs = clock.monoMs();
-    for (let delayMs = FIRST_DELAY_MS; ; ) {
+    for (let delayMs = FIRST_DELAY_MS; ;) {
       await sleep(clock, delayMs, signal);
       const askedMs = clock.monoMs();
       if (await executor.passesHealthCheck(id, signal)) break;

@@ -1,4 +1,4 @@
-import { type Deferred, newDeferred, withSignal } from "../base/async.ts";
+import { withSignal } from "../base/async.ts";
 import { readService } from "../model/service/read-service.ts";
 import type { Task } from "../model/state/rows.ts";
 import { compareTaskStates, isTerminal } from "../model/state/task-state.ts";
@@ -29,7 +29,7 @@ export class TaskPairs {
   /** By main task: its pid and whether it has ended, as last told to its companions. */
   readonly #announced = new Map<string, string>();
   /** Main tasks that will stop when their companions have ended. */
-  readonly #stoppingMains = new Map<string, Deferred<void>>();
+  readonly #stoppingMains = new Map<string, PromiseWithResolvers<void>>();
 
   constructor(partners: ReadonlyMap<string, Partner>) {
     this.#partners = partners;
@@ -92,7 +92,7 @@ export class TaskPairs {
   /** Ends the companions of a task that is about to stop. Resolves when none of them runs. */
   async endCompanions({ id }: Task, signal: AbortSignal): Promise<void> {
     if (!this.#companions.has(id)) return;
-    const companionsEnded = this.#stoppingMains.get(id) ?? newDeferred<void>();
+    const companionsEnded = this.#stoppingMains.get(id) ?? Promise.withResolvers<void>();
     this.#stoppingMains.set(id, companionsEnded);
     for (const companion of this.#companionsOf(id)) companion.poke();
     this.#resolveIfAlone(id);

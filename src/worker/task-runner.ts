@@ -1,4 +1,3 @@
-import { type Deferred, newDeferred } from "../base/async.ts";
 import { Backoff, type BackoffOptions } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { deepEqual } from "../base/deep-equal.ts";
@@ -128,7 +127,7 @@ export class TaskRunner implements Partner {
    * Counts events of the container. The result of an inspect is outdated if one arrived meanwhile.
    */
   #invalidations = 0;
-  #changed: Deferred<void> = newDeferred();
+  #changed: PromiseWithResolvers<void> = Promise.withResolvers();
   /** The backoff has ended, so the failed step may be retried. */
   #hasBackedOff = false;
   /** Somebody else stopped the container, and it has not been started since. */
@@ -378,7 +377,7 @@ export class TaskRunner implements Partner {
 
   /** Makes one decision and carries it out. Returns true if the task can be forgotten. */
   async #decideAndAct(signal: AbortSignal): Promise<boolean> {
-    this.#changed = newDeferred();
+    this.#changed = Promise.withResolvers();
     this.#followProcess();
     this.#deps.pairs.observe(this);
     this.#deps.formerWriters.observe(this);

@@ -18,7 +18,7 @@ t.setTimeout(NO_TIMEOUT);
 function unpack(folder: string): string {
   if (!isInstalled("qemu-aarch64") || !existsSync(LIBRARIES)) {
     throw new Error(
-      "needs: apt-get install --no-install-recommends qemu-user libstdc++6-arm64-cross",
+      "needs: apt-get install --no-install-recommends qemu-user libatomic1-arm64-cross libstdc++6-arm64-cross",
     );
   }
   execFileSync("npm", ["run", "-s", "release", "--", "--fast", "--arch", "arm64", "--out", folder]);

@@ -90,6 +90,7 @@ export function distantSsh(
     const sshd = spawn("/usr/sbin/sshd", ["-i", "-f", config], {
       stdio: ["pipe", "pipe", "ignore"],
     });
+    // @ts-expect-error The types of Node.js lack this documented form.
     return Duplex.from({ readable: sshd.stdout, writable: sshd.stdin });
   });
 }

@@ -2,7 +2,6 @@ import { writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { groupBy } from "../../src/base/group-by.ts";
 import { MS_PER_S } from "../../src/base/units.ts";
 import { Lab, type LabHost } from "../lab/lab.ts";
 import { publishProgram } from "../lab/programs.ts";
@@ -130,7 +129,7 @@ async function measureCut(lab: Lab, victim: LabHost, visits: readonly Visit[]): 
     what: "the time is over",
     ...LONG,
   });
-  const watched = groupBy(
+  const watched = Map.groupBy(
     visits.filter(({ startMs, endMs }) => endMs > cutMs && startMs < untilMs),
     keyOf,
   );

@@ -1,5 +1,4 @@
 import { stripVTControlCharacters } from "node:util";
-import { escapeRegExp } from "./output.ts";
 
 /** A text of this run, such as a host's name, and what the recorded results have in its place. */
 export type Placeholder = readonly [text: string, placeholder: string];
@@ -62,7 +61,7 @@ export class Mask {
 
 function withPlaceholder(output: string, [text, placeholder]: Placeholder): string {
   return output.replace(
-    new RegExp(`(?<![0-9A-Za-z])${escapeRegExp(text)}(?![0-9A-Za-z])`, "g"),
+    new RegExp(`(?<![0-9A-Za-z])${RegExp.escape(text)}(?![0-9A-Za-z])`, "g"),
     placeholder,
   );
 }

@@ -57,11 +57,7 @@ export function meets(
     .slice(prefix.length)
     .replaceAll("\\A", "(?<![^])")
     .replaceAll("\\Z", "(?![^])")
-    .replace(/\$\{(\w+)\}/g, (_, name: string) => escapeRegExp(env[name] ?? ""));
+    .replace(/\$\{(\w+)\}/g, (_, name: string) => RegExp.escape(env[name] ?? ""));
   // For the patterns, a carriage return is white space that does not end a line.
   return new RegExp(source, `m${flags}`).test(output.replaceAll("\r", "\f")) !== isNegated;
-}
-
-export function escapeRegExp(text: string): string {
-  return text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
 }

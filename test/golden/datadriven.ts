@@ -26,7 +26,7 @@ const SEPARATOR = "----";
 export function parseDirectives(source: string): readonly Directive[] {
   const lines = source.split("\n");
   const directives: Directive[] = [];
-  for (let at = 0; at < lines.length; ) {
+  for (let at = 0; at < lines.length;) {
     const text = lines[at] ?? "";
     if (text.trim() === "" || text.startsWith("#")) {
       at += 1;

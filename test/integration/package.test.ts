@@ -103,6 +103,16 @@ t.test(
   },
 );
 
+t.test("an old Node.js is refused before a command begins", async t => {
+  const old =
+    'data:text/javascript,Object.defineProperty(process.versions,"node",{value:"24.1.0"})';
+  const script = join(prefix, "lib/swarmd/dist/swarmd.js");
+  await t.rejects(
+    output(process.execPath, "--import", old, script, "--version"),
+    /needs Node.js 26 or newer/,
+  );
+});
+
 t.test("runs a cluster", { skip: labUnavailable() ?? false }, async t => {
   await lab.up({ managers: 1, workers: 1, swarmdBin: join(prefix, "bin/swarmd") });
   const nodes = await lab.host("m1").exec(["swarmd", "node", "ls"]);

@@ -19,7 +19,7 @@ const PACKAGES = [
   ...["wireguard-tools", "wireguard-go", "procps", "kmod", "busybox-static"],
   ...["haproxy", "rsync", "restic", "btrfs-progs"],
   // For tests and benchmarks that run on a host, and for Node.js.
-  ...["curl", "openssl", "libstdc++6", "e2fsprogs", "iperf3"],
+  ...["curl", "openssl", "libatomic1", "libstdc++6", "e2fsprogs", "iperf3"],
 ];
 /** The newest release is also the disk of a server, with the Rust programs of Ubuntu 26.04. */
 const NEWEST_PACKAGES = [

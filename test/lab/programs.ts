@@ -106,7 +106,7 @@ const PROGRAMS = {
     changes: [],
   },
   haproxy: { packages: ["haproxy"], changes: [] },
-  lego: { packages: ["lego", "libstdc++6"], changes: [] },
+  lego: { packages: ["lego", "libatomic1", "libstdc++6"], changes: [] },
   /** For a program that is mounted, and needs the dynamic loader. */
   libc: { packages: ["libc6"], changes: [] },
   mariadb: {

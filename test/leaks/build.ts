@@ -47,7 +47,7 @@ export async function findLeaks(
       bundle: true,
       packages: "external",
       platform: "node",
-      target: "node20",
+      target: "node26",
       format: "esm",
       plugins: [await withShortLists(edits)],
     });

@@ -49,7 +49,7 @@ function startExec(socketPath: string, id: string): Promise<Duplex> {
 /** Returns the text of both streams (Docker API, `ContainerAttach`). */
 function unframed(frames: Buffer): string {
   const parts: Buffer[] = [];
-  for (let at = 0; at < frames.length; ) {
+  for (let at = 0; at < frames.length;) {
     const end = at + FRAME_HEADER_BYTES + frames.readUInt32BE(at + 4);
     parts.push(frames.subarray(at + FRAME_HEADER_BYTES, end));
     at = end;

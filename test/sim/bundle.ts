@@ -90,7 +90,7 @@ export async function buildSimulator(
     outfile,
     bundle: true,
     platform: "node",
-    target: "node20",
+    target: "node26",
     format: "esm",
     sourcemap: "inline",
     logLevel: "silent",

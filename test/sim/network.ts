@@ -1,4 +1,3 @@
-import { newDeferred } from "../../src/base/async.ts";
 import { SwarmError } from "../../src/base/errors.ts";
 import type { Chance } from "./chance.ts";
 import type { SimProcess } from "./process.ts";
@@ -112,7 +111,7 @@ export class Network {
   ): Promise<T> {
     const { from, to } = ends;
     const { caller, callee } = processes;
-    const answer = newDeferred<T>();
+    const answer = Promise.withResolvers<T>();
     const inCaller = (fn: () => void): void => (caller === null ? fn() : caller.deliver(fn));
     const lost = (): void => {
       inCaller(() => answer.reject(new SwarmError("unavailable", "the connection was lost")));

@@ -1,4 +1,3 @@
-import { groupBy } from "../../src/base/group-by.ts";
 import type { CommandResult } from "./bundle.ts";
 import type { SeedsOutcome } from "./seeds.ts";
 
@@ -78,7 +77,7 @@ export async function search(options: SearchOptions, deps: SearchDeps): Promise<
   };
   deps.print(`searching from seed ${options.firstSeed} in ${options.lanes} processes`);
   await Promise.all(Array.from({ length: options.lanes }, lane));
-  for (const [rule, ofRule] of groupBy(failures, failure => failure.rule)) {
+  for (const [rule, ofRule] of Map.groupBy(failures, failure => failure.rule)) {
     deps.print(`\n${rule} (${ofRule.length})`);
     for (const { text, replay } of ofRule) deps.print(`  ${replay}\n    ${text}`);
   }

@@ -45,7 +45,7 @@ export class FakeEngine {
       this.requests.push(`UPGRADE ${request.url}`);
       socket.on("error", () => socket.destroy());
       socket.write("HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n");
-      // Until Node.js 24, `head` contains the request's body. From 26 on, the request does.
+      // The request has its body, and `head` has what follows.
       socket.write(head);
       request.on("data", (chunk: Buffer) => socket.write(chunk));
       socket.pipe(socket);

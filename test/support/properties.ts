@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /**
  * Property tests get the same inputs in every run, so that one commit gives one result. The search
@@ -12,24 +12,15 @@ export type ValueOf<A> = A extends fc.Arbitrary<infer T> ? T : never;
 type Options<T> = Omit<fc.Parameters<T>, "seed">;
 
 /** Like `fc.assert`. The error names the seed and the smallest input that fails. */
-export function assertProperty<T>(
-  property: fc.IAsyncProperty<T>,
-  options?: Options<T>,
-): Promise<void>;
-export function assertProperty<T>(property: fc.IProperty<T>, options?: Options<T>): void;
-export function assertProperty<T>(
-  property: fc.IRawProperty<T>,
+export async function assertProperty<T>(
+  property: fc.Property<T>,
   options: Options<T> = {},
-): Promise<void> | void {
-  const seeds = Array.from({ length: SEED_COUNT }, (_, i) => FIRST_SEED + i);
-  const check = (seed: number): Promise<void> | void => {
+): Promise<void> {
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEED_COUNT; seed += 1) {
     // The test runner ends a file that is silent for minutes.
     if (SEED_COUNT > 1) process.stderr.write(`# seed ${seed}\n`);
-    return fc.assert(property, { ...options, seed });
-  };
-  if (property.isAsync())
-    return seeds.reduce((before, seed) => before.then(() => check(seed)), Promise.resolve());
-  for (const seed of seeds) check(seed);
+    await fc.assert(property, { ...options, seed });
+  }
 }
 
 function positiveInteger(variable: string): number {

@@ -249,7 +249,7 @@ export class TestCluster {
 
   /** Runs disks and network until no work is left. */
   settle(): void {
-    for (let moved = true; moved; ) {
+    for (let moved = true; moved;) {
       moved = false;
       for (const node of this.nodes.values()) while (this.process(node)) moved = true;
       const messages = this.messages;

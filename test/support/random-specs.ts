@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SERVICE_SPEC_SHAPE } from "../../src/model/api/api-shapes.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import type { Shape } from "../../src/model/api/shape.ts";

@@ -1,4 +1,4 @@
-import { mkdir, symlink } from "node:fs/promises";
+import { mkdir } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { must, run } from "../lab/run.ts";
 
@@ -8,6 +8,7 @@ import { must, run } from "../lab/run.ts";
  */
 
 const CHECKOUT = resolve(import.meta.dirname, "../..");
+const INSTALL_TIMEOUT_MS = 300_000;
 const BUILD_TIMEOUT_MS = 120_000;
 
 export interface Release {
@@ -80,13 +81,22 @@ export async function releaseUnavailable({ name, commit }: Release): Promise<str
   return code === 0 ? null : `the history of this checkout does not reach back to release ${name}`;
 }
 
-/** Puts the release's source into a new folder, with the packages of this checkout. Returns it. */
-async function unpackRelease({ commit }: Release, dir: string): Promise<string> {
+/** Puts the release's source into a new folder, with the packages that it was released with. */
+async function unpackRelease({ commit }: Release, dir: string): Promise<void> {
   await mkdir(dir, { recursive: true });
   const unpack = 'git -C "$1" archive "$2" | tar -x -C "$3"';
   await must("unpack", ["sh", "-c", unpack, "sh", CHECKOUT, commit, dir]);
-  await symlink(join(CHECKOUT, "node_modules"), join(dir, "node_modules"));
-  return dir;
+  const install = [
+    "npm",
+    "ci",
+    "--prefix",
+    dir,
+    "--ignore-scripts",
+    "--prefer-offline",
+    "--no-audit",
+  ];
+  // npm needs the user's settings, such as the address of a mirror.
+  await must("install", install, { env: process.env, timeoutMs: INSTALL_TIMEOUT_MS });
 }
 
 /** Builds the release in a new folder, and returns the path of its program. */

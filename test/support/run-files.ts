@@ -37,7 +37,7 @@ function restore(environment: Readonly<NodeJS.ProcessEnv>): void {
 
 const files = (process.env[FILES_VARIABLE] ?? "").split(" ");
 const environment = { ...process.env };
-// Node.js 20 loads it incompletely after the first call of `X509Certificate.toLegacyObject`.
+// Node.js loads it incompletely after the first call of `X509Certificate.toLegacyObject`.
 await import("node:tls");
 for (const file of files) {
   await run(file);

@@ -2,7 +2,6 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { failureText } from "../../cli/volume/moves.ts";
-import { newDeferred } from "../../src/base/async.ts";
 import type { Clock } from "../../src/base/clock.ts";
 import { SwarmError } from "../../src/base/errors.ts";
 import { RngIdSource } from "../../src/base/ids.ts";
@@ -239,7 +238,7 @@ class Scene {
     const { upset } = this.#pairing;
     const isNow = this.#isTheStep();
     if (isNow && upset === "delay") {
-      const done = newDeferred<void>();
+      const done = Promise.withResolvers<void>();
       this.#second = Promise.all([this.#command("second"), done.promise]).then(() => undefined);
       await this.#rest();
       done.resolve();

@@ -1,4 +1,3 @@
-import { groupBy } from "../../src/base/group-by.ts";
 import { fnvHash } from "../../src/base/hash.ts";
 import type { NamedVerdict } from "../../src/model/answers/verdict.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
@@ -128,7 +127,7 @@ export function clusterView(picture: Picture, verdicts: readonly NamedVerdict[] 
     else onHost.get(task.nodeId)?.push(task);
   }
   const services = [...tables.service.values()].sort((a, b) => byName(a.name, b.name));
-  const shortNames = groupBy(services, nameInStack);
+  const shortNames = Map.groupBy(services, nameInStack);
   const colours = serviceColours(services.map(({ name }) => name));
   const order = new Map(services.map(({ id }, i) => [id, i]));
   const byPlace = (a: FeedTask, b: FeedTask): number =>

@@ -1,4 +1,3 @@
-import { groupBy } from "../../src/base/group-by.ts";
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import type { UpdatePolicy } from "../../src/model/service/read-service.ts";
 import type { UpdateState } from "../../src/model/state/rows.ts";
@@ -46,7 +45,7 @@ export function rolloutOf(
   const policy = updatePolicyOf({ spec, updateStatus });
   const isUnderWay = update.state === "updating" || update.state === "rollback_started";
   const wanted = tasks.filter(({ desired }) => isWanted(desired as DesiredState));
-  const slots = groupBy(wanted, ({ slot, nodeId }) => (slot > 0 ? `${slot}` : nodeId));
+  const slots = Map.groupBy(wanted, ({ slot, nodeId }) => (slot > 0 ? `${slot}` : nodeId));
   // The tasks that the update has created.
   const { startedAtMs, firstVersion = 0 } = update;
   const isNew = (task: FeedTask): boolean =>

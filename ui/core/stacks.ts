@@ -1,4 +1,3 @@
-import { groupBy } from "../../src/base/group-by.ts";
 import type { ServiceView } from "./cluster.ts";
 import { byName } from "./text.ts";
 
@@ -10,7 +9,7 @@ export interface StackView {
 
 /** Groups services by their stack. Those without one are the last group. */
 export function stacksOf(services: Iterable<ServiceView>): StackView[] {
-  const groups = groupBy([...services], ({ service }) => service.stack);
+  const groups = Map.groupBy([...services], ({ service }) => service.stack);
   return [...groups]
     .map(([name, some]) => ({ name, services: some }))
     .sort((a, b) => Number(a.name === "") - Number(b.name === "") || byName(a.name, b.name));

@@ -1,4 +1,4 @@
-import { addTo } from "../../../src/base/group-by.ts";
+import { addTo } from "../../../src/base/lookups.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { hostRoutesOf, routeKey } from "../../../src/model/service/options/host-names.ts";
 import { publishedKey } from "../../../src/model/service/service-port.ts";

@@ -1,4 +1,3 @@
-import { groupBy } from "../../../src/base/group-by.ts";
 import { isAtOrBelow } from "../../../src/model/project-files/fill-plan.ts";
 import { outranksLabel } from "../../../src/model/service/options/project-files.ts";
 import { scoped } from "../../../src/model/state/stack-names.ts";
@@ -182,7 +181,7 @@ export function withOwners(file: ComposeFile, deps: OwnerDeps): ComposeFile {
   );
   const inFile = Object.keys(file.services).map(fullName);
   const rankings = new Map<string, Ranking>();
-  for (const [volume, all] of groupBy(writers, path => path.volume)) {
+  for (const [volume, all] of Map.groupBy(writers, path => path.volume)) {
     const home = paths.find(path => path.volume === volume);
     if (home === undefined) continue;
     const outer = paths

@@ -1,4 +1,3 @@
-import { groupBy } from "../../../src/base/group-by.ts";
 import { fnvHash } from "../../../src/base/hash.ts";
 import type { DeployOutcome } from "../../../src/model/answers/stack-views.ts";
 import { addressesAt } from "../../../src/model/service/options/publish-address.ts";
@@ -304,7 +303,7 @@ function lossLine(stack: string, { data, tied }: Notes, outcome: DeployOutcome):
 }
 
 function noteLines(notes: readonly ServiceNote[]): readonly string[] {
-  return [...groupBy(notes, ({ why }) => why)].map(
+  return [...Map.groupBy(notes, ({ why }) => why)].map(
     ([why, same]) => `${same.map(({ service }) => service).join(", ")}: ${why}`,
   );
 }

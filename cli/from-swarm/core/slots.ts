@@ -1,4 +1,3 @@
-import { groupBy } from "../../../src/base/group-by.ts";
 import { compareTaskStates, isTerminal } from "../../../src/model/state/task-state.ts";
 import type { ApiService, ApiTask } from "../../types.ts";
 import { settingsOf } from "./swarm.ts";
@@ -44,7 +43,7 @@ export function replicasOf(
   const present = tasksOfService
     .filter(task => task.DesiredState !== "remove" && (task.JobIteration?.Index ?? 0) === iteration)
     .sort((a, b) => (createdAt(a) < createdAt(b) ? -1 : 1));
-  return [...groupBy(present, task => (isGlobal ? task.NodeID : task.Slot)).values()]
+  return [...Map.groupBy(present, task => (isGlobal ? task.NodeID : task.Slot)).values()]
     .map(tasks => ({
       slot: tasks[0]?.Slot ?? 0,
       nodeId: lastNode(tasks),
@@ -70,7 +69,7 @@ function lastNode(tasks: readonly ApiTask[]): string {
 }
 
 export function byService(tasks: readonly ApiTask[]): ReadonlyMap<string, readonly ApiTask[]> {
-  return groupBy(tasks, ({ ServiceID }) => ServiceID);
+  return Map.groupBy(tasks, ({ ServiceID }) => ServiceID);
 }
 
 interface PastTask {

@@ -1,4 +1,3 @@
-import { groupBy } from "../../../src/base/group-by.ts";
 import { MB } from "../../../src/base/units.ts";
 import { NFTABLES_EFFECTS, nftablesText } from "../../../src/model/state/engine-firewall.ts";
 import { isPrivate, untriedAddress } from "./addresses.ts";
@@ -33,7 +32,7 @@ function systemWarnings(seen: readonly SeenHost[]): string[] {
   const untested = seen
     .filter(({ facts }) => !isMember(facts))
     .filter(({ facts }) => !TESTED.system.test(facts.system) || facts.machine !== TESTED.machine);
-  return [...groupBy(untested, ({ facts }) => `${facts.system} on ${facts.machine}`)].map(
+  return [...Map.groupBy(untested, ({ facts }) => `${facts.system} on ${facts.machine}`)].map(
     ([system, hosts]) =>
       `Warning: swarmd was not tested with ${system} (${hosts.map(({ host }) => host).join(", ")}).\n` +
       "  docs/reference/compat.md says what was tested, and what is known of other systems.\n",

@@ -358,7 +358,7 @@ class Deployment {
   async #deployServices(specs: ReadonlyMap<string, ApiObject>): Promise<string[]> {
     let changes = await this.#changesOf(specs);
     this.#tellClosedPorts(changes);
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       const exchanging = exchangesPorts(changes);
       if (exchanging.length === 0) break;
       isDone = await this.#exchangePorts(exchanging);

@@ -1,4 +1,4 @@
-import { addTo, groupBy } from "../../base/group-by.ts";
+import { addTo } from "../../base/lookups.ts";
 import { holdsKeptContainer } from "../../model/service/kept-containers.ts";
 import { addressOwner, slotMates } from "../../model/service/stateful.ts";
 import type { RowEvent } from "../../model/state/change.ts";
@@ -177,7 +177,7 @@ export class AddressBook implements PlannerCache {
     if (gone.length > 0) {
       this.#owners.set(
         owner,
-        groupBy(all.filter(isKept), held => held.networkId),
+        Map.groupBy(all.filter(isKept), held => held.networkId),
       );
     }
     return gone.length > 0;
@@ -347,7 +347,7 @@ function reservedIn(view: StateView): ReadonlyMap<string, readonly Reserved[]> {
   const reserved = [...view.table("services").all()].flatMap(service => {
     return reservedBy(view, service).map(fixed => ({ ...fixed, serviceId: service.id }));
   });
-  return groupBy(reserved, ({ networkId }) => networkId);
+  return Map.groupBy(reserved, ({ networkId }) => networkId);
 }
 
 /** Whether the owner belongs to a removed service, so that the address will be free soon. */

@@ -1,5 +1,4 @@
 import { deepEqual } from "../../base/deep-equal.ts";
-import { groupBy } from "../../base/group-by.ts";
 import { isIn } from "../../base/lookups.ts";
 import {
   containerHolder,
@@ -145,7 +144,7 @@ class ServiceAllocator implements Planner {
     this.#book.keepNetworks(service.id, new Set([...ids, ...had.map(vip => vip.networkId)]));
     const fixed = fixedOf(view, service.spec).filter(({ isVip }) => isVip);
     const value = had.filter(vip => isIn(ids, vip.networkId) && matchesLabels(vip, fixed));
-    const kept = groupBy(value, vip => vip.networkId);
+    const kept = Map.groupBy(value, vip => vip.networkId);
     for (const networkId of ids) {
       for (const family of vipFamiliesOf(view.table("networks").get(networkId))) {
         if (kept.get(networkId)?.some(vip => familyOf(vip.addr) === family)) continue;

@@ -1,4 +1,3 @@
-import { groupBy } from "../../base/group-by.ts";
 import type { PortConfig } from "../../model/api/service-spec.ts";
 import { HostRoutes } from "../../model/service/host-routes.ts";
 import {
@@ -123,7 +122,7 @@ class DynamicPorts {
     const had = endpoint.ports.filter(
       port => !isHostPort(port) && isDynamic(port.PublishedPort ?? 0),
     );
-    this.#had = groupBy(had, targetKey);
+    this.#had = Map.groupBy(had, targetKey);
   }
 
   /** The port's number: its earlier one, or the next free one. Null if no number is free. */

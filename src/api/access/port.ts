@@ -1,11 +1,9 @@
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import { newDeferred } from "../../base/async.ts";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { deepEqual } from "../../base/deep-equal.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { firstOf } from "../../base/first-of.ts";
-import { groupBy } from "../../base/group-by.ts";
 import { LinkedController } from "../../base/linked-controller.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Right } from "../../model/access/person.ts";
@@ -83,11 +81,11 @@ export class RemoteUserPort {
   /** Runs until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { credentials, clock } = this.#deps;
-    let changed = newDeferred<void>();
+    let changed = Promise.withResolvers<void>();
     const stop = credentials.onChange(() => changed.resolve());
     try {
       while (!signal.aborted) {
-        changed = newDeferred();
+        changed = Promise.withResolvers();
         await this.#matchCredentials(signal).catch((error: unknown) =>
           this.#fail(errorMessage(error)),
         );
@@ -219,7 +217,7 @@ export class RemoteUserPort {
    * A running stream, such as a shell, sends no new request that could be refused.
    */
   #recheck(signal: AbortSignal): void {
-    for (const [key, connections] of groupBy(this.#open, open => open.key)) {
+    for (const [key, connections] of Map.groupBy(this.#open, open => open.key)) {
       this.#recordUse(key);
       this.#recheckKey(key, connections, signal).catch(async (error: unknown) => {
         await this.#waitForLastAnswers(signal);

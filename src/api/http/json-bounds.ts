@@ -43,7 +43,7 @@ export function checkJsonBounds(text: string): void {
 
 /** Returns the position of the closing quote. */
 function endOfString(text: string, start: number): number {
-  for (let from = start + 1; ; ) {
+  for (let from = start + 1; ;) {
     const quote = text.indexOf('"', from);
     if (quote < 0) return text.length;
     let escapes = 0;

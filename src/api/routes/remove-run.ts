@@ -21,7 +21,7 @@ export async function removeRunByName(exchange: Exchange): Promise<boolean> {
   if (!run.hasEnded && !boolParam(query, "force"))
     throw new SwarmError("failed_precondition", `container ${ref} is running: use docker rm -f`);
   await exchange.run("service.remove", { ref: run.serviceId });
-  for (const untilMs = deps.clock.monoMs() + STOP_MS; deps.clock.monoMs() < untilMs; ) {
+  for (const untilMs = deps.clock.monoMs() + STOP_MS; deps.clock.monoMs() < untilMs;) {
     const left = await exchange.run("task.list", { filters: { id: [run.taskId] } });
     if (left.every(({ task }) => isTerminal(task.status.state))) return true;
     await sleep(deps.clock, POLL_MS, signal);

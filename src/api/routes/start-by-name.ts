@@ -25,7 +25,7 @@ export async function startServiceByName(exchange: Exchange): Promise<boolean> {
   const defaults = { fallbackName: "", registryAuth: "", registryAuthFrom: "", rollback: "" };
   await exchange.run("service.update", { ...defaults, ref: id, version, spec: started(spec) });
   const hint = `See ${composeCommand(stackOf(spec.Labels), "ps -a")}`;
-  for (const untilMs = deps.clock.monoMs() + START_MS; deps.clock.monoMs() < untilMs; ) {
+  for (const untilMs = deps.clock.monoMs() + START_MS; deps.clock.monoMs() < untilMs;) {
     const all = await exchange.run("task.list", { filters: { service: [id] } });
     const newTasks = all.filter(({ task }) => task.specVersion > specVersion);
     const states = newTasks.map(({ task }) => task.status);

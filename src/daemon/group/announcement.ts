@@ -1,4 +1,4 @@
-import { newDeferred, withSignal } from "../../base/async.ts";
+import { withSignal } from "../../base/async.ts";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { deepEqual } from "../../base/deep-equal.ts";
 import { isSwarmError } from "../../base/errors.ts";
@@ -111,7 +111,7 @@ export async function nextLeader(
   signal: AbortSignal,
 ): Promise<void> {
   const present = raft.status().leaderId;
-  const changed = newDeferred<void>();
+  const changed = Promise.withResolvers<void>();
   const stop = raft.onLeadership(({ leaderId }) => {
     if (leaderId !== 0 && leaderId !== present) changed.resolve();
   });

@@ -1,5 +1,4 @@
 import type { PeerCertificate } from "node:tls";
-import { newDeferred } from "../../base/async.ts";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { SwarmError } from "../../base/errors.ts";
 import { nodeNameOf } from "../../pki/core/names.ts";
@@ -158,7 +157,7 @@ export async function askBeforeStart(
   asking: GroupAsking,
   signal: AbortSignal,
 ): Promise<string | null> {
-  const known = newDeferred<string | null>();
+  const known = Promise.withResolvers<string | null>();
   const all = asking.others().map(async addr => {
     const answer = await askGroup(addr, asking.request(), asking, signal);
     if (answer?.verdict === "retired") known.resolve(addr);

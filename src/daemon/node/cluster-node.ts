@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import type { OwnApiCredentials } from "../../api/access/credentials.ts";
 import type { AuditLog } from "../../api/audit/audit-log.ts";
-import { newDeferred, TaskGroup, withSignal } from "../../base/async.ts";
+import { TaskGroup, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { timeoutSignal, withDeadline } from "../../base/deadline.ts";
 import { errorMessage } from "../../base/errors.ts";
@@ -88,9 +88,9 @@ export class ClusterNode {
   #removed = false;
   /** Resolves when the tasks of a removed node have been stopped. */
   #tasksEnded: Promise<void> = Promise.resolve();
-  readonly #workerOpen = newDeferred<WorkerSide>();
+  readonly #workerOpen = Promise.withResolvers<WorkerSide>();
   /** Resolves when the cluster has a row for this node. */
-  readonly #registered = newDeferred<void>();
+  readonly #registered = Promise.withResolvers<void>();
 
   constructor(options: ClusterNodeOptions, deps: ClusterNodeDeps) {
     this.#options = options;

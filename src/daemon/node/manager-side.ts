@@ -1,6 +1,6 @@
 import { dirname } from "node:path";
 import type { OwnApiCredentials } from "../../api/access/credentials.ts";
-import { type Deferred, newDeferred, TaskGroup, withSignal } from "../../base/async.ts";
+import { TaskGroup, withSignal } from "../../base/async.ts";
 import { sleep } from "../../base/clock.ts";
 import {
   errorMessage,
@@ -87,8 +87,8 @@ export class ManagerSide {
   #diskRefusal: SwarmError | null = null;
   /** The notifications that were sent. Kept here so that they outlive a manager that is opened again. */
   readonly #sentNotifications = new Map<string, Delivery>();
-  #opened: Deferred<Manager> = newDeferred();
-  readonly #ready: Deferred<void> = newDeferred();
+  #opened: PromiseWithResolvers<Manager> = Promise.withResolvers();
+  readonly #ready: PromiseWithResolvers<void> = Promise.withResolvers();
 
   constructor(config: DaemonConfig, deps: ManagerSideDeps) {
     this.#config = config;
@@ -246,7 +246,7 @@ export class ManagerSide {
    */
   async #manageUntilDemoted(signal: AbortSignal, start: StartMode): Promise<string | null> {
     const group = new TaskGroup(signal);
-    const admitted = newDeferred<void>();
+    const admitted = Promise.withResolvers<void>();
     try {
       const manager = await this.#openManager(start);
       const asking = this.#membershipQuery(manager);
@@ -282,7 +282,7 @@ export class ManagerSide {
     // Wake the callers that wait for the first manager.
     this.#opened.resolve(manager);
     // The promise may already hold an earlier manager, so later callers get a new one.
-    this.#opened = newDeferred();
+    this.#opened = Promise.withResolvers();
     this.#opened.resolve(manager);
   }
 
@@ -427,7 +427,7 @@ export class ManagerSide {
   async #untilRole(role: NodeRole, signal: AbortSignal): Promise<void> {
     const { identity } = this.#deps;
     if (identity.current().role === role) return;
-    const changed = newDeferred<void>();
+    const changed = Promise.withResolvers<void>();
     const stop = identity.onChange(next => {
       if (next.role === role) changed.resolve();
     });

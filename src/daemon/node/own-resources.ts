@@ -1,4 +1,3 @@
-import { groupBy } from "../../base/group-by.ts";
 import type { GenericResourceSpec } from "../../model/api/service-spec.ts";
 import type { AgentPort } from "../../model/node/assignment.ts";
 
@@ -8,7 +7,7 @@ import type { AgentPort } from "../../model/node/assignment.ts";
  */
 export function readOwnResources(items: readonly string[]): readonly GenericResourceSpec[] {
   const resources = items.map(readResource);
-  for (const [kind, same] of groupBy(resources, kindOf)) {
+  for (const [kind, same] of Map.groupBy(resources, kindOf)) {
     const hasNumber = same.some(({ DiscreteResourceSpec }) => DiscreteResourceSpec !== undefined);
     if (same.length > 1 && hasNumber)
       throw new Error(`must have one number for ${kind}, or its ids`);

@@ -1,4 +1,3 @@
-import { newDeferred } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { startDeadline } from "../../base/deadline.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
@@ -25,7 +24,7 @@ export class RunningNode {
   constructor(options: ClusterNodeOptions, mode: StartMode, deps: ClusterNodeDeps) {
     this.node = new ClusterNode(options, deps);
     this.#clock = deps.clock;
-    const failure = newDeferred<never>();
+    const failure = Promise.withResolvers<never>();
     failure.promise.catch(() => undefined);
     this.failed = failure.promise;
     this.#ended = this.node.run(this.#stop.signal, mode).catch((error: unknown) => {

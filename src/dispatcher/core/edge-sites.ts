@@ -1,5 +1,4 @@
 import { deepEqual } from "../../base/deep-equal.ts";
-import { groupBy } from "../../base/group-by.ts";
 import { remembered } from "../../base/lookups.ts";
 import {
   compileConstraints,
@@ -91,7 +90,7 @@ export class EdgeSites {
     const before = this.#down;
     const routes = new HostRoutes(view);
     const removed = allRemovedByDown(view, ({ isRecent }) => isRecent);
-    this.#down = groupBy(
+    this.#down = Map.groupBy(
       removed.flatMap(spec => routes.served(spec)),
       ({ host }) => host,
     );

@@ -1,5 +1,4 @@
-import { addTo, groupBy } from "../../base/group-by.ts";
-import { remembered } from "../../base/lookups.ts";
+import { addTo, remembered } from "../../base/lookups.ts";
 import type { PortConfig } from "../../model/api/service-spec.ts";
 import { summarize, type TableSummary } from "../../model/node/data-path.ts";
 import { knownHostname } from "../../model/service/container-hostname.ts";
@@ -296,7 +295,7 @@ export class NetworkTables {
     }));
     const ingress = this.#ingressId;
     if (ports.length > 0 && ingress !== null) targets.push({ networkId: ingress, aliases: [] });
-    const vips = groupBy(endpoint.virtualIps, vip => vip.networkId);
+    const vips = Map.groupBy(endpoint.virtualIps, vip => vip.networkId);
     const wait = waitOfService(view.tasksOfService(service.id));
     return targets.flatMap(({ networkId, aliases }) => {
       const own = vips.get(networkId) ?? [];

@@ -1,4 +1,3 @@
-import { newDeferred } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { waitAtMost } from "../../base/deadline.ts";
 import { MS_PER_MINUTE } from "../../base/units.ts";
@@ -28,7 +27,7 @@ const ASK_EVERY_MS = 5_000;
 class Barrier {
   readonly #clock: Clock;
   readonly #timeoutMs: number;
-  readonly #opened = newDeferred<void>();
+  readonly #opened = Promise.withResolvers<void>();
   #missing: number;
   #untilMs: number | null = null;
   /** Null while the barrier is closed. */

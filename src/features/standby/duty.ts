@@ -182,7 +182,7 @@ export class Standbys {
     signal: AbortSignal,
   ): Promise<void> {
     const { store, clock, logger } = this.#deps;
-    for (let lastError: string | undefined; !signal.aborted; ) {
+    for (let lastError: string | undefined; !signal.aborted;) {
       const startMs = clock.monoMs();
       const error = await work().then(() => null, toSwarmError);
       if (signal.aborted) return;

@@ -1,4 +1,4 @@
-import { newDeferred, TaskGroup, withSignal } from "../../base/async.ts";
+import { TaskGroup, withSignal } from "../../base/async.ts";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { firstOf } from "../../base/first-of.ts";
@@ -146,14 +146,14 @@ export class VolumeFinder {
     const { index } = store.view;
     const answers = new Map<string, VolumeAnswer>();
     const group = new TaskGroup(signal);
-    const all = newDeferred<void>();
+    const all = Promise.withResolvers<void>();
     for (const [nodeId, asked] of questions) {
       group.start("question", async inner => {
         answers.set(nodeId, { asked, index, found: await this.#ask(nodeId, [...asked], inner) });
         if (answers.size === questions.size) all.resolve();
       });
     }
-    const slow = newDeferred<void>();
+    const slow = Promise.withResolvers<void>();
     const timer = clock.setTimer("slow volume search", SLOW_MS, () => slow.resolve());
     try {
       if (questions.size > 0) await withSignal(firstOf([all.promise, slow.promise]), signal);

@@ -39,7 +39,7 @@ export class ArchiveFilter {
   /** Takes the next bytes, and returns those that stay. They may be parts of the same buffer. */
   pass(bytes: Buffer): Buffer[] {
     const kept: Buffer[] = [];
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       if (this.#isComplete) return [...kept, bytes.subarray(at)];
       if (this.#restBytes === 0) {
         const count = bytes.copy(this.#header, this.#headerBytes, at);

@@ -1,5 +1,3 @@
-import { groupBy } from "../../base/group-by.ts";
-
 /** Something that needs attention. The web UI, `swarmd status`, `swarmd top` and notifications show it. */
 export interface Problem {
   /** Identifies the problem for as long as it lasts, such as `host/ID`. */
@@ -77,7 +75,7 @@ export function byCause(problems: readonly Problem[]): readonly Problem[] {
     ]),
   );
   // Problems of the whole cluster, and those whose cause is not reported, have no root and stand alone.
-  const byRoot = groupBy(problems, ({ cause = "", owner }) =>
+  const byRoot = Map.groupBy(problems, ({ cause = "", owner }) =>
     owner === "" ? undefined : roots.get(cause),
   );
   const standalone = byRoot.get(undefined) ?? [];

@@ -1,4 +1,3 @@
-import { groupBy } from "../../base/group-by.ts";
 import type { ServiceSpec } from "../api/service-spec.ts";
 import { type Fields, fieldsOf } from "../api/untrusted.ts";
 import { withLabel } from "./edit-spec.ts";
@@ -53,7 +52,7 @@ export function withStoredValues(given: unknown, present: ServiceSpec): unknown 
   const variables = container["Env"];
   if (!Array.isArray(variables)) return sent;
   // The stored variables by their hidden form, `NAME=(hidden)`. A name may occur several times.
-  const stored = groupBy(present.TaskTemplate?.ContainerSpec?.Env ?? [], hidden);
+  const stored = Map.groupBy(present.TaskTemplate?.ContainerSpec?.Env ?? [], hidden);
   const Env = variables.map(
     (variable: unknown) => stored.get(String(variable))?.shift() ?? variable,
   );

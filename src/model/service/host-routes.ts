@@ -1,5 +1,4 @@
 import { deepEqual } from "../../base/deep-equal.ts";
-import { groupBy } from "../../base/group-by.ts";
 import { remembered } from "../../base/lookups.ts";
 import type { ServiceSpec } from "../api/service-spec.ts";
 import { frontOf, isWildcard, wildcardOf } from "../state/edge.ts";
@@ -87,7 +86,7 @@ export class HostRoutes {
     const byPath = new Map<string, OwnedRoute>();
     for (const service of [...among].sort((a, b) => a.createdAtMs - b.createdAtMs)) {
       const byHost = remembered(this.#byHost, service.spec, () =>
-        groupBy(this.served(service.spec), route => route.host),
+        Map.groupBy(this.served(service.spec), route => route.host),
       );
       for (const route of byHost.get(host) ?? [])
         if (!byPath.has(route.path)) byPath.set(route.path, { route, service });

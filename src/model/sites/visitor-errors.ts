@@ -1,4 +1,3 @@
-import { groupBy } from "../../base/group-by.ts";
 import {
   FAILURES_OF_SITE_MAX,
   type Failure,
@@ -141,7 +140,7 @@ function isMoreThanBurst(failures: readonly Failure[]): boolean {
 
 /** The number of failures, in which each client counts only a few times. */
 function cappedCount(failures: readonly Failure[]): number {
-  const byClient = [...groupBy(failures, ({ client }) => client).values()];
+  const byClient = [...Map.groupBy(failures, ({ client }) => client).values()];
   return byClient.reduce((sum, own) => sum + Math.min(own.length, COUNTED_PER_CLIENT_MAX), 0);
 }
 
@@ -197,7 +196,7 @@ function addedFailures(
  * characters are replaced.
  */
 export function failingPaths(failures: readonly Failure[]): string {
-  return [...groupBy(failures, ({ path }) => path)]
+  return [...Map.groupBy(failures, ({ path }) => path)]
     .sort(([, a], [, b]) => b.length - a.length)
     .slice(0, PATHS_NAMED)
     .map(([path]) => path.replace(/[^\w/.%~-]/g, "?"))

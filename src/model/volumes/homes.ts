@@ -1,4 +1,3 @@
-import { groupBy } from "../../base/group-by.ts";
 import { isIn } from "../../base/lookups.ts";
 import type { Change } from "../state/change.ts";
 import { hostnameOf, type Task } from "../state/rows.ts";
@@ -48,7 +47,7 @@ export function hostOfVolume(view: StateView, { nodeId, hostname }: VolumeFields
  * last. Tasks whose node is no longer the home are left out.
  */
 export function lastRuns(tasks: readonly Task[]): readonly Task[] {
-  const runs = groupBy(tasks.filter(hasRun), ({ slot }) => slot);
+  const runs = Map.groupBy(tasks.filter(hasRun), ({ slot }) => slot);
   const last = [...runs.values()].flatMap(slot => slot.sort(compareByEnd).slice(-1));
   return last.filter(({ hasLeftVolumes }) => hasLeftVolumes !== true);
 }

@@ -1,4 +1,3 @@
-import { groupBy } from "../../base/group-by.ts";
 import { type Change, patchOf } from "../state/change.ts";
 import type { StateView } from "../state/view.ts";
 import type { MovePhase, ProjectRestore, RestorePhase, VolumeMove } from "../state/volume-rows.ts";
@@ -21,7 +20,7 @@ export interface Restore extends ProjectRestore {
 /** The stack's restores, the oldest first. */
 export function readRestores(view: StateView, stack: string): readonly Restore[] {
   const moves = restoreMovesOf(view, stack).toSorted((a, b) => a.createdAtMs - b.createdAtMs);
-  return [...groupBy(moves, ({ project }) => project?.id).values()].flatMap(
+  return [...Map.groupBy(moves, ({ project }) => project?.id).values()].flatMap(
     ([first, ...others]) => {
       if (first?.project === undefined) return [];
       const parts = [first, ...others] as const;

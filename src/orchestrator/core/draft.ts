@@ -1,5 +1,4 @@
 import { assert } from "../../base/errors.ts";
-import { groupBy } from "../../base/group-by.ts";
 import { compareText } from "../../base/text.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
@@ -412,7 +411,7 @@ function compareSlots(a: Slot, b: Slot): number {
 /** Adds the slots of `tasks` to `into`. */
 export function groupBySlot(tasks: Iterable<Task>, kind: SlotKind, into: Map<string, Slot>): void {
   const staying = [...tasks].filter(({ desiredState }) => desiredState !== "remove");
-  for (const [key, group] of groupBy(staying, task => slotKey(task, kind))) {
+  for (const [key, group] of Map.groupBy(staying, task => slotKey(task, kind))) {
     if (group.length > 1) group.sort(compareByAge);
     into.set(key, newSlot(key, group, kind));
   }

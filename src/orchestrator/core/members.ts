@@ -1,4 +1,3 @@
-import { groupBy } from "../../base/group-by.ts";
 import { replicaName } from "../../model/answers/slot-views.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Task } from "../../model/state/rows.ts";
@@ -72,7 +71,7 @@ export function explainOrder(draft: ServiceDraft): void {
 export function removableNow(view: StateView, tasks: readonly Task[]): readonly Task[] {
   const removable = tasks.filter(task => !hasStarted(task));
   const started = tasks.filter(hasStarted);
-  const slots = [...groupBy(started, ({ slot }) => slot)].sort(([a], [b]) => b - a);
+  const slots = [...Map.groupBy(started, ({ slot }) => slot)].sort(([a], [b]) => b - a);
   for (const [, own] of slots) {
     removable.push(...own);
     if (own.some(task => isEnding(view, { ...task, desiredState: "remove" }))) break;

@@ -1,4 +1,3 @@
-import { groupBy } from "../../base/group-by.ts";
 import { DEFAULT_SWARM_SPEC } from "../../model/service/defaults.ts";
 import {
   containerHolder,
@@ -168,7 +167,7 @@ function withNeededContainers(view: StateView, { tasks, wanted }: Slot): readonl
  * kept or deleted as a whole.
  */
 function historiesOf(service: Service, tasks: readonly Task[]): readonly Slot[] {
-  const runs = groupBy(tasks, task => (isScheduled(service) ? task.jobIteration : 0));
+  const runs = Map.groupBy(tasks, task => (isScheduled(service) ? task.jobIteration : 0));
   return [...runs.values()].flatMap(run => {
     const slots = new Map<string, Slot>();
     groupBySlot(run, slotKindOf(service), slots);

@@ -1,4 +1,3 @@
-import { groupBy } from "../../base/group-by.ts";
 import { bondsOf } from "../../model/service/affinity.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { mayOverlap, reasonToStay } from "../../model/service/relocation.ts";
@@ -74,7 +73,7 @@ export async function planRebalance(
   const movers = services
     .filter(service => reasonToSkip(view, service) === null)
     .map(service => new Mover(view, cluster, service));
-  for (let hasMoved = true; hasMoved; ) {
+  for (let hasMoved = true; hasMoved;) {
     hasMoved = false;
     for (const mover of movers) hasMoved = (await mover.tryAll(pause)) || hasMoved;
   }
@@ -106,7 +105,7 @@ class Mover {
     this.#isNeededNear = bondsOf(view, service).some(
       ({ kind, isReverse, isSoft }) => kind === "near" && isReverse && !isSoft,
     );
-    const companions = groupBy(
+    const companions = Map.groupBy(
       view.companionsOf(service.spec.Name).flatMap(other => wantedTasks(view, other)),
       ({ mainTaskId }) => mainTaskId,
     );
@@ -127,7 +126,7 @@ class Mover {
     this.#survey = null;
     // On a node with 3 replicas, they get the ranks 3, 2 and 1. Sorting by rank thus alternates between the
     // fullest nodes.
-    const ranked = [...groupBy(this.#replicas, ({ nodeId }) => nodeId).values()]
+    const ranked = [...Map.groupBy(this.#replicas, ({ nodeId }) => nodeId).values()]
       .flatMap(onNode => onNode.map((replica, i) => ({ replica, rank: onNode.length - i })))
       .sort((a, b) => b.rank - a.rank);
     let hasMoved = false;
@@ -176,7 +175,7 @@ class Mover {
    */
   moves(): readonly TaskMove[] {
     const moved = this.#replicas.filter(({ task, nodeId }) => nodeId !== task.nodeId);
-    const arriving = groupBy(moved, ({ nodeId }) => nodeId);
+    const arriving = Map.groupBy(moved, ({ nodeId }) => nodeId);
     const leaving: Replica[] = [];
     for (const replica of moved) {
       const canceledArrival = arriving.get(replica.task.nodeId)?.pop();

@@ -1,4 +1,4 @@
-import { addTo } from "../../base/group-by.ts";
+import { addTo } from "../../base/lookups.ts";
 import { EDGE_NETWORK, EDGE_PORT_MIN } from "../../model/state/edge.ts";
 import {
   familyOf,

@@ -1,4 +1,3 @@
-import { groupBy } from "../../base/group-by.ts";
 import {
   addressesOf,
   backendsAmong,
@@ -251,7 +250,7 @@ function routesOf(
  */
 function backendsByService(endpoints: readonly EndpointAddress[]): ReadonlyMap<string, string[]> {
   const servers = new Map<string, string[]>();
-  for (const [serviceId, own] of groupBy(endpoints, place => place.serviceId)) {
+  for (const [serviceId, own] of Map.groupBy(endpoints, place => place.serviceId)) {
     const addrs = new Set(backendsAmong(own).map(({ addr }) => addr));
     if (serviceId !== "" && addrs.size > 0) servers.set(serviceId, [...addrs].sort());
   }

@@ -1,4 +1,4 @@
-import { addTo } from "../../base/group-by.ts";
+import { addTo } from "../../base/lookups.ts";
 
 /** Finds the rows of a table by their keys. A row can have several keys, and a key several rows. */
 export class RowIndex<Row> {

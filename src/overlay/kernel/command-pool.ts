@@ -1,4 +1,3 @@
-import { type Deferred, newDeferred } from "../../base/async.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { LineProgram, LinePrograms } from "../../base/commands.ts";
 import { SwarmError } from "../../base/errors.ts";
@@ -59,7 +58,7 @@ class PooledProgram {
   #marks = 0;
   /** The output between two marks without a failure. */
   #successOutput = "";
-  #waiting: Deferred<string> | null = null;
+  #waiting: PromiseWithResolvers<string> | null = null;
   /** Since when the program is idle; null while it works. */
   idleSinceMs: number | null;
   ended = false;
@@ -88,7 +87,7 @@ class PooledProgram {
   run(commands: string): Promise<string> {
     const mark = markOf(OPENING_MARKS + this.#requests);
     this.#requests += 1;
-    const errors = newDeferred<string>();
+    const errors = Promise.withResolvers<string>();
     this.#waiting = errors;
     if (this.ended) this.#onEnded();
     else this.#program.write(`${commands}\n${mark}\n`);

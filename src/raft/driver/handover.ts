@@ -1,4 +1,4 @@
-import { type Deferred, newDeferred, withSignal } from "../../base/async.ts";
+import { withSignal } from "../../base/async.ts";
 import { SwarmError } from "../../base/errors.ts";
 import { NO_ID, type ProgressStatus, type RaftId } from "../core/types.ts";
 import { notLeader } from "./errors.ts";
@@ -6,7 +6,7 @@ import type { DriverContext } from "./options.ts";
 
 interface Transfer {
   readonly to: RaftId;
-  readonly done: Deferred<void>;
+  readonly done: PromiseWithResolvers<void>;
 }
 
 /** Transfers leadership to another member (Raft dissertation 3.10). */
@@ -40,7 +40,7 @@ export class Handover {
       );
     }
     this.#inProgress?.done.reject(new SwarmError("canceled", "leadership goes to another manager"));
-    const done = newDeferred<void>();
+    const done = Promise.withResolvers<void>();
     done.promise.catch(() => undefined);
     this.#inProgress = { to: target, done };
     this.#context.wake();

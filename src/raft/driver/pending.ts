@@ -1,4 +1,3 @@
-import { type Deferred, newDeferred } from "../../base/async.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { SwarmError } from "../../base/errors.ts";
 import { unknownOutcome } from "./errors.ts";
@@ -29,7 +28,7 @@ export class PendingEntries {
   readonly #clock: Clock;
   readonly #pending = new Map<number, Pending>();
   #grace: Timer | null = null;
-  #drained: Deferred<void> | null = null;
+  #drained: PromiseWithResolvers<void> | null = null;
 
   constructor(deps: { readonly clock: Clock }) {
     this.#clock = deps.clock;
@@ -41,7 +40,7 @@ export class PendingEntries {
 
   /** Resolves with the caller's result when the entry is applied here. */
   wait(index: number, term: number): Promise<unknown> {
-    const deferred = newDeferred<unknown>();
+    const deferred = Promise.withResolvers<unknown>();
     // The caller may have given up already.
     deferred.promise.catch(() => undefined);
     this.track(index, term, deferred);
@@ -91,7 +90,7 @@ export class PendingEntries {
   /** Resolves when no entry is pending. */
   drained(): Promise<void> {
     if (this.#pending.size === 0) return Promise.resolve();
-    this.#drained ??= newDeferred();
+    this.#drained ??= Promise.withResolvers();
     return this.#drained.promise;
   }
 

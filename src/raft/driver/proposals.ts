@@ -1,4 +1,3 @@
-import { type Deferred, newDeferred } from "../../base/async.ts";
 import { SwarmError } from "../../base/errors.ts";
 import { AbortWatch } from "./abort-watch.ts";
 import { notLeader, refused, unknownOutcome } from "./errors.ts";
@@ -14,7 +13,7 @@ const MAX_BATCH_BYTES = 1 << 20;
 
 interface Proposal {
   readonly data: Uint8Array;
-  readonly deferred: Deferred<unknown>;
+  readonly deferred: PromiseWithResolvers<unknown>;
   readonly signal: AbortSignal;
   readonly onAbort: () => void;
   /** Whether the entry is in the core's log. From then on it may be committed even if its caller gives up. */
@@ -54,7 +53,7 @@ export class Proposals {
     }
     const proposal: Proposal = {
       data,
-      deferred: newDeferred(),
+      deferred: Promise.withResolvers(),
       signal,
       onAbort: () => this.#giveUp(proposal, signal.reason),
       handedOver: false,

@@ -1,4 +1,3 @@
-import { type Deferred, newDeferred } from "../../base/async.ts";
 import { SwarmError } from "../../base/errors.ts";
 import { isOnlyVoter } from "../core/only-voter.ts";
 import type { ReadState } from "../core/types.ts";
@@ -15,7 +14,7 @@ const READ_RETRY_MS = 500;
 const MAX_WAITING = 8192;
 
 interface Waiter {
-  readonly deferred: Deferred<void>;
+  readonly deferred: PromiseWithResolvers<void>;
   readonly deadlineMs: number;
 }
 
@@ -62,7 +61,7 @@ export class Reads {
         new SwarmError("resource_exhausted", "too many reads wait for a quorum; try again later"),
       );
     }
-    const deferred = newDeferred<void>();
+    const deferred = Promise.withResolvers<void>();
     const deadlineMs = this.#context.clock.monoMs() + READ_TIMEOUT_MS;
     this.#waiting.push({ deferred, deadlineMs });
     this.#count += 1;

@@ -100,7 +100,7 @@ export function liveTables(manifest: Buffer): readonly number[] | null {
 
 function* recordsOf(log: Buffer): Generator<Buffer> {
   let pieces: Buffer[] = [];
-  for (let at = 0; at + PIECE_HEAD_BYTES <= log.length; ) {
+  for (let at = 0; at + PIECE_HEAD_BYTES <= log.length;) {
     const left = BLOCK_BYTES - (at % BLOCK_BYTES);
     // The end of a block is padding if it is too short for the head of a piece.
     if (left < PIECE_HEAD_BYTES) {

@@ -67,7 +67,7 @@ export function encodeBlocks(
 ): readonly EncodedBlock[] {
   const blocks: EncodedBlock[] = [];
   let chain = previousChain;
-  for (let at = 0; at < entries.length; ) {
+  for (let at = 0; at < entries.length;) {
     let bytes = 0;
     let end = at;
     // Advance `end` past the entries that fit into one block, which takes at least one.

@@ -1,5 +1,5 @@
 import { type ClientWritableStream, Metadata, status } from "@grpc/grpc-js";
-import { type Deferred, newDeferred, withSignal } from "../../base/async.ts";
+import { withSignal } from "../../base/async.ts";
 import { type Clock, sleep, type Timer } from "../../base/clock.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
 import { firstOf } from "../../base/first-of.ts";
@@ -101,7 +101,7 @@ async function sendRest(
   deps: { readonly client: RaftClient; readonly clock: Clock; readonly signal: AbortSignal },
 ): Promise<void> {
   const fromBytes = part.bytes > 0 && (await beginsWith(job.chunks, part)) ? part.bytes : 0;
-  const reply = newDeferred<void>();
+  const reply = Promise.withResolvers<void>();
   // The call may fail before anything awaits the reply, which must not count as an unhandled rejection.
   reply.promise.catch(() => undefined);
   const call = deps.client.installSnapshot(error => {
@@ -137,12 +137,16 @@ async function beginsWith(chunks: AsyncIterable<Uint8Array>, part: SnapshotPart)
 
 class Transfer {
   readonly #call: ClientWritableStream<SnapshotChunk>;
-  readonly #reply: Deferred<void>;
+  readonly #reply: PromiseWithResolvers<void>;
   readonly #clock: Clock;
   #watchdog: Timer | null = null;
-  #drained: Deferred<void> | null = null;
+  #drained: PromiseWithResolvers<void> | null = null;
 
-  constructor(call: ClientWritableStream<SnapshotChunk>, reply: Deferred<void>, clock: Clock) {
+  constructor(
+    call: ClientWritableStream<SnapshotChunk>,
+    reply: PromiseWithResolvers<void>,
+    clock: Clock,
+  ) {
     this.#call = call;
     this.#reply = reply;
     this.#clock = clock;
@@ -185,7 +189,7 @@ class Transfer {
       this.#reply.reject(new Error(`the receiver took nothing for ${SNAPSHOT_IDLE_MS} ms`));
     });
     if (this.#call.write(chunk)) return;
-    this.#drained = newDeferred();
+    this.#drained = Promise.withResolvers();
     await firstOf([this.#drained.promise, this.#reply.promise]);
   }
 }

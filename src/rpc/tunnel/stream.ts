@@ -29,7 +29,7 @@ function pipeOneWay(from: Duplex, to: Duplex, onLost: () => void): void {
  */
 export async function readExactly(stream: Duplex, size: number): Promise<Buffer | null> {
   const parts: Buffer[] = [];
-  for (let left = size; left > 0; ) {
+  for (let left = size; left > 0;) {
     // Read whatever is buffered. Otherwise `readable` would fire again at once, and starve the I/O.
     const part = stream.read(Math.min(left, stream.readableLength || left)) as Buffer | null;
     if (part !== null) {

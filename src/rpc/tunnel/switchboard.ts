@@ -1,5 +1,5 @@
 import type { Duplex } from "node:stream";
-import { type Deferred, newDeferred, withSignal } from "../../base/async.ts";
+import { withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { SwarmError } from "../../base/errors.ts";
 import type { IdSource } from "../../base/ids.ts";
@@ -14,7 +14,7 @@ export const WELCOME = Buffer.from("+");
 
 interface Waiting {
   readonly nodeId: string;
-  readonly stream: Deferred<Duplex>;
+  readonly stream: PromiseWithResolvers<Duplex>;
 }
 
 export interface SwitchboardDeps {
@@ -53,7 +53,7 @@ export class Switchboard {
     }
     const { ids, clock, self: manager, ask } = this.#deps;
     const ticket = ids.newId();
-    const stream = newDeferred<Duplex>();
+    const stream = Promise.withResolvers<Duplex>();
     this.#waiting.set(ticket, { nodeId, stream });
     const timer = clock.setTimer("tunnel", CONNECT_TIMEOUT_MS, () => {
       stream.reject(new SwarmError("deadline_exceeded", "the node did not connect in time"));

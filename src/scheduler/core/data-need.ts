@@ -1,5 +1,4 @@
-import { addTo, groupBy } from "../../base/group-by.ts";
-import { isIn, remembered } from "../../base/lookups.ts";
+import { addTo, isIn, remembered } from "../../base/lookups.ts";
 import { compareText } from "../../base/text.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
@@ -139,7 +138,7 @@ export class DataNeeds {
         .map(([name]) => name);
     };
     if (projectOf(service) === "" || sharedBy(service).length === 0) return [];
-    this.#projects ??= groupBy(view.table("services").unordered(), projectOf);
+    this.#projects ??= Map.groupBy(view.table("services").unordered(), projectOf);
     const names = new Set(this.#projects.get(projectOf(service))?.flatMap(sharedBy));
     return [...this.#homesOf([...names], name => homesOf(view, name))]
       .sort(([a, here], [b, there]) => there.length - here.length || compareText(a, b))
@@ -164,7 +163,7 @@ export class DataNeeds {
     kept: readonly string[],
     ties: readonly SlotVolume[],
   ): Pick<DataNeed, "homes" | "group"> {
-    const recorded = groupBy(ties, tie => tie.name);
+    const recorded = Map.groupBy(ties, tie => tie.name);
     const homes = this.#homesOf(kept, name => recorded.get(name) ?? []);
     if (homes.size > 0 || kept.length === 0) return { homes, group: null };
     // A new volume goes where the other volumes of its users are.

@@ -1,6 +1,6 @@
 import { getSystemErrorName, promisify } from "node:util";
 import { SwarmError } from "../../base/errors.ts";
-import { addTo } from "../../base/group-by.ts";
+import { addTo } from "../../base/lookups.ts";
 import { familyOf, ipText } from "../../model/text/ip.ts";
 
 /**

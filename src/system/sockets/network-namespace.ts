@@ -7,7 +7,6 @@ import { constants } from "node:os";
 import { setImmediate } from "node:timers/promises";
 import { getSystemErrorMap } from "node:util";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
-import { groupBy } from "../../base/group-by.ts";
 
 /**
  * Sockets in the network namespaces of containers and overlay networks. The kernel creates a socket in the
@@ -160,7 +159,7 @@ export async function sendPackets(
 ): Promise<void> {
   const library = await cLibrary();
   // The first four bits of a packet are its IP version.
-  for (const [isV6, some] of groupBy(packets, ([first = 0]) => first >> 4 === 6)) {
+  for (const [isV6, some] of Map.groupBy(packets, ([first = 0]) => first >> 4 === 6)) {
     const fd = newSocket(library, namespace, isV6 ? AF_INET6 : AF_INET, SOCK_RAW, IPPROTO_RAW);
     const to = socketAddress(isV6 ? AF_INET6 : AF_INET);
     for (const packet of some) {

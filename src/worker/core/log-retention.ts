@@ -1,4 +1,3 @@
-import { groupBy } from "../../base/group-by.ts";
 import { MB, MS_PER_DAY, MS_PER_HOUR } from "../../base/units.ts";
 import { KEPT_LOGS_MAX, type KeptLog } from "../../model/node/kept-logs.ts";
 
@@ -50,7 +49,7 @@ export function surplusOf(
     .filter(({ keptAtMs }) => nowMs - keptAtMs < KEEP_MS)
     .sort((a, b) => Number(a.isFirstFailure) - Number(b.isFirstFailure) || a.untilMs - b.untilMs);
   const ordinary = current.filter(({ isFirstFailure }) => !isFirstFailure);
-  const replicas = groupBy(ordinary, ({ service, slot }) => `${service}.${slot}`);
+  const replicas = Map.groupBy(ordinary, ({ service, slot }) => `${service}.${slot}`);
   const kept = new Set(current);
   for (const ofReplica of replicas.values())
     for (const log of ofReplica.slice(0, -LOGS_PER_REPLICA)) kept.delete(log);
@@ -59,7 +58,7 @@ export function surplusOf(
   const weightOf = (group: readonly StoredLog[]): number =>
     group.reduce((sum, { bytes }) => sum + Math.max(bytes, limitBytes / KEPT_LOGS_MAX), 0);
   while (weightOf([...kept]) > limitBytes) {
-    const services = [...groupBy([...kept], ({ service }) => service).values()];
+    const services = [...Map.groupBy([...kept], ({ service }) => service).values()];
     const [oldest] = services.reduce((a, b) => (weightOf(a) >= weightOf(b) ? a : b));
     if (oldest !== undefined) kept.delete(oldest);
   }

@@ -1,7 +1,6 @@
 import { setMaxListeners } from "node:events";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
-import { groupBy } from "../../base/group-by.ts";
 import { BIG_NS_PER_MS } from "../../base/units.ts";
 import type { LogMessage, LogSubscription } from "../../model/node/assignment.ts";
 import type { LogRecord } from "../core/log-frames.ts";
@@ -52,7 +51,7 @@ export async function* readTaskLogs(
   const problems: string[] = [];
   const asked = subscription.taskIds.filter(taskId => deps.sourceOf(taskId) !== "none");
   // Read each container once, even if several tasks have used it, so that no line is repeated.
-  const readings = groupBy(asked, taskId => {
+  const readings = Map.groupBy(asked, taskId => {
     const source = deps.sourceOf(taskId);
     return typeof source === "object" ? source.containerId : taskId;
   });

@@ -1,4 +1,4 @@
-import { type Deferred, newDeferred, withSignal } from "../../base/async.ts";
+import { withSignal } from "../../base/async.ts";
 import { Backoff, type BackoffOptions, backoffMs } from "../../base/backoff.ts";
 import { sleep } from "../../base/clock.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
@@ -85,8 +85,8 @@ export class SessionClient {
   #first = 0;
   #session: ManagerSession | null = null;
   /** Set while this node is leaving. No session opens until `stay`. */
-  #leaving: Deferred<void> | null = null;
-  readonly #opened = newDeferred<void>();
+  #leaving: PromiseWithResolvers<void> | null = null;
+  readonly #opened = Promise.withResolvers<void>();
   /** The error message while another host is connected as this node. Otherwise null. */
   problem: string | null = null;
 
@@ -115,7 +115,7 @@ export class SessionClient {
    * session until `stay`, so that the node gets no new tasks.
    */
   async sayLeaving(): Promise<void> {
-    this.#leaving ??= newDeferred();
+    this.#leaving ??= Promise.withResolvers();
     if (this.#connectedTo !== null) await this.#session?.sayLeaving();
     this.#session?.end();
   }

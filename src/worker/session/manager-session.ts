@@ -1,5 +1,4 @@
 import type { ClientDuplexStream } from "@grpc/grpc-js";
-import { newDeferred } from "../../base/async.ts";
 import { type Clock, sleep, type Timer } from "../../base/clock.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import { firstOf } from "../../base/first-of.ts";
@@ -78,8 +77,8 @@ export class ManagerSession {
   readonly #statuses: StatusSender;
   readonly #assignments: AssignmentIntake;
   readonly #clocks: ClockCheck;
-  readonly #ended = newDeferred<void>();
-  #answered = newDeferred<void>();
+  readonly #ended = Promise.withResolvers<void>();
+  #answered = Promise.withResolvers<void>();
   #stream: Stream | null = null;
   #silenceMs: number;
   #silence: Timer | null = null;
@@ -162,7 +161,7 @@ export class ManagerSession {
 
   /** Sends a heartbeat, and waits a moment for the manager's reply. */
   async #beatAndWait({ restarts }: { readonly restarts: boolean }): Promise<void> {
-    this.#answered = newDeferred();
+    this.#answered = Promise.withResolvers();
     this.#sayHeartbeat(restarts);
     const waited = sleep(this.#deps.clock, ANSWER_WAIT_MS);
     await firstOf([this.#answered.promise, waited]);

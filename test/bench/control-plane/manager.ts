@@ -8,7 +8,6 @@ import { dirname } from "node:path";
 import { setMaxListeners } from "node:events";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
-import { newDeferred } from "../../../src/base/async.ts";
 import { errorMessage } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { foundingRows } from "../../../src/daemon/membership/founding.ts";
@@ -168,7 +167,7 @@ async function found(running: Manager, root: RootCa, managers: readonly Identity
 
 /** Calls `done` with each commit until it returns true. */
 async function until(running: Manager, done: (commit: Commit) => boolean): Promise<void> {
-  const reached = newDeferred<void>();
+  const reached = Promise.withResolvers<void>();
   const stop = running.store.onCommit(commit => {
     if (done(commit)) reached.resolve();
   });

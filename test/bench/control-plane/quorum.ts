@@ -40,7 +40,7 @@ export async function buildPrograms(): Promise<Programs> {
     outdir: BUILT,
     bundle: true,
     platform: "node",
-    target: "node20",
+    target: "node26",
     format: "esm",
     packages: "external",
     minifySyntax: true,

@@ -31,7 +31,7 @@ export async function buildChildren(): Promise<{
     outdir: BUILT,
     bundle: true,
     platform: "node",
-    target: "node20",
+    target: "node26",
     format: "esm",
     packages: "external",
     minifySyntax: true,

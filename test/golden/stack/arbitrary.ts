@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /**
  * Generates compose files as people write them: short and long forms, scalars that YAML reads in

@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { printFile } from "../../../cli/compose-file/core/print.ts";
 import { loadStackFiles } from "../../../cli/compose-file/files.ts";
 import { writeYaml } from "../../../cli/compose-file/yaml-write.ts";
@@ -70,7 +70,7 @@ export async function compareWithDocker(options: fc.Parameters<[string]>): Promi
   const file = join(dir, "stack.yml");
   try {
     await assertProperty(
-      fc.asyncProperty(composeText, async text => {
+      fc.property(composeText, async text => {
         writeFileSync(file, text);
         const [docker, swarmd] = [byDocker(file), await bySwarmd(file)];
         if ("refused" in docker && "refused" in swarmd) return;

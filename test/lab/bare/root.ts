@@ -24,7 +24,7 @@ const INSTALLED = [
   ...["ca-certificates", "netbase", "apt-utils", "fish", "tcsh"],
 ];
 const INSTALLABLE =
-  "docker.io conntrack iptables nftables libstdc++6 wireguard-tools haproxy rsync restic apparmor" +
+  "docker.io conntrack iptables nftables libatomic1 libstdc++6 wireguard-tools haproxy rsync restic apparmor" +
   " btrfs-progs unattended-upgrades";
 const TIMEOUT_MS = 1_800_000;
 

@@ -5,7 +5,6 @@ import { loadCommands } from "../../../cli/commands/load.ts";
 import type { CliContext } from "../../../cli/context.ts";
 import { faultText } from "../../../cli/errors.ts";
 import { newProgram } from "../../../cli/program.ts";
-import { newDeferred } from "../../../src/base/async.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
 import type { Command, Facts } from "../../chaos/project/core/history.ts";
 import type { Action, Step } from "../../chaos/project/core/plan.ts";
@@ -94,7 +93,7 @@ export class User {
     const [process, interrupt, exit] = [
       scene.newProcess(),
       new AbortController(),
-      newDeferred<number | null>(),
+      Promise.withResolvers<number | null>(),
     ];
     const client = scene.client(process);
     let output = "";

@@ -1,4 +1,4 @@
-import { createHmac, createPublicKey, type JsonWebKey, type KeyObject, verify } from "node:crypto";
+import { createHmac, createPublicKey, type KeyObject, verify, type webcrypto } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import { type Asn1, decodeDer, encodePem, oidText, sequenceItems } from "../../../src/pki/asn1.ts";
 import { publicKeyOfCsr } from "../../../src/pki/csr.ts";
@@ -58,7 +58,7 @@ export function checkPost(url: string, headers: IncomingHttpHeaders, { head }: J
   demand(head["alg"] === "ES256", "the algorithm does not fit the key", "badSignatureAlgorithm");
 }
 
-export function checkSignature({ signed, signature }: Jws, jwk: JsonWebKey): void {
+export function checkSignature({ signed, signature }: Jws, jwk: webcrypto.JsonWebKey): void {
   const key = createPublicKey({ key: jwk, format: "jwk" });
   const signer = { key, dsaEncoding: "ieee-p1363" } as const;
   demand(verify("sha256", Buffer.from(signed), signer, signature), "wrong signature");
@@ -115,7 +115,7 @@ export function readCsr(base64url: unknown): Csr {
   };
 }
 
-export function checkCsr(csr: Csr, name: string, account: JsonWebKey): void {
+export function checkCsr(csr: Csr, name: string, account: webcrypto.JsonWebKey): void {
   const { key, commonName, alternativeNames } = csr;
   demand(key.export({ format: "jwk" }).x !== account.x, "the key is the account's", "badCSR");
   demand(commonName.length <= 64, "the common name is longer than 64 bytes", "badCSR");

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { appendFileSync } from "node:fs";
 import { createServer } from "node:http";
-import { createServer as createHttp2Server } from "node:http2";
+import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
 import { hostname } from "node:os";
 
 /**
@@ -42,7 +42,7 @@ web.on("upgrade", (request, socket) => {
 });
 
 const grpc = createHttp2Server();
-grpc.on("stream", stream => {
+grpc.on("stream", (stream: ServerHttp2Stream) => {
   stream.on("error", () => stream.destroy());
   stream.respond({ ":status": 200, "content-type": "application/grpc" });
   stream.write(GREETING);

@@ -1,4 +1,4 @@
-import type { JsonWebKey, KeyObject } from "node:crypto";
+import type { KeyObject, webcrypto } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type IncomingHttpHeaders, type RequestListener } from "node:http";
 import { createServer as createSecureServer } from "node:https";
@@ -73,7 +73,7 @@ export class StrictAuthority {
   readonly ca: TestCa;
   #url = "";
   readonly #nonces = new Set<string>();
-  readonly #accounts = new Map<string, JsonWebKey>();
+  readonly #accounts = new Map<string, webcrypto.JsonWebKey>();
   readonly #orders: Order[] = [];
 
   private constructor(ca: TestCa) {
@@ -155,7 +155,7 @@ export class StrictAuthority {
   }
 
   #register(jws: Jws): Answer {
-    const jwk = jws.head["jwk"] as JsonWebKey | undefined;
+    const jwk = jws.head["jwk"] as webcrypto.JsonWebKey | undefined;
     demand(jwk, "a new account needs its key in the JWS");
     checkSignature(jws, jwk);
     const Location = `${this.#url}/accounts/${jwk.x}`;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { AddressPool } from "../../../src/allocator/core/address-pool.ts";
 import { newAllocators } from "../../../src/allocator/core/allocator.ts";
@@ -387,7 +387,7 @@ t.test("an ended task does not take back the address that its slot has left", as
 
 t.test("no address has two owners, and none is lost", async () => {
   const step = fc.record({ kind: fc.nat(10), pick: fc.nat(30) });
-  assertProperty(
+  await assertProperty(
     fc.property(fc.array(step, { maxLength: 60 }), steps => {
       const subnets = [
         { subnet: "10.3.0.0/27", gateway: "10.3.0.1" },

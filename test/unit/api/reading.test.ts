@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { parseJson } from "../../../src/api/http/json-body.ts";
 import { checkJsonBounds, MAX_JSON_VALUES } from "../../../src/api/http/json-bounds.ts";
@@ -93,7 +93,7 @@ t.test("a document with too many values is refused before it is parsed", async t
 t.test("the scanner refuses the same texts as JSON.parse", async t => {
   const piece = fc.constantFrom(..."{}[]:,\"\\/-+.eE0129 \n\ttrufalsn'x\u0001u");
   const text = fc.array(piece, { maxLength: 12 }).map(parts => parts.join(""));
-  assertProperty(
+  await assertProperty(
     fc.property(text, fc.jsonValue(), (noise, value) => {
       const valid = JSON.stringify(value);
       if (goSyntaxProblem(valid) !== null) return false;

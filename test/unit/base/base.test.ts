@@ -1,5 +1,5 @@
 import t from "tap";
-import { BoundedQueue, newDeferred, TaskGroup, withSignal } from "../../../src/base/async.ts";
+import { BoundedQueue, TaskGroup, withSignal } from "../../../src/base/async.ts";
 import { Backoff } from "../../../src/base/backoff.ts";
 import { sleep } from "../../../src/base/clock.ts";
 import { timeoutSignal, withDeadline } from "../../../src/base/deadline.ts";
@@ -58,7 +58,7 @@ t.test("TaskGroup", async t => {
     async t => {
       const parent = new AbortController();
       const group = new TaskGroup(parent.signal);
-      const started = newDeferred<void>();
+      const started = Promise.withResolvers<void>();
       group.start("waits", async signal => {
         started.resolve();
         await withSignal(new Promise<void>(() => undefined), signal);
@@ -111,7 +111,7 @@ t.test("deadline", async t => {
     t.match(limit.reason, { message: "the start did not finish within 2 s" });
   });
   await t.test("starts again when the work makes progress", async t => {
-    const done = newDeferred<string>();
+    const done = Promise.withResolvers<string>();
     const slow = withDeadline(clock, "the pull", 100, none, (_signal, extend) => {
       clock.advance(99);
       extend();

@@ -1,12 +1,12 @@
 import { getEventListeners } from "node:events";
 import t from "tap";
-import { newDeferred, TaskGroup } from "../../../src/base/async.ts";
+import { TaskGroup } from "../../../src/base/async.ts";
 import { firstOf } from "../../../src/base/first-of.ts";
 import { LinkedController, withLinked } from "../../../src/base/linked-controller.ts";
 import { liveBytes } from "../../support/memory.ts";
 
 t.test("firstOf settles like the first promise", async t => {
-  const [slow, fast] = [newDeferred<string>(), newDeferred<number>()];
+  const [slow, fast] = [Promise.withResolvers<string>(), Promise.withResolvers<number>()];
   const races = [firstOf([slow.promise, fast.promise]), firstOf([fast.promise, fast.promise])];
   fast.resolve(1);
   t.same(await Promise.all(races), [1, 1]);
@@ -18,7 +18,7 @@ t.test("firstOf settles like the first promise", async t => {
 });
 
 t.test("the loser of firstOf does not keep the result", async t => {
-  const never = newDeferred<never>();
+  const never = Promise.withResolvers<never>();
   const result = new WeakRef(await firstOf([never.promise, Promise.resolve({})]));
   await liveBytes();
   t.equal(result.deref(), undefined);

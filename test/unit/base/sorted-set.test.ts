@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { newSortedTexts } from "../../../src/base/sorted-set.ts";
 import { assertProperty } from "../../support/properties.ts";
@@ -15,7 +15,7 @@ t.test("ids are in order after any additions and removals", async t => {
     step: fc.constantFrom(1, 7, -1, -5),
     remove: fc.boolean(),
   });
-  assertProperty(
+  await assertProperty(
     fc.property(fc.array(runArb, { maxLength: 12 }), fc.nat({ max: 4_000 }), (runs, from) => {
       const ids = newSortedTexts();
       const model = new Set<string>();

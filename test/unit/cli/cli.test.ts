@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { resolve } from "node:path";
 import { Readable, Writable } from "node:stream";
 import { text } from "node:stream/consumers";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { againIfOutdated } from "../../../cli/changes.ts";
 import { ApiError, filtersQuery } from "../../../cli/client.ts";
@@ -222,7 +222,7 @@ t.test("tables and words", async t => {
   t.equal(humanDuration(500), "Less than a second");
   t.equal(humanDuration(61_000), "About a minute");
   t.equal(humanDuration(3 * 86_400_000), "3 days");
-  assertProperty(
+  await assertProperty(
     fc.property(fc.nat(10 ** 12), ms => {
       t.notMatch(humanDuration(ms), /NaN|undefined|-/);
     }),

@@ -1,4 +1,5 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { lstatSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,6 +8,7 @@ import { pack } from "tar-fs";
 import { addContainerCommands } from "../../../cli/commands/container.ts";
 import { addServiceReadCommands } from "../../../cli/commands/service-read.ts";
 import { faultText } from "../../../cli/errors.ts";
+import { tarEntries } from "../../../src/images/tar-entries.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 import { exactly } from "../../support/exactly.ts";
 import { FakeEngine } from "../../support/fake-engine.ts";
@@ -52,6 +54,30 @@ t.test("cp keeps hard links in a folder that gets another name", async t => {
   t.equal(error, null);
   t.equal(readFileSync(join(target, "b"), "utf8"), "text");
 });
+
+const ROOT_LINK = ["/bin", "/lib", "/sbin"].find(path => lstatSync(path).isSymbolicLink()) ?? "";
+
+t.test(
+  "cp sends a path that is directly below the root directory",
+  { skip: ROOT_LINK === "" && "/ has no link" },
+  async t => {
+    const socket = join(mkdtempSync(join(tmpdir(), "swarmd-copy-")), "s");
+    const stat = Buffer.from(JSON.stringify({ name: "to", mode: 2 ** 31 })).toString("base64");
+    const names: string[] = [];
+    const server = createServer(async (request, response) => {
+      for await (const { header } of tarEntries(request)) names.push(header.name);
+      response.writeHead(200, { "X-Docker-Container-Path-Stat": stat }).end();
+    });
+    await once(server.listen(socket), "listening");
+    t.teardown(() => server.close());
+    const { error } = await runProgram(
+      socket,
+      ["cp", ROOT_LINK, "web.1:/to"],
+      addContainerCommands,
+    );
+    t.strictSame([error, names], [null, [ROOT_LINK.slice(1)]]);
+  },
+);
 
 t.test("cp reports a broken connection", async t => {
   const error = Object.assign(new Error("aborted"), { code: "ECONNRESET" });

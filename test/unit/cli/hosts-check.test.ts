@@ -4,7 +4,6 @@ import { checkNetwork, untilActive } from "../../../cli/hosts/check.ts";
 import { warnIfUnencrypted } from "../../../cli/hosts/encryption.ts";
 import { untilJoined } from "../../../cli/hosts/joining.ts";
 import { reminding } from "../../../cli/remind.ts";
-import { newDeferred } from "../../../src/base/async.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 import { eventually } from "../../support/eventually.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -69,7 +68,7 @@ t.test("a manager that goes on joining after its request is waited for", async t
 });
 
 t.test("a long step is named again and again, until it ends", async t => {
-  const [clock, work] = [new VirtualClock(), newDeferred<string>()];
+  const [clock, work] = [new VirtualClock(), Promise.withResolvers<string>()];
   let reminders = 0;
   const result = reminding(work.promise, () => reminders++, clock);
   for (const count of [1, 2]) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { candidates, joiningAddress, untriedAddress } from "../../../cli/hosts/core/addresses.ts";
 import {
@@ -262,7 +262,7 @@ t.test("any hosts become one cluster with an odd number of managers", async () =
     listsMembers: fc.boolean(),
     wish: fc.constantFrom(null, 1, 3, 5, 7),
   });
-  assertProperty(
+  await assertProperty(
     fc.property(sizes, ({ managers, workers, added, listsMembers, wish }) => {
       const present = managers === 0 ? 0 : managers + workers;
       const members = Array.from({ length: present }, (_, i) => member(i + 1, i < managers));

@@ -10,7 +10,6 @@ import { hostOf, routeTo } from "../../../cli/hosts/routes.ts";
 import { parseSshHost, sshUrl } from "../../../cli/ssh/address.ts";
 import { SshConnection } from "../../../cli/ssh/connection.ts";
 import type { ApiNode } from "../../../cli/types.ts";
-import { groupBy } from "../../../src/base/group-by.ts";
 import { eventually } from "../../support/eventually.ts";
 import { ask, FakeEngine } from "../../support/fake-engine.ts";
 import { WITHOUT_SSH as skip, withFakeSsh } from "../../support/fake-ssh.ts";
@@ -174,7 +173,7 @@ t.test("no connection gets more sessions than sshd allows", { skip }, async t =>
   const names = await Promise.all(clients.map(async one => String(await once(one, "data"))));
   for (const one of clients) one.destroy();
   t.same(
-    [...groupBy(names, String).values()].map(({ length }) => length),
+    [...Map.groupBy(names, String).values()].map(({ length }) => length),
     [8, 3],
   );
 });

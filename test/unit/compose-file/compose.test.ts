@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t, { type Test } from "tap";
 import { addStackFileCommands } from "../../../cli/commands/stack-deploy.ts";
 import type { Dict } from "../../../cli/compose-file/core/dict.ts";
@@ -632,7 +632,7 @@ t.test("a printed file can be read again", async t => {
     secrets: {},
     configs: {},
   };
-  assertProperty(
+  await assertProperty(
     fc.property(value, one => {
       const text = writeYaml(printFile({ ...file, extras: { "x-a": one } }));
       t.same(readYaml(text).dict["x-a"], one);
@@ -642,7 +642,7 @@ t.test("a printed file can be read again", async t => {
 });
 
 t.test("durations, sizes and processors", async t => {
-  assertProperty(
+  await assertProperty(
     fc.property(fc.integer({ min: -1e15, max: 1e15 }), ns => {
       t.equal(parseDuration(formatDuration(ns)), ns);
     }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { readDotenv } from "../../../cli/compose-file/core/project/dotenv.ts";
 import { isSwarmError } from "../../../src/base/errors.ts";
@@ -47,7 +47,7 @@ const ASSIGNMENT = fc.record({
 
 t.test("each way to write and save a value gives that value, and the last one wins", async () => {
   const saved = [fc.constantFrom("\n", "\r\n", "\r"), fc.constantFrom("", "\ufeff")] as const;
-  assertProperty(
+  await assertProperty(
     fc.property(fc.array(ASSIGNMENT), ...saved, (all, lineEnd, mark) => {
       const lines = all.map(one => one.before + one.name + one.sign + one.written.text + one.after);
       const found = read(mark + lines.join("\n").replaceAll("\n", lineEnd));
@@ -58,7 +58,7 @@ t.test("each way to write and save a value gives that value, and the last one wi
 });
 
 t.test("a variable gives its value unchanged, and the caller's wins", async () => {
-  assertProperty(
+  await assertProperty(
     fc.property(AWKWARD, AWKWARD, (own, caller) => {
       const text = `A=${doubleQuoted(own)}\nB=$A`;
       return read(text).get("B") === own && read(text, { A: caller }).get("B") === caller;
@@ -67,7 +67,7 @@ t.test("a variable gives its value unchanged, and the caller's wins", async () =
 });
 
 t.test("any text is read, or refused with its line", async () => {
-  assertProperty(
+  await assertProperty(
     fc.property(AWKWARD, text => {
       try {
         return [...read(text).keys()].every(name => /^[^\s=]+$/.test(name));

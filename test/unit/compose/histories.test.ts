@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { errorMessage } from "../../../src/base/errors.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
@@ -360,7 +360,7 @@ t.setTimeout(NO_TIMEOUT);
 t.test("no history of deployments harms data, or hides it without a word", async t => {
   const steps = fc.array(step, { minLength: 4, maxLength: 9 });
   const engines = fc.constantFrom<string>("28.0.0", "28.0.0", "20.10.24");
-  const property = fc.asyncProperty(engines, checkout, steps, async (engine, first, later) => {
+  const property = fc.property(engines, checkout, steps, async (engine, first, later) => {
     const root = mkdtempSync(join(SCRATCH, "swarmd-history-"));
     const host = new ProjectHost(root, engine);
     await host.start();

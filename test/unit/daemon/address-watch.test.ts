@@ -3,7 +3,6 @@ import { setImmediate } from "node:timers/promises";
 import t from "tap";
 import { OwnApiCredentials } from "../../../src/api/access/credentials.ts";
 import { AuditLog } from "../../../src/api/audit/audit-log.ts";
-import { type Deferred, newDeferred } from "../../../src/base/async.ts";
 import type { Clock } from "../../../src/base/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type DaemonConfig, SETTINGS } from "../../../src/daemon/config.ts";
@@ -102,7 +101,7 @@ t.test("a running manager follows the interface of its setting to another addres
 
 /** A watch on a host whose address has changed. Each read of the interfaces waits for the test. */
 function slowHost() {
-  const reads: Deferred<Interfaces>[] = [];
+  const reads: PromiseWithResolvers<Interfaces>[] = [];
   const host = { isMember: true, moves: 0 };
   const state = { advertiseAddr: "10.0.0.1:2377" } as NodeState;
   const watch = new AddressWatch({
@@ -110,7 +109,7 @@ function slowHost() {
     logger: silentLogger,
     state: () => (host.isMember ? state : null),
     interfaces: () => {
-      const read = newDeferred<Interfaces>();
+      const read = Promise.withResolvers<Interfaces>();
       reads.push(read);
       return read.promise;
     },
@@ -120,9 +119,9 @@ function slowHost() {
     },
   });
   watch.start();
-  const nextRead = async (): Promise<Deferred<Interfaces>> => {
+  const nextRead = async (): Promise<PromiseWithResolvers<Interfaces>> => {
     await eventually(() => reads.length > 0, { what: "a read of the interfaces" });
-    return reads.shift() as Deferred<Interfaces>;
+    return reads.shift() as PromiseWithResolvers<Interfaces>;
   };
   return { host, watch, nextRead };
 }

@@ -1,5 +1,4 @@
 import t from "tap";
-import { newDeferred } from "../../../src/base/async.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { GIB } from "../../../src/base/units.ts";
 import { DiskSurvey } from "../../../src/daemon/node/disk-survey.ts";
@@ -36,7 +35,11 @@ t.test("the problem of a full disk names what holds the space, and how to free i
       volume("small", 0.5),
     ],
   });
-  const [clock, done, store] = [new VirtualClock(), newDeferred<void>(), new MemoryStore()];
+  const [clock, done, store] = [
+    new VirtualClock(),
+    Promise.withResolvers<void>(),
+    new MemoryStore(),
+  ];
   const engine = new DockerEngine({ socketPath: fake.socketPath }, { clock });
   const survey = new DiskSurvey({ engine, clock, logger: silentLogger, onChange: done.resolve });
   const disk = { totalBytes: 100 * GIB, freeBytes: 10 * GIB, totalInodes: 0, freeInodes: 0 };

@@ -5,7 +5,6 @@ import t, { type Test } from "tap";
 import { OwnApiCredentials } from "../../../src/api/access/credentials.ts";
 import { AuditLog } from "../../../src/api/audit/audit-log.ts";
 import type { InitRequest } from "../../../src/api/ports.ts";
-import { newDeferred } from "../../../src/base/async.ts";
 import type { Clock } from "../../../src/base/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { nodeRemoval } from "../../../src/control/ops/nodes/nodes.ts";
@@ -214,7 +213,7 @@ t.test("a locked manager stays locked if it cannot start", async t => {
   t.equal(node.state().localNodeState, "locked", "an interrupted leave changes nothing");
   interfaces["eth9"] = [{ address: "127.0.0.1", internal: false }];
 
-  const answer = newDeferred<typeof interfaces>();
+  const answer = Promise.withResolvers<typeof interfaces>();
   const stopping = await host.open({ advertiseAddr: "eth9", interfaces: () => answer.promise });
   const unlocking = stopping.unlock(key, never);
   await stopping.close();
@@ -256,7 +255,7 @@ t.test("a removed node ends its containers before it leaves", async t => {
   const { first, second, engine } = await twoNodes(t, "worker");
   const Labels = { [TASK_LABEL]: "t1", [TASK_NAME_LABEL]: "web.1" };
   engine.json("GET /containers/json", [{ Id: "c1", Names: ["/web.1"], Labels, State: "running" }]);
-  const [asked, ends] = [newDeferred<void>(), newDeferred<void>()];
+  const [asked, ends] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   engine.on("POST /containers/c1/stop", async (_request, response) => {
     asked.resolve();
     await ends.promise;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { errorMessage, SwarmError } from "../../../src/base/errors.ts";
 import { RngIdSource } from "../../../src/base/ids.ts";
@@ -918,7 +918,7 @@ t.test("liveness: nodes get extra time if this process was suspended", async t =
 });
 
 t.test("chunks keep the order and the size limit", async t => {
-  assertProperty(
+  await assertProperty(
     fc.property(
       fc.array(fc.string({ maxLength: 30 })),
       fc.integer({ min: 1, max: 60 }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import type { Clock } from "../../../src/base/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
@@ -177,7 +177,7 @@ t.test("several changes of an item are sent once, with the last state", async t 
     id: fc.constantFrom("a", "b", "c"),
     act: fc.constantFrom("up", "down", "gone"),
   });
-  assertProperty(
+  await assertProperty(
     fc.property(fc.array(step, { maxLength: 20 }), steps => {
       const updates = new PendingNodeUpdates();
       const last = new Map<string, OverlayChange>();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { nodeDto } from "../../../src/api/dto/node.ts";
 import { taskDto } from "../../../src/api/dto/task.ts";
@@ -80,7 +80,7 @@ function isReadable(json: string): boolean {
 }
 
 t.test("nodes and tasks can be listed after any report of a node", async () => {
-  assertProperty(
+  await assertProperty(
     fc.property(disturbed(DESCRIPTION), disturbed(STATUS), (said, status) => {
       const description = decodeDescription(JSON.stringify(said));
       const update = { taskId: "t1", status: { ...(status as object), state: "running" } };
@@ -95,7 +95,7 @@ t.test("nodes and tasks can be listed after any report of a node", async () => {
 });
 
 t.test("malformed rows of an earlier release can be listed", async t => {
-  assertProperty(
+  await assertProperty(
     fc.property(disturbed(DESCRIPTION.resources), disturbed(STATUS), (resources, status) => {
       const stored = { ...(status as object), state: "running" };
       return isReadable(listed({ ...DESCRIPTION, resources }, stored));

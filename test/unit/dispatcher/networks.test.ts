@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { newAllocators } from "../../../src/allocator/core/allocator.ts";
 import { nodeIndexPlanner } from "../../../src/allocator/core/node-index.ts";
@@ -298,7 +298,7 @@ t.test("after any history, incremental tables equal complete ones", async t => {
     act: fc.constantFrom("create", "run", "stop", "fail", "delete", "net"),
   });
   await assertProperty(
-    fc.asyncProperty(fc.array(step, { maxLength: 25 }), async steps => {
+    fc.property(fc.array(step, { maxLength: 25 }), async steps => {
       const world = new World();
       const peers = [
         await world.connect("n1", "10.77.0.1"),

@@ -1,7 +1,7 @@
 import { PassThrough, Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { extract, pack } from "tar-stream";
 import { ArchiveFilter, areLayers } from "../../../src/images/core/archive-filter.ts";
@@ -71,7 +71,7 @@ t.test("files with descriptions, in parts of any size", async () => {
   });
   const sizes = fc.array(fc.integer({ min: 1, max: 2_000 }), { minLength: 1, maxLength: 5 });
   await assertProperty(
-    fc.asyncProperty(fc.array(entry, { maxLength: 6 }), sizes, async (entries, parts) => {
+    fc.property(fc.array(entry, { maxLength: 6 }), sizes, async (entries, parts) => {
       const [all, wanted] = [pack(), pack()];
       for (const { name, size, isDescribed } of entries) {
         const pax = isDescribed ? { pax: { size: `${size}`, comment: "x" } } : {};

@@ -2,13 +2,13 @@ import { createHash } from "node:crypto";
 import { PassThrough, Readable } from "node:stream";
 import { buffer, text } from "node:stream/consumers";
 import t from "tap";
-import { extract, type Headers, pack } from "tar-stream";
+import { extract, type Header, pack } from "tar-stream";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { blobName } from "../../../src/images/archive-index.ts";
 import { CheckedArchive, type KnownLayers } from "../../../src/images/checked-archive.ts";
 import { exactly } from "../../support/exactly.ts";
 
-type Entry = readonly [header: string | Headers, content?: string];
+type Entry = readonly [header: string | (Partial<Header> & { name: string }), content?: string];
 
 function archiveOf(...entries: readonly Entry[]): Promise<Buffer> {
   const tar = pack();
@@ -40,7 +40,7 @@ async function passed(archive: Buffer, known: KnownLayers = []): Promise<Record<
     files[name] = await text(content);
     next();
   });
-  await new Promise(resolve => entries.on("finish", resolve).end(result));
+  await new Promise<void>(resolve => entries.on("finish", resolve).end(result));
   return files;
 }
 
@@ -110,7 +110,7 @@ t.test("an archive that is not valid is refused with the reason", async t => {
     [await archiveOf(manifest("shop:1")), /lacks the file a\/layer.tar/],
     [await archiveOf(["manifest.json", "{"]), /not valid .*JSON/],
     [await archiveOf(["manifest.json", LAYER]), /has more than 1048576 bytes/],
-    [await archiveOf([LAYER, ""]), /header of a file is too long/],
+    [await archiveOf([LAYER, ""]), /Header exceeds max size/],
     [Buffer.alloc(2_000, "not tar"), /send the uncompressed output of `docker save/],
     [whole.subarray(0, 100_000), /not valid/],
   ] as const) {

@@ -4,7 +4,7 @@ import type { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import t, { type Test } from "tap";
 import { pack } from "tar-stream";
-import { aborted, newDeferred } from "../../../src/base/async.ts";
+import { aborted } from "../../../src/base/async.ts";
 import { errorMessage, SwarmError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type Ask, DockerEngine, type EngineBody } from "../../../src/engine/docker-engine.ts";
@@ -13,6 +13,7 @@ import type { ImageAnswer } from "../../../src/images/content.ts";
 import { ImageGiver } from "../../../src/images/giver.ts";
 import type { ImageStore } from "../../../src/images/store.ts";
 import { ImageTaker } from "../../../src/images/taker.ts";
+import { asReadable } from "../../../src/system/files/tar-streams.ts";
 import { realClock } from "../../../src/system/real.ts";
 import { FakeEngine } from "../../support/fake-engine.ts";
 
@@ -35,7 +36,7 @@ function archiveOf(layer: Buffer): Readable {
   const tar = pack();
   tar.entry({ name: "blobs/sha256/aa" }, layer);
   tar.finalize();
-  return tar;
+  return asReadable(tar);
 }
 
 /** The images of an Engine that answers requests for archives. */
@@ -204,7 +205,7 @@ t.test("nodes that go before their archive begins take no place from others", as
   const store = await FakeStore.start(t, IMAGE);
   const port = Number(await manager(t, store));
   for (let i = 0; i < 2; i += 1) {
-    const asked = newDeferred<void>();
+    const asked = Promise.withResolvers<void>();
     store.onArchive = signal => {
       asked.resolve();
       return aborted(signal);

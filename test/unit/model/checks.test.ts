@@ -1,6 +1,5 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
-import { type Deferred, newDeferred } from "../../../src/base/async.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
 import { readNodeDescription } from "../../../src/model/node/node-report.ts";
 import { validateServiceLabels } from "../../../src/model/service/labels.ts";
@@ -93,7 +92,7 @@ const limits = fc.record({
 });
 
 t.test("a check changes its result only after enough equal answers in a row", async t => {
-  assertProperty(
+  await assertProperty(
     fc.property(answers, limits, (given, check) => {
       let now: Tally = NO_ANSWERS;
       given.forEach((error, i) => {
@@ -183,12 +182,12 @@ t.test("tasks with checks go to nodes that support them", async t => {
 
 t.test("a check is repeated if this process itself was late", async t => {
   const clock = new VirtualClock();
-  const answers: Deferred<void>[] = [];
+  const answers: PromiseWithResolvers<void>[] = [];
   const checks = new TaskChecks(
     checksOf({ "swarmd.live": "tcp://:1", "swarmd.live.failures": "1" }),
     {
       ask: () => {
-        const answer = newDeferred<void>();
+        const answer = Promise.withResolvers<void>();
         answers.push(answer);
         return answer.promise;
       },

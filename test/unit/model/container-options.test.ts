@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { planServices } from "../../../cli/compose-file/core/convert-service.ts";
 import { loadFiles } from "../../../cli/compose-file/core/load.ts";
@@ -136,7 +136,7 @@ t.test("a request for GPUs can be printed and read again", async t => {
       DeviceIDs: ids,
       Capabilities: [["gpu", ...capabilities]],
     }));
-  assertProperty(
+  await assertProperty(
     fc.property(fc.array(request, { minLength: 1, maxLength: 3 }), requests => {
       const text = requests.map(gpuText).join(";");
       t.same(hostOptions({ "swarmd.gpus": text }), { DeviceRequests: requests }, text);

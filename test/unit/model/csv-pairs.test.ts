@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { parseMount } from "../../../cli/service/parse-mount.ts";
 import { gpuText, parseGpus } from "../../../src/model/service/options/devices.ts";
@@ -22,7 +22,7 @@ t.test("pairs come back from their text", async t => {
     const read = csvPairs(csvText(all.map(pair => pair.join("="))));
     return JSON.stringify(read) === JSON.stringify(all);
   });
-  t.doesNotThrow(() => assertProperty(comesBack));
+  await t.resolves(assertProperty(comesBack));
   const Options = { a: 'x"y', b: "1,2" };
   const request = { Driver: "", Count: 1, DeviceIDs: [], Capabilities: [["gpu"]], Options };
   t.same(parseGpus(gpuText(request)), { DeviceRequests: [request] });

@@ -2,7 +2,6 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { newDeferred } from "../../../src/base/async.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { readBytes } from "../../../src/base/read-bytes.ts";
 import { DockerEngine } from "../../../src/engine/docker-engine.ts";
@@ -203,7 +202,7 @@ t.test("a container that was made in the dark finds its files when it starts", a
   const file = { kind: "config", id: "f", target: "/f", uid: 0, gid: 0, mode: 0o444 } as const;
   const work = { ...WORK, assigned: anAssignedTask(), files: [{ ...file, data }] };
   let source = "";
-  const asked = newDeferred<void>();
+  const asked = Promise.withResolvers<void>();
   engine.on("POST /containers/create", async request => {
     const body = JSON.parse((await readBytes(request, 1e6, () => new Error())).toString());
     source = body.HostConfig.Mounts[0].Source;

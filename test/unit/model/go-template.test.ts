@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import type { TemplateFunction } from "../../../src/model/text/go-template/functions.ts";
 import { compileGoTemplate, TemplateFault } from "../../../src/model/text/go-template/template.ts";
@@ -62,7 +62,7 @@ t.test("executions are limited", async t => {
 
 t.test("text without actions remains unchanged", async t => {
   t.equal(execute("{ }} }"), "{ }} }");
-  assertProperty(
+  await assertProperty(
     fc.property(fc.string({ unit: "binary" }), text => {
       const plain = text.replaceAll("{{", "");
       return execute(plain) === plain;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import type { Labels } from "../../../src/model/api/service-spec.ts";
 import { validateOptions } from "../../../src/model/service/labels.ts";
@@ -67,7 +67,7 @@ t.test("no address range contains another one, which the kernel would refuse", a
   const place = fc
     .tuple(fc.integer({ min: 8, max: 32 }), fc.integer({ min: 0, max: 7 }))
     .map(([bits, low]) => `10.0.${low}.${low}/${bits}`);
-  assertProperty(
+  await assertProperty(
     fc.property(fc.array(place, { minLength: 1, maxLength: 8 }), places => {
       const kept = parsePublishAddresses(places.join())?.general ?? [];
       const nets = kept.map(text => parseCidr(text.includes("/") ? text : `${text}/32`));

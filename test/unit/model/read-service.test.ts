@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
@@ -39,7 +39,7 @@ t.test("specs mean what they meant to earlier releases", async t => {
 
 t.test("no setting is missing, whatever the client left out", async t => {
   const names = Object.keys(readService({}));
-  assertProperty(
+  await assertProperty(
     fc.property(SPECS, spec => {
       const entries = Object.entries(readService(spec));
       t.same(

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { isSwarmError } from "../../../src/base/errors.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
@@ -33,8 +33,7 @@ function stored(json: object): ServiceSpec | null {
 }
 
 t.test("a spec that a client reads and sends back is not a change", async t => {
-  const specs = fc
-    .sample(SPECS, 200)
+  const specs = (await fc.sample(SPECS, { numRuns: 200 }))
     .flatMap(partsOf)
     .flatMap(part => stored(part) ?? []);
   t.ok(specs.length > 1_000, "most fields are valid");

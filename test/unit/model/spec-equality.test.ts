@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { NS_PER_S } from "../../../src/base/units.ts";
 import { CONTAINER_SPEC, TASK_SPEC } from "../../../src/model/api/api-shapes.ts";
@@ -39,7 +39,7 @@ t.test("a change by the user is one", async t => {
 });
 
 t.test("the comparison is symmetric and reflexive", async t => {
-  assertProperty(
+  await assertProperty(
     fc.property(fc.jsonValue(), fc.jsonValue(), (a, b) => {
       t.ok(sameSpec(TASK_SPEC, a, structuredClone(a)));
       return sameSpec(TASK_SPEC, a, b) === sameSpec(TASK_SPEC, b, a);

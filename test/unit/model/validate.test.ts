@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { isSwarmError } from "../../../src/base/errors.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
@@ -459,7 +459,7 @@ t.test("any JSON value leads to a spec or a refusal", async t => {
     .tuple(fc.dictionary(fc.string(), fc.string()), value, value)
     .map(([Labels, Env, Mode]) => service({ container: { Env }, spec: { Labels, Mode } }));
   let [refused, accepted] = [0, 0];
-  assertProperty(
+  await assertProperty(
     fc.property(fc.oneof(value, inValid), input => {
       let spec: ServiceSpec;
       try {

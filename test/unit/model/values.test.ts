@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { errorMessage } from "../../../src/base/errors.ts";
 import { GIB } from "../../../src/base/units.ts";
@@ -148,7 +148,7 @@ t.test("addresses have the format of RFC 5952", async t => {
     t.equal(ipText(parseIp(text) ?? 0n), canonical);
   }
   const group = fc.oneof(fc.constant(0), fc.nat(0xffff));
-  assertProperty(
+  await assertProperty(
     fc.property(fc.array(group, { minLength: 8, maxLength: 8 }), groups => {
       const address = groups.reduce((sum, one) => (sum << 16n) | BigInt(one), 0n);
       t.equal(parseIp(ipText(address)), address);

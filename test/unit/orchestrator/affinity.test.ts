@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { isSwarmError } from "../../../src/base/errors.ts";
 import { randomInt } from "../../../src/base/rng.ts";
@@ -177,7 +177,7 @@ function brokenBy(pool: PoolCluster, task: Task): readonly string[] {
 
 t.test(
   "in any history, no task is placed against a hard rule, and none stays if it can leave",
-  t => {
+  async t => {
     const history = fc.array(fc.constantFrom(...EVENTS), { minLength: 15, maxLength: 50 });
     let placed = 0;
     const property = fc.property(fc.nat(), fc.boolean(), history, (seed, isCut, events) => {
@@ -241,8 +241,7 @@ t.test(
     // A task fails while the leader's clock is ahead, and its successor has to leave later.
     const skewed = `step step step put put drain down leader step drain fail put step step step put
       down leader put drain put put drain put step put`.split(/\s+/) as (typeof EVENTS)[number][];
-    assertProperty(property, { numRuns: 40, examples: [[1084688909, false, skewed]] });
+    await assertProperty(property, { numRuns: 40, examples: [[1084688909, false, skewed]] });
     t.ok(placed > 100, `${placed} tasks were placed`);
-    t.end();
   },
 );

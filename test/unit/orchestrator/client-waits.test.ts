@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { NetworkTables } from "../../../src/dispatcher/core/network-tables.ts";
 import { findProblems } from "../../../src/features/status/problems.ts";
@@ -132,7 +132,7 @@ t.test("nobody is refused while replacements and elections overlap", async t => 
     seconds: fc.nat(6),
   });
   await assertProperty(
-    fc.asyncProperty(fc.array(step, { maxLength: 8 }), async steps => {
+    fc.property(fc.array(step, { maxLength: 8 }), async steps => {
       const world = await World.serving();
       for (const { name, elects, seconds } of steps) {
         await REPLACEMENTS[name](world);

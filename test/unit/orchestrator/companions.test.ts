@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { NS_PER_S } from "../../../src/base/units.ts";
 import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
@@ -152,7 +152,7 @@ t.test("after any history each main task has one companion beside it", async t =
     { kind: "node", id: "n3", state: "down", availability: "active" },
     { kind: "main", wish: all(0) },
   ];
-  assertProperty(property, {
+  await assertProperty(property, {
     numRuns: 60,
     examples: [
       [0, [{ kind: "time", ms: 1 }, { kind: "renew" }, { kind: "alone", wish: alone }]],

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { RngIdSource } from "../../../src/base/ids.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
@@ -53,7 +53,7 @@ class Scheduled {
 /** Plans at the times that the planner requests. */
 function run(scheduled: Scheduled, days: number, startMs = START_MS): readonly number[] {
   const untilMs = startMs + days * DAY_MS;
-  for (let nowMs = startMs; nowMs < untilMs; ) nowMs = scheduled.plan(nowMs);
+  for (let nowMs = startMs; nowMs < untilMs;) nowMs = scheduled.plan(nowMs);
   return scheduled.started;
 }
 
@@ -85,7 +85,7 @@ t.test("an hourly schedule follows a change of clocks at once", t => {
   t.end();
 });
 
-t.test("each due time has one run, also after changes of the leader and its clock", t => {
+t.test("each due time has one run, also after changes of the leader and its clock", async t => {
   const period = 5 * MINUTE_MS;
   const leader = fc.record({
     /** The time that it leads, and the time without a leader before it. */
@@ -113,11 +113,10 @@ t.test("each due time has one run, also after changes of the leader and its cloc
     t.equal(new Set(started).size, started.length, "no due time has two runs");
     t.same([...started].sort(), [...met].sort(), "each due time that a leader has met has a run");
   });
-  assertProperty(property, { numRuns: 60 });
-  t.end();
+  await assertProperty(property, { numRuns: 60 });
 });
 
-t.test("the last due time and the next one are consistent", t => {
+t.test("the last due time and the next one are consistent", async t => {
   const expressions = ["30 2 * * *", "*/7 1-3 * * *", "0 0 L * *", "15 30 2 * * SUN", "@every 90m"];
   const zone = fc.constantFrom("UTC", "Europe/Berlin", "Australia/Lord_Howe", "America/St_Johns");
   const day = fc.integer({ min: 0, max: 800 * DAY_MS });
@@ -129,8 +128,7 @@ t.test("the last due time and the next one are consistent", t => {
     t.equal(times.latest(next), next, about);
     t.ok((times.latest(next - 1) ?? 0) <= START_MS + ms, about);
   });
-  assertProperty(property, { numRuns: 100 });
-  t.end();
+  await assertProperty(property, { numRuns: 100 });
 });
 
 t.test("an invalid expression is refused", t => {

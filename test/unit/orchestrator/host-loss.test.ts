@@ -105,7 +105,7 @@ class Killer {
       ...[servicePlanner, newAllocators().tasks, new Scheduler(), reaperPlanner],
     ];
     const { view } = this.store;
-    for (let changed = true; changed; ) {
+    for (let changed = true; changed;) {
       changed = false;
       for (const planner of planners) {
         new PlannerCaches([planner]).reset(view);

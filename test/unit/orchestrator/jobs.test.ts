@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { createServiceChanges } from "../../../src/control/core/services/service-rows.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
@@ -23,7 +23,7 @@ function complete(sim: SimCluster, share: number): void {
   }
 }
 
-t.test("a job does each part of its work once, whatever happens to its nodes", t => {
+t.test("a job does each part of its work once, whatever happens to its nodes", async () => {
   const size = fc.integer({ min: 1, max: 4 });
   const events = fc.array(event, { minLength: 10, maxLength: 60 });
   const limit = fc.integer({ min: 0, max: 2 });
@@ -76,6 +76,5 @@ t.test("a job does each part of its work once, whatever happens to its nodes", t
       if (done !== total) throw new Error(`${done} of ${total} parts are done`);
     },
   );
-  assertProperty(property, { numRuns: 60 });
-  t.end();
+  await assertProperty(property, { numRuns: 60 });
 });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
@@ -42,8 +42,8 @@ function copies(sim: SimCluster, givenUp: Set<string>): Map<string, Task[]> {
   return slots;
 }
 
-t.test("a slot runs one task at a time, or two during an update with start-first", t => {
-  assertProperty(
+t.test("a slot runs one task at a time, or two during an update with start-first", async t => {
+  await assertProperty(
     fc.property(
       fc.nat(),
       fc.array(upheaval, { minLength: 50, maxLength: 100 }),
@@ -98,7 +98,6 @@ t.test("a slot runs one task at a time, or two during an update with start-first
     ),
     { numRuns: 20 },
   );
-  t.end();
 });
 
 t.test("the end of a removed service's task wakes a new service of the same name", t => {

@@ -1,5 +1,5 @@
 import { performance } from "node:perf_hooks";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { RngIdSource } from "../../../src/base/ids.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
@@ -72,8 +72,8 @@ const updateConfig = fc.record({
   FailureAction: fc.constantFrom("pause" as const, "continue" as const, "rollback" as const),
 });
 
-t.test("an update leaves at most `parallelism` slots without a running task", t => {
-  assertProperty(
+t.test("an update leaves at most `parallelism` slots without a running task", async t => {
+  await assertProperty(
     fc.property(
       fc.nat(),
       fc.integer({ min: 1, max: 6 }),
@@ -102,7 +102,6 @@ t.test("an update leaves at most `parallelism` slots without a running task", t 
     ),
     { numRuns: 15 },
   );
-  t.end();
 });
 
 /** Ways to limit the number of a service's tasks on each node. */
@@ -131,64 +130,66 @@ function limited(plain: NamedSpec, limit: Limit, perNode: number): NamedSpec {
   return { ...plain, TaskTemplate: { ...plain.TaskTemplate, ...LIMITS[limit](perNode) } };
 }
 
-t.test("on full nodes, an update with start-first stops only the tasks that are in the way", t => {
-  const [kept, stopped] = [new Set<Limit>(), new Set<Limit>()];
-  const limits = Object.keys(LIMITS) as Limit[];
-  const run = (limit: Limit, seed: number, shape: readonly [number, number, number, number]) => {
-    const [nodes, spare, Parallelism, most] = shape;
-    const perNode = limit === "port" ? 1 : most;
-    const replicas = nodes * perNode;
-    const sim = new SimCluster(seed);
-    sim.addNodes(nodes + spare);
-    const update = { Parallelism, Monitor: NS_PER_S, Order: "start-first" as const };
-    sim.addService("web", limited(spec("a", replicas, update), limit, perNode));
-    rest(sim, 8);
-    sim.updateService("web", limited(spec("b", replicas, update), limit, perNode));
-    const least = replicas - Math.max(0, Math.min(Parallelism, replicas) - spare * perNode);
-    let fewest = replicas;
-    const isUpdated = (): boolean => {
-      const state = sim.store.view.table("services").get("web")?.updateStatus?.state;
-      return state === "completed";
+t.test(
+  "on full nodes, an update with start-first stops only the tasks that are in the way",
+  async t => {
+    const [kept, stopped] = [new Set<Limit>(), new Set<Limit>()];
+    const limits = Object.keys(LIMITS) as Limit[];
+    const run = (limit: Limit, seed: number, shape: readonly [number, number, number, number]) => {
+      const [nodes, spare, Parallelism, most] = shape;
+      const perNode = limit === "port" ? 1 : most;
+      const replicas = nodes * perNode;
+      const sim = new SimCluster(seed);
+      sim.addNodes(nodes + spare);
+      const update = { Parallelism, Monitor: NS_PER_S, Order: "start-first" as const };
+      sim.addService("web", limited(spec("a", replicas, update), limit, perNode));
+      rest(sim, 8);
+      sim.updateService("web", limited(spec("b", replicas, update), limit, perNode));
+      const least = replicas - Math.max(0, Math.min(Parallelism, replicas) - spare * perNode);
+      let fewest = replicas;
+      const isUpdated = (): boolean => {
+        const state = sim.store.view.table("services").get("web")?.updateStatus?.state;
+        return state === "completed";
+      };
+      for (let turn = 0; turn < 400 && !isUpdated(); turn++) {
+        sim.settle();
+        const up = new Set(sim.running("web").map(task => task.slot)).size;
+        fewest = Math.min(fewest, up);
+        sim.step(0.4);
+        sim.clock.advance(250);
+      }
+      if (fewest < least)
+        t.fail(`${limit}, ${shape.join()}, seed ${seed}: too few slots run: ${fewest}`);
+      (fewest === replicas ? kept : stopped).add(limit);
+      rest(sim, 3);
+      t.same(
+        new Set(imagesOf(sim, "web")),
+        new Set(["b"]),
+        `${limit}, ${shape.join()}, seed ${seed}: all tasks have the new image`,
+      );
+      t.equal(sim.running("web").length, replicas);
     };
-    for (let turn = 0; turn < 400 && !isUpdated(); turn++) {
-      sim.settle();
-      const up = new Set(sim.running("web").map(task => task.slot)).size;
-      fewest = Math.min(fewest, up);
-      sim.step(0.4);
-      sim.clock.advance(250);
+    for (const limit of limits) {
+      const shapeArb = fc.tuple(
+        fc.integer({ min: 1, max: 3 }),
+        fc.integer({ min: 0, max: 2 }),
+        fc.integer({ min: 1, max: 3 }),
+        fc.integer({ min: 1, max: 2 }),
+      );
+      const all = fc.property(fc.nat(), shapeArb, (seed, shape) => run(limit, seed, shape));
+      // Examples with and without a spare node.
+      const examples: [number, [number, number, number, number]][] = [
+        [1, [2, 1, 1, 2]],
+        [2, [2, 0, 1, 2]],
+        // An earlier fault: a place that another slot had just left was not used.
+        [548117924, [3, 2, 2, 1]],
+        [594486755, [5, 2, 2, 1]],
+      ];
+      await assertProperty(all, { numRuns: 8, examples });
     }
-    if (fewest < least)
-      t.fail(`${limit}, ${shape.join()}, seed ${seed}: too few slots run: ${fewest}`);
-    (fewest === replicas ? kept : stopped).add(limit);
-    rest(sim, 3);
-    t.same(
-      new Set(imagesOf(sim, "web")),
-      new Set(["b"]),
-      `${limit}, ${shape.join()}, seed ${seed}: all tasks have the new image`,
-    );
-    t.equal(sim.running("web").length, replicas);
-  };
-  for (const limit of limits) {
-    const shapeArb = fc.tuple(
-      fc.integer({ min: 1, max: 3 }),
-      fc.integer({ min: 0, max: 2 }),
-      fc.integer({ min: 1, max: 3 }),
-      fc.integer({ min: 1, max: 2 }),
-    );
-    const all = fc.property(fc.nat(), shapeArb, (seed, shape) => run(limit, seed, shape));
-    // Examples with and without a spare node.
-    const examples: [number, [number, number, number, number]][] = [
-      [1, [2, 1, 1, 2]],
-      [2, [2, 0, 1, 2]],
-      // An earlier fault: a place that another slot had just left was not used.
-      [548117924, [3, 2, 2, 1]],
-      [594486755, [5, 2, 2, 1]],
-    ];
-    assertProperty(all, { numRuns: 8, examples });
-  }
-  t.same([kept.size, stopped.size], [limits.length, limits.length]);
-  t.end();
-});
+    t.same([kept.size, stopped.size], [limits.length, limits.length]);
+  },
+);
 
 const action = fc.oneof(
   { weight: 6, arbitrary: fc.constant("step" as const) },
@@ -206,8 +207,8 @@ const action = fc.oneof(
 
 t.test(
   "after any events, plans keep the rules, are idempotent, and lead to the wanted state",
-  t => {
-    assertProperty(
+  async t => {
+    await assertProperty(
       fc.property(
         fc.nat(),
         fc.array(action, { minLength: 10, maxLength: 40 }),
@@ -256,7 +257,6 @@ t.test(
       ),
       { numRuns: 40 },
     );
-    t.end();
   },
 );
 
@@ -271,8 +271,8 @@ const limitedRestart = fc.oneof(
 
 t.test(
   "an update restarts a slot as often as the restart policy permits, and leaves one task in it",
-  t => {
-    assertProperty(
+  async t => {
+    await assertProperty(
       fc.property(
         fc.nat(),
         fc.record({
@@ -323,7 +323,6 @@ t.test(
       ),
       { numRuns: 60 },
     );
-    t.end();
   },
 );
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import type { StateView } from "../../../src/model/state/view.ts";
 import {
@@ -138,7 +138,7 @@ t.test(
     const services = fc.record({ a: sketch, b: sketch, c: sketch });
     const nodes = fc.integer({ min: 1, max: 3 });
     let moved = 0;
-    const property = fc.asyncProperty(services, nodes, nodes, async (all, from, more) => {
+    const property = fc.property(services, nodes, nodes, async (all, from, more) => {
       const pool = grown(from, from + more, all);
       const before = Object.keys(all).map(name => [name, pool.tasksOf(name).length] as const);
       const isComplete = before.every(([name]) => pool.waiting(name).length === 0);

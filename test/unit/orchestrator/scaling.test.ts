@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t, { type Test } from "tap";
 import { serviceDto } from "../../../src/api/dto/service.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
@@ -235,7 +235,7 @@ t.test("a number that the tasks serve is a load, too", async t => {
   t.equal(await rig.text(), "3 of 1..4: metric at 16.67, target 20");
 });
 
-t.test("no step down goes below an advice of the last five minutes", t => {
+t.test("no step down goes below an advice of the last five minutes", async t => {
   const advice = fc.array(fc.integer({ min: 1, max: 9 }), { minLength: 30, maxLength: 80 });
   const property = fc.property(advice, all => {
     const history = new AdviceHistory();
@@ -246,6 +246,5 @@ t.test("no step down goes below an advice of the last five minutes", t => {
       return present === Math.max(...recent, i < QUIET_ROUNDS ? 5 : 0);
     });
   });
-  t.doesNotThrow(() => assertProperty(property));
-  t.end();
+  await t.resolves(assertProperty(property));
 });

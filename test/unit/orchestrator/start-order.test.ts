@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import {
@@ -19,7 +19,7 @@ import { assertProperty } from "../../support/properties.ts";
 import { aService, aStatus, createService } from "../../support/rows.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
 
-t.test("the label names services and conditions", t => {
+t.test("the label names services and conditions", async t => {
   t.same(parseDependencies("db:healthy, migrate:completed,cache:optional,shop_log"), [
     { name: "db", condition: "healthy", optional: false },
     { name: "migrate", condition: "completed", optional: false },
@@ -33,10 +33,9 @@ t.test("the label names services and conditions", t => {
   const condition = fc.constantFrom("started", "healthy", "completed");
   const dependency = fc.record({ name, condition, optional: fc.boolean() });
   const all = fc.uniqueArray(dependency, { selector: one => one.name, minLength: 1 });
-  assertProperty(
+  await assertProperty(
     fc.property(all, some => t.same(parseDependencies(formatDependencies(some)), some)),
   );
-  t.end();
 });
 
 function named(name: string, after = "", stack = ""): NamedSpec {
@@ -134,8 +133,8 @@ const happening = fc.oneof(
 
 t.test(
   "after any history, the order is kept, waiting services name the reason, and no service waits for ever",
-  t => {
-    assertProperty(
+  async () => {
+    await assertProperty(
       fc.property(fc.nat(), fc.array(happening, { maxLength: 80 }), (seed, events) => {
         const sim = new SimCluster(seed);
         sim.addNodes(2);
@@ -208,7 +207,6 @@ t.test(
       }),
       { numRuns: 60 },
     );
-    t.end();
   },
 );
 

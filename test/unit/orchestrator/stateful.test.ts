@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
@@ -116,8 +116,8 @@ function recover(sim: SimCluster): void {
   sim.settle();
 }
 
-t.test("at most one task of a stateful slot runs, on the node of its volume", t => {
-  assertProperty(
+t.test("at most one task of a stateful slot runs, on the node of its volume", async () => {
+  await assertProperty(
     fc.property(
       fc.nat(),
       fc.array(event, { minLength: 50, maxLength: 100 }),
@@ -201,7 +201,6 @@ t.test("at most one task of a stateful slot runs, on the node of its volume", t 
     ),
     { numRuns: 8 },
   );
-  t.end();
 });
 
 t.test("a large service is created in portions, so that no plan blocks the leader", async t => {

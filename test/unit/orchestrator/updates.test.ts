@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
@@ -27,8 +27,8 @@ function stopped(sim: SimCluster, started: Set<string>): readonly string[] {
   return [...started].filter(slot => !running.has(slot));
 }
 
-t.test("updates that follow each other stop no more tasks at once than one of them", t => {
-  assertProperty(
+t.test("updates that follow each other stop no more tasks at once than one of them", async () => {
+  await assertProperty(
     fc.property(
       fc.nat(),
       fc.boolean(),
@@ -70,7 +70,6 @@ t.test("updates that follow each other stop no more tasks at once than one of th
     ),
     { numRuns: 30 },
   );
-  t.end();
 });
 
 /** An update replaces a secret and fails, after a script has removed the old secret. */

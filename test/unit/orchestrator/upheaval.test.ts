@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { isSwarmError } from "../../../src/base/errors.ts";
 import { randomInt } from "../../../src/base/rng.ts";
@@ -263,7 +263,7 @@ class World {
   }
 }
 
-t.test("services of all kinds come to rest after any history", t => {
+t.test("services of all kinds come to rest after any history", async () => {
   const kinds = fc.subarray([...KINDS], { minLength: 1 });
   const events = fc.array(event, { minLength: 10, maxLength: 60 });
   const property = fc.property(
@@ -289,7 +289,7 @@ t.test("services of all kinds come to rest after any history", t => {
   // A companion rolls back to a spec from before its main service was scaled.
   const scaled =
     "rollback step update step drain label advance scale advance step update step step step";
-  assertProperty(property, {
+  await assertProperty(property, {
     numRuns: 41,
     examples: [
       [
@@ -300,5 +300,4 @@ t.test("services of all kinds come to rest after any history", t => {
       ],
     ],
   });
-  t.end();
 });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import type {
   OverlayChange,
@@ -108,7 +108,7 @@ function formerService(
 }
 
 t.test("names and numbers of hosts are unambiguous", async t => {
-  assertProperty(
+  await assertProperty(
     fc.property(fc.integer({ min: 1, max: 16_383 }), index => {
       t.equal(indexOfMac(hostMac(index)), index);
       t.equal(hostOfGateway(hostGateway(index)), index);
@@ -147,7 +147,7 @@ t.test(
       "a new backend takes the slot that is free",
     );
     const names = fc.uniqueArray(fc.constantFrom(..."abcdefgh".split("")));
-    assertProperty(
+    await assertProperty(
       fc.property(names, names, (current, wanted) => {
         const next = nextSlots(current, wanted);
         t.same([...next].sort(), [...wanted].sort());
@@ -229,7 +229,7 @@ for (const [ingress, dual] of [false, true].flatMap(a => [false, true].map(b => 
   const which = `ingress: ${ingress}, IPv6: ${dual}`;
   t.test(`after any history, the result follows from the last tables alone (${which})`, async t => {
     const joins = fc.uniqueArray(addr, { maxLength: 3 });
-    assertProperty(
+    await assertProperty(
       fc.property(
         fc.array(fc.tuple(fc.array(changes(ingress), { maxLength: 4 }), joins, fc.boolean()), {
           maxLength: 12,
@@ -269,7 +269,7 @@ for (const [ingress, dual] of [false, true].flatMap(a => [false, true].map(b => 
 }
 
 t.test("a complete set replaces everything", async t => {
-  assertProperty(
+  await assertProperty(
     fc.property(fc.array(changes(false)), fc.array(changes(false)), (before, complete) => {
       const base = [host(SELF, 1, "10.77.0.1"), network("net")];
       const old = new OverlayTable();
@@ -515,7 +515,7 @@ t.test("DNS messages", async t => {
   t.equal(edns?.maxUdpBytes, 1_232);
   t.equal(parseQuery(answer), null, "an answer is not taken for a question");
   t.equal(reverseAddress("5.1.0.10.in-addr.arpa"), "10.0.1.5");
-  assertProperty(
+  await assertProperty(
     fc.property(fc.uint8Array({ maxLength: 64 }), bytes => {
       const result = parseQuery(bytes);
       if (result !== null) encodeAnswer(result, { rcode: 0, ttlS: 0, records: [] });
@@ -706,7 +706,7 @@ t.test("names follow each change as if all of them were made anew", async t => {
       .tuple(fc.constantFrom("service" as const, "endpoint" as const), fc.oneof(id, addr))
       .map(([kind, of]) => ({ action: "remove" as const, kind, id: `net/${of}` })),
   );
-  assertProperty(
+  await assertProperty(
     fc.property(fc.array(fc.array(change, { minLength: 1 }), { minLength: 1 }), commits => {
       const table = new OverlayTable();
       table.apply([network("net")], true);

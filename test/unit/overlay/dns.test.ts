@@ -5,7 +5,6 @@ import { connect, createServer, type Server } from "node:net";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { newDeferred } from "../../../src/base/async.ts";
 import type { Clock } from "../../../src/base/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
@@ -199,7 +198,7 @@ t.test("tasks also get the names that only their Engine knows", async t => {
 t.test("a server that hands over answers its open questions first", async t => {
   const [udp, tcp] = [await bound(), await listening(0)];
   const clock = new VirtualClock();
-  const known = newDeferred<Uint8Array>();
+  const known = Promise.withResolvers<Uint8Array>();
   const server = new DnsServer(
     { udp, tcp },
     {
@@ -286,7 +285,7 @@ t.test("the next name server is asked after one that cannot answer", async t => 
 
 t.test("questions for silent name servers take no place from those for others", async t => {
   const good = await aNameServer(t, HOME, 0, address("192.0.2.1"));
-  const silence = newDeferred<readonly string[]>();
+  const silence = Promise.withResolvers<readonly string[]>();
   const host = { nameservers: () => silence.promise };
   const deps = { clock: realClock, logger: silentLogger, host };
   const upstream = new Upstream({ port: good.port }, deps);

@@ -1,8 +1,7 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { prettyNetwork } from "../../../cli/format/pretty-network.ts";
 import { doctorText } from "../../../cli/network/doctor.ts";
-import { newDeferred } from "../../../src/base/async.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import {
@@ -83,7 +82,7 @@ function answersOf(
 
 t.test("the largest packet that passes is found to the byte", async t => {
   const passing = fc.integer({ min: 64, max: 9_000 });
-  assertProperty(
+  await assertProperty(
     fc.property(passing, fc.integer({ min: 64, max: 9_000 }), (limit, full) => {
       const search = new SizeSearch(full);
       for (let round = 0; round < 6; round += 1) {
@@ -115,7 +114,9 @@ t.test("test packets", async t => {
   }
   const cut = encodeProbe({ kind: "probe", index: 1, size: 100 }).subarray(0, 99);
   t.equal(decodeProbe(cut), null, "a packet that is shorter than it says is ignored");
-  assertProperty(fc.property(fc.uint8Array({ maxLength: 64 }), bytes => void decodeProbe(bytes)));
+  await assertProperty(
+    fc.property(fc.uint8Array({ maxLength: 64 }), bytes => void decodeProbe(bytes)),
+  );
 });
 
 t.test("each host probes the others", async t => {
@@ -219,7 +220,7 @@ t.test("a host that does not take part is a single finding", async t => {
 });
 
 t.test("invalid answers of nodes are corrected", async t => {
-  assertProperty(
+  await assertProperty(
     fc.property(fc.jsonValue(), value => {
       decodeNetworkReport(value);
       decodeProbeReport(value);
@@ -400,7 +401,7 @@ t.test("a node that cannot answer names the reason", async t => {
 });
 
 t.test("a node answers all questions, and not too many at once", async t => {
-  const { promise, resolve } = newDeferred<object>();
+  const { promise, resolve } = Promise.withResolvers<object>();
   let begun = 0;
   const source = (): Promise<object> => {
     begun += 1;
@@ -420,7 +421,7 @@ t.test("a node answers all questions, and not too many at once", async t => {
 
 t.test("a slow node works on a question for as long as the manager waits", async t => {
   const clock = new VirtualClock();
-  const { promise, resolve } = newDeferred<object>();
+  const { promise, resolve } = Promise.withResolvers<object>();
   const questionJson = JSON.stringify({ kind: "probe-open" });
   const answer = new Answers(() => promise, { clock }).to({ id: "q", questionJson });
   await settle();
@@ -433,7 +434,7 @@ t.test("a slow node works on a question for as long as the manager waits", async
 t.test("questions without an answer make way for others", async t => {
   const clock = new VirtualClock();
   const answers = new Answers(
-    async question => (question.kind === "connect" ? newDeferred<object>().promise : {}),
+    async question => (question.kind === "connect" ? Promise.withResolvers<object>().promise : {}),
     { clock },
   );
   const ask = (kind: string) => answers.to({ id: kind, questionJson: JSON.stringify({ kind }) });

@@ -1,5 +1,4 @@
 import t, { type Test } from "tap";
-import { newDeferred } from "../../../src/base/async.ts";
 import type { Commands } from "../../../src/base/commands.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
@@ -19,7 +18,7 @@ class Nft implements Commands {
   /** That of an Engine with the nftables back end. */
   engineTable = "";
   /** Resolves when the rules are loaded, before nft ends. */
-  loaded = newDeferred<void>();
+  loaded = Promise.withResolvers<void>();
   mayEnd: Promise<void> = Promise.resolve();
 
   /** The output of `iptables -S`, and of `ip6tables -S`. */
@@ -101,8 +100,8 @@ async function programmed(test: Test): Promise<{
 
 t.test("rules that this daemon is changing do not count as damage", async t => {
   const { nft, program, counters, publish } = await programmed(t);
-  const end = newDeferred<void>();
-  nft.loaded = newDeferred();
+  const end = Promise.withResolvers<void>();
+  nft.loaded = Promise.withResolvers();
   nft.mayEnd = end.promise;
   publish(80);
   const syncing = program.sync();

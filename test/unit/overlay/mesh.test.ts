@@ -2,7 +2,7 @@ import { createPrivateKey, createPublicKey } from "node:crypto";
 import { existsSync } from "node:fs";
 import { readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { silentLogger } from "../../../src/base/logger.ts";
 import {
@@ -133,15 +133,20 @@ t.test("private keys of this node are not on its disk", async t => {
   t.same(await readdir(places.dir), []);
 });
 
+/** What comes before the raw key (RFC 8410). */
+const PKCS8_OF_X25519 = Buffer.from("302e020100300506032b656e04220420", "hex");
+
 t.test("a new pair of keys is in the form of WireGuard", async t => {
   const keys = new MeshKeys({ dir: t.testdir(), memoryDir: null });
   await keys.keep([1]);
   const { privateKey = "", publicKey = "" } = keys.newest ?? {};
-  const url = (text: string): string => Buffer.from(text, "base64").toString("base64url");
-  const jwk = { kty: "OKP", crv: "X25519", d: url(privateKey), x: "" };
-  const derived = createPublicKey(createPrivateKey({ key: jwk, format: "jwk" }));
+  const der = Buffer.concat([PKCS8_OF_X25519, Buffer.from(privateKey, "base64")]);
+  const derived = createPublicKey(createPrivateKey({ key: der, format: "der", type: "pkcs8" }));
   t.match(privateKey, /^\S{43}=$/);
-  t.equal(url(publicKey), derived.export({ format: "jwk" }).x);
+  t.equal(
+    Buffer.from(publicKey, "base64").toString("base64url"),
+    derived.export({ format: "jwk" }).x,
+  );
 });
 
 t.test("hosts of an earlier release are reached with their only key", async t => {
@@ -433,7 +438,7 @@ t.test("all tunnels work during a rotation, also with late messages", async t =>
     ...(["turn", "turn", "turn", "tell", "sync", "report", "meet", "lead", "lead"] as const),
   );
   const step = fc.tuple(what, who, who);
-  assertProperty(
+  await assertProperty(
     fc.property(fc.array(step, { minLength: 40, maxLength: 200 }), steps => {
       const world = new SimMesh(3);
       world.rest();

@@ -1,6 +1,5 @@
 import { setImmediate } from "node:timers/promises";
 import t from "tap";
-import { newDeferred } from "../../../src/base/async.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
 import { RetryingWorker } from "../../../src/overlay/retrying-worker.ts";
@@ -15,7 +14,7 @@ t.test("a stop during work whose result is ignored leaves no unhandled rejection
     logger: silentLogger,
     signal: stop.signal,
   };
-  const worker = new RetryingWorker("rules", () => newDeferred<void>().promise, deps);
+  const worker = new RetryingWorker("rules", () => Promise.withResolvers<void>().promise, deps);
   void worker.request();
   void worker.attempt();
   const awaited = worker.attempt();

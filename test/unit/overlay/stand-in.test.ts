@@ -5,7 +5,6 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { newDeferred } from "../../../src/base/async.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { namespaceOf } from "../../../src/overlay/core/names.ts";
 import { OverlayTable } from "../../../src/overlay/core/table.ts";
@@ -54,7 +53,7 @@ t.test(
     await saveNetwork(dir, id);
     const sockets = { pluginSocket: join(dir, "plugin"), socketPath: join(dir, "names") };
     const start = async (): Promise<{ readonly ended: Promise<void> }> => {
-      const ready = newDeferred<void>();
+      const ready = Promise.withResolvers<void>();
       const deps = { clock: realClock, rng: new KernelRng(), logger: silentLogger };
       const ended = new StandIn(
         { script: dir, nodeId: "n1", dir, ...sockets },

@@ -29,7 +29,7 @@ function tracked(): string[] {
 }
 
 function parse(path: string, text: string): SourceFile {
-  return { path, text, tree: ts.createSourceFile(path, text, ts.ScriptTarget.ES2023) };
+  return { path, text, tree: ts.createSourceFile(path, text, ts.ScriptTarget.Latest) };
 }
 
 function load(paths: readonly string[]): SourceFile[] {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { decodeConfChange, encodeConfChange } from "../../../src/raft/core/conf-change-codec.ts";
 import {
@@ -51,7 +51,7 @@ function naiveVote(
 }
 
 t.test("a majority commits an entry that more than half of the voters have", async () => {
-  assertProperty(
+  await assertProperty(
     fc.property(ids, acks, (voters, acked) => {
       return majorityCommitted(voters, acked) === naiveCommitted(voters, acked);
     }),
@@ -59,7 +59,7 @@ t.test("a majority commits an entry that more than half of the voters have", asy
 });
 
 t.test("a vote is open while both results are possible", async () => {
-  assertProperty(
+  await assertProperty(
     fc.property(ids, votes, (voters, voteOf) => {
       return majorityVote(voters, voteOf) === naiveVote(voters, voteOf);
     }),
@@ -67,7 +67,7 @@ t.test("a vote is open while both results are possible", async () => {
 });
 
 t.test("a joint quorum is symmetric, and both majorities must agree", async () => {
-  assertProperty(
+  await assertProperty(
     fc.property(ids, ids, acks, votes, (incoming, outgoing, acked, voteOf) => {
       const voters = { incoming, outgoing };
       const swapped = { incoming: outgoing, outgoing: incoming };
@@ -87,7 +87,7 @@ t.test("a joint quorum is symmetric, and both majorities must agree", async () =
 });
 
 t.test("an empty or equal second half has no effect", async () => {
-  assertProperty(
+  await assertProperty(
     fc.property(ids, acks, (incoming, acked) => {
       const alone = majorityCommitted(incoming, acked);
       return (
@@ -119,7 +119,7 @@ function simply(start: Membership, steps: readonly ConfChangeSingle[]): Membersh
 const START = fromConfState({ ...EMPTY_CONF_STATE, voters: [1] });
 
 t.test("a joint change has the same result as the single changes", async () => {
-  assertProperty(
+  await assertProperty(
     fc.property(changes, changes, fc.boolean(), (setup, steps, autoLeave) => {
       const start = simply(START, setup);
       const joint = enterJoint(start, steps, autoLeave);
@@ -133,7 +133,7 @@ t.test("a joint change has the same result as the single changes", async () => {
 });
 
 t.test("during a joint change, the majorities of old and new voters decide", async () => {
-  assertProperty(
+  await assertProperty(
     fc.property(changes, changes, (setup, steps) => {
       const start = simply(START, setup);
       const joint = enterJoint(start, steps, false);
@@ -153,7 +153,7 @@ t.test("during a joint change, the majorities of old and new voters decide", asy
 });
 
 t.test("a stored membership can be read again", async () => {
-  assertProperty(
+  await assertProperty(
     fc.property(changes, changes, fc.boolean(), (setup, steps, autoLeave) => {
       const start = simply(START, setup);
       const joint = enterJoint(start, steps, autoLeave);
@@ -197,7 +197,7 @@ t.test("conf changes can be encoded and decoded", async () => {
     changes: fc.array(fc.record({ op: ops, id: fc.integer({ min: 0, max: 2 ** 52 }) })),
     context: fc.uint8Array({ maxLength: 64 }),
   });
-  assertProperty(
+  await assertProperty(
     fc.property(anyChange, wanted => {
       const read = decodeConfChange(encodeConfChange(wanted));
       return JSON.stringify(read) === JSON.stringify(wanted);

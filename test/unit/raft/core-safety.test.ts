@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { assertProperty } from "../../support/properties.ts";
 import { ChaosRun } from "../../support/raft-chaos.ts";
@@ -11,7 +11,7 @@ const seeds = fc.integer({ min: 0, max: 0xffff_ffff });
 t.test("the log is safe under any schedule, and makes progress after it", async t => {
   let committed = 0;
   let reads = 0;
-  assertProperty(
+  await assertProperty(
     fc.property(seeds, fc.integer({ min: 1, max: 5 }), (seed, nodes) => {
       const run = new ChaosRun({ seed, nodes, steps: STEPS, confChanges: false });
       run.run();
@@ -27,7 +27,7 @@ t.test("the log is safe under any schedule, and makes progress after it", async 
 
 t.test("the log is safe while members change, and makes progress after it", async t => {
   let committed = 0;
-  assertProperty(
+  await assertProperty(
     fc.property(seeds, fc.integer({ min: 2, max: 5 }), (seed, nodes) => {
       const run = new ChaosRun({ seed, nodes, steps: STEPS, confChanges: true });
       run.run();

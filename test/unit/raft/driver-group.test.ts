@@ -1,5 +1,4 @@
 import t from "tap";
-import { newDeferred } from "../../../src/base/async.ts";
 import { type Clock, sleep } from "../../../src/base/clock.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
@@ -154,7 +153,7 @@ t.test("a leader that cannot apply entries steps down, although it sends heartbe
       monoMs: () => clock.monoMs() + lateMs,
       setTimer: (name, delayMs, fn) => clock.setTimer(name, delayMs, fn),
     };
-    const hung = newDeferred<void>();
+    const hung = Promise.withResolvers<void>();
     const wait = (): Promise<void> => {
       const turn = hangs ? hung.promise : nextTurn();
       hangs = false;
@@ -400,7 +399,7 @@ t.test(
       open -= 1;
     };
     const taken = (): number => driver.stats().snapshotsTaken;
-    for (let before = taken(); taken() === before; ) await write(1);
+    for (let before = taken(); taken() === before;) await write(1);
     await write(15);
     const before = taken();
     group.network.isolate(4);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import type { Clock, Timer } from "../../../src/base/clock.ts";
 import { newMessage } from "../../../src/raft/core/message.ts";
@@ -169,7 +169,7 @@ const LOCAL = [
 ];
 
 t.test("messages can be encoded, and local ones are never sent", async t => {
-  assertProperty(
+  await assertProperty(
     fc.property(arbMessage, message => {
       const wire = encodeMessage(message);
       if (LOCAL.includes(message.kind)) return wire === null;

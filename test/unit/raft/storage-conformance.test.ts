@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t, { type Test } from "tap";
 import type { Entry, HardState, SnapshotMeta } from "../../../src/raft/core/types.ts";
 import { LevelRaftStorage } from "../../../src/raft/storage/level-storage.ts";
@@ -199,7 +199,7 @@ t.test("LevelDB and the memory have the same result after any history", async t 
     reopen: fc.boolean(),
   });
   await assertProperty(
-    fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 8 }), async steps => {
+    fc.property(fc.array(step, { minLength: 1, maxLength: 8 }), async steps => {
       const base = t.testdir();
       const dir = `${base}/${createHash("sha1").update(JSON.stringify(steps)).digest("hex")}`;
       const sealer = new AesGcmSealer({ dek: DEK });

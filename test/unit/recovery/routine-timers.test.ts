@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { sleep } from "../../../src/base/clock.ts";
 import { realClock, toFullSecond } from "../../../src/system/real.ts";
@@ -18,7 +18,7 @@ t.test("it is hardly longer, at most a second shorter, and no busy loop", async 
     const ms = toFullSecond(delayMs, NOON_MS + sinceNoonMs);
     return ms <= delayMs + 5 && ms > delayMs - 1_000 && ms >= Math.min(delayMs, 5);
   };
-  t.doesNotThrow(() => assertProperty(fc.property(fc.nat(10_000), fc.nat(2_000), holds)));
+  await t.resolves(assertProperty(fc.property(fc.nat(10_000), fc.nat(2_000), holds)));
 });
 
 t.test("the real clock shortens only routine timers", async t => {

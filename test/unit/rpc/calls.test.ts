@@ -10,7 +10,6 @@ import {
   type ServiceError,
 } from "@grpc/grpc-js";
 import t, { type Test } from "tap";
-import { newDeferred } from "../../../src/base/async.ts";
 import { ERROR_CODES, SwarmError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
@@ -214,7 +213,7 @@ t.test("other errors get the code internal and hide their text", async t => {
 
 t.test("a cancellation reaches the other side", async t => {
   const states = { unary: "", both: "" };
-  const entered = newDeferred<void>();
+  const entered = Promise.withResolvers<void>();
   const { clients, addr } = await world(t, {
     unary: (_request, context) =>
       new Promise((_resolve, reject) => {
@@ -588,8 +587,8 @@ t.test("the error says what answers at the address if it is not a manager", asyn
 });
 
 t.test("closing waits for calls, ends streams and then closes connections", async t => {
-  const hold = newDeferred<void>();
-  const inside = newDeferred<void>();
+  const hold = Promise.withResolvers<void>();
+  const inside = Promise.withResolvers<void>();
   const { clients, addr, server } = await world(t, {
     unary: async request => {
       inside.resolve();

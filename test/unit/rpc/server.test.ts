@@ -210,7 +210,7 @@ t.test("only TLS with HTTP/2 is accepted", async t => {
   const plain = connectTcp(port, "127.0.0.1", () => {
     plain.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0");
   });
-  plain.on("data", data => received.push(data)).on("error", () => undefined);
+  plain.on("data", (data: Buffer) => received.push(data)).on("error", () => undefined);
   await eventually(() => plain.destroyed, { what: "plain text cut off" });
   const frames = Buffer.concat(received).filter((byte, i) => i === 0 && byte === 0);
   t.equal(frames.length, 0, "plain text gets no HTTP/2 answer");

@@ -3,7 +3,6 @@ import http from "node:http";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { PassThrough, type Readable } from "node:stream";
 import t, { type Test } from "tap";
-import { newDeferred } from "../../../src/base/async.ts";
 import { RngIdSource } from "../../../src/base/ids.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
@@ -163,7 +162,7 @@ t.test("connections to a node end when it is known to be down", async t => {
 });
 
 t.test("a program that resets its connection too early ends only this one", async t => {
-  const accepted = newDeferred<Socket>();
+  const accepted = Promise.withResolvers<Socket>();
   const program = createServer(socket => accepted.resolve(socket)).listen(0, "127.0.0.1");
   await once(program, "listening");
   t.teardown(() => program.close());

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { newAllocators } from "../../../src/allocator/core/allocator.ts";
 import { type Planner, PlannerCaches } from "../../../src/model/state/planner.ts";
@@ -79,7 +79,7 @@ class Refusals {
   #plan(): number {
     const { view } = this.#store;
     let wakeAtMs = Number.POSITIVE_INFINITY;
-    for (let changed = true; changed; ) {
+    for (let changed = true; changed;) {
       changed = false;
       wakeAtMs = this.clock.nowMs() + 600_000;
       for (const planner of this.#planners) {
@@ -102,7 +102,7 @@ function newPlanners(): readonly Planner[] {
 
 t.test("a task reaches the good node among many that reject it", async t => {
   let failures = 0;
-  assertProperty(
+  await assertProperty(
     fc.property(
       fc.record<Setting>({
         badNodes: fc.integer({ min: 1, max: 9 }),

@@ -53,7 +53,7 @@ class World {
 
   /** Each round gives every planner one turn, as the loop does. */
   plan(): void {
-    for (let changes = 1; changes > 0; ) {
+    for (let changes = 1; changes > 0;) {
       changes = 0;
       for (const planner of this.#planners) {
         this.#caches.reset(this.store.view);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import type { Change } from "../../../src/model/state/change.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
@@ -44,7 +44,7 @@ const limitsArb: fc.Arbitrary<PlanLimits> = fc.record({
 
 t.test("a plan in portions has the result of a whole plan", async t => {
   let [placed, plans] = [0, 0];
-  assertProperty(
+  await assertProperty(
     fc.property(worldArb, limitsArb, ({ nodes, services }, limits) => {
       // With more plans in a row than a service may have, the next service would come in between.
       const few = services.map(sketch => ({ ...sketch, replicas: Math.min(9, sketch.replicas) }));
@@ -91,7 +91,7 @@ t.test("each task goes to the best node, also after changes in between", async t
   const plainArb = serviceArb
     .filter(({ strategy }) => strategy !== "random")
     .map(sketch => ({ ...sketch, spread: false }));
-  assertProperty(
+  await assertProperty(
     fc.property(
       fc.array(nodeArb, { minLength: 1, maxLength: 7 }),
       fc.array(plainArb, { minLength: 1, maxLength: 4 }),
@@ -126,7 +126,7 @@ t.test("each task goes to the best node, also after changes in between", async t
 
 t.test("nodes are found in the order of their rank", async t => {
   const moveArb = fc.tuple(fc.nat({ max: 99 }), fc.nat({ max: 4 }));
-  assertProperty(
+  await assertProperty(
     fc.property(fc.array(moveArb, { maxLength: 200 }), moveArb, (moves, [from, level]) => {
       const levels = new NodeLevels(100);
       const levelOf = new Map<number, number>();

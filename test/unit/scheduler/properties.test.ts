@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import type { Change } from "../../../src/model/state/change.ts";
 import { isTerminal } from "../../../src/model/state/task-state.ts";
@@ -84,7 +84,7 @@ function overlooked(view: StateView): string[] {
 t.test("placements keep all rules and use all room", async t => {
   let placed = 0;
   let waiting = 0;
-  assertProperty(
+  await assertProperty(
     fc.property(worldArb, ({ nodes, services }) => {
       const world = aWorld();
       const { view } = world.store;
@@ -108,7 +108,7 @@ t.test("placements keep all rules and use all room", async t => {
 
 t.test("the order of rows does not matter, and a second plan is empty", async t => {
   let compared = 0;
-  assertProperty(
+  await assertProperty(
     fc.property(worldArb, ({ nodes, services, seed }) => {
       const changes = [...nodes.flatMap(nodeChanges), ...services.flatMap(serviceChanges)];
       if (changes.length === 0) return true;
@@ -151,7 +151,7 @@ function portrait(tracker: ClusterTracker, view: StateView): unknown {
 
 t.test("the used resources are exact after any history", async t => {
   let compared = 0;
-  assertProperty(
+  await assertProperty(
     fc.property(worldArb, fc.array(stepArb, { maxLength: 25 }), ({ nodes, services }, steps) => {
       const world = aWorld();
       const { store } = world;
@@ -179,7 +179,7 @@ t.test("the used resources are exact after any history", async t => {
 
 t.test("tasks are spread evenly over nodes and zones", async t => {
   let placed = 0;
-  assertProperty(
+  await assertProperty(
     fc.property(
       fc.array(fc.constantFrom("a", "b", "c"), { minLength: 1, maxLength: 8 }),
       fc.integer({ min: 0, max: 40 }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import type { Task } from "../../../src/model/state/rows.ts";
 import type { StateView } from "../../../src/model/state/view.ts";
@@ -57,7 +57,7 @@ t.test("a queue that follows the changes equals a new one", async t => {
       [{ kind: "status", pick: 0, state: "failed" }, 3],
     ],
   ];
-  assertProperty(
+  await assertProperty(
     fc.property(
       nodesArb,
       sketchArb,
@@ -97,7 +97,7 @@ t.test("a queue that follows the changes equals a new one", async t => {
 
 t.test("tasks with the lowest slots come first", async t => {
   const world = aWorld();
-  const [sketch] = fc.sample(serviceArb, { seed: 1, numRuns: 1 });
+  const [sketch] = await fc.sample(serviceArb, { seed: 1, numRuns: 1 });
   if (sketch === undefined) throw new Error("no sketch");
   put(world.store, serviceChanges({ ...sketch, replicas: 600 }, 0));
   const [version] = readAnew(world.store.view).versions();

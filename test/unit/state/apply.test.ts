@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { isSwarmError } from "../../../src/base/errors.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
@@ -330,7 +330,7 @@ function reread(state: StateTables, seed: number): StateTables {
   const rng = new SeededRng(seed);
   const bytes = Buffer.concat([...encodeImage(stateImageOf(state))]);
   const decoder = new ImageDecoder();
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + 1 + (rng.uint32() % 97);
     decoder.push(bytes.subarray(at, end));
     at = end;
@@ -360,8 +360,8 @@ t.test("a snapshot is in order, and lets other work run", t => {
   t.end();
 });
 
-t.test("a replayed log and a snapshot have the same state", t => {
-  assertProperty(
+t.test("a replayed log and a snapshot have the same state", async t => {
+  await assertProperty(
     fc.property(history, fc.nat(), (transactions, cut) => {
       const straight = new StateTables();
       let restored = new StateTables();
@@ -387,7 +387,6 @@ t.test("a replayed log and a snapshot have the same state", t => {
     }),
     { numRuns: 100 },
   );
-  t.end();
 });
 
 t.test("different states have different digests", t => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { canonicalJson } from "../../../src/state/core/canonical.ts";
 import { assertProperty } from "../../support/properties.ts";
@@ -14,8 +14,8 @@ function reversed(value: unknown): unknown {
 }
 
 t.test("equal values have the same JSON text", async t => {
-  assertProperty(
-    fc.property(fc.jsonValue({ noUnicodeString: false }), value => {
+  await assertProperty(
+    fc.property(fc.jsonValue({ stringUnit: "binary" }), value => {
       const text = canonicalJson(value);
       t.same(JSON.parse(text), JSON.parse(JSON.stringify(value)));
       t.equal(canonicalJson(reversed(value)), text);
@@ -24,7 +24,7 @@ t.test("equal values have the same JSON text", async t => {
 });
 
 t.test("different values have different texts", async t => {
-  assertProperty(
+  await assertProperty(
     fc.property(fc.jsonValue(), fc.jsonValue(), (a, b) => {
       const equal = JSON.stringify(sorted(a)) === JSON.stringify(sorted(b));
       return (canonicalJson(a) === canonicalJson(b)) === equal;

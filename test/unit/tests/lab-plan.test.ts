@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { countFlag, listFlag, parseArgs, usage, VERBS } from "../../lab/args.ts";
 import { clusterFault, formCluster, type NodeView } from "../../lab/cluster.ts";
@@ -75,7 +75,7 @@ t.test("arguments", async t => {
   t.test("always make a command or a usage error", async () => {
     const words = ["--", "m1", "w1", "--bare", "--lines", "-n", "-f", "=", "", "--managers=x"];
     const word = fc.oneof(fc.constantFrom(...Object.keys(VERBS), ...words), fc.string());
-    assertProperty(
+    await assertProperty(
       fc.property(fc.array(word, { maxLength: 6 }), argv => {
         try {
           return Object.hasOwn(VERBS, parseArgs(argv).verb);

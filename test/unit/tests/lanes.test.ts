@@ -2,14 +2,13 @@ import t from "tap";
 import { sumInLanes } from "../../../scripts/test-runner/lanes.ts";
 import type { Outcome } from "../../../scripts/test-runner/outcome.ts";
 import { expectedMinutes } from "../../../scripts/test-runner/times.ts";
-import { type Deferred, newDeferred } from "../../../src/base/async.ts";
 
 function outcome(passed: number, failed: number): Outcome {
   return { passed, failed, leftOut: [{ name: `test ${passed}`, reason: "no lab" }] };
 }
 
 t.test("all results count, in any order", async t => {
-  const first = newDeferred<Outcome>();
+  const first = Promise.withResolvers<Outcome>();
   const answers = [
     first.promise,
     Promise.resolve(outcome(10, 1)),
@@ -27,7 +26,7 @@ t.test("all results count, in any order", async t => {
 });
 
 t.test("one busy step runs beside those that wait", async t => {
-  const ends = new Map<string, Deferred<Outcome>>();
+  const ends = new Map<string, PromiseWithResolvers<Outcome>>();
   const end = async (name: string): Promise<void> => {
     ends.get(name)?.resolve(outcome(1, 0));
     ends.delete(name);
@@ -35,7 +34,7 @@ t.test("one busy step runs beside those that wait", async t => {
   };
   const queues = { busy: ["unit 1", "unit 2", "unit 3"], waiting: ["lab 1", "lab 2", "lab 3"] };
   const sum = sumInLanes(queues, 3, name => {
-    const result = newDeferred<Outcome>();
+    const result = Promise.withResolvers<Outcome>();
     ends.set(name, result);
     return result.promise;
   });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import {
   isLinearizable,
@@ -252,7 +252,7 @@ function isGoodByBruteForce(history: readonly Call[], state: string | null = nul
 }
 
 t.test("the history of a real register is linearizable", async t => {
-  assertProperty(
+  await assertProperty(
     fc.property(arbitrarySlots(40), slots => isGood(realHistory(slots))),
     { numRuns: RUNS },
   );
@@ -261,7 +261,7 @@ t.test("the history of a real register is linearizable", async t => {
 
 t.test("a value that was never written is a fault", async t => {
   let mutated = 0;
-  assertProperty(
+  await assertProperty(
     fc.property(arbitrarySlots(40), fc.nat(), (slots, pick) => {
       const history = realHistory(slots);
       const reads = history.filter(({ input, output }) => input.op === "read" && output);
@@ -299,7 +299,7 @@ function staleValue(history: readonly Call[], at: number): string | null {
 
 t.test("a read of an overwritten value is a fault", async t => {
   let mutated = 0;
-  assertProperty(
+  await assertProperty(
     fc.property(arbitrarySlots(40), slots => {
       const history = plainHistory(slots);
       const stale = history
@@ -317,7 +317,7 @@ t.test("a read of an overwritten value is a fault", async t => {
 });
 
 t.test("a lost write is a fault", async t => {
-  assertProperty(
+  await assertProperty(
     fc.property(arbitrarySlots(20), slots => {
       const history = plainHistory(slots);
       const end = Math.max(...history.map(({ returnedAt = 0 }) => returnedAt));
@@ -334,7 +334,7 @@ t.test("a lost write is a fault", async t => {
 t.test("small histories have the same result as a trial of all orders", async t => {
   const verdicts = { good: 0, bad: 0 };
   const spoil = fc.array(fc.tuple(fc.nat({ max: 6 }), fc.nat({ max: 6 })), { maxLength: 2 });
-  assertProperty(
+  await assertProperty(
     fc.property(arbitrarySlots(7), spoil, (slots, spoils) => {
       const history = realHistory(slots);
       for (const [at, value] of spoils) {

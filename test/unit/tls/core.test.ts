@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { RngIdSource } from "../../../src/base/ids.ts";
@@ -31,7 +31,7 @@ const secrets = fc.integer().map(seed => new RngIdSource(new SeededRng(seed)).ne
 const tokens = fc.record({ rootDigestHex: digests, secret: secrets });
 
 t.test("a join token can be printed and read again", async t => {
-  assertProperty(
+  await assertProperty(
     fc.property(tokens, token => {
       const text = formatJoinToken(token);
       t.match(text, /^SWMTKN-1-[0-9a-z]{50}-[0-9a-z]{25}$/);
@@ -51,7 +51,7 @@ t.test("a changed token is refused, and errors do not quote it", async t => {
     text: fc.string({ maxLength: 3 }),
     drop: fc.nat(3),
   });
-  assertProperty(
+  await assertProperty(
     fc.property(tokens, edit, (token, { at, text, drop }) => {
       const original = formatJoinToken(token);
       const changed = original.slice(0, at) + text + original.slice(at + drop);
@@ -104,7 +104,7 @@ t.test("the error for an invalid token names the fault", async t => {
 });
 
 t.test("secrets are compared completely", async t => {
-  assertProperty(
+  await assertProperty(
     fc.property(fc.string(), fc.string(), (a, b) => t.equal(sameSecret(a, b), a === b)),
     { numRuns: 100 },
   );
@@ -172,7 +172,7 @@ t.test("a certificate is valid on hosts whose clocks are far behind the leader's
 });
 
 t.test("a renewal happens between half and four fifths of the lifetime", async t => {
-  assertProperty(
+  await assertProperty(
     fc.property(fc.integer(), fc.integer({ min: HOUR_MS, max: 900 * DAY_MS }), (seed, lifeMs) => {
       const cert = { notBeforeMs: NOW_MS - CERT_BACKDATE_MS, notAfterMs: NOW_MS + lifeMs };
       const afterMs = planRenewal(cert, new SeededRng(seed)) - NOW_MS;

@@ -1,7 +1,7 @@
 import { createPublicKey, X509Certificate } from "node:crypto";
 import * as fs from "node:fs/promises";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { isSwarmError, SwarmError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
@@ -98,7 +98,7 @@ t.test("a signing request determines only the key", async t => {
   refused(RSA_CSR, "an RSA key");
   refused(P384_CSR, "another curve");
   const flips = fc.record({ at: fc.nat(bytes.length - 1), bit: fc.nat(7) });
-  assertProperty(
+  await assertProperty(
     fc.property(flips, ({ at, bit }) => {
       const changed = Buffer.from(bytes);
       changed.writeUInt8(changed.readUInt8(at) ^ (1 << bit), at);
@@ -107,7 +107,7 @@ t.test("a signing request determines only the key", async t => {
     { numRuns: 150 },
   );
   const noise = fc.uint8Array({ maxLength: 300 });
-  assertProperty(
+  await assertProperty(
     fc.property(noise, junk => refused(encodePem("CERTIFICATE REQUEST", junk), "noise")),
     { numRuns: 100 },
   );

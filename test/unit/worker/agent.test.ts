@@ -1,5 +1,4 @@
 import t from "tap";
-import { newDeferred } from "../../../src/base/async.ts";
 import { sleep } from "../../../src/base/clock.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
 import type { LogSubscription } from "../../../src/model/node/assignment.ts";
@@ -477,7 +476,7 @@ t.test("an agent can start while the Engine is away", async t => {
 t.test("a task that arrives during the Engine's first answer is begun once", async t => {
   const node = new SimNode();
   await node.start();
-  const written = newDeferred<void>();
+  const written = Promise.withResolvers<void>();
   const save = node.store.save;
   node.store.save = async (records, forget) => {
     await written.promise;

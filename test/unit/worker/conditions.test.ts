@@ -1,7 +1,6 @@
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { newDeferred } from "../../../src/base/async.ts";
 import { sleep } from "../../../src/base/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { DiskProbe } from "../../../src/worker/conditions/disk-probe.ts";
@@ -37,7 +36,7 @@ function monitored(t: Test, run: (clock: VirtualClock) => Promise<void>) {
 }
 
 t.test("a probe that hangs is reported, and is not started again", async t => {
-  const write = newDeferred<void>();
+  const write = Promise.withResolvers<void>();
   const { monitor, counts, pass } = monitored(t, () => write.promise);
   await pass(30);
   t.same(monitor.failed, { disk: "it hangs" });
@@ -84,7 +83,7 @@ t.test("memory is short only if little is left, in bytes and as a share", async 
 });
 
 t.test("failed probes reach the leader while describing the host hangs", async t => {
-  const [clock, disk] = [new VirtualClock(), newDeferred<object>()];
+  const [clock, disk] = [new VirtualClock(), Promise.withResolvers<object>()];
   let asked = 0;
   const inner = { describe: async () => (asked++ === 0 ? { hostname: "old" } : disk.promise) };
   const late: Promise<unknown>[] = [];

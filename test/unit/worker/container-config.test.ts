@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { isSwarmError } from "../../../src/base/errors.ts";
 import type { Mount } from "../../../src/model/api/service-spec.ts";
@@ -436,7 +436,7 @@ t.test("placeholders", async t => {
   t.throws(() => expandTemplate(`{{/*${"x".repeat(1_100_000)}*/}}`, context), {
     message: /is too long/,
   });
-  assertProperty(
+  await assertProperty(
     fc.property(fc.string({ unit: "binary", maxLength: 60 }), text => {
       try {
         return typeof expandTemplate(`{{${text}`, context) === "string";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { ClassicLevel } from "classic-level";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { Semaphore } from "../../../src/base/semaphore.ts";
 import { DockerEngine } from "../../../src/engine/docker-engine.ts";
@@ -54,7 +54,7 @@ t.test("log frames can be cut at any place", async t => {
     "stderr 1700000001500000000 oops\n",
     "stdout 0 no stamp",
   ];
-  assertProperty(
+  await assertProperty(
     fc.property(fc.array(fc.nat(stream.length), { maxLength: 8 }), cuts => {
       const decoder = new LogDecoder({ tty: false });
       const ends = [...cuts].sort((a, b) => a - b).concat(stream.length);
@@ -82,7 +82,7 @@ t.test("log frames can be cut at any place", async t => {
 });
 
 t.test("timestamps equal those of the platform", async t => {
-  assertProperty(
+  await assertProperty(
     fc.property(fc.date({ noInvalidDate: true, min: new Date(0) }), date => {
       if (date.getUTCFullYear() > 9999) return true;
       return parseTimestampNs(date.toISOString()) === String(BigInt(date.getTime()) * 1_000_000n);

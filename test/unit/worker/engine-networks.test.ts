@@ -1,5 +1,4 @@
 import t, { type Test } from "tap";
-import { newDeferred } from "../../../src/base/async.ts";
 import { DockerEngine } from "../../../src/engine/docker-engine.ts";
 import { EngineNetworks } from "../../../src/worker/docker/engine-networks.ts";
 import { FakeEngine } from "../../support/fake-engine.ts";
@@ -51,8 +50,8 @@ t.test("a network gets its name, also if a removed one still has it on the Engin
 
 t.test("a caller that gives up does not disturb others that need the network", async t => {
   const { fake, networks } = await rig(t);
-  const asked = newDeferred<void>();
-  const answer = newDeferred<void>();
+  const asked = Promise.withResolvers<void>();
+  const answer = Promise.withResolvers<void>();
   fake.on("GET /networks", async (_request, response) => {
     asked.resolve();
     await answer.promise;

@@ -1,7 +1,6 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import t from "tap";
-import { newDeferred } from "../../../src/base/async.ts";
 import { mergeArrivals } from "../../../src/worker/logs/merge.ts";
 
 const LINES = 30_000;
@@ -34,7 +33,7 @@ t.test("a silent log beside a busy one needs no memory", async t => {
     collect();
     return process.memoryUsage().heapUsed;
   };
-  const end = newDeferred<void>();
+  const end = Promise.withResolvers<void>();
   async function* silent(): AsyncGenerator<number, void> {
     await end.promise;
     yield LINES + 1;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import type { TaskStatus } from "../../../src/model/state/rows.ts";
 import {
@@ -542,7 +542,7 @@ const anyMain: fc.Arbitrary<MainTask | null> = fc.constantFrom(
 );
 
 t.test("a task comes to rest when nothing changes any more", async t => {
-  assertProperty(
+  await assertProperty(
     fc.property(anyInput, anyMain, fc.boolean(), (input, main, hasStaleNetwork) => {
       let now = input;
       for (let i = 0; i < TASK_STATES.length; i++) {
@@ -560,7 +560,7 @@ t.test("a task comes to rest when nothing changes any more", async t => {
 });
 
 t.test("a decision never moves the state back, and starts only permitted containers", async t => {
-  assertProperty(
+  await assertProperty(
     fc.property(anyInput, input => {
       const { status, step } = decide(input);
       if (status !== null) {
@@ -693,7 +693,7 @@ const anyMoment = fc.record({
 
 t.test("after any events, a task has started at most once, ends, and can be forgotten", async t => {
   const SETTLE_TURNS = 40;
-  assertProperty(
+  await assertProperty(
     fc.property(fc.boolean(), fc.array(anyMoment, { maxLength: 60 }), (healthchecked, moments) => {
       const world = new World(healthchecked);
       let order = 0;

@@ -1,5 +1,4 @@
 import { deepEqual } from "../../../base/deep-equal.ts";
-import { groupBy } from "../../../base/group-by.ts";
 import { remembered } from "../../../base/lookups.ts";
 import type { LinkProbe } from "../../../model/node/data-path.ts";
 import type { Change } from "../../../model/state/change.ts";
@@ -89,7 +88,7 @@ export function planRound(
     const distance = 1 + ((round * DISTANCES + i) % Math.floor(ring.length / 2));
     return [distance, ring.length - distance];
   }).flat();
-  const suspectsFrom = groupBy(suspects, ({ fromId }) => fromId);
+  const suspectsFrom = Map.groupBy(suspects, ({ fromId }) => fromId);
   return new Map(
     ring.map(({ id }, at) => {
       const suspectIds = (suspectsFrom.get(id) ?? []).map(({ toId }) => toId);
@@ -158,7 +157,7 @@ export function linkChanges(view: StateView, probed: readonly ProbedLink[]): rea
     way === "control" ? managers.has(toId) : ways.has(way),
   );
   const culprits = hostsToBlame(links.filter(({ way }) => way !== "control"));
-  const byTarget = groupBy(links, ({ toId }) => toId);
+  const byTarget = Map.groupBy(links, ({ toId }) => toId);
   return view
     .table("nodes")
     .unordered()

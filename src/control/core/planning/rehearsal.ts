@@ -1,5 +1,4 @@
 import { assert } from "../../../base/errors.ts";
-import { groupBy } from "../../../base/group-by.ts";
 import { RngIdSource } from "../../../base/ids.ts";
 import { remembered } from "../../../base/lookups.ts";
 import { SeededRng } from "../../../base/rng.ts";
@@ -363,7 +362,7 @@ function plannedWaits(
   waiting: readonly Task[],
   refusals: ReadonlyMap<string, string>,
 ): readonly PlannedWait[] {
-  const byReason = groupBy(
+  const byReason = Map.groupBy(
     waiting,
     ({ serviceId, status }) => refusals.get(serviceId) || status.err || status.message,
   );

@@ -1,4 +1,3 @@
-import { groupBy } from "../../../base/group-by.ts";
 import { NO_IDS } from "../../../base/ids.ts";
 import { MS_PER_MINUTE, NS_PER_MS } from "../../../base/units.ts";
 import type { ServiceCondition } from "../../../model/answers/service-report.ts";
@@ -116,7 +115,7 @@ export function verdictOf(
 function sickHostsText({ view, service }: ServiceDraft, judgment: Judgment): string {
   const unended = view.tasksOfService(service.id).filter(({ status }) => !isTerminal(status.state));
   const { isGlobal } = readService(service.spec);
-  const texts = [...groupBy(unended, ({ nodeId }) => nodeId)].flatMap(([nodeId, tasks]) => {
+  const texts = [...Map.groupBy(unended, ({ nodeId }) => nodeId)].flatMap(([nodeId, tasks]) => {
     const node = nodeOf(view, nodeId);
     if (node === undefined || !isUnder(view, nodeId, "skip")) return [];
     const host = `${hostnameOf(node)} (${conditionLabels(node)})`;

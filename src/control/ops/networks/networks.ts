@@ -1,5 +1,4 @@
 import { isSwarmError, SwarmError } from "../../../base/errors.ts";
-import { groupBy } from "../../../base/group-by.ts";
 import { badRequestAs500 } from "../../../model/api/validate-errors.ts";
 import { taskName } from "../../../model/service/task-context.ts";
 import type { Change } from "../../../model/state/change.ts";
@@ -41,7 +40,7 @@ function addrOf(node: Node | undefined): string {
 }
 
 function servicesOf(view: StateView, networkId: string): NetworkService[] {
-  const byService = groupBy(tasksOn(view, networkId), ({ serviceId }) => serviceId);
+  const byService = Map.groupBy(tasksOn(view, networkId), ({ serviceId }) => serviceId);
   const taskEntries = (own: readonly Task[]): NetworkService["tasks"] =>
     own.map(task => ({
       name: task.serviceId === "" ? task.id : taskName(task),

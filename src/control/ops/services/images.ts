@@ -1,4 +1,4 @@
-import { addTo } from "../../../base/group-by.ts";
+import { addTo } from "../../../base/lookups.ts";
 import { ordersFor } from "../../../images/core/orders.ts";
 import { imagesNeededBy, neededNames } from "../../../images/core/rights.ts";
 import { orderImage } from "../../../images/spread.ts";

@@ -1,5 +1,4 @@
 import { deepEqual } from "../../../base/deep-equal.ts";
-import { groupBy } from "../../../base/group-by.ts";
 import { MS_PER_MINUTE } from "../../../base/units.ts";
 import type { ListedBackup } from "../../../model/answers/bucket-views.ts";
 import type { ProjectRecord } from "../../../model/state/data-history.ts";
@@ -25,12 +24,12 @@ export function projectBackups(
     )
     .sort((a, b) => a.atMs - b.atMs);
   const joint = [
-    ...groupBy(
+    ...Map.groupBy(
       all.filter(backup => backup.moment !== undefined),
       backup => backup.moment,
     ).values(),
   ];
-  const parts = groupBy(
+  const parts = Map.groupBy(
     all.filter(backup => backup.moment === undefined),
     backup => backup.atMs,
   );

@@ -1,4 +1,3 @@
-import { groupBy } from "../../../base/group-by.ts";
 import { MS_PER_MINUTE } from "../../../base/units.ts";
 import type { BackupView } from "../../../model/answers/bucket-views.ts";
 import { OFF } from "../../../model/service/options/backup.ts";
@@ -71,7 +70,7 @@ export function jointVolumes(
   view: StateView,
   backups: readonly BackupView[],
 ): ReadonlyMap<string, readonly BackupView[]> {
-  const byStack = groupBy(
+  const byStack = Map.groupBy(
     backups.filter(({ schedule }) => schedule !== OFF),
     ({ name }) => projectOf(view, name),
   );

@@ -1,4 +1,3 @@
-import { newDeferred } from "../../../base/async.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { waitAtMost } from "../../../base/deadline.ts";
 import { SwarmError } from "../../../base/errors.ts";
@@ -27,7 +26,7 @@ const SILENCE_MS = 15_000;
 export class JointPart {
   readonly #clock: Clock;
   #report: JointReport = { stage: "preparing", atMs: 0, isTogether: false };
-  #changed = newDeferred<void>();
+  #changed = Promise.withResolvers<void>();
   #askedAtMs: number;
   /** The cue to pause. Null until it arrives. */
   #cue: PauseCue | null = null;
@@ -111,7 +110,7 @@ export class JointPart {
   #publish(changes: Partial<JointReport> = {}): void {
     this.#report = { ...this.#report, ...changes };
     this.#changed.resolve();
-    this.#changed = newDeferred();
+    this.#changed = Promise.withResolvers();
   }
 
   async #until(condition: () => boolean, limitMs: number, signal: AbortSignal): Promise<void> {

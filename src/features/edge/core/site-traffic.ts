@@ -1,4 +1,3 @@
-import { groupBy } from "../../../base/group-by.ts";
 import { nodesOnEdge } from "../../../control/core/services/sites.ts";
 import type { SiteView } from "../../../model/answers/edge-view.ts";
 import { type AllAnswers, askAll, type QuestionCarrier } from "../../../model/node/ask.ts";
@@ -85,7 +84,7 @@ function reportsOf({ answers }: AllAnswers<"edge-traffic">): Reports {
 }
 
 function joinBySite(reports: Reports): TrafficBySite {
-  const groups = groupBy([...reports.values()].flat(), ({ site }) => site);
+  const groups = Map.groupBy([...reports.values()].flat(), ({ site }) => site);
   return new Map([...groups].map(([site, own]) => [site, joinTraffic(own)]));
 }
 

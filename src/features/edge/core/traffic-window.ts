@@ -1,4 +1,3 @@
-import { groupBy } from "../../../base/group-by.ts";
 import { fnvHash } from "../../../base/hash.ts";
 import {
   addTraffic,
@@ -82,7 +81,7 @@ export class TrafficWindow {
     this.#addResponses(sample, atMs);
     // Adds the failures of this slice, and cuts off those above the limit for one slice.
     const earlier = this.#failures.length;
-    for (const [address, own] of groupBy(sample, ({ client }) => client))
+    for (const [address, own] of Map.groupBy(sample, ({ client }) => client))
       this.#addClient(address, own, atMs, endedAtMs);
     this.#failures.splice(earlier + FAILURES_IN_SLICE_MAX);
     // Drops old failures and those of scanners. Then keeps the newest of each client, and of the site.
@@ -90,7 +89,7 @@ export class TrafficWindow {
       failure =>
         isRecent(failure) && !this.#scanners.some(({ client }) => client === failure.client),
     );
-    this.#failures = [...groupBy(counted, ({ client }) => client).values()]
+    this.#failures = [...Map.groupBy(counted, ({ client }) => client).values()]
       .flatMap(own => own.slice(-FAILURES_OF_CLIENT_MAX))
       .sort((a, b) => a.atMs - b.atMs)
       .slice(-FAILURES_OF_SITE_MAX);

@@ -1,5 +1,4 @@
 import type { Clock } from "../../../base/clock.ts";
-import { groupBy } from "../../../base/group-by.ts";
 import { remembered } from "../../../base/lookups.ts";
 import {
   addTraffic,
@@ -173,7 +172,7 @@ export class TrafficMeter {
     this.#open = open;
     this.#sampledUntilMs = sample.at(-1)?.atMs ?? this.#sampledUntilMs;
     this.#readAtMs = clock.monoMs();
-    const bySite = groupBy(sample, ({ host, path }) =>
+    const bySite = Map.groupBy(sample, ({ host, path }) =>
       siteAt(host, path)?.slice(0, TRAFFIC_KEY_MAX),
     );
     for (const [site, { requests, errors }] of grown) {

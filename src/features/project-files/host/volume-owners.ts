@@ -1,7 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { posix } from "node:path";
 import { errnoOf, orMissing } from "../../../base/errors.ts";
-import { groupBy } from "../../../base/group-by.ts";
 import { type Access, accessOf } from "../../../model/project-files/file-traits.ts";
 import { isAtOrBelow, NO_MANIFEST, parentOf } from "../../../model/project-files/fill-plan.ts";
 import { replaceFile } from "../../../system/files/durable.ts";
@@ -106,7 +105,7 @@ async function handOver(
   };
   const accessAt = (path: string): Access => accessOf(sent.get(path)?.access);
   const inner = [...sent.keys(), ...data].filter(path => path !== top && isAtOrBelow(top, path));
-  for (const [parent, paths] of groupBy(inner, parentOf)) {
+  for (const [parent, paths] of Map.groupBy(inner, parentOf)) {
     await root.below(parent, async dir => {
       for (const path of paths) await give(dir, posix.basename(path), accessAt(path));
     });

@@ -1,4 +1,3 @@
-import { groupBy } from "../../../base/group-by.ts";
 import { askerOf, type OperationContext } from "../../../control/context.ts";
 import { refusePlainly, rpcError } from "../../../control/core/errors.ts";
 import { nodeHostname } from "../../../control/core/lookup.ts";
@@ -163,7 +162,7 @@ function successorOf(
 }
 
 function onePerVolume(directories: readonly OldDirectory[]): readonly OldDirectory[] {
-  return [...groupBy(directories, ({ volume }) => volume)].flatMap(([volume, all]) => {
+  return [...Map.groupBy(directories, ({ volume }) => volume)].flatMap(([volume, all]) => {
     const places = new Set(all.map(({ host, path }) => `${path} on ${host}`));
     if (places.size === 1) return all.slice(0, 1);
     return refusePlainly(

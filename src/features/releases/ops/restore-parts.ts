@@ -1,4 +1,3 @@
-import { groupBy } from "../../../base/group-by.ts";
 import type { OperationContext } from "../../../control/context.ts";
 import { refusePlainly } from "../../../control/core/errors.ts";
 import { nodeHostname } from "../../../control/core/lookup.ts";
@@ -80,7 +79,7 @@ export async function partsFor(
     const [chosen] = group.flatMap(other => nodes.get(other) ?? []);
     nodes.set(name, chosen ?? (await nodeToRestoreOn(ctx, name, { bytes, files: 0 })));
   }
-  const byNode = groupBy(sources, ({ name }) => nodes.get(name)?.id);
+  const byNode = Map.groupBy(sources, ({ name }) => nodes.get(name)?.id);
   return Promise.all(
     [...byNode.values()].flatMap(own => {
       const node = nodes.get(own[0]?.name ?? "");

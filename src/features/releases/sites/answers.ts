@@ -1,4 +1,3 @@
-import { groupBy } from "../../../base/group-by.ts";
 import { servicesOfStack } from "../../../control/core/lookup.ts";
 import type { ServiceSpec } from "../../../model/api/service-spec.ts";
 import { askAll, type QuestionCarrier } from "../../../model/node/ask.ts";
@@ -103,7 +102,7 @@ export async function askService(
     asked.map(({ task, checks }) => askTask(deps, task, checks, signal)),
   );
   if (all.length > 0 && all.every(answers => answers === null)) return null;
-  const bySite = groupBy(
+  const bySite = Map.groupBy(
     all.flatMap(answers => answers ?? []),
     ({ check }) => check.site,
   );
@@ -122,7 +121,7 @@ export function answeredSites(
   answers: readonly CheckResult[],
 ): readonly string[] {
   const asked = answers.filter(({ status }) => isAnswer(status)).map(({ check }) => check.site);
-  const alike = groupBy(
+  const alike = Map.groupBy(
     new HostRoutes(view).served(spec),
     ({ target, path }) => `${target}${path}`,
   );

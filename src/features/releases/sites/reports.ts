@@ -1,4 +1,3 @@
-import { groupBy } from "../../../base/group-by.ts";
 import { ofAnyProject } from "../../../control/access/subjects.ts";
 import { askerOf, type OperationContext } from "../../../control/context.ts";
 import { serviceStatus } from "../../../control/core/services/status.ts";
@@ -71,19 +70,21 @@ async function withVisitorErrors(
   const bySite = reports.every(({ status = NO_ANSWER }) => isAnswer(status) && status !== NOT_FOUND)
     ? (await askLatestTraffic(view, askerOf(ctx), signal)).bySite
     : await askTraffic(view, askerOf(ctx), signal);
-  return [...groupBy(reports, report => report.service)].flatMap(([name, [first, ...others]]) => {
-    const service = view.serviceByName(name);
-    if (service === undefined || first === undefined) return [];
-    const errors = presentErrors(
-      trafficOf(view, service, bySite),
-      nowMs - lastStartMs(view, service),
-    );
-    // `usual` means here that visitors get errors, without a comparison with an earlier time.
-    const named = errors.extent === "usual" && {
-      visitorErrors: visitorErrorsText(name, errors.paths),
-    };
-    return [{ ...first, ...named }, ...others];
-  });
+  return [...Map.groupBy(reports, report => report.service)].flatMap(
+    ([name, [first, ...others]]) => {
+      const service = view.serviceByName(name);
+      if (service === undefined || first === undefined) return [];
+      const errors = presentErrors(
+        trafficOf(view, service, bySite),
+        nowMs - lastStartMs(view, service),
+      );
+      // `usual` means here that visitors get errors, without a comparison with an earlier time.
+      const named = errors.extent === "usual" && {
+        visitorErrors: visitorErrorsText(name, errors.paths),
+      };
+      return [{ ...first, ...named }, ...others];
+    },
+  );
 }
 
 async function sitesOf(

@@ -1,4 +1,3 @@
-import { groupBy } from "../../../base/group-by.ts";
 import type { SeenTraffic, SiteReport } from "../../../model/node/edge-traffic.ts";
 import { HostRoutes } from "../../../model/service/host-routes.ts";
 import type { Service } from "../../../model/state/rows.ts";
@@ -67,7 +66,10 @@ export class TrafficWatch {
     const routes = new HostRoutes(view);
     const ownerOf = (site: string): Service | undefined => routes.ownerOf(site);
     const before = this.#traffic;
-    const byService = groupBy([...reports.values()].flat(), ({ site }) => ownerOf(site)?.id ?? "");
+    const byService = Map.groupBy(
+      [...reports.values()].flat(),
+      ({ site }) => ownerOf(site)?.id ?? "",
+    );
     this.#traffic = new Map([...byService].map(([id, own]) => [id, joinTraffic(own)]));
     this.#polledAtMs = clock.monoMs();
     for (const [id, atMs] of this.#replicasCheckedAtMs)
@@ -93,7 +95,7 @@ export class TrafficWatch {
    * Services with a recorded lockout are checked too, so that its end is noticed.
    */
   #checkLockouts(reports: readonly SiteReport[], routes: HostRoutes): void {
-    const bySite = [...groupBy(reports, ({ site }) => site)];
+    const bySite = [...Map.groupBy(reports, ({ site }) => site)];
     const responses = new Map(
       bySite.map(([site, own]) => [site, own.flatMap(({ last }) => last ?? [])]),
     );

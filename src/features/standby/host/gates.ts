@@ -1,4 +1,4 @@
-import { newDeferred, withSignal } from "../../../base/async.ts";
+import { withSignal } from "../../../base/async.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { withDeadline } from "../../../base/deadline.ts";
 import { isSwarmError, SwarmError } from "../../../base/errors.ts";
@@ -107,7 +107,7 @@ export class Gates {
   /** How often any gate has been limited. Tickets have this count, which exposes outdated orders. */
   #limits = 0;
   #isStopping = false;
-  #changed = newDeferred<void>();
+  #changed = Promise.withResolvers<void>();
 
   /** @param process - an id that differs for each start of the daemon. */
   constructor(process: string, deps: GatesDeps) {
@@ -247,7 +247,7 @@ export class Gates {
 
   #notifyWaiters(): void {
     this.#changed.resolve();
-    this.#changed = newDeferred();
+    this.#changed = Promise.withResolvers();
   }
 
   async #until(condition: () => boolean, limitMs: number, signal: AbortSignal): Promise<boolean> {

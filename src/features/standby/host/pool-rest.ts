@@ -1,4 +1,3 @@
-import { newDeferred } from "../../../base/async.ts";
 import { type Clock, sleep } from "../../../base/clock.ts";
 import { firstOf } from "../../../base/first-of.ts";
 import { MS_PER_S } from "../../../base/units.ts";
@@ -20,7 +19,7 @@ export class PoolRest {
   readonly #deps: PoolRestDeps;
   #counters: string | null = null;
   #activeAtMs: number;
-  #ended = newDeferred<void>();
+  #ended = Promise.withResolvers<void>();
 
   constructor(deps: PoolRestDeps) {
     this.#deps = deps;
@@ -31,7 +30,7 @@ export class PoolRest {
   end(): void {
     this.#activeAtMs = this.#deps.clock.monoMs();
     this.#ended.resolve();
-    this.#ended = newDeferred();
+    this.#ended = Promise.withResolvers();
   }
 
   /** Waits while the pool is idle, for at most about `limitMs`. Polls every `everyMs`. */

@@ -1,7 +1,7 @@
 import { readdir, rm, rmdir, stat } from "node:fs/promises";
 import { release } from "node:os";
 import { basename, dirname, join } from "node:path";
-import { allOf, newDeferred, withSignal } from "../../../base/async.ts";
+import { allOf, withSignal } from "../../../base/async.ts";
 import { type Clock, sleep } from "../../../base/clock.ts";
 import { errorMessage, orMissing, SwarmError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/logger.ts";
@@ -102,7 +102,7 @@ export class Pool {
   readonly #lock = new Semaphore({ slots: 1 });
   #paths: PoolPaths | undefined;
   #open: MountedPool | null = null;
-  #opened = newDeferred<void>();
+  #opened = Promise.withResolvers<void>();
   /** The running calls of `use`. The pool and its empty subvolumes stay while there are any. */
   #users = 0;
 
@@ -242,7 +242,7 @@ export class Pool {
     const open = this.#open;
     if (open === null) return;
     this.#open = null;
-    this.#opened = newDeferred();
+    this.#opened = Promise.withResolvers();
     await open.sizer.close();
   }
 

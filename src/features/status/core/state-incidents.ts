@@ -1,4 +1,3 @@
-import { groupBy } from "../../../base/group-by.ts";
 import { listed } from "../../../base/text.ts";
 import { nodeHostname } from "../../../control/core/lookup.ts";
 import type { SiteView } from "../../../model/answers/edge-view.ts";
@@ -58,7 +57,7 @@ export function siteOutages(sites: readonly SiteView[], view: StateView): readon
     site =>
       site.running === 0 && site.wanted > 0 && !site.isInMaintenance && site.redirect === undefined,
   );
-  return [...groupBy(down, ({ serviceId }) => serviceId)].flatMap(
+  return [...Map.groupBy(down, ({ serviceId }) => serviceId)].flatMap(
     ([id, [site]]): Occurrence | [] => {
       if (site === undefined || isRoutineStart(view.tasksOfService(id))) return [];
       const { problem: detail, service: owner } = site;

@@ -1,6 +1,5 @@
 import { readFile } from "node:fs/promises";
 import { freemem, totalmem } from "node:os";
-import { groupBy } from "../../../base/group-by.ts";
 import { MIB } from "../../../base/units.ts";
 import type { Measured } from "../../../model/node/figures.ts";
 import type { NodeUsage, Usage } from "../../../model/node/usage.ts";
@@ -45,7 +44,7 @@ export function serviceFigures(
   { tasks }: NodeUsage,
   names: ReadonlyMap<string, string>,
 ): readonly Measured[] {
-  return [...groupBy(tasks, ({ taskId }) => names.get(taskId))].flatMap(([name, own]) => {
+  return [...Map.groupBy(tasks, ({ taskId }) => names.get(taskId))].flatMap(([name, own]) => {
     const total = (of: keyof Usage): number => own.reduce((sum, task) => sum + task[of], 0);
     const values = [percent(total("cpus")), Math.ceil(total("memoryBytes") / MIB)];
     return name === undefined ? [] : { kind: "service", name, owner: name, values };

@@ -1,4 +1,3 @@
-import { groupBy } from "../../../base/group-by.ts";
 import type { Node } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import type { SlotVolume, VolumeMark } from "../../../model/state/volume-rows.ts";
@@ -42,5 +41,5 @@ export function dueMarks(view: StateView): ReadonlyMap<string, readonly DueMark[
     // A verified home gets index 0: its age is unknown, so it must not outrank a host that returns later.
     return { volume, mark: { isLeft, index: trust === "verified" ? 0 : view.index } };
   });
-  return groupBy(due, ({ volume }) => volume.nodeId);
+  return Map.groupBy(due, ({ volume }) => volume.nodeId);
 }

@@ -1,4 +1,3 @@
-import { groupBy } from "../../../base/group-by.ts";
 import { listed } from "../../../base/text.ts";
 import { databaseServices, secondServers } from "../../../control/core/conflicts/second-servers.ts";
 import { visibleServices } from "../../../control/core/lookup.ts";
@@ -80,29 +79,31 @@ export function olderDiskProblems(view: StateView): readonly Problem[] {
   const held = [...homesOnHold(view, "behind-backup"), ...homesOnHold(view, "older-disk")].filter(
     ({ home }) => !standbysOf(view, [home.name]).some(standby => standby.isHomeEmpty),
   );
-  return [...groupBy(held, ({ home }) => home.nodeId)].flatMap(([nodeId, all]): Problem | [] => {
-    if (all[0] === undefined) return [];
-    const { home, hold } = all[0];
-    const { name } = home;
-    const host = hostOfVolume(view, home);
-    const hasNewerBackup = hold.kind === "behind-backup";
-    const choice = hasNewerBackup
-      ? `The last backup of ${name} is newer than that disk, but lacks what was written since the host ` +
-        `returned. It gets no further backups until you choose: ${hold.remedy}`
-      : `swarmd has no newer backup of ${name}. Confirm the older data to end this warning`;
-    return {
-      key: `older-disk/${nodeId}`,
-      kind: "data",
-      level: hasNewerBackup ? "urgent" : "warning",
-      text: `The disk of ${host} has gone back in time by up to ${duration(home.wentBack?.byMs ?? 0)}`,
-      detail: `later writes are missing in ${listed(all.map(volume => volume.home.name))}. ${choice}`,
-      command: hasNewerBackup
-        ? `swarmd volume backup --list ${name}`
-        : `swarmd volume use ${host}/${name}`,
-      link: "#/storage",
-      owner: "",
-    };
-  });
+  return [...Map.groupBy(held, ({ home }) => home.nodeId)].flatMap(
+    ([nodeId, all]): Problem | [] => {
+      if (all[0] === undefined) return [];
+      const { home, hold } = all[0];
+      const { name } = home;
+      const host = hostOfVolume(view, home);
+      const hasNewerBackup = hold.kind === "behind-backup";
+      const choice = hasNewerBackup
+        ? `The last backup of ${name} is newer than that disk, but lacks what was written since the host ` +
+          `returned. It gets no further backups until you choose: ${hold.remedy}`
+        : `swarmd has no newer backup of ${name}. Confirm the older data to end this warning`;
+      return {
+        key: `older-disk/${nodeId}`,
+        kind: "data",
+        level: hasNewerBackup ? "urgent" : "warning",
+        text: `The disk of ${host} has gone back in time by up to ${duration(home.wentBack?.byMs ?? 0)}`,
+        detail: `later writes are missing in ${listed(all.map(volume => volume.home.name))}. ${choice}`,
+        command: hasNewerBackup
+          ? `swarmd volume backup --list ${name}`
+          : `swarmd volume use ${host}/${name}`,
+        link: "#/storage",
+        owner: "",
+      };
+    },
+  );
 }
 
 /**

@@ -1,4 +1,3 @@
-import { groupBy } from "../../../base/group-by.ts";
 import type { FoundVolume } from "../../../model/node/volume-work.ts";
 import type { Node, Service, Task } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
@@ -84,7 +83,7 @@ export function findingsOf(
       return found === undefined || found.isGlobal ? [] : { ...found, node };
     });
   const copies = search.nodes.filter(({ id }) => answers.get(id)?.found?.length).flatMap(foundFor);
-  const byNode = groupBy(copies, ({ node }) => node.id);
+  const byNode = Map.groupBy(copies, ({ node }) => node.id);
   return { ...search, view, answers, copies, copiesOn: id => byNode.get(id) ?? [] };
 }
 

@@ -1,4 +1,3 @@
-import { groupBy } from "../../../base/group-by.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import type { Change } from "../../../model/state/change.ts";
 import { patchOf } from "../../../model/state/change.ts";
@@ -72,7 +71,7 @@ const SHARED: SearchPolicy = {
   partsOf: withCompanions,
   correct: correctNames,
   choose: findings => {
-    const byName = groupBy(findings.copies, ({ name }) => name);
+    const byName = Map.groupBy(findings.copies, ({ name }) => name);
     return [...byName].flatMap(([name, copies]) => chooseCopies(findings, name, copies));
   },
   needsNote: mayMissData,
@@ -178,7 +177,7 @@ function correctNames(findings: Findings): ReturnType<SearchPolicy["correct"]> {
   const wrong = namesOf(findings)
     .flatMap(name => view.volumesNamed(name))
     .filter(row => isWrong(findings, row));
-  const changes = [...groupBy(wrong, ({ nodeId }) => nodeId)].flatMap(([nodeId, rows]) => [
+  const changes = [...Map.groupBy(wrong, ({ nodeId }) => nodeId)].flatMap(([nodeId, rows]) => [
     ...forgetRuns(
       view,
       nodeId,

@@ -1,4 +1,3 @@
-import { groupBy } from "../../../base/group-by.ts";
 import type { FoundVolume } from "../../../model/node/volume-work.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { Node } from "../../../model/state/rows.ts";
@@ -70,9 +69,9 @@ export function trustChanges(
       volume.isGlobal || volume.isRemote ? [] : { ...volume, nodeId },
     );
   });
-  const copies = groupBy(found, ({ name }) => name);
+  const copies = Map.groupBy(found, ({ name }) => name);
   const isComplete = asksAll && nodeIds.every(id => answers.has(id));
-  return [...groupBy(homes, ({ name }) => name)].flatMap(([name, rows]) => {
+  return [...Map.groupBy(homes, ({ name }) => name)].flatMap(([name, rows]) => {
     const byNode = new Map(copies.get(name)?.map(copy => [copy.nodeId, copy]));
     // With several homes, each replica has its own data, so no other copy is a newer state of it.
     const rivals = homesOf(view, name).length > 1 ? [] : [...byNode.values()];

@@ -1,4 +1,4 @@
-import { newDeferred, withSignal } from "../../../base/async.ts";
+import { withSignal } from "../../../base/async.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { errorMessage, SwarmError } from "../../../base/errors.ts";
 import { firstOf } from "../../../base/first-of.ts";
@@ -103,7 +103,7 @@ export class Jobs {
   async report(id: string, signal: AbortSignal): Promise<JobReport> {
     const job = this.#jobs.get(id);
     if (job === undefined) return UNKNOWN;
-    const late = newDeferred<void>();
+    const late = Promise.withResolvers<void>();
     const timer = this.#clock.setTimer("job report", REPORT_AFTER_MS, () => late.resolve());
     await withSignal(firstOf([job.ended, late.promise]), signal).finally(() => timer.cancel());
     const { end, startedAtMs, order } = job;

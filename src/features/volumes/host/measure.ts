@@ -1,6 +1,5 @@
 import { statfs } from "node:fs/promises";
 import { join } from "node:path";
-import { newDeferred } from "../../../base/async.ts";
 import { type Clock, sleep } from "../../../base/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { firstOf } from "../../../base/first-of.ts";
@@ -56,7 +55,7 @@ export class VolumeMeter {
     signal: AbortSignal,
   ): Promise<VolumeReport> {
     const { engine, clock } = this.#deps;
-    const late = newDeferred<null>();
+    const late = Promise.withResolvers<null>();
     const timer = clock.setTimer("measuring", waitMs, () => late.resolve(null));
     try {
       const [found, running, room, rsync] = await Promise.all([

@@ -1,4 +1,4 @@
-import { addTo, groupBy } from "../../../base/group-by.ts";
+import { addTo } from "../../../base/lookups.ts";
 import { PORT_MAX } from "../../../base/units.ts";
 import type { Labels, PortConfig } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
@@ -140,7 +140,7 @@ function isEverywhere(address: string): boolean {
 export function addressesByPort(
   ports: readonly AddressedPort[],
 ): ReadonlyMap<number, readonly string[]> {
-  const byPort = groupBy(ports, ({ port }) => port.PublishedPort ?? 0);
+  const byPort = Map.groupBy(ports, ({ port }) => port.PublishedPort ?? 0);
   // Ports without a published number get one from the cluster later, so the label cannot name them.
   for (const { port, address } of byPort.get(0) ?? []) {
     if (isEverywhere(address)) continue;

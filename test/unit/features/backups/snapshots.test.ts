@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import {
   readRecoveryFile,
@@ -102,7 +102,7 @@ t.test("the newest backup never expires", async () => {
     weeks: fc.nat(2),
   });
   const one = fc.record({ hour: fc.nat(2_000), bytes: fc.nat(9), generation: fc.nat(2) });
-  assertProperty(
+  await assertProperty(
     fc.property(keep, fc.array(one, { minLength: 1 }), (retention, rows) => {
       const all = rows.map(({ hour, ...fields }) => at(hour, fields));
       return expiredOf(all, retention).every(old => old !== all[0]);
@@ -117,7 +117,7 @@ t.test("a wrong clock expires none of the backups before it", async () => {
     wrong: fc.integer({ min: 1, max: 12 }),
     right: fc.nat(10),
   });
-  assertProperty(
+  await assertProperty(
     fc.property(episode, ({ shift, wrong, right }) => {
       const lostWith = (hours: number): readonly Snapshot[] => {
         const later = Array.from({ length: wrong + right }, (_, i) =>

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import type { FileEntry } from "../../../../src/model/node/file-entry.ts";
 import { manifestText, readManifest } from "../../../../src/model/project-files/fill-manifest.ts";
@@ -78,7 +78,7 @@ const history = fc.array(fc.tuple(trees, fc.nat(8)), { maxLength: 5 });
 t.test(
   "after any crashes, a volume that no container wrote to gets exactly the tracked files",
   async t => {
-    assertProperty(
+    await assertProperty(
       fc.property(history, trees, (earlier, last) => {
         const volume = new Map<string, FileEntry>();
         const manifest = earlier.reduce(
@@ -95,7 +95,7 @@ t.test(
 );
 
 t.test("no later fill changes a file that a container wrote", async t => {
-  assertProperty(
+  await assertProperty(
     fc.property(
       trees,
       fc.nat(8),

@@ -15,7 +15,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import t, { type Test } from "tap";
-import { type Headers, pack } from "tar-stream";
+import { type Header, pack } from "tar-stream";
 import { silentLogger } from "../../../../src/base/logger.ts";
 import { DockerEngine } from "../../../../src/engine/docker-engine.ts";
 import {
@@ -31,6 +31,7 @@ import {
   FILES_LABEL,
   FILES_MAX_BYTES,
 } from "../../../../src/model/service/options/project-files.ts";
+import { asReadable } from "../../../../src/system/files/tar-streams.ts";
 import type { ContainerCreateBody } from "../../../../src/worker/core/container-config.ts";
 import { ownerOf } from "../../../../src/worker/core/file-owner.ts";
 import { DockerExecutor } from "../../../../src/worker/docker/executor.ts";
@@ -41,7 +42,7 @@ import { FakeEngine } from "../../../support/fake-engine.ts";
 import { aTask } from "../../../support/tasks.ts";
 import { VirtualClock } from "../../../support/virtual-clock.ts";
 
-type Entry = Headers & { readonly text?: string };
+type Entry = Partial<Header> & { readonly name: string; readonly text?: string };
 
 const { signal } = new AbortController();
 const NODE = { clusterId: "c", nodeId: "n", hostname: "n", os: "linux", architecture: "x86_64" };
@@ -107,9 +108,10 @@ async function aNode(t: Test) {
         if (header.size === undefined) archive.entry(header, text);
         else archive.entry(header).write(text);
       }
-      if (state.breaksOff) archive.once("data", () => setImmediate(() => response.destroy()));
       archive.finalize();
-      return archive.pipe(response);
+      const body = asReadable(archive);
+      if (state.breaksOff) body.once("data", () => setImmediate(() => response.destroy()));
+      return body.pipe(response);
     }
     return answer({ Id: "c1" });
   };

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { errorMessage } from "../../../../src/base/errors.ts";
 import { restarted } from "../../../../src/model/service/kept-containers.ts";
@@ -122,13 +122,10 @@ async function deploy(cluster: ProjectCluster, one: Release): Promise<void> {
 t.setTimeout(NO_TIMEOUT);
 
 t.test("good releases end, and start nothing twice", async t => {
-  const property = fc.asyncProperty(
-    fc.array(release, { minLength: 2, maxLength: 4 }),
-    async all => {
-      const cluster = new ProjectCluster();
-      for (const one of all) await deploy(cluster, one);
-    },
-  );
+  const property = fc.property(fc.array(release, { minLength: 2, maxLength: 4 }), async all => {
+    const cluster = new ProjectCluster();
+    for (const one of all) await deploy(cluster, one);
+  });
   await t.resolves(
     assertProperty(property, { examples: EXAMPLES, numRuns: 25, endOnFailure: true }),
   );

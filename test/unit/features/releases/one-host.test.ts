@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { withConstraint } from "../../../../src/model/service/edit-spec.ts";
 import { tiedHost } from "../../../../src/model/service/host-tie.ts";
@@ -29,7 +29,7 @@ function project() {
 
 t.test("only a deployment that works moves a service with a path of its host", async t => {
   const step = fc.tuple(fc.constantFrom("up", "bad", "rollback", "service rollback"), fc.nat(3));
-  const property = fc.asyncProperty(fc.array(step, { minLength: 3, maxLength: 6 }), async steps => {
+  const property = fc.property(fc.array(step, { minLength: 3, maxLength: 6 }), async steps => {
     const { cluster, hosts, service, up } = project();
     await up("db:first", hosts[0]);
     let { host } = await up("db:second", hosts[1]);

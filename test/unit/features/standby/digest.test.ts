@@ -1,7 +1,6 @@
 import { chmod, mkdir, rename, rm, symlink, utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { newDeferred } from "../../../../src/base/async.ts";
 import { RngIdSource } from "../../../../src/base/ids.ts";
 import { silentLogger } from "../../../../src/base/logger.ts";
 import { SeededRng } from "../../../../src/base/rng.ts";
@@ -54,7 +53,7 @@ t.test("the digest of a folder changes with each name, size, mode and content", 
 t.test("a round is kept and read for as long as a leader asks", async t => {
   const clock = new VirtualClock();
   const [done, signals] = [
-    newDeferred<{ entries: string; contents: string }>(),
+    Promise.withResolvers<{ entries: string; contents: string }>(),
     [] as AbortSignal[],
   ];
   const digests = new RoundDigests({

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import t from "tap";
 import { GIB, MIB } from "../../../../src/base/units.ts";
 import {
@@ -82,6 +82,6 @@ t.test(
         (!fits || freeOf(after) >= demand.incoming)
       );
     });
-    t.doesNotThrow(() => assertProperty(property, { numRuns: 2_000 }));
+    await t.resolves(assertProperty(property, { numRuns: 2_000 }));
   },
 );

@@ -1,5 +1,4 @@
 import t, { type Test } from "tap";
-import { newDeferred } from "../../../../src/base/async.ts";
 import { SwarmError } from "../../../../src/base/errors.ts";
 import { silentLogger } from "../../../../src/base/logger.ts";
 import { VolumeFinder, type VolumeFinderDeps } from "../../../../src/features/volumes/finder.ts";
@@ -39,7 +38,7 @@ function aRig(t: Test, engines: Engines = new Map()) {
     const volumes = engines.get(nodeId) ?? [];
     if (volumes === AWAY) throw new SwarmError("failed_precondition", "no Engine");
     if (volumes !== HANGS) return { volumes };
-    const { promise, reject } = newDeferred<never>();
+    const { promise, reject } = Promise.withResolvers<never>();
     sim.clock.setTimer("ask", timeoutMs, () => reject(new SwarmError("deadline_exceeded", "late")));
     return promise;
   };

@@ -55,6 +55,7 @@ t.test("rsync sends through a TCP connection, without which 3.5.1 would open a p
   const dir = t.testdir({ bin: { rsync: TELLS_ITS_PEER, "package.json": "{}" } });
   putFirstInPath(t, join(dir, "bin/rsync"));
   const sent = new PassThrough();
+  // @ts-expect-error The types of Node.js lack this documented form.
   const stream = Duplex.from({ readable: new PassThrough(), writable: sent });
   t.teardown(() => stream.end());
   await sendFolder({ dir, stream, signal }, { isLive: false, hasList: false }, dir);

@@ -1,5 +1,4 @@
 import t from "tap";
-import { newDeferred } from "../../../../src/base/async.ts";
 import { Jobs } from "../../../../src/features/volumes/host/jobs.ts";
 import { liveBytes } from "../../../support/memory.ts";
 import { VirtualClock } from "../../../support/virtual-clock.ts";
@@ -22,7 +21,7 @@ t.test("a finished job keeps its report, and no buffer", async t => {
 t.test("a clean-up that arrives between two parts of a backup blocks neither", async t => {
   const jobs = new Jobs(new VirtualClock());
   const { signal } = new AbortController();
-  const secondStarted = newDeferred<void>();
+  const secondStarted = Promise.withResolvers<void>();
   const ran: string[] = [];
   const start = (id: string, names: string[] | undefined, work = () => Promise.resolve()) => {
     const run = () => {

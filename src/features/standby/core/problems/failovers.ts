@@ -1,4 +1,3 @@
-import { groupBy } from "../../../../base/group-by.ts";
 import type { Problem } from "../../../../model/answers/problem.ts";
 import type { StateView } from "../../../../model/state/view.ts";
 import { timeOfDay } from "../../../../model/text/durations.ts";
@@ -16,7 +15,10 @@ export function failoverProblems(view: StateView, nowMs: number): readonly Probl
     const lost = lostWritesOf(record);
     return lost === undefined ? [] : { record, lost };
   });
-  const failovers = groupBy(all, ({ record, lost }) => `failover/${record.nodeId}/${lost.atMs}`);
+  const failovers = Map.groupBy(
+    all,
+    ({ record, lost }) => `failover/${record.nodeId}/${lost.atMs}`,
+  );
   return [...failovers].flatMap(([key, volumes]): Problem | [] => {
     const [first] = volumes;
     if (first === undefined) return [];

@@ -1,4 +1,3 @@
-import { groupBy } from "../../../../base/group-by.ts";
 import { listed } from "../../../../base/text.ts";
 import { MS_PER_DAY } from "../../../../base/units.ts";
 import { nodeHostname } from "../../../../control/core/lookup.ts";
@@ -72,22 +71,24 @@ export function expiryProblems(
 /** Warns about access keys that expire soon, except for short-lived keys and those that have a successor. */
 function keyProblems(view: StateView, nowMs: number): Problem[] {
   const keys = view.table("access").unordered();
-  return [...groupBy(keys, ({ name, project }) => `${name}/${project}`)].flatMap(([user, own]) => {
-    // The user's longest-lasting key with the highest role. A later key with a lower role does not
-    // replace it.
-    const last = own.reduce((a, b) => {
-      const [earlier, later] = a.expiresAtMs > b.expiresAtMs ? [b, a] : [a, b];
-      return replaces(later, earlier) ? later : earlier;
-    });
-    const { name, createdAtMs, expiresAtMs } = last;
-    const isShortLived = expiresAtMs - createdAtMs < KEY_WARNING_MS;
-    if (isShortLived || !expiresSoon(createdAtMs, expiresAtMs, KEY_WARNING_MS, nowMs)) return [];
-    return {
-      ...EXPIRY,
-      key: `expiry/key/${user}`,
-      text: `The key of ${name} ${expiresAtMs > nowMs ? "expires soon" : "has expired"}`,
-      detail: timeLeft(expiresAtMs, nowMs),
-      command: renewalCommand(last),
-    };
-  });
+  return [...Map.groupBy(keys, ({ name, project }) => `${name}/${project}`)].flatMap(
+    ([user, own]) => {
+      // The user's longest-lasting key with the highest role. A later key with a lower role does not
+      // replace it.
+      const last = own.reduce((a, b) => {
+        const [earlier, later] = a.expiresAtMs > b.expiresAtMs ? [b, a] : [a, b];
+        return replaces(later, earlier) ? later : earlier;
+      });
+      const { name, createdAtMs, expiresAtMs } = last;
+      const isShortLived = expiresAtMs - createdAtMs < KEY_WARNING_MS;
+      if (isShortLived || !expiresSoon(createdAtMs, expiresAtMs, KEY_WARNING_MS, nowMs)) return [];
+      return {
+        ...EXPIRY,
+        key: `expiry/key/${user}`,
+        text: `The key of ${name} ${expiresAtMs > nowMs ? "expires soon" : "has expired"}`,
+        detail: timeLeft(expiresAtMs, nowMs),
+        command: renewalCommand(last),
+      };
+    },
+  );
 }

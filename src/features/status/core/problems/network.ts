@@ -1,4 +1,3 @@
-import { groupBy } from "../../../../base/group-by.ts";
 import { fnvHash } from "../../../../base/hash.ts";
 import { listed } from "../../../../base/text.ts";
 import { nodeHostname } from "../../../../control/core/lookup.ts";
@@ -54,7 +53,7 @@ export function networkProblems(
     (managers.some(manager => manager.nodeId === toId && !manager.reachable) ||
       [fromId, toId].some(id => nodes.get(id)?.status.detour !== undefined));
   const links = brokenLinks(view).filter(link => !isReportedElsewhere(link));
-  const byHost = groupBy(links, ({ fromId, toId }) =>
+  const byHost = Map.groupBy(links, ({ fromId, toId }) =>
     nodes.get(fromId)?.losesPackets ? fromId : toId,
   );
   return [...byHost].map(([id, own]) => {
@@ -117,7 +116,7 @@ function addressAdvice(node: Node | undefined): string | null {
 export function setupProblems(view: StateView, nowMs: number): readonly Problem[] {
   if (view.table("cluster").size === 0) return [];
   const findings = [...subnetClashes(view), ...slowRotation(view, nowMs)];
-  return [...groupBy(findings, ({ problem, advice }) => `${problem}: ${advice}`)].map(
+  return [...Map.groupBy(findings, ({ problem, advice }) => `${problem}: ${advice}`)].map(
     ([detail, same]) => ({
       key: `network-setup/${fnvHash(detail)}`,
       kind: "network",

@@ -1,4 +1,3 @@
-import { groupBy } from "../../../../base/group-by.ts";
 import { listed } from "../../../../base/text.ts";
 import { nodeHostname } from "../../../../control/core/lookup.ts";
 import type { SiteView } from "../../../../model/answers/edge-view.ts";
@@ -77,12 +76,14 @@ export function siteProblems(
       .filter(({ cause, level }) => cause === "down" && level === "urgent")
       .map(({ owner }) => stackAt(owner)),
   );
-  return [...groupBy(sites, ({ serviceId }) => serviceId)].flatMap(([id, own]) => {
+  return [...Map.groupBy(sites, ({ serviceId }) => serviceId)].flatMap(([id, own]) => {
     const service = view.table("services").get(id);
     // If the service already has a problem with its tasks, the problems of its sites are only notes.
     const isExplained = explained.has(`tasks/${id}`);
     const faulty = own.filter(({ problem }) => problem !== "");
-    const faults = [...groupBy(faulty, site => `${site.isInMaintenance} ${site.problem}`).values()];
+    const faults = [
+      ...Map.groupBy(faulty, site => `${site.isInMaintenance} ${site.problem}`).values(),
+    ];
     const open = own.filter(({ problem, isInMaintenance }) => problem === "" && !isInMaintenance);
     const seen = joinTraffic(open.map(site => trafficAt(site, traffic)));
     const ejected = service === undefined ? [] : ejectionProblems(view, service);

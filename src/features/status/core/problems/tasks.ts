@@ -1,4 +1,3 @@
-import { groupBy } from "../../../../base/group-by.ts";
 import {
   type HostShortage,
   hostShortageOf,
@@ -55,12 +54,14 @@ export function taskFinding(view: StateView, service: Service, nowMs: number): F
 function failuresOf(view: StateView, { id }: Service): readonly Task[] {
   const tasks = view.tasksOfService(id);
   if (!tasks.some(hasFailed)) return [];
-  return [...groupBy(tasks, slotOrNode).values()].flatMap(withoutPastRejections).filter(hasFailed);
+  return [...Map.groupBy(tasks, slotOrNode).values()]
+    .flatMap(withoutPastRejections)
+    .filter(hasFailed);
 }
 
 /** The tasks of each slot from its last running task on. Earlier failures do not explain a shortage. */
 function sinceLastRuns(tasks: readonly Task[]): readonly Task[] {
-  return [...groupBy(tasks, slotOrNode).values()].flatMap(own => {
+  return [...Map.groupBy(tasks, slotOrNode).values()].flatMap(own => {
     const sinceMs = newest(own.filter(task => task.runningSinceMs > 0))?.createdAtMs ?? 0;
     return withoutPastRejections(own).filter(task => task.createdAtMs >= sinceMs);
   });
@@ -156,7 +157,7 @@ function hostsOf(
   notServing: readonly Task[],
 ): readonly (Node | undefined)[] {
   // A replacement may have no host yet. Its slot's newest task that has one then shows which host was lost.
-  const placed = groupBy(
+  const placed = Map.groupBy(
     tasks.filter(task => task.nodeId !== ""),
     slotOrNode,
   );

@@ -1,4 +1,3 @@
-import { groupBy } from "../../../../base/group-by.ts";
 import { remembered } from "../../../../base/lookups.ts";
 import { MS_PER_MINUTE } from "../../../../base/units.ts";
 import { countOf, fieldsOf } from "../../../../model/api/untrusted.ts";
@@ -44,7 +43,7 @@ export class LineWriter {
       this.#runAtMs = atMs;
       this.#numbers = new Map();
     }
-    const byKind = groupBy(all, ({ kind }) => (kind === "proxy" ? "site" : kind));
+    const byKind = Map.groupBy(all, ({ kind }) => (kind === "proxy" ? "site" : kind));
     return [...byKind].map(([kind, own]) => [kind, ...this.#fieldsOf(atMs, own)]);
   }
 

@@ -1,4 +1,3 @@
-import { groupBy } from "../../../../base/group-by.ts";
 import type { IncidentView } from "../../../../model/answers/history-views.ts";
 import { type Incident, recordKey } from "../../../../model/node/incidents.ts";
 import { plural } from "../../../../model/text/amounts.ts";
@@ -46,7 +45,7 @@ export function incidentViews(
 ): readonly IncidentView[] {
   const inOrder = (a: Incident, b: Incident): number => a.atMs - b.atMs;
   const joined: Incident[] = [];
-  for (const parts of groupBy(latestRecords(records).toSorted(inOrder), identityOf).values()) {
+  for (const parts of Map.groupBy(latestRecords(records).toSorted(inOrder), identityOf).values()) {
     for (const part of parts) {
       const last = joined.at(-1);
       if (last !== undefined && continues(last, part))

@@ -1,4 +1,3 @@
-import { groupBy } from "../../../../base/group-by.ts";
 import { MS_PER_DAY, MS_PER_MINUTE } from "../../../../base/units.ts";
 import type { Series } from "../../../../model/answers/history-views.ts";
 import {
@@ -49,10 +48,10 @@ export function seriesOf(
     );
     return subjects.map(subject => ({ ...subject, counted }));
   });
-  return [...groupBy(parts, subjectKey).values()].flatMap(own => {
+  return [...Map.groupBy(parts, subjectKey).values()].flatMap(own => {
     const { kind = "proxy", name = "", owner = "" } = own[0] ?? {};
     if (kind === "proxy") return [];
-    const byStep = groupBy(
+    const byStep = Map.groupBy(
       own.flatMap(({ rows }) => rows),
       ([step]) => step,
     );
