@@ -33,7 +33,7 @@ function stored(json: object): ServiceSpec | null {
 }
 
 t.test("a spec that a client reads and sends back is not a change", async t => {
-  const specs = (await fc.sample(SPECS, { numRuns: 200 }))
+  const specs = (await fc.sample(SPECS, { seed: 1, numRuns: 200 }))
     .flatMap(partsOf)
     .flatMap(part => stored(part) ?? []);
   t.ok(specs.length > 1_000, "most fields are valid");
