@@ -65,8 +65,8 @@ export const IS_CI = process.env["CI"] === "true";
 export function allStages(): readonly Stage[] {
   const layers = ["--config", ".dependency-cruiser.cjs", "src", "cli", "ui", "test"];
   const checks = [
-    command("types", "node_modules/typescript-native/bin/tsc", "-p", "."),
-    command("types of the page", "node_modules/typescript-native/bin/tsc", "-p", "ui"),
+    command("types", "node_modules/typescript/bin/tsc", "-p", "."),
+    command("types of the page", "node_modules/typescript/bin/tsc", "-p", "ui"),
     command("layers", "node_modules/.bin/depcruise", ...layers),
     command("biome", "node_modules/.bin/biome", "check"),
   ];

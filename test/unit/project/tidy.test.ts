@@ -1,7 +1,8 @@
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import t from "tap";
-import ts from "typescript";
+import * as ts from "typescript/ast";
+import { API } from "typescript/sync";
 import { NO_TIMEOUT } from "../../support/eventually.ts";
 import { exactly } from "../../support/exactly.ts";
 import { RELEASES } from "../../support/releases.ts";
@@ -14,6 +15,9 @@ const MAX_LINE_CHARS = 110;
 const GENERATED = /^src\/rpc\/gen\//;
 
 t.setTimeout(NO_TIMEOUT);
+
+const compiler = new API();
+t.teardown(() => compiler.close());
 
 interface SourceFile {
   readonly path: string;
@@ -29,7 +33,7 @@ function tracked(): string[] {
 }
 
 function parse(path: string, text: string): SourceFile {
-  return { path, text, tree: ts.createSourceFile(path, text, ts.ScriptTarget.Latest) };
+  return { path, text, tree: compiler.createSourceFile(path, text).sourceFile };
 }
 
 function load(paths: readonly string[]): SourceFile[] {
@@ -42,7 +46,7 @@ const tests = load(all.filter(path => /^(test|scripts)\//.test(path)));
 
 function visit(node: ts.Node, see: (node: ts.Node) => void): void {
   see(node);
-  ts.forEachChild(node, child => visit(child, see));
+  node.forEachChild(child => visit(child, see));
 }
 
 function lineOf(file: SourceFile, node: ts.Node): number {
