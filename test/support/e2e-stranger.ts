@@ -76,7 +76,11 @@ async function main(): Promise<void> {
   const tls = credentials.createSsl(Buffer.from(caPem), pem(own?.keyPem), pem(own?.certPem), {
     checkServerIdentity: () => undefined,
   });
-  const client = new Client(addr, tls, { "grpc.enable_retries": 0 });
+  const client = new Client(addr, tls, {
+    "grpc.enable_retries": 0,
+    // grpc-js would send the address as the server's name, which Node.js refuses.
+    "grpc.ssl_target_name_override": "swarm-manager",
+  });
   const methods = SERVICES.flatMap(service => Object.values(service) as Method[]);
   const told = await Promise.all(
     methods.map(async method => [method.path, await call(client, method)] as const),
