@@ -160,7 +160,7 @@ t.test("visitors who have retried a page that was gone are not taken for scanner
   t.match(world.release, { state: "deployed", sites: { blame: { reason: /most at \/search/ } } });
 });
 
-t.test("the errors of scanners are no problem of the site", async t => {
+t.test("the errors of scanners are not reported as a problem", async t => {
   const world = await shop();
   let tries = 0;
   world.visitors = () => {
