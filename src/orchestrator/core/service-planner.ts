@@ -207,7 +207,9 @@ function isMilestone(task: Task, view: StateView): boolean {
  * Whether the planner must wake when a task of the service starts to run. This is so during an update,
  * and with start-first. Skipping other services avoids a thousand plans when a thousand tasks start.
  */
-function waitsForRunning({ spec, updateStatus }: Service): boolean {
+function waitsForRunning({ spec, updateStatus, startWait }: Service): boolean {
+  // While an update waits for dependencies, an earlier one may go on, and its order is not in `spec`.
+  if (startWait?.runs) return true;
   const state = updateStatus?.state ?? "completed";
   if (state !== "completed" && state !== "rollback_completed") return true;
   return readService(spec).startsFirst;

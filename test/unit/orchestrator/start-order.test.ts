@@ -14,7 +14,7 @@ import type { Service } from "../../../src/model/state/rows.ts";
 import { compareTaskStates, isWanted } from "../../../src/model/state/task-state.ts";
 import { specOfTask } from "../../../src/model/state/view.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
-import { ProjectCluster } from "../../support/project-cluster.ts";
+import { ProjectCluster, type ServiceForm } from "../../support/project-cluster.ts";
 import { assertProperty } from "../../support/properties.ts";
 import { aService, aStatus, createService } from "../../support/rows.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
@@ -236,4 +236,16 @@ t.test("in a drain, a companion stays as long as its main task, and does not hol
   t.equal(shop.started.filter(image => image === "side:1").length, 1);
   shop.busy.clear();
   t.same(shop.pass(5).runs(), []);
+});
+
+t.test("an update that starts first ends its old task while the next update waits", async t => {
+  const cluster = new ProjectCluster();
+  const up = (job: string, web: ServiceForm) =>
+    cluster.up({ job: { isJob: true, image: job }, web: { ...web, after: "job:completed" } });
+  await up("job:1", { image: "web:1", startsFirst: true });
+  await cluster.pass(10).up({ web: { image: "web:2", startsFirst: true, after: "job:completed" } });
+  cluster.settle();
+  cluster.busy.add("job:2");
+  await up("job:2", { image: "web:3" });
+  t.same(cluster.pass(10).runs(), ["job job:2", "web web:2"]);
 });
