@@ -141,6 +141,10 @@ class LiveView implements StateView {
     return this.tables.servicesMounting(name);
   }
 
+  specsMounting(name: string): readonly ServiceSpecVersion[] {
+    return this.tables.specsMounting(name);
+  }
+
   servicesNaming(host: string): readonly Service[] {
     return this.tables.servicesNaming(host);
   }

@@ -47,6 +47,8 @@ export interface StateView {
   volumesNamed(name: string): readonly SlotVolume[];
   /** The services that mount a local volume of that name, without those being deleted. */
   servicesMounting(name: string): readonly Service[];
+  /** The stored spec versions that mount a local volume of that name, in order of id. */
+  specsMounting(name: string): readonly ServiceSpecVersion[];
   /** The services whose labels have that host name, without those being deleted. */
   servicesNaming(host: string): readonly Service[];
 }

@@ -18,7 +18,7 @@ import {
   isWanted,
 } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { type FormerWriter, formerWriter } from "./handover.ts";
+import { type FormerWriter, formerWriter, givesUpVolume } from "./handover.ts";
 import type { HeldVersions } from "./held-versions.ts";
 import { besideJoined, besideMain } from "./main-task.ts";
 import { awaitsEnds, isEnding, mayRun } from "./nodes.ts";
@@ -105,6 +105,7 @@ export class ServiceDraft {
   #wakeAtMs: number | null = null;
   /** Undefined until it is first needed. */
   #formerWriter: FormerWriter | null | undefined;
+  #givesUpVolume: boolean | undefined;
 
   constructor(view: StateView, service: Service, ctx: PlanContext) {
     this.view = view;
@@ -158,6 +159,12 @@ export class ServiceDraft {
     if (this.#formerWriter === undefined)
       this.#formerWriter = formerWriter(this.view, this.#service);
     return this.#formerWriter;
+  }
+
+  /** Whether other services may wait for a volume of this service's old tasks. */
+  get givesUpVolume(): boolean {
+    this.#givesUpVolume ??= givesUpVolume(this.view, this.#service);
+    return this.#givesUpVolume;
   }
 
   /**

@@ -2,14 +2,19 @@ import { isIn } from "../../base/lookups.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { databaseDirectories } from "../../model/service/database-servers.ts";
 import { readService } from "../../model/service/read-service.ts";
-import { allDependencies } from "../../model/service/start-order.ts";
+import {
+  allDependencies,
+  isAvailable,
+  reaches,
+  startDependencies,
+} from "../../model/service/start-order.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
 import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { homesOf, tasksMounting } from "../../model/volumes/homes.ts";
 import { volumesOfTask } from "../../model/volumes/slot-volumes.ts";
 import { isKept, mountedNames, servicesOfVolumes } from "../../model/volumes/users.ts";
-import { mayRun } from "./nodes.ts";
+import { isEnding, mayRun } from "./nodes.ts";
 import { canaryPolicyOf, updatePolicyOf } from "./policy.ts";
 
 /**
@@ -23,12 +28,30 @@ export interface FormerWriter {
   readonly volume: string;
 }
 
-/**
- * Finds a task that may still write to a kept volume of this service, although the task's own service no
- * longer mounts that volume.
- */
+/** The first of `formerWriters`, or null. */
 export function formerWriter(view: StateView, service: Service): FormerWriter | null {
+  return formerWriters(view, service).next().value ?? null;
+}
+
+/**
+ * The tasks that may still write to a kept volume of this service, although their own service no longer
+ * mounts that volume. A task can appear twice.
+ */
+export function* formerWriters(
+  view: StateView,
+  service: Service,
+): Generator<FormerWriter, undefined> {
   const names = [...mountedNames(service).keys()].filter(name => isKept(view, name));
+  yield* writersAtHome(view, service, names);
+  for (const name of names) yield* returningWriters(view, service, name);
+}
+
+/** The former writers that may run now on a node with the data. */
+function* writersAtHome(
+  view: StateView,
+  service: Service,
+  names: readonly string[],
+): Generator<FormerWriter> {
   const nodes = new Set(names.flatMap(name => homesOf(view, name)).map(({ nodeId }) => nodeId));
   for (const nodeId of nodes) {
     const tasks = tasksMounting(view, nodeId, names);
@@ -42,15 +65,49 @@ export function formerWriter(view: StateView, service: Service): FormerWriter | 
           !awaitsSharer(view, task, service, name) &&
           !own.some(other => isIn(volumesOfTask(view, other), name) && ranBeside(other, task)),
       );
-      if (volume !== undefined) return { task, volume };
+      if (volume !== undefined) yield { task, volume };
     }
   }
-  return null;
+}
+
+/**
+ * The former writers on any node, also those that do not run now. Until its update reaches it, a replica
+ * comes back with its old spec after a crash or a move. Only a service to which the volume is new waits for
+ * these, so a service that has shared the volume does not go down with one that cannot start.
+ */
+function* returningWriters(
+  view: StateView,
+  service: Service,
+  volume: string,
+): Generator<FormerWriter> {
+  const left = view
+    .specsMounting(volume)
+    .filter(row => row.serviceId !== service.id && isNoLongerMounted(view, row, volume));
+  if (left.length === 0 || lastRanWith(view, service, volume)) return;
+  for (const { serviceId, specVersion } of left) {
+    for (const task of view.tasksOfService(serviceId)) {
+      const returns = task.desiredState === "ready" || task.desiredState === "running";
+      if (task.specVersion !== specVersion || !(returns || isEnding(view, task))) continue;
+      if (!task.hasLeftVolumes && !awaitsSharer(view, task, service, volume))
+        yield { task, volume };
+    }
+  }
+}
+
+/** Whether the newest version of the service that has started mounts the volume. */
+function lastRanWith(view: StateView, { id }: Service, volume: string): boolean {
+  const specVersion = view
+    .tasksOfService(id)
+    .filter(task => reaches(view, task, "started"))
+    .reduce((newest, task) => Math.max(newest, task.specVersion), 0);
+  const spec = specOfTask(view, { serviceId: id, specVersion })?.spec;
+  return spec !== undefined && mountedNames({ id, spec }).has(volume);
 }
 
 /**
  * Whether the service is in a cycle of waiting services. If A and B swap their volumes, the new tasks of each
- * wait for the old tasks of the other, which stop only as their own update proceeds.
+ * wait for the old tasks of the other, which stop only as their own update proceeds. The same happens if A
+ * gives a volume to B, and its new tasks start after those of B.
  */
 export function awaitsItself(view: StateView, service: Service): boolean {
   const awaited = new Set([service]);
@@ -60,6 +117,7 @@ export function awaitsItself(view: StateView, service: Service): boolean {
       for (const dependency of allDependencies(view, other)) awaited.add(dependency.service);
       continue;
     }
+    for (const dependency of startingDependencies(view, other)) awaited.add(dependency);
     const task = formerWriter(view, other)?.task;
     // A task that is already stopping ends without waiting for anything.
     if (task === undefined || !isWanted(task.desiredState)) continue;
@@ -71,6 +129,15 @@ export function awaitsItself(view: StateView, service: Service): boolean {
   return false;
 }
 
+/** The dependencies for which each start of a compose service waits (dependency-wait.ts). */
+function startingDependencies(view: StateView, dependent: Service): readonly Service[] {
+  if (!readService(dependent.spec).isCompose) return [];
+  return startDependencies(view, dependent)
+    .filter(({ service, condition }) => !isAvailable(view, service, condition))
+    .map(({ service }) => service)
+    .filter(({ id }) => view.tasksOfService(id).some(task => isWanted(task.desiredState)));
+}
+
 /** Whether the update of the service stops all old tasks before any new task runs. */
 function stopsAtOnce(view: StateView, service: Service): boolean {
   const { order, parallelism } = canaryPolicyOf(service) ?? updatePolicyOf(service);
@@ -80,14 +147,25 @@ function stopsAtOnce(view: StateView, service: Service): boolean {
   return !service.startWait && order !== "start-first" && slots.size <= parallelism;
 }
 
+/** Whether a live task has a volume that the service no longer mounts, and another service does. */
+export function givesUpVolume(view: StateView, { id }: Service): boolean {
+  return view
+    .tasksOfService(id)
+    .some(task => isWanted(task.desiredState) && servicesAwaitingEndOf(view, task).length > 0);
+}
+
 /** The ids of the services that may wait for the end of this task. */
 export function servicesAwaitingEndOf(view: StateView, task: Task): readonly string[] {
   const left = volumesOfTask(view, task).filter(name => isNoLongerMounted(view, task, name));
   return servicesOfVolumes(view, left);
 }
 
-/** Whether the task's service was removed, or its current spec does not mount the volume. */
-function isNoLongerMounted(view: StateView, { serviceId }: Task, volume: string): boolean {
+/** Whether the service of the task or spec was removed, or its current spec does not mount the volume. */
+function isNoLongerMounted(
+  view: StateView,
+  { serviceId }: Pick<Task, "serviceId">,
+  volume: string,
+): boolean {
   const service = view.table("services").get(serviceId);
   return service === undefined || service.pendingDelete || !mountedNames(service).has(volume);
 }

@@ -144,30 +144,29 @@ function usersOfAddedVolumes(
   return servicesOfVolumes(view, added);
 }
 
-/**
- * The services to plan after a change of a task. Only these changes count: creation, deletion, desired
- * state, node, relocation, start, readiness and end.
- */
+/** The services to plan after a change of a task: its own, and those that may wait for its volumes. */
 function keysOfTask(before: Task | null, after: Task | null, view: StateView): Iterable<string> {
   const task = after ?? before;
   if (task === null || task.serviceId === "") return [];
-  // The task can no longer run, so other services that wait for its volumes may start.
-  if (before !== null && mayRun(view, before) && (after === null || !mayRun(view, after))) {
-    return [...servicesOfTask(task, view), ...servicesAwaitingEndOf(view, task)];
-  }
-  if (before === null || after === null) return servicesOfTask(task, view);
+  if (before !== null && after !== null && !changesPlan(before, after, view)) return [];
+  return [...servicesOfTask(task, view), ...servicesAwaitingEndOf(view, task)];
+}
+
+/** Only these changes of a task count: desired state, node, relocation, start, readiness and end. */
+function changesPlan(before: Task, after: Task, view: StateView): boolean {
+  if (mayRun(view, before) && !mayRun(view, after)) return true;
   // While new connections to the service are held back (`clientWait`), any report of the running task may say
   // that it now listens on its ports, which ends that wait.
-  if (after.clientWait && after.status.state === "running") return servicesOfTask(task, view);
+  if (after.clientWait && after.status.state === "running") return true;
   const isAsBefore =
     before.status.state === after.status.state && before.status.health === after.status.health;
-  const same =
-    before.desiredState === after.desiredState &&
-    before.nodeId === after.nodeId &&
-    before.siteFailure === after.siteFailure &&
-    before.relocation === after.relocation &&
-    (isAsBefore || !isMilestone(after, view));
-  return same ? [] : servicesOfTask(task, view);
+  return (
+    before.desiredState !== after.desiredState ||
+    before.nodeId !== after.nodeId ||
+    before.siteFailure !== after.siteFailure ||
+    before.relocation !== after.relocation ||
+    (!isAsBefore && isMilestone(after, view))
+  );
 }
 
 /**

@@ -215,11 +215,11 @@ function reusesContainer(draft: ServiceDraft, { specVersion, nodeId, slot }: Tas
 }
 
 /**
- * Whether the new tasks wait for a volume that another service still uses, while that service in turn waits
- * for this one (handover.ts). Then no new task can start before all old ones have ended.
+ * Whether the new tasks wait for another service, which in turn waits for a volume of the old tasks
+ * (handover.ts). Then no new task can start before all old ones have ended.
  */
 function isDeadlocked(draft: ServiceDraft): boolean {
-  if (draft.formerWriter === null) return false;
+  if (!draft.givesUpVolume) return false;
   // Poll, because a change of any service in the chain can close the cycle.
   draft.wakeAt(draft.nowMs + CYCLE_POLL_MS);
   return awaitsItself(draft.view, draft.service);

@@ -1,12 +1,12 @@
 import type { Service } from "../../model/state/rows.ts";
 
-/** A `RowIndex` from a name to the ids of the services whose specs refer to that name. */
-export class ServiceNamesIndex {
+/** A `RowIndex` from a name to the ids of the services, or stored specs, whose spec refers to that name. */
+export class ServiceNamesIndex<Row extends Pick<Service, "id" | "spec"> = Service> {
   readonly #ids = new Map<string, Set<string>>();
-  readonly #namesOf: (service: Service) => Iterable<string>;
+  readonly #namesOf: (row: Row) => Iterable<string>;
 
   /** @param namesOf - must not throw; for a malformed spec it returns no names. */
-  constructor(namesOf: (service: Service) => Iterable<string>) {
+  constructor(namesOf: (row: Row) => Iterable<string>) {
     this.#namesOf = namesOf;
   }
 
@@ -14,7 +14,7 @@ export class ServiceNamesIndex {
     return true;
   }
 
-  changed(before: Service | undefined, after: Service | undefined): void {
+  changed(before: Row | undefined, after: Row | undefined): void {
     if (before?.spec === after?.spec) return;
     if (before !== undefined) {
       for (const name of this.#namesOf(before)) this.#remove(name, before.id);

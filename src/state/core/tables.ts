@@ -30,7 +30,7 @@ import { hostnameOf } from "../../model/state/rows.ts";
 import type { Standby } from "../../model/state/standby-rows.ts";
 import type { StateView, TableView } from "../../model/state/view.ts";
 import type { SlotVolume, VolumeMove } from "../../model/state/volume-rows.ts";
-import { mountedNames } from "../../model/volumes/users.ts";
+import { type Mounting, mountedNames } from "../../model/volumes/users.ts";
 import { ServiceNamesIndex } from "./service-names-index.ts";
 
 /**
@@ -283,17 +283,17 @@ function nonEmpty(key: string): string | null {
   return key === "" ? null : key;
 }
 
-function volumeNamesOf(service: Service): Iterable<string> {
+function volumeNamesOf(service: Mounting): Iterable<string> {
   // Skip services without mounts, so that followers need not parse their specs.
   return hasMounts(service.spec) ? mountedNames(service).keys() : [];
 }
 
-type NamesOf = (service: Service) => Iterable<string>;
+type NamesOf<Row> = (row: Row) => Iterable<string>;
 
-function unlessMalformed(namesOf: NamesOf): NamesOf {
-  return service => {
+function unlessMalformed<Row>(namesOf: NamesOf<Row>): NamesOf<Row> {
+  return row => {
     try {
-      return namesOf(service);
+      return namesOf(row);
     } catch {
       // A malformed spec must not stop all managers. Planners report it.
       return [];
@@ -344,7 +344,10 @@ export class StateTables implements StateView {
   readonly #dependents = new ServiceNamesIndex(({ spec }) => awaitedNames(spec));
   readonly #neighbours = new ServiceNamesIndex(({ spec }) => affinityNames(spec));
   readonly #mounting = new ServiceNamesIndex(unlessMalformed(volumeNamesOf));
-  readonly #naming = new ServiceNamesIndex(unlessMalformed(labelledHosts));
+  readonly #specsMounting = new ServiceNamesIndex<ServiceSpecVersion>(
+    unlessMalformed(({ serviceId: id, spec }) => volumeNamesOf({ id, spec })),
+  );
+  readonly #naming = new ServiceNamesIndex<Service>(unlessMalformed(labelledHosts));
   readonly #uniqueNames: { readonly [T in TableName]?: UniqueName } = {
     services: unique(this.#tables.services, NAME_RULES.services),
     secrets: unique(this.#tables.secrets, NAME_RULES.secrets),
@@ -359,6 +362,7 @@ export class StateTables implements StateView {
     this.#tables.services.follow(this.#neighbours);
     this.#tables.services.follow(this.#mounting);
     this.#tables.services.follow(this.#naming);
+    this.#tables.serviceSpecs.follow(this.#specsMounting);
   }
 
   table<T extends TableName>(name: T): TableView<Tables[T]> {
@@ -416,6 +420,11 @@ export class StateTables implements StateView {
 
   servicesMounting(name: string): readonly Service[] {
     return this.#undeletedServices(this.#mounting.of(name));
+  }
+
+  specsMounting(name: string): readonly ServiceSpecVersion[] {
+    const ids = [...this.#specsMounting.of(name)].sort();
+    return ids.flatMap(id => this.#tables.serviceSpecs.get(id) ?? []);
   }
 
   servicesNaming(host: string): readonly Service[] {

@@ -4,19 +4,19 @@ import type { OperationContext } from "../../../control/context.ts";
 import { checkConflicts, locksOf } from "../../../control/core/conflicts/conflicts.ts";
 import { refusePlainly } from "../../../control/core/errors.ts";
 import type { Lock } from "../../../control/core/locks.ts";
+import { servicesOfStack } from "../../../control/core/lookup.ts";
 import { checkCompanions } from "../../../control/core/services/companions.ts";
 import { dryRunContext } from "../../../control/dry-run.ts";
 import type { NamedSpec, ServiceSpec } from "../../../model/api/service-spec.ts";
-import { findDependency, startsAfter } from "../../../model/service/start-order.ts";
 import type { Change } from "../../../model/state/change.ts";
 import { MAX_CHANGES_PER_TRANSACTION } from "../../../model/state/change.ts";
-import type { Service } from "../../../model/state/rows.ts";
+import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { failedInitOf, failedInitText } from "../../../model/volumes/failed-init.ts";
 import { holdOnProject, holdText } from "../../../model/volumes/holds.ts";
 import { whyRestoring } from "../../../model/volumes/project-restores.ts";
-import { isKept, mountedNames } from "../../../model/volumes/users.ts";
 import { concerning } from "../core/concerning.ts";
+import { checkHandover, handoversOf } from "../core/handover-check.ts";
 import { isUpdate, type Step, stepChanges } from "../core/steps.ts";
 
 /**
@@ -55,62 +55,19 @@ export async function checkedChanges(
     await concerning(`service ${spec.Name}`, () => {
       checkConflicts(view, { id: service.id, spec, isRollback, ...present });
       checkCompanions(view, service, spec);
-      if (present && !isRollback) checkHandover(ctx.view, view, { before, service });
     });
   }
-  return changes;
-}
-
-/**
- * Refuses a deadlock. If service A gives a persistent volume to B, then B waits until A's old task has
- * ended. If A's update in turn waits for B, because A now starts after it, neither goes on. `service` is A.
- */
-function checkHandover(
-  old: StateView,
-  view: StateView,
-  { before, service }: { readonly before: Service; readonly service: Service },
-): void {
-  const left = [...mountedNames(before).keys()].filter(
-    name => !mountedNames(service).has(name) && isKept(view, name),
-  );
-  if (left.length === 0) return;
-  // The service and all that it starts after, directly or not. The loop also visits what it adds.
-  const awaited = new Set([service]);
-  for (const { spec } of awaited) {
-    for (const name of startsAfter(spec)) {
-      const dependency = findDependency(full => view.serviceByName(full), spec, name);
-      if (dependency) awaited.add(dependency);
-    }
-  }
-  for (const name of left) {
-    const taker = view
-      .servicesMounting(name)
-      .find(other => awaited.has(other) && newlyMounts(old, other, name));
-    if (taker === undefined) continue;
-    refusePlainly(
-      `it gives volume ${name} to ${taker.spec.Name} and starts after it, so each would wait for ` +
-        "the other. Deploy once without that dependency, and then add it",
+  // An earlier deployment may have left a giver waiting, so unchanged services count too.
+  const stacks = new Set(all.flatMap(({ after }) => (after ? stackOf(after.Labels) : [])));
+  const states = { before: ctx.view, after: view };
+  const handovers = [...stacks]
+    .flatMap(stack => servicesOfStack(view, stack))
+    .flatMap(service => handoversOf(states, service));
+  for (const handover of handovers)
+    await concerning(`service ${handover.giver.spec.Name}`, () =>
+      checkHandover(states, handover, handovers),
     );
-  }
-}
-
-/**
- * Whether the service takes the volume over in this deployment. That includes a second try: an earlier
- * deployment has put the volume into its spec, but the service has no running task, and this one changes it
- * again.
- */
-function newlyMounts(
-  old: StateView,
-  { id, spec, previousSpec, specVersion }: Service,
-  volume: string,
-): boolean {
-  const before = old.servicesMounting(volume).find(service => service.id === id);
-  if (before === undefined) return true;
-  return (
-    before.specVersion !== specVersion &&
-    !mountedNames({ id, spec: previousSpec ?? spec }).has(volume) &&
-    !old.tasksOfService(id).some(({ status }) => status.state === "running")
-  );
+  return changes;
 }
 
 /** Refuses a change during a restore, because only the restore may decide which code meets its data. */

@@ -64,6 +64,14 @@ function withDatabase(ofDb: Volume, replicas: 0 | 1, ofWeb: Volume): Release {
   return { ...rest, services: { ...services, job: { ...services.job, volume: "" }, db } };
 }
 
+/** `web` starts first, and after `db` by way of a job that does not run again. */
+function withCompletedJob(replicas: 0 | 1, ofWeb: Volume): Release {
+  const { services, ...rest } = withWeb(1, { volume: ofWeb, startsFirst: true });
+  const db = { ...services.db, volume: "shop_a", replicas } as const;
+  const job = { ...services.job, volume: "", after: "db" } as const;
+  return { ...rest, services: { ...services, job, db } };
+}
+
 const EXAMPLES: [Release[]][] = [
   [[withWeb(1, { volume: "shop_a" }), withWeb(2, {})]],
   [[withWeb(1, {}), withWeb(2, { replicas: 2 })]],
@@ -77,6 +85,7 @@ const EXAMPLES: [Release[]][] = [
       withDatabase("shop_a", 1, ""),
     ],
   ],
+  [[withCompletedJob(0, "shop_a"), withCompletedJob(1, "shop_b")]],
 ];
 
 function formsOf({ services }: Release): Record<string, ServiceForm> {

@@ -172,6 +172,120 @@ t.test("a handover in which each would wait for the other is refused", async t =
   );
 });
 
+t.test("a handover is refused if the wait leads through other services", async t => {
+  const shop = (version: number, first: string, second: string): Services => ({
+    db: writer(`db:${version}`, first),
+    worker: { ...writer(`worker:${version}`, first), after: "db" },
+    job: { ...writer(`job:${version}`, second), isJob: true },
+    web: { ...writer(`web:${version}`, second), after: "job:completed" },
+  });
+  const cluster = await deployed(shop(1, "shop_a", "shop_b"));
+  t.match(
+    await refused(cluster.up(shop(2, "shop_b", "shop_a"))),
+    /shop_web: it gives volume shop_b to shop_db and starts after a service that waits for it/,
+  );
+  const advised = shop(2, "shop_b", "shop_a");
+  await cluster.up({ ...advised, web: { ...advised["web"], after: "" } });
+  t.same(cluster.pass(30).runs(), ["db db:2", "web web:2", "worker worker:2"]);
+});
+
+t.test("a handover is refused if an earlier deployment has left the giver waiting", async t => {
+  const cluster = await deployed({ app: writer("app:1"), store: { image: "store:1" } });
+  cluster.busy.add("store:1");
+  const app = { image: "app:2", after: "store" };
+  await cluster.up({ app, store: { image: "store:2" } });
+  t.same(cluster.pass(5).runs(), ["app app:1", "store store:1"]);
+  t.match(await refused(cluster.up({ app, store: writer("store:2") })), /each would wait/);
+});
+
+t.test("a service that had the volume two releases ago has not shared it", async t => {
+  const cluster = await deployed({ db: writer("db:1"), app: { image: "app:1" } });
+  await cluster.up({ db: { image: "db:1", replicas: 0 }, app: writer("app:2") });
+  const back = { db: writer("db:1"), app: { image: "app:3", after: "db" } };
+  t.match(await refused(cluster.pass(20).up(back)), /each would wait/);
+});
+
+t.test("a completed job can give its volume to its dependency", async t => {
+  const job = { isJob: true, after: "db" } as const;
+  const cluster = await deployed({ db: { image: "db:1" }, job: { ...job, ...writer("job:1") } });
+  await cluster.up({ db: writer("db:2"), job: { ...job, image: "job:2" } });
+  t.same(cluster.pass(20).runs(), ["db db:2"]);
+});
+
+/** Deploys `next` with a migration that does not end, and crashes the old tasks of these images once. */
+async function crashDuringMigration(first: Services, next: Services, images: readonly string[]) {
+  const cluster = await deployed({ ...first, job: { image: "job:1", isJob: true } });
+  cluster.busy.add("job:2");
+  await cluster.up({ ...next, job: { image: "job:2", isJob: true } });
+  cluster.pass(10);
+  for (const image of images) cluster.crashing.add(image);
+  cluster.pass(1).crashing.clear();
+  return cluster;
+}
+
+t.test("a former writer that crashes is not restarted beside the next one", async t => {
+  const after = "job:completed";
+  const cluster = await crashDuringMigration(
+    { old: { ...writer("old:1"), after } },
+    { old: { image: "old:2", after }, next: writer("next:1") },
+    ["old:1"],
+  );
+  const seen = new Set<string>();
+  cluster.pass(20, () => seen.add(cluster.runs().join()));
+  t.strictSame([...seen], ["job job:2", "job job:2,old old:1"]);
+  cluster.busy.clear();
+  t.same(cluster.pass(20).runs(), ["next next:1", "old old:2"]);
+});
+
+t.test("a service that has shared the volume does not wait for one that cannot start", async t => {
+  const web = { image: "web:2", after: "job:completed" };
+  const job = (image: string) => ({ image, isJob: true }) as const;
+  const cluster = await deployed({
+    job: job("job:1"),
+    web: { ...web, ...writer("web:1") },
+    worker: writer("worker:1"),
+  });
+  cluster.crashing.add("web:1");
+  cluster.missing.add("web:1");
+  cluster.busy.add("job:2");
+  await cluster.pass(400).up({ job: job("job:2"), web, worker: writer("worker:2") });
+  t.same(cluster.pass(20).runs(), ["job job:2", "worker worker:2"]);
+});
+
+t.test("a service waits although it has shared the volume before its last release", async t => {
+  const cluster = await deployed({ a: writer("a:1"), b: writer("b:1") });
+  await cluster.up({ a: writer("a:1"), b: { image: "b:2" } });
+  cluster.pass(20).busy.add("a:1");
+  await cluster.up({ a: { image: "a:3" }, b: writer("b:3") });
+  t.same(cluster.pass(10).runs(), ["a a:1"]);
+});
+
+t.test("a former writer counts before it has a node", async t => {
+  const cluster = new ProjectCluster();
+  const job = (image: string) => ({ image, isJob: true, node: "n2" }) as const;
+  const after = "job:completed";
+  cluster.setNode("n1", "ready", "pause");
+  await cluster.up({ job: job("job:1"), old: { ...writer("old:1"), node: "n1", after } });
+  cluster.pass(10).busy.add("job:2");
+  const next = { ...writer("next:1"), node: "n1" };
+  await cluster.up({ job: job("job:2"), old: { image: "old:2", node: "n1", after }, next });
+  cluster.pass(5).setNode("n1", "ready", "active");
+  t.same(cluster.pass(10).runs(), ["job job:2", "old old:1"]);
+  cluster.busy.clear();
+  t.same(cluster.pass(20).runs(), ["next next:1", "old old:2"]);
+});
+
+t.test("a handover that is under way cannot get the dependency later", async t => {
+  const job = (image: string) => ({ image, isJob: true }) as const;
+  const old = { image: "old:2", after: "job:completed" };
+  const cluster = await deployed({ job: job("job:1"), old: { ...old, ...writer("old:1") } });
+  cluster.busy.add("job:2");
+  const shop = { job: job("job:2"), old, next: writer("next:1") };
+  await cluster.up(shop);
+  const both = { ...shop, old: { ...old, after: "job:completed,next" } };
+  t.match(await refused(cluster.pass(10).up(both)), /each would wait/);
+});
+
 t.test("no deployment or rollback interrupts a job, unless it is told to", async t => {
   const shop = (version: number, db = 1): Services => ({
     db: { image: `db:${db}` },
