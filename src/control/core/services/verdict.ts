@@ -267,8 +267,13 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
   const emptyUntilMs =
     isGlobal && wanted === 0 ? unlessInFuture(service.updatedAtMs, nowMs) + update.monitorMs : 0;
   if (isJob) {
-    if (outcomeOfJob(view, service, nowMs) === "complete")
-      return { state: "done", condition: "working", reason: "completed" };
+    if (outcomeOfJob(view, service, nowMs) === "complete") {
+      // A rollback gives a failed job zero runs, which must not read as its success.
+      const hasRun = draft
+        .slots()
+        .some(slot => slot.tasks.some(({ status }) => status.state === "complete"));
+      return { state: "done", condition: "working", reason: hasRun ? "completed" : "does not run" };
+    }
     const isRunning = live.some(({ status }) => status.state === "running");
     return withStartDeadline(draft, tasks, {
       state,

@@ -98,6 +98,22 @@ t.test(
   },
 );
 
+t.test("a failed job does not read as completed after the rollback", async t => {
+  const cluster = await deployed();
+  const migration = async () => {
+    const { services } = await cluster.call("stack.status", {
+      name: "shop",
+      release: 0,
+      withSpecs: false,
+    });
+    return services.find(({ name }) => name === "shop_migrate")?.text;
+  };
+  t.equal(await migration(), "completed");
+  await cluster.up(shop("2", "2", "bad"));
+  cluster.pass();
+  t.equal(await migration(), "does not run");
+});
+
 t.test("a first release that fails stays, and a deployment starts it again", async t => {
   const cluster = new ProjectCluster();
   const project = {
