@@ -256,13 +256,16 @@ const FILES: readonly Accepted[] = [
   },
   {
     difference:
-      "A deployed service keeps its writable path when a service with another `user` joins it, even if that user owns the path on your machine. The second service cannot write there, and the plan says how to allow it.",
+      "A service keeps its writable path, also through `down`, when a service with another `user` joins it. That holds even if that user owns the path on your machine. The second service cannot write there, and the plan says how to allow it.",
     reason: "A new backup service must not take the files away from a running database.",
     endsHistory: true,
     covers: ({ kind, swarmd, source, service, step, steps }) => {
       const note = new RegExp(`(\\S+) has one owner, and (\\w+) .* comes before ${service} `, "g");
       const wroteBefore = (owner: string, path: string): boolean => {
-        const before = steps.at(-2);
+        // `down` and `stop` may have come between, and leave the owner's data as it is.
+        const before = steps
+          .slice(0, -1)
+          .findLast(({ swarmd: facts }) => `${owner}.1 process user` in facts);
         return Object.entries(before?.compose ?? {}).some(([key, mounted]) => {
           const writable = key.replace(" source ", " writable ");
           const isPath = key.startsWith(`${owner}.1 source `) && mounted === path;

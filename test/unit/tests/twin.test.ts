@@ -105,3 +105,29 @@ t.test("a history shrinks to what its fault needs", async t => {
     history("fault", project({ web: { user: "1000" } }), "stop", "start"),
   );
 });
+
+t.test("a joining service may lack write access only if the owner has had it", async t => {
+  const mounts = (container: string, user: string, isWritable: boolean): Facts => ({
+    [`${container} process user`]: user,
+    [`${container} source /m`]: "./uploads",
+    [`${container} file /m`]: "directory",
+    ...(isWritable && { [`${container} writable /m`]: "yes" }),
+  });
+  const db = mounts("db.1", "999:999", true);
+  const step = (command: string, facts: Facts): Played => ({
+    files: {},
+    command,
+    output: "",
+    compose: facts,
+    swarmd: facts,
+  });
+  const joined = {
+    ...step("compose up", { ...db, ...mounts("web.1", "1000:1000", true) }),
+    swarmd: { ...db, ...mounts("web.1", "1000:1000", false) },
+    output: "./uploads has one owner, and db (user 999) comes before web (user 1000).",
+  };
+  const [up, down] = [step("compose up", db), step("compose down", {})];
+  t.equal(judge([up, joined]).faults.length, 0);
+  t.equal(judge([up, down, joined]).faults.length, 0);
+  t.equal(judge([down, joined]).faults.length, 1);
+});
