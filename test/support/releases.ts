@@ -73,6 +73,12 @@ export const RELEASES: readonly Release[] = [
     failsWithOwnRoot: false,
     hasSites: true,
   },
+  {
+    name: "0.8.0 (6fdbae04)",
+    commit: "6fdbae049efe09ed1afc050f5b0f1b6b16bee925",
+    failsWithOwnRoot: false,
+    hasSites: true,
+  },
 ];
 
 /** Returns why the release cannot be built here, or null. A shallow clone lacks its commit. */

@@ -47,6 +47,8 @@ const ABILITY_FLAGS = [
   "runsHooks",
   // Runs a one-off job in the network namespace of another task.
   "joinsTasks",
+  // Does its part of the safe defaults, such as backups of a host's directories.
+  "safeDefaults",
 ] as const;
 
 export type AbilityFlag = (typeof ABILITY_FLAGS)[number];

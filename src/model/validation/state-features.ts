@@ -22,6 +22,9 @@ export const RELOCATION_FEATURE = "moving tasks to other nodes";
 /** An earlier release would stop a service while its dependents are still ending. */
 export const STOP_ORDER_FEATURE = "the order of compose stop";
 
+/** An earlier release would not keep to the safe defaults. */
+export const SAFE_DEFAULTS_FEATURE = "safe defaults";
+
 /** All features of this release. A feature is never removed. */
 export const STATE_FEATURES: readonly StateFeature[] = [
   {
@@ -45,8 +48,9 @@ export const STATE_FEATURES: readonly StateFeature[] = [
   },
   { name: RELOCATION_FEATURE, isIn: change => Boolean(fieldsFor("tasks", change)?.relocation) },
   { name: PROJECT_RESTORE_FEATURE, isIn: change => Boolean(fieldsFor("moves", change)?.project) },
-  // No change is detected as this feature. Its users ask `managerWithout` whether all managers have it.
+  // No change is detected as these features. Their users ask `managerWithout`.
   { name: STOP_ORDER_FEATURE },
+  { name: SAFE_DEFAULTS_FEATURE },
   ...ALL_OPTIONS.flatMap(({ features }) => features),
 ];
 
