@@ -1,6 +1,14 @@
+import {
+  afterFirst,
+  labels,
+  type Mask,
+  masked,
+  variables,
+  whole,
+} from "../../model/access/masks.ts";
 import type { Person } from "../../model/access/person.ts";
 import { fieldsOf } from "../../model/api/untrusted.ts";
-import { hideVariables } from "../../model/service/hidden-values.ts";
+import { MOUNT_MASK } from "../../model/service/hidden-values.ts";
 import { parseJson } from "../http/json-body.ts";
 import { onlyAdmins } from "./refusals.ts";
 
@@ -20,10 +28,32 @@ export function checkedExecBody(person: Person, body: Buffer): Buffer {
   return Buffer.from(JSON.stringify(asked));
 }
 
-/** The Engine's description of a container, without the values of its variables. */
-export function withoutVariables(json: string): string {
-  const container = fieldsOf(parseJson(json));
-  const config = fieldsOf(container["Config"]);
-  const variables = Array.isArray(config["Env"]) ? config["Env"].map(String) : [];
-  return JSON.stringify({ ...container, Config: { ...config, Env: hideVariables(variables) } });
+/** What `withoutValues` hides of a service, under the names that the Engine has for it. */
+const CONTAINER_MASK: Mask = {
+  // These two are in lists of containers.
+  Command: whole,
+  Labels: labels,
+  Path: whole,
+  Args: whole,
+  Config: {
+    Env: variables,
+    Entrypoint: whole,
+    Cmd: whole,
+    Healthcheck: { Test: afterFirst },
+    Labels: labels,
+    Hostname: whole,
+    WorkingDir: whole,
+    User: whole,
+  },
+  HostConfig: {
+    LogConfig: { Config: whole },
+    Mounts: MOUNT_MASK,
+    ExtraHosts: whole,
+    Sysctls: whole,
+  },
+};
+
+/** The Engine's description of a container, for a role below `deploy`. */
+export function withoutContainerValues(container: unknown): unknown {
+  return masked(CONTAINER_MASK, container);
 }

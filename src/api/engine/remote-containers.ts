@@ -13,7 +13,7 @@ import { type ReachableRequest, reachableRequest } from "../../model/node/contai
 import { joinStreams } from "../../rpc/tunnel/stream.ts";
 import { CLUSTER_LABEL } from "../../worker/core/container-config.ts";
 import type { Caller } from "../access/caller.ts";
-import { checkedExecBody, withoutVariables } from "../access/containers.ts";
+import { checkedExecBody, withoutContainerValues } from "../access/containers.ts";
 import { onlyAdmins } from "../access/refusals.ts";
 import { parseJson, readBody } from "../http/json-body.ts";
 import { decodeSegment } from "../http/router.ts";
@@ -215,7 +215,9 @@ export class RemoteContainers {
     });
     const engineText = hideOwnMarks(answer.body.toString("utf8"));
     const text =
-      destination.hidesValues && answer.status === 200 ? withoutVariables(engineText) : engineText;
+      destination.hidesValues && answer.status === 200
+        ? JSON.stringify(withoutContainerValues(JSON.parse(engineText)))
+        : engineText;
     const isExecCreated = destination.action === "exec" && answer.status === 201;
     const bytes = Buffer.from(isExecCreated ? withExecId(text, destination) : text);
     const type = answer.headers["content-type"] ?? "application/json";

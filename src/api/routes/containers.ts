@@ -1,11 +1,12 @@
 import { isSwarmError, SwarmError } from "../../base/errors.ts";
 import { valuesOf } from "../../control/core/filters.ts";
 import type { EngineAnswer } from "../../engine/engine-client.ts";
-import type { Person } from "../../model/access/person.ts";
-import { roleOn } from "../../model/access/projects.ts";
+import { isAtLeast } from "../../model/access/projects.ts";
 import type { Fields } from "../../model/api/untrusted.ts";
 import { fieldsOf, jsonOf } from "../../model/api/untrusted.ts";
 import { type AttachedNetwork, withoutNdots } from "../../model/node/name-resolution.ts";
+import { withoutContainerValues } from "../access/containers.ts";
+import { roleOnContainer } from "../access/sight.ts";
 import { hideOwnMarks } from "../engine/own-marks.ts";
 import { withFilter } from "../engine/shared-networks.ts";
 import type { Exchange } from "../exchange.ts";
@@ -27,9 +28,8 @@ import { refuseUnreachedTask } from "./task-changes.ts";
 const START_TIMEOUT_MS = 600_000;
 const LIST_TIMEOUT_MS = 120_000;
 
-/** Every container of a task has these labels. */
+/** Every container of a task has this label. */
 const TASK_LABEL = "com.docker.swarm.task";
-const SERVICE_LABEL = "com.docker.swarm.service.name";
 
 /** The end of the Engine's error for a container whose network does not exist. */
 const NO_NETWORK = /\bnetwork ([^" ]+) not found"/;
@@ -87,27 +87,24 @@ async function list(exchange: Exchange): Promise<void> {
   }
   const limit = Number(query.get("limit") ?? 0);
   const excludesTasks = !isTask.includes("true") && isTask.includes("false");
-  const isShown = (labels: Fields): boolean =>
-    !(excludesTasks && Object.hasOwn(labels, TASK_LABEL)) &&
-    (limited === null || isVisibleTo(limited, labels));
+  const shown = (container: Fields): unknown => {
+    const labels = fieldsOf(container["Labels"]);
+    if (excludesTasks && Object.hasOwn(labels, TASK_LABEL)) return null;
+    const role = limited === null ? "admin" : roleOnContainer(limited, labels);
+    if (role === null) return null;
+    return isAtLeast(role, "deploy") ? container : withoutContainerValues(container);
+  };
   const filtersHere = excludesTasks || limited !== null;
   // The Engine would count the containers that are dropped here, so `selected` applies the limit instead.
   // `all` is set because in Docker a limit also lists stopped containers.
   if (filtersHere && limit > 0) url = withParams(url, { limit: "0", all: "1" });
   request.url = url;
-  await passFiltered(exchange, json => (filtersHere ? selected(json, isShown, limit) : json));
+  await passFiltered(exchange, json => (filtersHere ? selected(json, shown, limit) : json));
 }
 
-/** Whether the container is of a task whose service the person may see. */
-function isVisibleTo(person: Person, labels: Fields): boolean {
-  const service = labels[SERVICE_LABEL];
-  return typeof service === "string" && roleOn(person, service) !== null;
-}
-
-/** Returns the containers whose labels pass `isShown`, and at most `limit` of them if that is not 0. */
-function selected(json: string, isShown: (labels: Fields) => boolean, limit: number): string {
-  const all = parseJson(json) as readonly Fields[];
-  const shown = all.filter(container => isShown(fieldsOf(container["Labels"])));
+/** Returns the containers for which `show` does not return null, and at most `limit` if that is not 0. */
+function selected(json: string, show: (container: Fields) => unknown, limit: number): string {
+  const shown = (parseJson(json) as readonly Fields[]).flatMap(container => show(container) ?? []);
   return JSON.stringify(limit > 0 ? shown.slice(0, limit) : shown);
 }
 

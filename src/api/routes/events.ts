@@ -5,7 +5,7 @@ import { MS_PER_S } from "../../base/units.ts";
 import { hasLabels, valuesOf } from "../../control/core/filters.ts";
 import type { SwarmEvent, SwarmEventFeed } from "../../control/swarm-events.ts";
 import type { Filters } from "../../control/views.ts";
-import { seesEngineEvent, seesEvent } from "../access/sight.ts";
+import { seesEvent, shownEngineEvent } from "../access/sight.ts";
 import { hideOwnMarks } from "../engine/own-marks.ts";
 import { withFilter } from "../engine/shared-networks.ts";
 import type { Exchange } from "../exchange.ts";
@@ -170,8 +170,8 @@ async function engineLines(exchange: Exchange, url: string): Promise<readonly Li
   }
   const lines: Line[] = [];
   for (const line of text.split("\n")) {
-    if (line === "" || !seesLine(exchange, line)) continue;
-    lines.push(engineLine(await networks.eventLine(line, exchange.signal)));
+    const shown = line === "" ? null : shownLine(exchange, line);
+    if (shown !== null) lines.push(engineLine(await networks.eventLine(shown, exchange.signal)));
   }
   return lines;
 }
@@ -195,9 +195,9 @@ async function replyPast(
   exchange.response.end(merged(recentLines(feed, filters, range), local));
 }
 
-/** Whether the caller may see an event of the Engine. Limited users see only events of their tasks. */
-function seesLine({ limited }: Exchange, line: string): boolean {
-  return limited === null || seesEngineEvent(limited, line);
+/** What the caller may see of an event of the Engine. Limited users see only events of their tasks. */
+function shownLine({ limited }: Exchange, line: string): string | null {
+  return limited === null ? line : shownEngineEvent(limited, line);
 }
 
 function engineLine(text: string): Line {
@@ -264,8 +264,9 @@ async function follow(
     const sent = new Set(history.local.map(({ text }) => text));
     reading = deps.engine
       .lines(history.url, ended.signal, async line => {
-        if (!seesLine(exchange, line)) return;
-        const text = await deps.networks.eventLine(hideOwnMarks(line), ended.signal);
+        const shown = shownLine(exchange, hideOwnMarks(line));
+        if (shown === null) return;
+        const text = await deps.networks.eventLine(shown, ended.signal);
         if (!sent.has(text)) push(text);
       })
       .then(end, (error: unknown) => queue.close(error));

@@ -1,3 +1,4 @@
+import { labels, masked } from "../../model/access/masks.ts";
 import { hideServices, isAtLeast, roleInCluster, roleOn } from "../../model/access/projects.ts";
 import type { EndpointStatus, NetworkStatus } from "../../model/answers/data-path-status.ts";
 import type { ServicePlan } from "../../model/answers/service-plan.ts";
@@ -85,9 +86,18 @@ export function shownPlan(asked: Asked, plan: ServicePlan): ServicePlan {
 }
 
 /** Hides a config's data from roles below `deploy`, who may not read the files of containers either. */
-export function shownConfig({ person }: Asked, config: Config): Config {
-  if (isAtLeast(roleOn(person, config.spec.Name), "deploy")) return config;
-  return { ...config, spec: { ...config.spec, Data: "" } };
+export function shownConfig(asked: Asked, config: Config): Config {
+  if (isAtLeast(roleOn(asked.person, config.spec.Name), "deploy")) return config;
+  return shownLabels(asked, { ...config, spec: { ...config.spec, Data: "" } });
+}
+
+/** Hides the labels of a secret, config or network like those of a service. */
+export function shownLabels<Row extends { readonly spec: { readonly Name: string } }>(
+  { person }: Asked,
+  row: Row,
+): Row {
+  if (isAtLeast(roleOn(person, row.spec.Name), "deploy")) return row;
+  return masked({ spec: { Labels: labels } }, row);
 }
 
 /** Whether the user may see the network: it is their own, shared or ingress, or their services use it. */
@@ -99,7 +109,8 @@ export function seesNetwork(asked: Asked, network: Network): boolean {
     .some(service => readService(service.spec).networks.some(({ Target }) => Target === id));
 }
 
-export function shownNetwork(asked: Asked, view: NetworkView): NetworkView {
+export function shownNetwork(asked: Asked, whole: NetworkView): NetworkView {
+  const view = { ...whole, network: shownLabels(asked, whole.network) };
   if (seesCluster(asked)) return view;
   return { ...view, services: view.services.filter(({ name }) => sees(asked, name)), peers: [] };
 }

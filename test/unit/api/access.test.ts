@@ -1,6 +1,6 @@
 import t from "tap";
 import { UserFeedFilter } from "../../../src/api/access/own-feed.ts";
-import { seesEngineEvent, seesEvent } from "../../../src/api/access/sight.ts";
+import { seesEvent, shownEngineEvent } from "../../../src/api/access/sight.ts";
 import type { Person, Role } from "../../../src/model/access/person.ts";
 import { snapshotOf } from "../../../src/state/feed/core/changes.ts";
 import { fillProjects } from "../../support/access-samples.ts";
@@ -34,7 +34,7 @@ t.test("people reach the containers of their tasks, and no others", async t => {
   const labels = (service: string): object => ({ "com.docker.swarm.service.name": service });
   const list = [
     { Id: "1", Labels: labels("blog_web") },
-    { Id: "2", Labels: labels("shop_web") },
+    { Id: "2", Labels: labels("shop_web"), Command: "redis-server --requirepass secret" },
     { Id: "3", Labels: {} },
   ];
   engine.on("GET /containers/json", (request, response) => {
@@ -46,12 +46,14 @@ t.test("people reach the containers of their tasks, and no others", async t => {
   engine.json("GET /exec/e1/json", { ID: "e1", ContainerID: id });
   const get = async (who: string, path: string): Promise<string> =>
     (await port.ask(who, { method: "GET", path })).text;
-  t.same(JSON.parse(await get("view", "/containers/json?all=1")), list.slice(1, 2));
-  t.same(JSON.parse(await get("view", "/containers/json?limit=1")), list.slice(1, 2));
+  const seen = [{ ...list[1], Command: "(hidden)" }];
+  t.strictSame(JSON.parse(await get("view", "/containers/json?all=1")), seen);
+  t.strictSame(JSON.parse(await get("view", "/containers/json?limit=1")), seen);
+  t.strictSame(JSON.parse(await get("deploy", "/containers/json")), [list[1]]);
   t.match(await get("deploy", "/containers/shop_web.1/json"), /"KEY=secret"/);
   t.same(JSON.parse(await get("view", `/v1.43/containers/${id}/json`)), {
     Id: id,
-    Config: { Env: ["KEY=(hidden)"], User: "u" },
+    Config: { Env: ["KEY=(hidden)"], User: "(hidden)" },
   });
   // `docker inspect` goes on to services.
   t.match(await get("deploy", "/containers/shop_web/json"), /No such container: shop_web/);
@@ -198,7 +200,19 @@ t.test("events show a project's people only the project", async t => {
       line("container", "blog_web"),
       line("container"),
       line("image"),
-    ].map(one => seesEngineEvent(ada, one)),
+    ].map(one => shownEngineEvent(ada, one) !== null),
     [true, false, false, false],
   );
+});
+
+t.test("events show the role view neither labels nor the commands of health checks", async t => {
+  const line = (command: string, label: string): string =>
+    `{"status":"exec_start: ${command}","Type":"container","Action":"exec_start: ${command}",` +
+    `"Actor":{"Attributes":{"com.docker.swarm.service.name":"shop_db","name":"db","login":"${label}"}},` +
+    '"timeNano":1800000000123456789}';
+  const real = line("mysqladmin -psecret ping", "ada:secret");
+  const shownTo = (role: "view" | "deploy") =>
+    shownEngineEvent({ name: "ada", rights: [{ role, project: "shop" }] }, real);
+  t.equal(shownTo("view"), line("(hidden)", "(hidden)"));
+  t.equal(shownTo("deploy"), real);
 });

@@ -5,15 +5,9 @@ import {
   validateConfigSpec,
   validateSecretSpec,
 } from "../../../model/validation/objects.ts";
-import { sees, shownConfig } from "../../access/sight.ts";
-import {
-  checkLabels,
-  created,
-  ofAnyProject,
-  ofConfig,
-  ofSecret,
-  only,
-} from "../../access/subjects.ts";
+import type { Asked } from "../../access/powers.ts";
+import { sees, shownConfig, shownLabels } from "../../access/sight.ts";
+import { checkLabels, created, ofAnyProject, ofConfig, ofSecret } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
 import { refuseInUse, servicesUsing } from "../../core/conflicts/references.ts";
 import { outOfSequence, rpcError } from "../../core/errors.ts";
@@ -147,13 +141,25 @@ function removal(table: ObjectTable) {
   });
 }
 
+/** Makes the `show` function of a list from that of its items. */
+function eachVisible<Row extends { readonly spec: { readonly Name: string } }>(
+  show: (asked: Asked, row: Row) => Row,
+): (asked: Asked, rows: readonly Row[]) => readonly Row[] {
+  return (asked, rows) =>
+    rows.filter(({ spec }) => sees(asked, spec.Name)).map(row => show(asked, row));
+}
+
 export const SECRET_OPERATIONS = {
   "secret.list": operation({
     kind: "read",
-    access: { role: "view", on: ofAnyProject, show: only(({ spec }) => spec.Name) },
+    access: { role: "view", on: ofAnyProject, show: eachVisible(shownLabels) },
     run: listSecrets,
   }),
-  "secret.get": operation({ kind: "read", access: { role: "view", on: ofSecret }, run: getSecret }),
+  "secret.get": operation({
+    kind: "read",
+    access: { role: "view", on: ofSecret, show: shownLabels },
+    run: getSecret,
+  }),
   "secret.create": creation("secrets"),
   "secret.update": update("secrets"),
   "secret.remove": removal("secrets"),
@@ -162,10 +168,7 @@ export const SECRET_OPERATIONS = {
     access: {
       role: "view",
       on: ofAnyProject,
-      show: (asked, configs) =>
-        configs
-          .filter(({ spec }) => sees(asked, spec.Name))
-          .map(config => shownConfig(asked, config)),
+      show: eachVisible(shownConfig),
     },
     run: listConfigs,
   }),
