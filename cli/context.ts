@@ -8,7 +8,11 @@ export interface StandardStreams {
     setRawMode?(isRaw: boolean): unknown;
     unref?(): unknown;
   };
-  readonly stdout: Writable & { readonly rows?: number; readonly columns?: number };
+  readonly stdout: Writable & {
+    readonly fd?: number;
+    readonly rows?: number;
+    readonly columns?: number;
+  };
   readonly stderr: Writable;
 }
 

@@ -12,6 +12,7 @@ import { ApiError } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { formatTable } from "../format/table.ts";
+import { checkKeyPlace } from "../keys/key-place.ts";
 import type { Volume } from "../volume/lookup.ts";
 import {
   bodyOf,
@@ -36,6 +37,7 @@ export async function setBucket(
   flags: SetFlags,
 ): Promise<void> {
   const { recoveryFile: path, credentialsFile } = flags;
+  checkKeyPlace(path);
   const address = given.replace(/(?<=.)\/+$/, "");
   const known = existsSync(path) ? readRecoveryFile(path) : null;
   if (known !== null && known.address !== address) {

@@ -13,6 +13,7 @@ import { restoreCluster } from "../bucket/restore.ts";
 import { readBytes } from "../compose-file/read-bytes.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
+import { checkKeyPlace } from "../keys/key-place.ts";
 import { ensureDaemon } from "./swarm.ts";
 
 const OWNER_ONLY = 0o600;
@@ -39,6 +40,7 @@ async function passphraseHeaders(flags: PassphraseFlags): Promise<Record<string,
  * a complete one. Another `swarmd backup` may write to the same file meanwhile.
  */
 async function backup(context: CliContext, file: string, flags: PassphraseFlags): Promise<void> {
+  checkKeyPlace(file);
   const headers = await passphraseHeaders(flags);
   const { signal } = context;
   const answer = await context.client().open("GET", "/swarmd/v1/backup", { headers, signal });

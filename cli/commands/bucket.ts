@@ -5,6 +5,7 @@ import { confirmAndRestoreAll } from "../bucket/restore.ts";
 import { type SetFlags, setBucket } from "../bucket/set.ts";
 import type { CliContext } from "../context.ts";
 import type { ListFlags } from "../format/list.ts";
+import { checkKeyPlace } from "../keys/key-place.ts";
 
 /** `swarmd bucket …`: backups of everything in one place outside the cluster. */
 export function addBucketCommands(program: Command, context: CliContext): void {
@@ -59,6 +60,7 @@ export function addBucketCommands(program: Command, context: CliContext): void {
     .description("Write a lost recovery file again")
     .argument("<path>", "file to create")
     .action(async (path: string) => {
+      checkKeyPlace(path);
       await createRecoveryFile(path, await context.client().own("GET /swarmd/v1/bucket/keys"));
       context.out(`Store ${path} in a password manager, away from these hosts.\n`);
     });

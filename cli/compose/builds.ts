@@ -10,6 +10,7 @@ import type { CliContext } from "../context.ts";
 import { isBuildxAlias } from "../docker-contexts.ts";
 import { CliError } from "../errors.ts";
 import type { DockerEngine, LocalDocker, LocalImage } from "../local-docker.ts";
+import { withoutKeys } from "./build-context.ts";
 import { architectureOf } from "./core/architectures.ts";
 import { type BaseImage, baseImageOf, pinnedBaseIn } from "./core/base-image.ts";
 import { dockerfileFlag, mayNeed, mayShareStages } from "./core/build-order.ts";
@@ -41,6 +42,8 @@ export interface BuildOrder {
 export interface BuiltImage extends LocalImage {
   /** Null or absent if it is not known. */
   readonly from?: BaseImage | null;
+  /** The key files that were left out of its context. */
+  readonly keys?: readonly string[];
 }
 
 export interface BuildsOptions {
@@ -116,7 +119,9 @@ export class Builds {
     while (this.#running.size >= BUILDS_AT_ONCE) await Promise.race(this.#running);
     // The usual name may be that of an earlier build, or of one that runs at the same time.
     const ownTag = `${order.name}-${randomBytes(TAG_BYTES).toString("hex")}`;
-    const running = this.#run(order, argumentsOf(order, builder, ownTag), builder);
+    using clean = withoutKeys(order.build);
+    const args = argumentsOf({ ...order, build: clean.build }, builder, ownTag);
+    const running = this.#run(order, args, builder);
     this.#running.add(running);
     const pinned = await running.finally(() => this.#running.delete(running));
     const image = await this.#docker.inspect(ownTag, builder.env);
@@ -126,7 +131,7 @@ export class Builds {
       );
     }
     await this.#docker.untag(ownTag, builder.env);
-    return { ...image, from: baseImageOf(dockerfile ?? "", order.build, pinned) };
+    return { ...image, from: baseImageOf(dockerfile ?? "", order.build, pinned), keys: clean.keys };
   }
 
   /** Returns the images from which the stages start, as far as the builder names their digests. */

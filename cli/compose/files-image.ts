@@ -20,6 +20,7 @@ const BLANK: PathContent = {
   root: "",
   entries: [{ path: "", kind: "file", mode: 0o644, bytes: 0 }],
   leftOut: [],
+  keys: [],
   databases: [],
 };
 const NO_LINK = constants.O_RDONLY | constants.O_NOFOLLOW;
@@ -30,6 +31,7 @@ export interface FilesImage {
   readonly image: string;
   readonly bytes: number;
   readonly leftOut: readonly string[];
+  readonly keys: readonly string[];
   readonly databases: readonly string[];
   /** For the mounts of a volume that gets the files. */
   readonly labels: Readonly<Record<string, string>>;
@@ -74,7 +76,7 @@ export async function packFiles(
 
 async function imageOf(
   source: FileSource,
-  { root, entries, leftOut, databases }: PathContent,
+  { root, entries, leftOut, keys, databases }: PathContent,
   architecture: string,
 ): Promise<FilesImage> {
   const all = withMountPoints(entries, source.covered);
@@ -120,7 +122,7 @@ async function imageOf(
       }),
     );
   const image = `${source.name}@${digest}`;
-  return { image, bytes, leftOut, databases, labels: traitLabels(all), tree, archive };
+  return { image, bytes, leftOut, keys, databases, labels: traitLabels(all), tree, archive };
 }
 
 /** The Engine cannot create a mount point in a read-only mount. */

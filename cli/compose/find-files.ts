@@ -4,7 +4,12 @@ import type { LookUp } from "../compose-file/core/interpolate.ts";
 import { isFile } from "./project-files.ts";
 
 /** In the order in which `docker compose` prefers them. */
-const NAMES = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
+export const COMPOSE_NAMES = [
+  "compose.yaml",
+  "compose.yml",
+  "docker-compose.yml",
+  "docker-compose.yaml",
+];
 const OVERRIDES = [
   "compose.override.yml",
   "compose.override.yaml",
@@ -32,12 +37,12 @@ export function findFiles(
   const named = listed.filter(path => path !== "");
   if (named.length > 0) return named.map(path => resolve(cwd, path));
   for (let directory = start; ; directory = dirname(directory)) {
-    const found = firstOf(NAMES, directory, warn);
+    const found = firstOf(COMPOSE_NAMES, directory, warn);
     if (found.length > 0) return [...found, ...firstOf(OVERRIDES, directory, warn)];
     if (directory === dirname(directory)) break;
   }
   throw new SwarmError(
     "not_found",
-    `no compose file in ${start} or above it. Go to the directory with ${NAMES[0]}, or use -f FILE`,
+    `no compose file in ${start} or above it. Go to the directory with ${COMPOSE_NAMES[0]}, or use -f FILE`,
   );
 }

@@ -1,5 +1,4 @@
 import {
-  accessSync,
   constants,
   existsSync,
   lstatSync,
@@ -17,6 +16,7 @@ import { accessText } from "../../src/model/project-files/file-traits.ts";
 import { isClutter } from "../../src/model/project-files/fill-plan.ts";
 import { FILES_MAX, FILES_MAX_BYTES } from "../../src/model/service/options/project-files.ts";
 import { CliError } from "../errors.ts";
+import { isKeyFile } from "../keys/key-files.ts";
 import type { InspectPath } from "./core/project-paths.ts";
 import type { PathFacts, Purpose } from "./core/sources.ts";
 import { hasDatabaseName, isDatabaseFile, isStore, journalsOf, serverOf } from "./databases.ts";
@@ -42,6 +42,8 @@ export interface PathContent {
   /** Sorted by name, each directory before its content. None if the path is missing. */
   readonly entries: readonly PathEntry[];
   readonly leftOut: readonly string[];
+  /** These are left out too. The empty path is a mounted key file, which stays among the entries. */
+  readonly keys: readonly string[];
   /** These and their journals are left out of a volume. */
   readonly databases: readonly string[];
   /** As in `GitFacts`. No entry counts as tracked then. */
@@ -125,7 +127,7 @@ export function contentOf(
     // Nothing of such a path is read, so it may be anything, and lead anywhere.
     if (covered.includes("")) return unreadContent(path, projectDirectory);
     const root = realPathOf(path, projectDirectory);
-    if (root === null) return { root: path, entries: [], leftOut: [], databases: [] };
+    if (root === null) return { root: path, entries: [], leftOut: [], keys: [], databases: [] };
     if (kindOf(lstatSync(root)) === null) {
       throw new CliError(
         `${path} is a socket or a device, which cannot be sent: mount a path of the hosts instead`,
@@ -144,7 +146,7 @@ function unreadContent(root: string, projectDirectory: string): PathContent {
   const kind = found?.isFile() ? "file" : "directory";
   const access = found && accessOf(found, statSync(projectDirectory));
   const entries = access === null ? [] : [{ path: "", kind, mode: 0, bytes: 0, access } as const];
-  return { root, entries, leftOut: [], databases: [] };
+  return { root, entries, leftOut: [], keys: [], databases: [] };
 }
 
 /** Null if nothing is there. */
@@ -201,6 +203,7 @@ class Listing implements PathContent {
   readonly root: string;
   readonly entries: PathEntry[] = [];
   readonly leftOut: string[] = [];
+  readonly keys: string[] = [];
   readonly databases: string[] = [];
   readonly gitFailure: string | undefined;
   readonly #covered: ReadonlySet<string>;
@@ -256,7 +259,10 @@ class Listing implements PathContent {
       this.#add({ path, kind, mode: kind === "file" ? 0o644 : 0o755, bytes: 0 });
       return;
     }
-    if (kind === "file") accessSync(place, constants.R_OK);
+    if (kind === "file" && isKeyFile(place, found.size)) {
+      this.keys.push(path);
+      if (path !== "") return;
+    }
     const names = kind === "directory" ? readdirSync(place).sort() : [];
     const server = serverOf(names);
     if (server !== undefined && !this.#skipsServers)

@@ -189,14 +189,21 @@ class Preparation {
     const { directory, changesOf } = this.#options;
     const packed = await packFiles(source, directory, this.#architecture);
     this.#options.onPacked?.(packed);
-    const { image, bytes, leftOut, databases, labels, archive } = packed;
+    const { image, bytes, leftOut, keys, databases, labels, archive } = packed;
     const ready = { image, platforms: [], volumes: [], labels };
     const { ready: there, inUse } = await this.#resolve(image);
+    const isRoutine = inUse?.Image === image;
+    if (keys.includes("") && !isRoutine)
+      throw new CliError(
+        `${source.shown} has keys of a cluster, and is not sent as a mount. ` +
+          "If a service needs them, name the file under secrets",
+      );
     const state = there === null ? `send ${formatBytes(bytes)}` : stateOf(image, inUse);
     const without = leftOut.length === 0 ? "" : `, without ${namedPaths(leftOut)}`;
     const changes = [
       ...((source.fills && (await changesOf?.(source, source.fills, packed))) ?? []),
       ...(databases.length === 0 ? [] : [`does not send the database ${namedPaths(databases)}`]),
+      ...keyLines(keys),
     ];
     const lines = [`${state}${without}`, ...changes].map(line => `${source.shown}: ${line}`);
     const send = async (meter: SendMeter): Promise<ReadyImage> => {
@@ -204,7 +211,6 @@ class Preparation {
       await sendArchive(this.#context, source.name, meter.count(stream, bytes));
       return { ...ready, image: (await this.#arrived(image, source.name)).image };
     };
-    const isRoutine = inUse?.Image === image;
     return { source: source.name, ready, lines, isRoutine, ...(there === null && { send }) };
   }
 
@@ -222,7 +228,9 @@ class Preparation {
       );
     }
     const local = await this.#builds.build({ name, title, build, platform, architecture });
-    const prepared = { ...(await this.#fromDocker(source, local, "built")), isRoutine: true };
+    const built = await this.#fromDocker(source, local, "built");
+    const leftOut = keyLines(local.keys ?? []).map(line => `${this.#shown(source)}: ${line}`);
+    const prepared = { ...built, lines: [...built.lines, ...leftOut], isRoutine: true };
     const others = platform === undefined ? this.#architectures.slice(1) : [];
     const hosts = `the hosts with ${others.join(", ")}`;
     const mixed = `images are built for ${architecture}, and do not run on ${hosts}`;
@@ -520,6 +528,13 @@ class Preparation {
 /** A name in the project, which a `deploy` key may push, and for which no registry is asked. */
 function sentName(stack: string, { name }: ImageSource): string {
   return isProjectImage(name) ? name : `${repositoryName(stack, uniqueName(name))}:${BUILD_TAG}`;
+}
+
+/** For the plan. A mounted key file itself is never left out. */
+export function keyLines(keys: readonly string[]): readonly string[] {
+  return keys
+    .filter(key => key !== "")
+    .map(key => `leaves out ${key}, which has keys of a cluster. Move it out of the project`);
 }
 
 function stateOf(image: string, inUse: UsedImage | undefined): string {

@@ -15,7 +15,7 @@ import { filesName } from "./core/path-memory.ts";
 import { below } from "./core/project-paths.ts";
 import { takeOutput } from "./output-files.ts";
 import { inspectPath } from "./path-content.ts";
-import { prepareSources } from "./prepare-sources.ts";
+import { keyLines, prepareSources } from "./prepare-sources.ts";
 import type { LocalMount } from "./run-volumes.ts";
 
 const STREAMS =
@@ -108,8 +108,9 @@ export class RunFiles {
         authOf: () => null,
         quiet: false,
         noBuild: true,
-        onPacked: ({ tree }) => {
+        onPacked: ({ tree, keys }) => {
           sent = tree();
+          for (const line of keyLines(keys)) this.#context.warn(`${shown}: ${line}`);
         },
       },
     );

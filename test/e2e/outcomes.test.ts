@@ -91,7 +91,7 @@ t.test("each command ends when its site works", { skip: labUnavailable() ?? fals
   await must("compose stop site");
   await must("volume import shop_data import");
   await check("compose start");
-  await must(`bucket set ${join(dir, "bucket")} --recovery-file recovery`);
+  await must(`bucket set ${join(dir, "bucket")} --recovery-file ../recovery`);
 
   await write("compose.yaml", composeFile(2));
   await check("compose up");

@@ -48,8 +48,8 @@ const WAIT = { timeoutMs: 300_000 };
 
 const reader = new ManualReader();
 
-function machineOf(host: LabHost): Machine {
-  return { wrap: command => host.execCommand(command), env: host.loginEnv() };
+function machineOf(host: LabHost, HOME: string): Machine {
+  return { wrap: command => host.execCommand(command), env: { ...host.loginEnv(), HOME } };
 }
 
 /** These hosts have no ssh, so m1 stands in for the laptop. */
@@ -57,12 +57,12 @@ async function sceneOf(lab: Lab): Promise<Scene> {
   const m1 = lab.host("m1");
   const cwd = join(lab.dir, "shop");
   await mkdir(cwd);
-  const hosts = Object.fromEntries(lab.hosts().map(host => [host.name, machineOf(host)]));
+  const hosts = Object.fromEntries(lab.hosts().map(host => [host.name, machineOf(host, lab.dir)]));
   const values = new Map([
     ["203.0.113.7", m1.addr],
     ["/run/swarmd/swarmd.sock", m1.socketPath],
   ]);
-  return { machines: { ...hosts, laptop: machineOf(m1) }, cwd, values };
+  return { machines: { ...hosts, laptop: machineOf(m1, lab.dir) }, cwd, values };
 }
 
 function placeIn(lab: Lab): AuthorityPlace {
@@ -146,7 +146,7 @@ async function threeManagers(t: Test): Promise<void> {
 
   const s3 = await S3Server.start(placeIn(lab));
   t.teardown(() => s3.stop());
-  await cp(s3.credentialsFile, join(cwd, "s3.env"));
+  await cp(s3.credentialsFile, join(lab.dir, "s3.env"));
   await writeFile(join(cwd, "compose.yaml"), COMPOSE_FILE);
   await writeFile(join(cwd, "Dockerfile"), "FROM swarmd/app:1\nLABEL shop=1\n");
   await setAvailability(m1, "pause", "m2", "m3");
@@ -164,7 +164,7 @@ async function threeManagers(t: Test): Promise<void> {
   await rm(SAVED, { recursive: true, force: true });
   await must(m1, "bucket", "backup");
   await cp(s3.dir, join(SAVED, "objects"), { recursive: true });
-  await cp(join(cwd, "shop.recovery"), join(SAVED, "shop.recovery"));
+  await cp(join(lab.dir, "shop.recovery"), join(SAVED, "shop.recovery"));
 
   values.set("--at 14:00", `--at '${dateText(Date.now())}'`);
   await inTask(m1, "shop_db", "echo damaged >/data/orders");

@@ -39,6 +39,7 @@ t.test("a team's project is safe with the defaults", { skip }, async t => {
     const host = machine === "server" ? m1 : m2;
     const env = {
       ...host.loginEnv(),
+      HOME: join(lab.dir, machine),
       DOCKER_HOST: `unix://${host.dockerSocketPath}`,
       DOCKER_CONFIG: join(lab.dir, machine, "docker"),
     };
@@ -177,7 +178,7 @@ ${dockerCompose.path} up -d --no-build`,
     "first",
     'mkdir ../bucket; swarmd bucket set "$(realpath ../bucket)" --recovery-file ../recovery',
   );
-  await sh("first", `${addKey}docker context import staging staging.tar`);
+  await sh("first", `${addKey}docker context import staging ~/staging.tar`);
   t.match(
     await sh("first", `${edit("v5")}\n${refresh}`),
     /Shared with project shop:\n {2}the variables in mail.env\n/,

@@ -26,6 +26,7 @@ import { type PrepareOptions, prepareSources } from "../../../cli/compose/prepar
 import { contentDigest } from "../../../src/images/content.ts";
 import { tarEntries } from "../../../src/images/tar-entries.ts";
 import { FILES_MAX_BYTES } from "../../../src/model/service/options/project-files.ts";
+import { newUnlockKey } from "../../../src/tls/unlock-key.ts";
 import { runProgram } from "../../support/cli-rig.ts";
 import { exactly } from "../../support/exactly.ts";
 
@@ -316,6 +317,29 @@ t.test("without a build, that of compose build counts unless it is stale", async
     t.match(ran, { sent: { [WEB.name]: { image: isUsed ? BUILT : image } } });
     t.equal(/gets the deployed image/.test(ran.err), !isUsed && tag !== "nowhere");
   }
+});
+
+t.test("the plan names the key files that a deployment leaves out", async t => {
+  const { directory, loaded, up } = await aLaptop(t);
+  const [conf, key] = [join(directory, "conf"), join(directory, "conf/key")];
+  writeFileSync(key, newUnlockKey());
+  const files = (path: string) => [{ name: "f:swarmd-files", path, shown: "./conf", covered: [] }];
+  const images = [{ ...WEB, build: { ...BUILD, context: conf } }];
+  const ran = await up({ images, files: files(conf) });
+  t.match(ran, {
+    lines: exactly([
+      /^web: built/,
+      /^web: leaves out key, /,
+      /send 3 ?B/,
+      /conf: leaves out key, /,
+    ]),
+  });
+  t.match(ran.calls.join("\n"), /^build .* -- \S*swarmd-context-/m);
+  loaded.clear();
+  t.match((await up({ files: files(key) })).error?.message, /has keys of a cluster.*under secrets/);
+  t.equal(loaded.size, 0);
+  loaded.add("f:swarmd-files");
+  t.equal((await up({ files: files(key) })).error, null, "what is deployed keeps deploying");
 });
 
 t.test("a build that only uses the cache shows no output", async t => {
