@@ -12,6 +12,7 @@ import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { humanDuration } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
+import { checkKeyOutput } from "../keys/key-place.ts";
 
 interface AddFlags {
   readonly role: Role;
@@ -26,9 +27,10 @@ function rightText({ role, project }: Right): string {
 /** The private key is made here and is only in the file. */
 async function add(context: CliContext, name: string, flags: AddFlags): Promise<void> {
   if (context.stdoutIsTty) {
-    const text = `the output contains a private key: redirect it with > ${name}.tar`;
+    const text = `the output contains a private key: redirect it with > ~/${name}.tar`;
     throw new CliError(text, EXIT_USAGE);
   }
+  checkKeyOutput(context);
   const { publicKey, privateKey } = await promisify(generateKeyPair)("ec", {
     namedCurve: "prime256v1",
   });

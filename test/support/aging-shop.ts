@@ -134,7 +134,7 @@ export class AgingShop {
     await m1.swarmd(["bucket", "set", this.bucket, "--recovery-file", this.recoveryFile], PATIENT);
     await m1.swarmd(["bucket", "backup"], PATIENT);
     const right = `--role deploy --project shop --address ${API_NAME}`;
-    await this.#giveKey(`swarmd access add anna ${right} > anna.tar`, "On the other machine");
+    await this.#giveKey(`swarmd access add anna ${right} > ~/anna.tar`, "On the other machine");
   }
 
   /** No registry has the images, so the bucket must keep them for a restore on a new server. */
@@ -272,7 +272,7 @@ export class AgingShop {
 
   /** Runs the command, and then on her machine the line of its output that begins with `lead`. */
   async #giveKey(command: string, lead: string): Promise<void> {
-    const admin = ["env", "-C", this.#lab.dir, "sh", "-c", command];
+    const admin = ["env", `HOME=${this.#lab.dir}`, "sh", "-c", command];
     const result = await this.#m1.tryExec(admin);
     const [, line] = new RegExp(`^${lead}: (.*)`, "m").exec(result.stderr) ?? [];
     if (line === undefined) throw new Error(describeFailure("m1", admin, result));

@@ -34,7 +34,7 @@ export function renewalCommand({ name, role, project, address }: AccessEntry): s
   const word = /^[\w.:-]*$/.test(address) ? address : `'${address.replaceAll("'", "'\\''")}'`;
   const projectFlag = project === "" ? "" : ` --project ${project}`;
   const addressFlag = address === "" ? "" : ` --address ${word}`;
-  return `swarmd access add ${name} --role ${role}${projectFlag}${addressFlag} > ${name}.tar`;
+  return `swarmd access add ${name} --role ${role}${projectFlag}${addressFlag} > ~/${name}.tar`;
 }
 
 /** The person to whom a key belongs; null without a valid entry for it. */

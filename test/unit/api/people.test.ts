@@ -159,7 +159,8 @@ t.test("certificates that give no access are refused with the reason", async t =
   const refused = (tls: ClientTls, message: RegExp) =>
     t.rejects(client(tls).ping(), { status: 401, message });
   await refused({ ...tls, cert: "", key: "" }, /requires a client certificate/);
-  const renewal = /certificate of ada expired on .*`swarmd access add ada --role admin > ada\.tar`/;
+  const renewal =
+    /certificate of ada expired on .*`swarmd access add ada --role admin > ~\/ada\.tar`/;
   await refused(signed(root(), tls, Date.now() - 1_000), renewal);
   const unknown = { ...tls, key: newKeyPairSync().keyPem };
   const foreign = await newAccessRoot({ nowMs: Date.now(), rng });

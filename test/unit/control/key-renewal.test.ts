@@ -24,9 +24,9 @@ function advice(...keys: readonly Partial<AccessEntry>[]): readonly string[] {
 }
 
 t.test("the advice for a key has its role, project and address", async t => {
-  t.same(advice({ role: "admin", project: "" }), ["swarmd access add ci --role admin > ci.tar"]);
+  t.same(advice({ role: "admin", project: "" }), ["swarmd access add ci --role admin > ~/ci.tar"]);
   for (const address of ["swarm.example.com:2376", "[2001:db8::1]:443"]) {
-    const script = `swarmd() { echo "$@"; }; ${advice({ address })}; cat ci.tar`;
+    const script = `HOME=$PWD; swarmd() { echo "$@"; }; ${advice({ address })}; cat ci.tar`;
     const words = execFileSync("bash", ["-O", "failglob", "-c", script], { cwd: t.testdir() });
     t.equal(String(words), `access add ci --role deploy --project shop --address ${address}\n`);
   }
