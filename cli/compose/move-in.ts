@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import type { DeployOutcome, OldDirectory } from "../../src/model/answers/stack-views.ts";
+import type { OldDirectory } from "../../src/model/answers/stack-views.ts";
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
@@ -72,15 +72,4 @@ async function untilInstalled(context: CliContext, id: string, wait: Wait): Prom
   });
   for (const name of keptAs)
     context.out(`The replaced data stays until you run: swarmd volume rm ${to}/${name}\n`);
-}
-
-/** Both the volume and the directory may have writes that the other lacks, so the user decides. */
-export function refuseReplacement({ directories = [], volumes }: DeployOutcome): void {
-  const newer = directories.find(({ volume }) => volumes[volume] !== "");
-  if (newer === undefined) return;
-  throw new CliError(
-    `docker compose has run on ${newer.path} of ${newer.host} since volume ${newer.volume} got its data.\n` +
-      "To copy the directories again, add --take-over. The volumes' present data is set aside.\n" +
-      "To continue with the volumes, rename the directories",
-  );
 }

@@ -8,9 +8,10 @@ import type { CliContext } from "../context.ts";
 import { servicesOf } from "./core/services.ts";
 import { down } from "./down.ts";
 import { editSpec } from "./edit.ts";
+import { fileHarms, refuseHarms } from "./harms.ts";
 import { isAtRest, isReachable, placedTasks } from "./hosts.ts";
 import { scale, start } from "./lifecycle.ts";
-import { openProject, type ProjectFlags, specNamed } from "./open.ts";
+import { openProject, type ProjectFlags, specNamed, statusOf } from "./open.ts";
 import { select, shortNames, withOrphans } from "./selection.ts";
 import { type UpFlags, up, withScales } from "./up.ts";
 
@@ -24,6 +25,9 @@ export async function upWithoutRecreating(
   const quiet = { ...context, warn: () => undefined };
   const project = withScales(await openProject(quiet, projectFlags, named), flags.scale ?? []);
   const stack = project.name;
+  // This command may start and scale services before `up` has looked at its files.
+  if (flags.dryRun !== true)
+    refuseHarms(fileHarms(project, projectFlags, (await statusOf(context, stack)).files));
   const deployed = await select(context, { stack, project }, []);
   const isAlone = flags.deps === false && named.length > 0;
   const selected = [...project.selected].filter(

@@ -17,6 +17,8 @@ export interface ProjectFlags {
   readonly envFile: readonly string[];
   readonly profile: readonly string[];
   readonly projectDirectory?: string;
+  /** The user's words before the command, and the rest as a shell needs it. */
+  readonly words?: readonly [readonly string[], readonly string[]];
 }
 
 function optionsOf(flags: ProjectFlags, services: readonly string[]): ProjectOptions {

@@ -1,5 +1,8 @@
+import { devNull } from "node:os";
 import { basename, dirname, resolve } from "node:path";
 import { remembered } from "../../src/base/lookups.ts";
+import type { FileKind } from "../../src/model/harms/inputs.ts";
+import type { ReleaseFiles } from "../../src/model/state/release-rows.ts";
 import {
   type Dict,
   dictOf,
@@ -48,6 +51,8 @@ interface Start {
   readonly paths: readonly string[];
   readonly directory: string;
   readonly variables: Variables;
+  readonly envPaths: readonly string[];
+  readonly named: readonly FileKind[];
 }
 
 function commaList(text: string | undefined): readonly string[] {
@@ -86,7 +91,25 @@ function startOf(options: ProjectOptions, files: ProjectFiles, deps: ProjectDeps
     given.length > 0 ? given : findFiles(start, { cwd, warn, lookUp: variables.lookUp });
   const directory = directoryOf(paths);
   if (hasDefault && directory !== start) variables = files.withEnvFiles(variables, [], directory);
-  return { paths, directory, variables };
+  // COMPOSE_FILE is no choice of the command if it comes from a `.env` that was only found.
+  const listed = hasDefault ? environment["COMPOSE_FILE"] : variables.lookUp("COMPOSE_FILE");
+  const isNamed = { compose: given.length > 0 || Boolean(listed), env: !hasDefault };
+  return {
+    paths,
+    directory,
+    variables,
+    envPaths: [...files.envFiles].map(absolute).filter(path => path !== devNull),
+    named: (["compose", "env"] as const).filter(kind => isNamed[kind]),
+  };
+}
+
+/** A file far from the project, such as `/etc/shop.env`, has the same path for each checkout. */
+function chosenFiles({ paths, envPaths, directory }: Start, cwd: string): ReleaseFiles {
+  const nameOf = (path: string): string =>
+    [dirname(directory), cwd].some(near => isWithin(near, path))
+      ? relativePath(directory, path)
+      : path;
+  return { compose: paths.map(nameOf), env: envPaths.map(nameOf), directory: "" };
 }
 
 function normalName(text: string): string {
@@ -135,7 +158,7 @@ function localPathsOf(
   return new Map([...files.relative].map(([path, isAtHome]) => [path, shown(path, isAtHome)]));
 }
 
-/** A service that is not deployed now may lack its files. Optional ones stay, for `checkedInputs`. */
+/** A service that is not deployed now may lack its files. Optional ones stay, for `lostInputs`. */
 function withoutMissingFiles(service: Dict): Dict {
   const stays = ({ path, required }: Dict): boolean => required === false || isFile(textOf(path));
   const files = listOf(service["env_file"]).map(dictOf);
@@ -216,6 +239,8 @@ function resolveProject(options: ProjectOptions, files: ProjectFiles, deps: Proj
     unselected,
     selected,
     variable,
+    chosen: chosenFiles(start, deps.cwd),
+    named: start.named,
     inputs: {
       supplied: inputsWith(true, key => files.values.get(key)),
       missing: inputsWith(false, key => !variable(key)),

@@ -4,6 +4,8 @@ import { splitShell } from "../../src/base/shell-words.ts";
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import { movesOf } from "../../src/model/harms/left-data.ts";
+import { specsOf } from "../../src/model/harms/specs.ts";
 import { withForceUpdateOf } from "../../src/model/service/edit-spec.ts";
 import { inPhase } from "../../src/model/service/one-off.ts";
 import { sameTasks } from "../../src/model/service/spec-equality.ts";
@@ -23,6 +25,7 @@ import { reusedVolumeLines } from "./core/anonymous-volumes.ts";
 import { oneOffOf } from "./core/one-off.ts";
 import type { Project } from "./core/project.ts";
 import type { Translation } from "./core/translate.ts";
+import { fileHarms, refuseHarms } from "./harms.ts";
 import { isReachable, readProjectAhead, tasksWithWarnings } from "./hosts.ts";
 import { start } from "./lifecycle.ts";
 import { openProject, type ProjectFlags, projectName, specNamed, statusOf } from "./open.ts";
@@ -153,7 +156,7 @@ async function modelOf(
   { build = false, deps, detach = false, pull, volume }: RunFlags,
 ): Promise<Model> {
   const volumes = parseRunVolumes(volume);
-  const { specs } = await statusOf(context, stack);
+  const { specs, removedSpecs = [], files } = await statusOf(context, stack);
   const deployed = specNamed(stack, specs, service);
   const tasks = await tasksWithWarnings(
     context,
@@ -172,6 +175,7 @@ async function modelOf(
       throw new CliError(`-v and --pull always need the compose file: ${error.message}`);
     return { spec: deployed, request: {}, origin: null, local: [], running };
   }
+  refuseHarms(fileHarms(project, flags, files));
   const { project: own, local } = await withRunVolumes(
     context,
     project,
@@ -182,7 +186,8 @@ async function modelOf(
   const images = { build, pull, keepsImages: !build && pull !== "always" };
   if (deps) await startDependencies(context, flags, project, { service, images });
   const prepared = await prepare(context, own, specs, deployed ? images : forMissing(images));
-  await refuseEmptyStart(context, project, prepared.planned);
+  const targets = volumes.map(({ target }) => target);
+  await refuseEmptyStart(context, project, prepared.planned, [...specs, ...removedSpecs], targets);
   // The services must see what the command writes.
   if (prepared.planned.request.Remounts !== undefined)
     await up(context, flags, [service], { onlyRemounts: true, detach: true, removeOrphans: false });
@@ -263,14 +268,24 @@ async function planOf(
   });
 }
 
-/** The command would create an empty volume, and `up` would then take that for the data. */
+/**
+ * The command would fill an empty volume, and `up` would then take that for the data.
+ *
+ * @param namedTargets - those of `-v`, where the user has asked for another volume.
+ */
 async function refuseEmptyStart(
   context: CliContext,
   project: Project,
   planned: Translation,
+  deployed: readonly ServiceSpec[],
+  namedTargets: readonly string[],
 ): Promise<void> {
-  if (planned.localData.length === 0) return;
+  const mayLeaveData = movesOf(specsOf(deployed, planned.request.Services ?? [])).some(
+    ({ to }) => !namedTargets.includes(to.mount.Target ?? ""),
+  );
+  if (planned.localData.length === 0 && !mayLeaveData) return;
   const outcome = await planOf(context, project, planned);
   const imports = await importAdvice(context, project, planned, outcome);
   if (imports.length > 0) throw new CliError(imports.join("\n"));
+  if (mayLeaveData) refuseHarms((outcome.harms ?? []).filter(({ kind }) => kind === "left-data"));
 }

@@ -16,22 +16,22 @@ interface Container {
 }
 
 /**
- * COMPAT(0.6): see `mayHaveUnkeptVolumes`. Throws if the next containers of these deployed services would
- * start without the data of the present ones.
+ * COMPAT(0.6): see `mayHaveUnkeptVolumes`. Returns a message if the next containers of these deployed
+ * services would start without the data of the present ones.
  *
  * @param copied - what the command copies into volumes first.
  */
-export async function refuseUnkeptVolumes(
+export async function unkeptVolumes(
   context: CliContext,
   stack: string,
   specs: readonly NamedSpec[],
   copied: readonly OldDirectory[] = [],
-): Promise<void> {
+): Promise<readonly string[]> {
   // Many files name a digest without that policy. Their commands must not depend on an answer of each host.
   const names = specs
     .filter(spec => mayHaveUnkeptVolumes(spec) && !readService(spec).image.includes("@"))
     .map(({ Name }) => Name);
-  if (names.length === 0) return;
+  if (names.length === 0) return [];
   const named = specs.flatMap(spec => readService(spec).mounts).map(({ Source }) => Source);
   const tasks = (await placedTasks(context, stack, names)).filter(isReachable);
   for (const { Status, service, host } of tasks) {
@@ -46,12 +46,22 @@ export async function refuseUnkeptVolumes(
     );
     if (lost === undefined) continue;
     const own = unscoped(stack, service);
-    throw new CliError(
+    return [
       `${own} has ${lost.Destination} in the anonymous volume ${lost.Name} on ${host}, ` +
         "which a new container would not get.\n" +
         "To keep the data, upgrade all hosts, and run swarmd compose up as an admin, " +
         "with the same image and mounts.\n" +
         `To continue without it: swarmd compose down ${own}`,
-    );
+    ];
   }
+  return [];
+}
+
+export async function refuseUnkeptVolumes(
+  context: CliContext,
+  stack: string,
+  specs: readonly NamedSpec[],
+): Promise<void> {
+  const [text] = await unkeptVolumes(context, stack, specs);
+  if (text !== undefined) throw new CliError(text);
 }

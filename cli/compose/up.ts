@@ -1,10 +1,15 @@
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
+import type { Harm } from "../../src/model/harms/harm.ts";
+import { filesToRecord, inputsToRecord } from "../../src/model/harms/inputs.ts";
+import { lostHosts } from "../../src/model/harms/lost-hosts.ts";
+import { specsOf } from "../../src/model/harms/specs.ts";
+import { harmsOfCheckout } from "../../src/model/harms/table.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { sameTasks } from "../../src/model/service/spec-equality.ts";
 import { isStopped, stopped } from "../../src/model/service/stopping.ts";
-import type { Provenance } from "../../src/model/state/release-rows.ts";
+import type { Provenance, ReleaseFiles } from "../../src/model/state/release-rows.ts";
 import { composeCommand } from "../../src/model/text/compose-commands.ts";
 import { realClock } from "../../src/system/real.ts";
 import { belongsTo } from "../compose-file/core/project/hooks.ts";
@@ -22,8 +27,6 @@ import type { ApiNode } from "../types.ts";
 import { printAddresses, readServices } from "./addresses.ts";
 import { afterBackup, prepareBackup, warnOfLostBackup } from "./backup.ts";
 import { serviceWarnings } from "./core/ignored.ts";
-import { checkedInputs } from "./core/inputs.ts";
-import { lostHosts } from "./core/lost-hosts.ts";
 import { adviceOf, planText, skippedJobsText } from "./core/plan-text.ts";
 import type { Project } from "./core/project.ts";
 import { fullName } from "./core/project.ts";
@@ -32,42 +35,31 @@ import type { Shares } from "./core/shares.ts";
 import { withheldText } from "./core/withheld-files.ts";
 import { fetchImages, spreadSentImages, withNewRegistryImage } from "./fetch-images.ts";
 import { giveGrace, type StopFlags } from "./grace.ts";
+import { type ConsentFlags, consentTo, fileHarms, refuseHarms } from "./harms.ts";
 import { readProjectAhead, tasksWithWarnings } from "./hosts.ts";
 import { recreate, restartable, untilStopped } from "./lifecycle.ts";
-import { copyDirectories, refuseReplacement, stopWriters } from "./move-in.ts";
+import { copyDirectories, stopWriters } from "./move-in.ts";
 import { openProject, type ProjectFlags, sharesWithOriginal, specNamed, statusOf } from "./open.ts";
 import { type PreparedProject, type PrepareFlags, prepare, withAuth } from "./prepare.ts";
 import { readPaths } from "./remember.ts";
 import { noteReset, resetVolumes } from "./reset.ts";
 import { removesOrphans, shortNames } from "./selection.ts";
-import { refuseUnkeptVolumes } from "./unkept-volumes.ts";
-import {
-  askToTakeOver,
-  checkDatabasePorts,
-  checkLostHosts,
-  checkNetworks,
-  importAdvice,
-  refuseMissingMain,
-  refuseMissingPaths,
-  refuseSecondWriter,
-  refuseVolumesInUse,
-} from "./up-checks.ts";
+import { unkeptVolumes } from "./unkept-volumes.ts";
+import { checkNetworks, importAdvice, refuseMissingMain } from "./up-checks.ts";
 
 const SENDING = "the images and files must be sent";
 
-export interface UpFlags extends PrepareFlags, StopFlags {
+export interface UpFlags extends PrepareFlags, StopFlags, ConsentFlags {
   /** False with `--no-deps`. */
   readonly deps?: boolean;
   /** False with `--no-start`. */
   readonly start?: boolean;
   /** False with `--no-backup`. */
   readonly backup?: boolean;
-  readonly yes?: boolean;
   readonly detach?: boolean;
   /** Wins over `detach`, as with docker compose. */
   readonly wait?: boolean;
   readonly removeOrphans?: boolean;
-  readonly takeOver?: boolean;
   readonly forceRecreate?: boolean;
   /** For `create`: the services that get new containers are deployed as stopped ones. */
   readonly onlyCreates?: boolean;
@@ -85,13 +77,17 @@ interface Draft extends PreparedProject {
   /** The services that the user has named. */
   readonly named: readonly string[];
   readonly deployed: readonly NamedSpec[];
-  /** The full names of all services, in the file or deployed. */
+  /** The full names of the services in the file, and of those that go. */
   readonly known: readonly string[];
   /** The deployed services that are not in the file: those that stay, and those that go. */
   readonly orphans: readonly string[];
   readonly removed: readonly string[];
   readonly shares: Shares | null;
   readonly provenance: Provenance;
+  /** What the release records. */
+  readonly files: ReleaseFiles;
+  /** What `--dry-run` reports only after its plan. */
+  readonly harms: readonly Harm[];
   /** The full names of the services that `create` leaves stopped. */
   readonly held?: readonly string[];
 }
@@ -100,7 +96,7 @@ interface Draft extends PreparedProject {
 interface Plan extends Draft {
   readonly outcome: DeployOutcome;
   /** The parts of the request that follow from the plan. */
-  readonly record: Pick<StackRequest, "Inputs" | "Advice" | "Recreate">;
+  readonly record: Pick<StackRequest, "Files" | "Inputs" | "Consents" | "Advice" | "Recreate">;
   readonly isOneHost: boolean;
   /** How to bring the data that is not sent. */
   readonly imports: readonly string[];
@@ -159,7 +155,9 @@ async function prepareDraft(
     throw new CliError(`project ${name} has no service without a profile: add --profile`);
   }
   readProjectAhead(context, name, () => [readPaths(context, name)]);
-  const { specs: deployed, stopsInOrder = false } = await statusOf(context, name);
+  const { specs: deployed, stopsInOrder = false, files: recorded } = await statusOf(context, name);
+  const harms = fileHarms(project, projectFlags, recorded);
+  if (flags.dryRun !== true) refuseHarms(harms);
   const absent = [...opened.selected].filter(
     service => !project.selected.has(service) && specNamed(name, deployed, service) === undefined,
   );
@@ -180,9 +178,10 @@ async function prepareDraft(
   const [orphans, removed] = removesOrphans(project, flags.removeOrphans)
     ? [[], others]
     : [others, []];
-  const known = [...inFile, ...others];
+  const known = [...inFile, ...removed];
   const shares = await sharesWithOriginal(context, projectFlags, project);
-  return { ...prepared, project, named, deployed, known, orphans, removed, shares, provenance };
+  const record = { provenance, files: filesToRecord(project, recorded), harms };
+  return { ...prepared, ...record, project, named, deployed, known, orphans, removed, shares };
 }
 
 /** As with docker compose, `create` leaves a running service alone unless it needs new containers. */
@@ -220,47 +219,48 @@ async function untilCreated(context: CliContext, plan: Plan, flags: UpFlags): Pr
 
 /** Prints the leader's plan, and refuses or asks if it could do harm. */
 async function check(context: CliContext, draft: Draft, flags: UpFlags): Promise<Plan> {
-  const { project, planned, deployed, orphans } = draft;
-  const { dryRun = false, takeOver = false, yes = false } = flags;
+  const { project, planned, deployed, withheld, files } = draft;
+  const { dryRun = false } = flags;
   const wanted = planned.request.Services ?? [];
   context.waitsFor?.("the leader must check the project");
   refuseMissingMain(wanted, deployed);
   await checkNetworks(context, planned.externalNetworks);
   const { outcome, Recreate } = await askLeader(context, draft, flags);
-  const Inputs = checkedInputs(project, outcome.inputs, { wanted, deployed });
-  const lost = lostHosts(deployed, wanted, draft.removed);
+  const specs = specsOf(deployed, wanted, draft.removed);
   const isOneHost = (await context.client().get<ApiNode[]>("/nodes")).length === 1;
-  const shown = { translation: planned, sources: draft.lines, lostHosts: lost.names };
+  const shown = { translation: planned, sources: draft.lines, lostHosts: lostHosts(specs) };
   const reset = await resetVolumes(project.name, planned.paths);
   const facts = { ...draft, ...shown, outcome, isOneHost, reset };
   context.out(planText(facts, dryRun));
   if (flags.forceRecreate !== true) context.out(skippedJobsText(facts));
   for (const line of serviceWarnings(project)) context.warn(`warning: ${line}`);
   const imports = await importAdvice(context, project, planned, outcome);
-  const plan = {
-    ...draft,
-    outcome,
-    isOneHost,
-    imports,
-    record: { Inputs, Advice: adviceOf(facts), Recreate },
+  const record = {
+    Files: { Compose: files.compose, Env: files.env, Directory: files.directory },
+    Inputs: inputsToRecord(project, outcome.inputs),
+    Advice: adviceOf(facts),
+    Recreate,
   };
+  const plan = { ...draft, outcome, isOneHost, imports, record };
   if (flags.start === false && !dryRun) return plan;
-  if (draft.withheld.length > 0)
-    throw new CliError(withheldText(draft.withheld, { stack: project.name, specs: deployed }));
-  if (imports.length > 0) throw new CliError(imports.join("\n"));
-  if (!dryRun) refuseVolumesInUse(outcome);
-  refuseSecondWriter(wanted, deployed, orphans);
+  const { name: stack } = project;
   const replaced = deployed.filter(({ Name }) => wanted.some(spec => spec.Name === Name));
-  refuseMissingPaths(planned, replaced);
-  await refuseUnkeptVolumes(context, project.name, replaced, outcome.directories);
+  const ofCheckout = harmsOfCheckout({
+    ...specs,
+    reading: project,
+    plan: outcome,
+    missingPaths: planned.paths
+      .filter(({ is }) => is === "missing")
+      .map(({ shown, services, source }) => ({ shown, services, image: source?.name ?? "" })),
+    withheldEdits: withheld.length > 0 ? [withheldText(withheld, { stack, specs: deployed })] : [],
+    unsentData: imports,
+    anonymousData: await unkeptVolumes(context, stack, replaced, outcome.directories),
+  });
+  // The move from docker compose begins with a dry run, whose plan lists the containers that still run.
+  const ofLeader = (outcome.harms ?? []).filter(({ kind }) => !dryRun || kind !== "volume-in-use");
   context.waitsFor?.(null);
-  const mayAsk = !dryRun && !yes;
-  await checkLostHosts(context, project.name, lost, mayAsk);
-  await checkDatabasePorts(context, { wanted, deployed }, mayAsk);
-  if (dryRun || takeOver) return plan;
-  if (outcome.takesOver) await askToTakeOver(context, project.name);
-  refuseReplacement(outcome);
-  return plan;
+  const Consents = await consentTo(context, [...draft.harms, ...ofCheckout, ...ofLeader], flags);
+  return { ...plan, record: { ...record, Consents } };
 }
 
 /** A release includes the restarts of `--force-recreate`, because later ones would hit its new replicas. */
@@ -330,7 +330,8 @@ async function deploy(
   context.interrupt.throwIfAborted();
   context.waitsFor?.("the leader must accept the release");
   const { name } = plan.project;
-  const { takesOver: takeOver, needsBackup = false, wantsBackup = false } = plan.outcome;
+  const takeOver = flags.takeOver === true;
+  const { needsBackup = false, wantsBackup = false } = plan.outcome;
   const query = { takeOver, interruptJobs: flags.interruptJobs === true, ...plan.provenance };
   // The leader asks the sites of a release, but a restart is not a release.
   const before = flags.forceRecreate ? await reportsBefore(context, { stack: name }) : NO_REPORTS;

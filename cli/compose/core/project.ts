@@ -1,21 +1,12 @@
+import type { Reading } from "../../../src/model/harms/inputs.ts";
 import { scoped } from "../../../src/model/state/stack-names.ts";
 import type { Dict } from "../../compose-file/core/dict.ts";
 import type { LookUp } from "../../compose-file/core/interpolate.ts";
 import type { ComposeFile } from "../../compose-file/core/model.ts";
 import { innerName } from "./names.ts";
 
-/** What the files take from outside. Variables have their names, and files of `env_file` begin with `./`. */
-export interface Inputs {
-  /** The variables that an env file has given a value, and the files that were read. */
-  readonly supplied: readonly string[];
-  /** The variables without a value, and the optional files that do not exist. */
-  readonly missing: readonly string[];
-  /** The variables that have no default either. */
-  readonly unset: readonly string[];
-}
-
 /** A project as `docker compose` reads it. */
-export interface Project {
+export interface Project extends Reading {
   readonly name: string;
   /** Absolute. */
   readonly directory: string;
@@ -35,7 +26,6 @@ export interface Project {
   readonly selected: ReadonlySet<string>;
   /** The caller's variables, and those of the env files. */
   readonly variable: LookUp;
-  readonly inputs: Inputs;
   /** By the full names of deployed services: the names of their images' sources. */
   readonly deployedImages?: ReadonlyMap<string, string>;
   /** The name without `-p` and `COMPOSE_PROJECT_NAME`. */

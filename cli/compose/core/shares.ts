@@ -1,8 +1,8 @@
 import { owns } from "../../../src/model/access/projects.ts";
+import { isFileInput } from "../../../src/model/harms/inputs.ts";
 import { CRON_LABEL } from "../../../src/model/service/options/schedule.ts";
 import { dictOf, textOf } from "../../compose-file/core/dict.ts";
 import { hostPathsOf } from "./host-ties.ts";
-import { isFileInput } from "./inputs.ts";
 import type { Project } from "./project.ts";
 import { shownPath } from "./project-paths.ts";
 import { servicesOf } from "./services.ts";

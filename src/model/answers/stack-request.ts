@@ -42,7 +42,7 @@ export const STACK_REQUEST_SHAPE = struct("stack", {
   Remounts: list(REMOUNT),
   /** Services of the stack that are to be removed. */
   Remove: STRINGS,
-  /** The services that the client has considered. The deployment takes no volume from any other service. */
+  /** The services in the file, and those to remove. The deployment takes no volume from any other service. */
   Known: STRINGS,
   /**
    * Services that depend on a host, for example by a bind mount. The cluster chooses one host for all
@@ -58,6 +58,10 @@ export const STACK_REQUEST_SHAPE = struct("stack", {
   ExternalVolumes: STRINGS,
   /** The names of the variables and env files that the project has read. Stored in the release. */
   Inputs: STRINGS,
+  /** The project's compose files and env files. Stored in the release. COMPAT(0.8): ignored. */
+  Files: struct("files", { Compose: STRINGS, Env: STRINGS, Directory: STRING }),
+  /** The kinds of the plan's `harms` to which the user has consented. COMPAT(0.8): ignored. */
+  Consents: STRINGS,
   /** Fingerprints of the advice that the client has shown. Stored in the release. */
   Advice: STRINGS,
 });

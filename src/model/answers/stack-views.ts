@@ -1,5 +1,6 @@
 import type { NamedSpec } from "../api/service-spec.ts";
-import type { Release } from "../state/release-rows.ts";
+import type { Harm } from "../harms/harm.ts";
+import type { Release, ReleaseFiles } from "../state/release-rows.ts";
 import type { Blame } from "../state/site-check.ts";
 
 /**
@@ -85,6 +86,8 @@ export interface StackStatus {
   readonly specs: readonly NamedSpec[];
   /** The specs of the services that `compose down` has removed, if requested. COMPAT(0.7): absent. */
   readonly removedSpecs?: readonly NamedSpec[];
+  /** The files of the current release, if it has recorded them. */
+  readonly files?: ReleaseFiles | undefined;
 }
 
 export interface StackOutcome {
@@ -141,6 +144,8 @@ export interface DeployOutcome extends StackOutcome {
   /** Whether the stack was created by another command, so that this deployment takes it over. */
   readonly takesOver: boolean;
   readonly warnings: readonly string[];
+  /** In a plan: what the deployment is refused for, unless the user consents. COMPAT(0.8): absent. */
+  readonly harms?: readonly Harm[];
   /** In a plan: the containers that must stop before the deployment, as text. COMPAT(0.3): absent. */
   readonly obstacles?: readonly string[];
   /** In a plan, if they were asked for: the services that change. COMPAT(0.3): absent. */

@@ -50,6 +50,8 @@ export interface Release extends RowMeta {
   readonly containerNames?: Readonly<Record<string, string>>;
   /** The git commit of its files, as the client said: `3f2a9c1` or `3f2a9c1-dirty`. */
   readonly commit?: string;
+  /** The files of the compose project. A release without its own inherits them. COMPAT(0.8): absent. */
+  readonly files?: ReleaseFiles;
   /** The variables that came from an env file, by name, and the files of `env_file`. */
   readonly inputs?: readonly string[];
   /** Fingerprints of the advice that the user saw with this deployment. The next one does not repeat it. */
@@ -92,6 +94,14 @@ export interface Release extends RowMeta {
   readonly isRepetition?: true;
   /** Set for the origin `compose down`. COMPAT(0.7): its leader forgets the releases of such a project. */
   readonly down?: Down;
+}
+
+/** The names are relative to the project's directory, so they are the same in each checkout. */
+export interface ReleaseFiles {
+  readonly compose: readonly string[];
+  readonly env: readonly string[];
+  /** The project's directory in its git repository, such as `/` or `/deploy`. Empty if unknown. */
+  readonly directory: string;
 }
 
 /** Whether the images and networks for an automatic rollback are available yet. */

@@ -58,7 +58,11 @@ async function compose(t: Test, line: string, answers: Record<string, unknown> =
 
 t.test("while docker compose runs, there is a plan, and images can be sent", async t => {
   const answers = {
-    [DEPLOY]: { ...PLAN, obstacles: ["container old on m1 uses volume shop_data"] },
+    [DEPLOY]: {
+      ...PLAN,
+      obstacles: ["container old on m1 uses volume shop_data"],
+      harms: [{ kind: "volume-in-use", message: "Stop it first", consent: "" }],
+    },
   };
   const plan = /Must stop first.*\n {2}container old on m1.*\nChanges:\n {2}db: new/;
   const nothing = { length: 0 };
@@ -83,13 +87,7 @@ t.test("the plan says what Docker's socket does not show", async t => {
   t.match((await compose(t, "up --dry-run")).out, /service proxy: Docker's socket shows only/);
 });
 
-t.test("a script is warned of a new public port of a database", async t => {
-  const err = /shop_db would publish port 15432 \(PostgreSQL\)/;
-  t.match(await compose(t, "up -d"), { err, error: null, sent: { length: 1 } });
-  t.notMatch((await compose(t, "up -d", { [STACK]: { ...STATUS, specs: [DB] } })).err, err);
-});
-
-t.test("a renamed service does not start beside the old one", async t => {
+t.test("the leader learns which services the file lacks", async t => {
   const ContainerSpec = { Mounts: [{ Type: "volume", Source: "shop_data", Target: "/data" }] };
   const old = {
     Name: "shop_pg",
@@ -97,11 +95,11 @@ t.test("a renamed service does not start beside the old one", async t => {
     TaskTemplate: { ContainerSpec },
   };
   const answers = { [STACK]: { ...STATUS, specs: [old] } };
-  const message = /shop_db would write to volume shop_data beside shop_pg/;
-  t.match(await compose(t, "up -d", answers), { error: { message }, sent: { length: 0 } });
+  const plain = await compose(t, "up -d", answers);
+  t.notMatch(JSON.stringify(plain.sent), /shop_pg/, "the leader checks those that are not known");
   const { sent } = await compose(t, "up -d --remove-orphans", answers);
   t.match(sent, exactly([{ body: { Remove: exactly(["shop_pg"]) } }]));
-  t.match(JSON.stringify(sent), /"Known":\[[^\]]*"shop_pg"/, "the leader checks all others");
+  t.match(JSON.stringify(sent), /"Known":\[[^\]]*"shop_pg"/);
 });
 
 t.test("up takes numbers of replicas, and is brief without changes", async t => {

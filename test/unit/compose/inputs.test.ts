@@ -1,5 +1,5 @@
 import t, { type Test } from "tap";
-import { checkedInputs } from "../../../cli/compose/core/inputs.ts";
+import { inputsToRecord, lostInputs } from "../../../src/model/harms/inputs.ts";
 import { sharesOf } from "../../../cli/compose/core/shares.ts";
 import { translate } from "../../../cli/compose/core/translate.ts";
 import {
@@ -32,16 +32,16 @@ t.test(
     ] as const;
     for (const [service, needsNoRecord] of cases) {
       const first = await checkout(t, service, { ".env": "PASSWORD=secret\nUNUSED=1" });
-      const record = checkedInputs(first.project, undefined, { ...first, deployed: [] });
+      const record = inputsToRecord(first.project);
       const next = async (files: Files, earlier?: readonly string[]) => {
         const { project, wanted } = await checkout(t, service, files);
-        return checkedInputs(project, earlier, { wanted, deployed: first.wanted });
+        return lostInputs(project, earlier, { before: first.wanted, after: wanted });
       };
-      await t.rejects(next({}, record), /the last release had/, service);
-      if (needsNoRecord)
-        await t.rejects(next({}), /had a value for PASSWORD,/, "after a release of 0.5");
-      await t.resolves(next({ ".env": "" }, record));
-      await t.resolves(next({}, []), "the last release had no env file either");
+      const lost = service.startsWith("env_file") ? "./.env" : "PASSWORD";
+      t.strictSame(await next({}, record), [lost], service);
+      if (needsNoRecord) t.strictSame(await next({}), [lost], "after a release of 0.5");
+      t.strictSame(await next({ ".env": "" }, record), []);
+      t.strictSame(await next({}, []), [], "the last release had no env file either");
     }
   },
 );

@@ -3,6 +3,7 @@ import { needsOfServiceRollback } from "../../../images/core/needs.ts";
 import type { ServicePlan } from "../../../model/answers/service-plan.ts";
 import type { NamedVerdict } from "../../../model/answers/verdict.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
+import { specsOf } from "../../../model/harms/specs.ts";
 import { affinityWarnings } from "../../../model/service/affinity.ts";
 import { stoppedServiceNamed } from "../../../model/service/container-names.ts";
 import { authOf, withRegistryAuth } from "../../../model/service/edit-spec.ts";
@@ -50,6 +51,7 @@ import { readSpec } from "../../read-spec.ts";
 import type { Create, Filters, None, Ref, ServiceView, Versioned, Written } from "../../views.ts";
 import { createOnce } from "../creation.ts";
 import { dataWarnings } from "./data-warnings.ts";
+import { refuseHarms, serviceHarms } from "./harms.ts";
 import { probeRequirements } from "./host-requirements.ts";
 
 /** The update of a service with 20,000 tasks takes seconds, and plans run one after another. */
@@ -142,6 +144,9 @@ async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Pr
   const rollsBack = isRollback(args.rollback);
   const previous = rollsBack ? findService(ctx.view, args.ref).previousSpec : null;
   await probeRequirements(ctx, given);
+  // A stack comes from a file, in which a changed mount is easily overlooked. Other updates name it.
+  if (!rollsBack && stackOf(given.Labels) !== "")
+    refuseHarms(await serviceHarms(ctx, specsOf([findService(ctx.view, args.ref).spec], [given])));
   // A rollback is refused if nodes cannot get its images. A node that does not answer is ignored.
   if (previous !== null)
     await requireImages(

@@ -1,3 +1,4 @@
+import { deepEqual } from "../../../base/deep-equal.ts";
 import { servicesOfStack } from "../../../control/core/lookup.ts";
 import type { Moment } from "../../../control/core/services/service-rows.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
@@ -19,6 +20,7 @@ import type {
   DataBefore,
   Release,
   ReleaseFields,
+  ReleaseFiles,
   ReleaseState,
 } from "../../../model/state/release-rows.ts";
 import { currentOf, fallbackOf, releasesOf } from "../../../model/state/releases.ts";
@@ -143,8 +145,10 @@ function outsideRelease(moment: Moment, stack: string, neverWorked: readonly str
   let state: ReleaseState = "deployed";
   if (progress) state = "failed";
   else if (unproven.length > 0) state = "replaced";
+  const { files } = currentOf(releases) ?? {};
   const release: NewRelease = {
     origin: "outside",
+    ...(files && { files }),
     by: outside.by,
     ...(outside.keptFrom && { keptFrom: outside.keptFrom }),
     services,
@@ -218,8 +222,12 @@ export function appendRelease(
   // A `down` runs no new code, so it keeps the fingerprint of the code that last had the data.
   const code = (added.down && history?.code) ?? releaseCode(earlier, { ...added, services });
   const containerNames = containerNamesOf(moment.view, stack);
+  // A rollback returns to the files of its target.
+  const source = earlier.find(({ number }) => number === added.returnsTo) ?? currentOf(earlier);
+  const files = added.origin === "stack deploy" ? undefined : source?.files;
   const release: NewRelease = {
     ...(containerNames && { containerNames }),
+    ...(files && { files }),
     ...added,
     ...savedData,
     ...(began && { began }),
@@ -254,6 +262,17 @@ export function appendRelease(
   for (const { id } of earlier.filter(other => !kept.has(other)).slice(0, FORGOTTEN_AT_ONCE))
     changes.push({ op: "delete", table: "releases", id });
   return { number: rows.at(-1)?.number ?? 0, changes };
+}
+
+/** Writes other files into the current release, because their names alone do not justify a new one. */
+export function amendFiles(
+  view: StateView,
+  stack: string,
+  files: ReleaseFiles | undefined,
+): readonly Change[] {
+  const current = currentOf(releasesOf(view, stack));
+  if (current === undefined || files === undefined || deepEqual(files, current.files)) return [];
+  return [{ op: "patch", table: "releases", id: current.id, fields: { files } }];
 }
 
 /**

@@ -6,6 +6,7 @@ import { resolveNetworks } from "../../../control/core/conflicts/references.ts";
 import { refusePlainly } from "../../../control/core/errors.ts";
 import { servicesOfStack } from "../../../control/core/lookup.ts";
 import { dryRunContext } from "../../../control/dry-run.ts";
+import { refuseHarms } from "../../../control/ops/services/harms.ts";
 import { probeRequirements } from "../../../control/ops/services/host-requirements.ts";
 import { SERVICE_OPERATIONS } from "../../../control/ops/services/services.ts";
 import { readSpec, type SentSpec } from "../../../control/read-spec.ts";
@@ -32,7 +33,6 @@ import { restarted } from "../../../model/service/kept-containers.ts";
 import { COMPOSE_FEATURE } from "../../../model/service/options/compose.ts";
 import { EXPOSE_FEATURE, EXPOSE_LABEL } from "../../../model/service/options/exposed-ports.ts";
 import { readService } from "../../../model/service/read-service.ts";
-import { secondWriter } from "../../../model/service/second-writer.ts";
 import { withFullNamesOf } from "../../../model/service/short-names.ts";
 import { usersWarnings } from "../../../model/service/site-users.ts";
 import { sameService, sameTasks } from "../../../model/service/spec-equality.ts";
@@ -53,7 +53,7 @@ import { roomWarnings } from "../../standby/room-warnings.ts";
 import { volumeWarnings } from "../../volumes/core/warnings.ts";
 import { concerning } from "../core/concerning.ts";
 import { changesSinceDown } from "../core/down.ts";
-import { appendRelease } from "../core/history.ts";
+import { amendFiles, appendRelease } from "../core/history.ts";
 import { releaseProgressOf } from "../core/progress.ts";
 import { guardedAgainstJobs } from "../core/running-jobs.ts";
 import { changeLines, isUpdate, type Step, stepChanges } from "../core/steps.ts";
@@ -71,12 +71,13 @@ import {
   findForeignContainers,
   grantContainerNames,
 } from "./container-names.ts";
+import { separateFailoverNotes, unmountedNotes } from "./data-notes.ts";
 import { backupNotes, checkOwners } from "./data-places.ts";
 import { watcherNotes } from "./engine-watchers.ts";
+import { harmsOf } from "./harms.ts";
 import { putObjects, withNewestObjects } from "./objects.ts";
-import { locateData, refuseEmptyVolumes } from "./old-directories.ts";
+import { locateData } from "./old-directories.ts";
 import { chooseHost, createPaths, onHost, pathNotes } from "./one-host.ts";
-import { partedDataNotes, separateFailoverNotes } from "./parted-data.ts";
 import { provenanceFields } from "./provenance.ts";
 
 /**
@@ -122,9 +123,6 @@ export async function deployProject(
   const { Remounts = [] } = sent;
   const isRun =
     Remounts.length === 0 && sent.Services.every(spec => readService(spec).oneOff !== null);
-  if (needsTakeOver && !isPlan && !args.takesOver && !isRun) {
-    refusePlainly(`stack ${stack} was not made by swarmd compose: add --take-over`);
-  }
   const leftOut = present.flatMap(({ spec }) =>
     sent.Services.some(({ Name }) => Name === spec.Name) ? [] : spec,
   );
@@ -134,12 +132,6 @@ export async function deployProject(
     Services: [...sent.Services, ...remounted],
   });
   const { volumes, blockers, directories } = found;
-  if (!isPlan && blockers.length > 0) {
-    refusePlainly(
-      `${blockers[0]}. Stop it first, for example with docker compose down, which keeps the volume`,
-    );
-  }
-  if (!isPlan) refuseEmptyVolumes(found);
   const place = await chooseHost(ctx, sent, volumes);
   const Services = sent.Services.map(spec =>
     sent.OnOneHost?.includes(spec.Name) ? onHost(spec, place.host) : spec,
@@ -160,6 +152,10 @@ export async function deployProject(
   const dryRun = await dryRunContext(ctx);
   const { objects, warnings } = await putObjects(dryRun, request, ids);
   const { writes, steps, outcome: plan } = await planRelease(dryRun, deployment);
+  const isForeign = needsTakeOver && !args.takesOver && !isRun;
+  const judged = { stack, request, found, isForeign, isPlan };
+  const harms = await harmsOf(ctx, judged);
+  if (!isPlan) refuseHarms(harms);
   await dryRun.submit(writes);
   const ofServices = servicesOfStack(dryRun.view, stack).flatMap(service => [
     ...volumeWarnings(dryRun.view, service, ctx.view.serviceByName(service.spec.Name)?.spec),
@@ -188,7 +184,7 @@ export async function deployProject(
       ...ofServices,
       ...(await roomWarnings(ctx, dryRun.view, servicesOfStack(dryRun.view, stack))),
       ...ofBackups,
-      ...partedDataNotes(ctx.view, dryRun.view, stack),
+      ...unmountedNotes(ctx.view, dryRun.view, stack),
       ...pathNotes(ctx, sent, place),
       ...advice,
     ],
@@ -197,7 +193,7 @@ export async function deployProject(
     const shown = args.withSpecs === true ? steps.map(step => shownStep(dryRun, step)) : [];
     const { notes, ...backup } = backupPlan(ctx.view, stack, steps);
     const warnings = [...facts.warnings, ...notes];
-    return { ...facts, ...plan, warnings, obstacles: blockers, steps: shown, ...backup };
+    return { ...facts, ...plan, warnings, harms, obstacles: blockers, steps: shown, ...backup };
   }
   const guardJobs = ({ changes }: StackOutcome, writes: readonly Change[]): readonly Change[] =>
     changes.length > 0 && !isRun && args.interruptsJobs !== true
@@ -209,6 +205,8 @@ export async function deployProject(
   await createPaths(ctx, place);
   for (const spec of Services) await probeRequirements(ctx, spec);
   const attempt = async (): Promise<StackOutcome> => {
+    // Another user may have deployed since the first look, which held no lock.
+    refuseHarms(await harmsOf(ctx, judged));
     const { writes, outcome } = await planRelease(ctx, deployment);
     const changes = guardJobs(outcome, writes);
     if (writes.length > 0) await ctx.submit(changes);
@@ -248,7 +246,6 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
   const { stack, ids, isRun, live, backup } = deployment;
   checkDataIsWhole(live.view, stack);
   if (!isRun) checkDatabasesAreComplete(live.view, deployment.request.Services);
-  checkWriters(ctx.view, deployment);
   checkOwners(ctx.view, stack, deployment.request);
   const { steps, services } = await stepsOf(ctx, deployment);
   // After an automatic rollback, a release is recorded even if nothing changes. By deploying the old
@@ -260,7 +257,12 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
     deployment.request,
     deployment.foreignContainers,
   );
-  const renames = amendContainerNames(ctx.view, stack, names);
+  const { Compose: compose = [], Env: env = [], Directory = "" } = deployment.request.Files ?? {};
+  const files = compose.length > 0 ? { compose, env, directory: Directory } : undefined;
+  const renames = [
+    ...amendContainerNames(ctx.view, stack, names),
+    ...amendFiles(ctx.view, stack, files),
+  ];
   if (steps.length === 0 && !wasRolledBack)
     return { outcome: { release: 0, changes: [] }, steps, writes: renames };
   const writes = await checkedChanges(ctx, steps, { ids });
@@ -274,6 +276,7 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
   const inputs = deployment.request.Inputs ?? lastRecorded(live.view, stack, "inputs");
   const advice = deployment.request.Advice;
   const history = appendRelease(live, stack, {
+    ...(files && { files }),
     ...(inputs && { inputs }),
     ...(advice && { advice }),
     ...(names && { containerNames: names }),
@@ -303,21 +306,6 @@ function lastRecorded(
 function isStart({ before, after }: Step): boolean {
   if (before === undefined || after === undefined) return false;
   return isStopped(before.spec) && sameVersion(before.spec, after);
-}
-
-/**
- * Refuses a deployment that would give a volume two writing services, if the other one was deployed after
- * this client read the stack (`Known`). Builds and the wait for a job take minutes. If another user renames
- * the database meanwhile, this request would add it again under its old name.
- */
-function checkWriters(view: StateView, { stack, request }: Deployment): void {
-  if (request.Known === undefined) return;
-  const known = new Set(request.Known);
-  const deployed = servicesOfStack(view, stack).map(({ spec }) => spec);
-  const others = deployed.map(({ Name }) => Name).filter(name => !known.has(name));
-  const clash = secondWriter(request.Services, deployed, others);
-  if (clash !== null)
-    refusePlainly(`${clash}, which was deployed meanwhile: see swarmd stack history ${stack}`);
 }
 
 /** A step as users see it: without credentials, and with network names instead of ids, as in a file. */

@@ -29,7 +29,7 @@ import { locateKeptVolumes } from "./data-places.ts";
 /** COMPAT(0.5): nodes of that release refuse the request with these messages, and without an error code. */
 const CANNOT_LOOK = /older swarmd|does not support the request/;
 
-interface FoundData {
+export interface FoundData {
   /** The host of each persistent volume; empty for a new volume. */
   readonly volumes: Readonly<Record<string, string>>;
   readonly directories: readonly OldDirectory[];
@@ -169,16 +169,4 @@ function onePerVolume(directories: readonly OldDirectory[]): readonly OldDirecto
       `docker compose has data for volume ${volume} in ${[...places].join(" and in ")}. Rename all but one`,
     );
   });
-}
-
-/**
- * Refuses volumes that would start without their old data: `compose run` and older clients do not copy it.
- */
-export function refuseEmptyVolumes({ directories, volumes }: FoundData): void {
-  const left = directories.find(({ volume }) => volumes[volume] === "");
-  if (left === undefined) return;
-  refusePlainly(
-    `volume ${left.volume} would start empty, but its data is in ${left.path} on ${left.host}. ` +
-      "To take it over from docker compose, run swarmd compose up with the cluster's version of swarmd",
-  );
 }

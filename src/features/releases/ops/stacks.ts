@@ -151,6 +151,7 @@ function statusOf(
       return { name: service.spec.Name, state, text };
     }),
     runningJobs: runningJobs(view, args.name),
+    files: currentOf(releasesOf(view, args.name))?.files,
     stopsInOrder: managerWithout(view, STOP_ORDER_FEATURE) === null,
     outdatedTasks: args.withSpecs
       ? services.flatMap(service => outdatedTasksOf(view, service))
@@ -175,6 +176,7 @@ function shownStatus(asked: Asked, status: StackStatus): StackStatus {
   return {
     outdatedTasks,
     stopsInOrder,
+    files: status.files,
     release: release && shownRelease(asked, release),
     services: services
       .filter(({ name }) => sees(asked, name))

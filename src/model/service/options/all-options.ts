@@ -17,6 +17,7 @@ import { HOOKS } from "./hooks.ts";
 import { HOST_CHECK } from "./host-check.ts";
 import { HOST_GUARD } from "./host-guard.ts";
 import { HOST_NAMES, HOST_PROTOCOL } from "./host-names.ts";
+import { LEFT_DATA } from "./left-data.ts";
 import { ONE_OFF } from "./one-off.ts";
 import type { NodeAbility, ServiceOption } from "./option.ts";
 import { PUBLISH_ADDRESSES } from "./publish-address.ts";
@@ -51,6 +52,7 @@ const OPTIONS = {
   stateful: STATEFUL,
   startsInOrder: START_IN_ORDER,
   data: DATA,
+  leftData: LEFT_DATA,
   hasStandby: STANDBY,
   backup: BACKUP,
   schedule: SCHEDULE,

@@ -48,4 +48,5 @@ export const noteReset = async (): Promise<void> => undefined;
 export const resetVolumes = async (): Promise<readonly string[]> => [];
 
 /** No simulated image has a VOLUME, and the simulated API cannot inspect containers. */
+export const unkeptVolumes = async (): Promise<readonly string[]> => [];
 export const refuseUnkeptVolumes = async (): Promise<void> => undefined;

@@ -5,20 +5,14 @@ import { DataCluster, dataSpec } from "../../../support/data-cluster.ts";
 import { exactly } from "../../../support/exactly.ts";
 import { ProjectCluster, type ServiceForm } from "../../../support/project-cluster.ts";
 
-t.test("the plan names the data that a renamed volume leaves behind", async t => {
+t.test("the plan names a volume that is no longer mounted", async t => {
   const shop = new ProjectCluster();
   const db = { image: "redis:7", volume: "shop_db" };
   await shop.up({ db });
   const warnings = async (form: ServiceForm) =>
     (await shop.pass(20).up({ db: form }, { isPlan: true })).warnings?.join("\n");
-  t.notMatch(
-    await warnings({ ...db, image: "redis:8" }),
-    /no longer mounted|another data directory/,
-  );
-  t.match(
-    await warnings({ ...db, volume: "shop_new" }),
-    /shop_db keeps its data.*another data directory, shop_new/s,
-  );
+  t.notMatch(await warnings({ ...db, image: "redis:8" }), /no longer mounted/);
+  t.match(await warnings({ image: "redis:7" }), /shop_db keeps its data, but is no longer mounted/);
 });
 
 t.test("a data directory beside the volume is found", async t => {

@@ -593,7 +593,7 @@ t.test("a volume is not taken from a service that another user has deployed mean
   const cluster = new ProjectCluster();
   await cluster.up({ db: writer("db:1") });
   const up = (...Known: string[]) => cluster.pass().up({ postgres: writer("db:1") }, { Known });
-  await t.rejects(up("shop_postgres"), /beside shop_db, which was deployed meanwhile/);
+  await t.rejects(up("shop_postgres"), /beside shop_db, which is not in the file/);
   t.match(await up("shop_postgres", "shop_db"), { release: 2 });
 });
 

@@ -1,0 +1,36 @@
+/** A harmful change that a deployment would make. table.ts finds them (docs/design/releases.md). */
+
+export type HarmKind =
+  | "other-files"
+  | "lost-variables"
+  | "missing-path"
+  | "withheld-edit"
+  | "unsent-data"
+  | "anonymous-data"
+  | "newer-directory"
+  | "foreign-stack"
+  | "volume-in-use"
+  | "uncopied-directory"
+  | "second-writer"
+  | "left-data"
+  | "database-in-container"
+  | "lost-sites";
+
+export interface Harm {
+  readonly kind: HarmKind;
+  /** What would happen. */
+  readonly message: string;
+  /** What the user can do about it: the flag, the line of the file, or the command. */
+  readonly consent: string;
+  /** The flag that consents, if there is one. */
+  readonly flag?: "yes" | "takeOver";
+  /** Set if a user at a terminal may consent by an answer. */
+  readonly question?: string;
+}
+
+export function harmsText(harms: readonly Harm[]): string {
+  return harms
+    .flatMap(({ message, consent }) => [message, consent])
+    .filter(Boolean)
+    .join("\n");
+}
