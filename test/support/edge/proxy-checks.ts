@@ -31,6 +31,7 @@ import {
 const [dir = ""] = process.argv.slice(2);
 const PROGRAM = "/usr/sbin/haproxy";
 const SHOP = "shop.example.com";
+const RPC = "rpc.example.com";
 const PEM = certificate("first");
 t.setTimeout(NO_TIMEOUT);
 
@@ -58,6 +59,18 @@ const pids = () => rig.processes().map(({ pid }) => pid);
 rig.setAccount("thumb");
 rig.set(SHOP, PEM, shop);
 await answers(`https://${SHOP}/`, "shop");
+/** Gives a site HTTP/2 with any version of HAProxy. */
+const grpcRoute = { ...blog, path: "/grpc", protocol: "h2c" } as const;
+
+/** The protocol that a browser would get. */
+async function protocolOf(servername: string): Promise<unknown> {
+  const options = { servername, rejectUnauthorized: false, ALPNProtocols: ["h2", "http/1.1"] };
+  const socket = connectTls(443, "127.0.0.1", options);
+  await once(socket, "secureConnect");
+  socket.destroy();
+  return socket.alpnProtocol;
+}
+
 await eventually(() => pids().length === 2, { what: "a master and its worker run" });
 const firstPids = pids();
 
@@ -100,27 +113,29 @@ t.test("challenges are answered at both ports, and HTTP leads to HTTPS", async t
 });
 
 t.test("a request whose program fails is delivered once, answered and logged", async t => {
+  rig.set(RPC, PEM, shop, grpcRoute);
+  await answers(`https://${RPC}/`, "shop");
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   const session = connectHttp2("https://127.0.0.1", {
-    servername: SHOP,
+    servername: RPC,
     rejectUnauthorized: false,
   });
-  t.teardown(() => [agent.destroy(), session.destroy()]);
+  t.teardown(() => [agent.destroy(), session.destroy(), rig.remove(RPC)]);
   const clients = {
     "h1-body": async (method: string, path: string) => {
       const options = { method, agent, headers: { "Content-Length": 4 } };
-      return (await visit(`https://${SHOP}${path}`, options, "body")).status;
+      return (await visit(`https://${RPC}${path}`, options, "body")).status;
     },
     "h2-late-end": async (method: string, path: string) => {
-      const headers = { ":method": method, ":path": path, ":authority": SHOP, "content-length": 4 };
+      const headers = { ":method": method, ":path": path, ":authority": RPC, "content-length": 4 };
       const stream = session.request(headers, { endStream: false }).resume();
       stream.write("body", () => session.ping(() => stream.end()));
       return (await once(stream, "response"))[0][":status"];
     },
     h1: async (method: string, path: string) =>
-      (await visit(`https://${SHOP}${path}`, { method, agent })).status,
+      (await visit(`https://${RPC}${path}`, { method, agent })).status,
     h2: async (method: string, path: string) => {
-      const stream = session.request({ ":method": method, ":path": path, ":authority": SHOP });
+      const stream = session.request({ ":method": method, ":path": path, ":authority": RPC });
       return (await once(stream.end().resume(), "response"))[0][":status"];
     },
   };
@@ -131,7 +146,7 @@ t.test("a request whose program fails is delivered once, answered and logged", a
         await ask(method, "/");
         t.equal(await ask(method, path), 502, path);
         t.equal(delivered.filter(line => line.endsWith(path)).length, 1);
-        const lines = await rig.logged(SHOP, line => line.path === path);
+        const lines = await rig.logged(RPC, line => line.path === path);
         t.match(lines, { length: 1, 0: { status: 502, problem: /without a response/ } });
       }
     }
@@ -139,7 +154,21 @@ t.test("a request whose program fails is delivered once, answered and logged", a
 });
 
 const isOld = /version 2\./.test(execFileSync(PROGRAM, ["-v"], { encoding: "utf8" }));
-const skip = isOld && "docs/reference/limits.md has this bug of HAProxy 2";
+
+const usualProtocol = isOld ? "http/1.1" : "h2";
+
+t.test("a HAProxy that hides a cut response offers HTTP/2 only for gRPC", async t => {
+  rig.set("new.example.com", PEM, shop, grpcRoute);
+  t.teardown(() => rig.remove("new.example.com"));
+  await answers("https://new.example.com/", "shop");
+  t.equal(await protocolOf("new.example.com"), "h2");
+  t.equal(await protocolOf(SHOP), usualProtocol);
+  for (const method of ["GET", "POST"]) {
+    t.match(await visit(`https://${SHOP}/cut`, { method }), { status: 0, text: /aborted/ });
+  }
+});
+
+const skip = isOld && "HAProxy 2 has this bug, and so offers no HTTP/2";
 t.test("a response that its program cuts off is an error with HTTP/2", { skip }, async t => {
   const session = connectHttp2("https://127.0.0.1", {
     servername: SHOP,
@@ -381,6 +410,15 @@ t.test("a refused or very long certificate concerns only its own name", async t 
   rig.set("late.example.com", PEM, blog);
   await answers("https://late.example.com/", "blog");
   t.same(pids(), before, "later changes need no reload");
+});
+
+t.test("a site gets HTTP/2 with its first gRPC service, and loses it with the last", async t => {
+  const untilProtocol = (protocol: string) =>
+    eventually(async () => (await protocolOf(SHOP)) === protocol, { what: protocol });
+  rig.set(SHOP, PEM, shop, grpcRoute);
+  await t.resolves(untilProtocol("h2"));
+  rig.set(SHOP, PEM, shop);
+  await t.resolves(untilProtocol(usualProtocol));
 });
 
 t.test("the proxy returns after a kill, follows its package, and leaves no key", async t => {

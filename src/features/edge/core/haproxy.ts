@@ -29,6 +29,13 @@ export const ADMIN_SOCKET = "admin.sock";
 /** The only folder that the running proxy sees. */
 export const CHROOT = "jail";
 export const CERTIFICATE_LIST = "certificates.txt";
+/**
+ * The first major version of HAProxy with which all sites get HTTP/2. If a task ends during a response
+ * without a length, earlier ones tell a client with HTTP/2 that the response is complete. With them, only
+ * sites with gRPC get HTTP/2, by their line in the list of certificates.
+ */
+export const HTTP2_SINCE = 3;
+export const WITH_HTTP2 = "h2,http/1.1";
 const BACK_SOCKET = "back";
 /** The back's socket for requests that have found no task at their first attempt. */
 const RETRY_SOCKET = "retry";
@@ -127,11 +134,22 @@ export function configText(host: ProxyHost, settings: EdgeSettings): string {
   const visitors = Math.min(VISITORS_MAX, affordable);
   const plainVisitors = Math.floor(visitors / 2);
   const rules = new RequestRules(host.dir, settings.thumbprint);
-  const tls = ` ssl crt-list ${host.dir}/${CERTIFICATE_LIST} strict-sni alpn h2,http/1.1`;
+  const secure = (alpn: string): readonly string[] =>
+    binds(host, 443, ` ssl crt-list ${host.dir}/${CERTIFICATE_LIST} strict-sni alpn ${alpn}`);
+  const secureBinds = [
+    `.if version_atleast(${HTTP2_SINCE}.0)`,
+    ...secure(WITH_HTTP2),
+    ".else",
+    ...secure("http/1.1"),
+    ".endif",
+  ];
   return [
     ...commonLines(host.dir, 2 * visitors + plainVisitors, idleTime),
-    ...front(host, { port: 80, options: "", visitors: plainVisitors }, rules.front("http")),
-    ...front(host, { port: 443, options: tls, visitors }, rules.front("https")),
+    ...front(
+      { port: 80, binds: binds(host, 80, ""), visitors: plainVisitors },
+      rules.front("http"),
+    ),
+    ...front({ port: 443, binds: secureBinds, visitors }, rules.front("https")),
     ...backendsToBack("", "  option http-server-close", ""),
     ...backendsToBack("grpc-", "  option http-keep-alive", " proto h2"),
     ...successor(host.dir, plainVisitors, rules.successor()),
@@ -183,19 +201,21 @@ function commonLines(dir: string, maxConnections: number, idleTime: string): rea
 
 interface Listener {
   readonly port: number;
-  readonly options: string;
+  readonly binds: readonly string[];
   readonly visitors: number;
 }
 
-function front(
-  { hasIpv6 }: ProxyHost,
-  { port, options, visitors }: Listener,
-  rules: readonly string[],
-): readonly string[] {
+function binds({ hasIpv6 }: ProxyHost, port: number, options: string): readonly string[] {
   return [
-    `frontend port${port}`,
     `  bind 0.0.0.0:${port}${options}`,
     ...(hasIpv6 ? [`  bind [::]:${port} v6only${options}`] : []),
+  ];
+}
+
+function front({ port, binds, visitors }: Listener, rules: readonly string[]): readonly string[] {
+  return [
+    `frontend port${port}`,
+    ...binds,
     `  maxconn ${visitors}`,
     ...LOG_LINES,
     // Tells the back which user list the front has checked the password against, by that list's salt. It

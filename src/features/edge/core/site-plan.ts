@@ -1,6 +1,6 @@
 import { remembered } from "../../../base/lookups.ts";
 import type { EdgeSettings, Site } from "../../../model/state/edge.ts";
-import { CERTIFICATE_LIST } from "./haproxy.ts";
+import { CERTIFICATE_LIST, WITH_HTTP2 } from "./haproxy.ts";
 import { HEALTH_MAP } from "./health-path.ts";
 import { changeMap, type ProxyCommand } from "./map-commands.ts";
 import { MAPS, type MapName, setLines, settingLines, siteLines } from "./maps.ts";
@@ -11,6 +11,8 @@ export interface SitePlan {
   readonly maps: Readonly<Record<MapName, readonly string[]>>;
   /** Certificate and key, by host name. */
   readonly certificates: ReadonlyMap<string, string>;
+  /** The host names that get HTTP/2 with any version of HAProxy, because gRPC needs it. */
+  readonly needsHttp2: ReadonlySet<string>;
 }
 
 const PEM_BLOCKS = /^(-----BEGIN [A-Z0-9 ]+-----)([A-Za-z0-9+/=\s]*)(-----END [A-Z0-9 ]+-----)/gm;
@@ -36,7 +38,20 @@ export function planSites(
 ): SitePlan {
   const certificates = usableCertificates(sites, refused);
   const secure = setLines(certificates.keys());
-  return { maps: { ...settingLines(settings), ...siteLines(sites), secure }, certificates };
+  const withGrpc = sites.filter(({ routes }) => routes.some(({ protocol }) => protocol === "h2c"));
+  return {
+    maps: { ...settingLines(settings), ...siteLines(sites), secure },
+    certificates,
+    needsHttp2: new Set(withGrpc.map(({ id }) => id)),
+  };
+}
+
+/** Whether a name changes its protocols. No command does that without refusing visitors meanwhile. */
+export function needsReload(before: SitePlan, after: SitePlan): boolean {
+  const changed = before.needsHttp2.symmetricDifference(after.needsHttp2);
+  return changed
+    .values()
+    .some(host => before.certificates.has(host) && after.certificates.has(host));
 }
 
 export function usableCertificates(
@@ -63,8 +78,9 @@ function certificateFile(host: string): string {
   return `${host}.pem`;
 }
 
-function listLine(dir: string, host: string): string {
-  return `${dir}/${certificateFile(host)} ${host}\n`;
+function listLine(dir: string, host: string, { needsHttp2 }: SitePlan): string {
+  const options = needsHttp2.has(host) ? ` [alpn ${WITH_HTTP2}]` : "";
+  return `${dir}/${certificateFile(host)}${options} ${host}\n`;
 }
 
 /** The contents of the site files, by file name. They contain private keys. */
@@ -75,7 +91,7 @@ export function siteFiles(dir: string, plan: SitePlan): ReadonlyMap<string, stri
     // The map for the checks of load balancers (health-path.ts). Its file stays empty: the daemon fills it
     // only in the running proxy.
     [HEALTH_MAP, ""],
-    [CERTIFICATE_LIST, [...certificates.keys()].map(host => listLine(dir, host)).join("")],
+    [CERTIFICATE_LIST, [...certificates.keys()].map(host => listLine(dir, host, plan)).join("")],
     ...[...BEFORE_CERTIFICATES, "secure" as const].map(
       name => [MAPS[name], maps[name].join("")] as const,
     ),
@@ -110,7 +126,10 @@ export function* siteCommands(
     yield { text: `set ssl cert ${file} <<\n${pem}`, success: /^Transaction (created|updated)/ };
     yield { text: `commit ssl cert ${file}`, success: /Success!/ };
     if (present !== undefined) continue;
-    yield { text: `add ssl crt-list ${list} <<\n${listLine(dir, host)}`, success: /Success!/ };
+    yield {
+      text: `add ssl crt-list ${list} <<\n${listLine(dir, host, after)}`,
+      success: /Success!/,
+    };
   }
   yield* change("secure");
   for (const host of before.certificates.keys()) {

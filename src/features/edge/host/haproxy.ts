@@ -11,6 +11,7 @@ import { HEALTH_MAP, healthLines, VOUCHED_UNTIL } from "../core/health-path.ts";
 import { replaceMap } from "../core/map-commands.ts";
 import { LOG_NAME, SAMPLE_NAME } from "../core/request-log.ts";
 import {
+  needsReload,
   planSites,
   type SitePlan,
   siteCommands,
@@ -103,7 +104,11 @@ export class Haproxy {
     const plan = planSites(settings, sites, this.#refused);
     // Sends the commands even before a reload, so that the old process's connections get the new rules.
     const isApplied = loaded !== null && (await this.#change(loaded.plan, plan));
-    if (!isApplied || loaded.config !== configText(this.#host, settings)) {
+    if (
+      !isApplied ||
+      needsReload(loaded.plan, plan) ||
+      loaded.config !== configText(this.#host, settings)
+    ) {
       await this.#load(settings, sites);
       return;
     }

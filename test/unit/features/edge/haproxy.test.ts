@@ -28,7 +28,7 @@ const SITES: readonly Site[] = [
 t.test("the proxy gets routes and certificates", async t => {
   t.same(Object.fromEntries(siteFiles(DIR, planSites(SETTINGS, SITES, NONE))), {
     "shop.example.com.pem": PEM,
-    "certificates.txt": `${DIR}/shop.example.com.pem shop.example.com\n`,
+    "certificates.txt": `${DIR}/shop.example.com.pem [alpn h2,http/1.1] shop.example.com\n`,
     "secure.map": "shop.example.com 1\n",
     "health.map": "",
     "routes.map":
