@@ -25,7 +25,10 @@ export function publishersOf(
   const ofService = (Endpoint?.Ports ?? []).filter(({ PublishMode }) => PublishMode !== "host");
   return [...ofService, ...ofTask].flatMap(
     ({ TargetPort = 0, PublishedPort = 0, Protocol = "tcp" }) => {
-      const addresses = addressesAt(readService(Spec).publishAddresses, PublishedPort);
+      const addresses = addressesAt(readService(Spec).publishAddresses, {
+        TargetPort,
+        PublishedPort,
+      });
       return (addresses.length === 0 ? ["0.0.0.0"] : addresses).map(URL => ({
         URL,
         TargetPort,

@@ -15,7 +15,7 @@ export function formatPorts(ports: readonly PortConfig[], labels?: Labels): stri
     .filter(port => !isHostPort(port) && port.PublishedPort)
     .map(completePort)
     .flatMap(({ PublishedPort, TargetPort, Protocol }) => {
-      const addresses = addressesAt(publishAddresses, PublishedPort);
+      const addresses = addressesAt(publishAddresses, { TargetPort, PublishedPort });
       return (addresses.length === 0 ? ["*"] : addresses).map(address => {
         const host = address.includes(":") ? `[${address}]` : address;
         return `${host}:${PublishedPort}->${TargetPort}/${Protocol}`;

@@ -1,7 +1,9 @@
 import { keyValue } from "../../src/base/text.ts";
 import type { PortConfig } from "../../src/model/api/service-spec.ts";
+import { addressesToRecord } from "../../src/model/service/exposure.ts";
 import {
-  addressesByPort,
+  nameOfPort,
+  type PortName,
   withPublishAddresses,
 } from "../../src/model/service/options/publish-address.ts";
 import type { ApiClient } from "../client.ts";
@@ -144,13 +146,13 @@ const changePorts = list("publish", endpoint, "Ports", {
 
 /** Changes the published ports, and the label with the addresses at which they answer. */
 function changePublished(draft: Draft, words: ListWords): void {
-  const published = (): number[] =>
-    (draft.EndpointSpec?.Ports ?? []).map(({ PublishedPort = 0 }) => PublishedPort);
+  const published = (): PortName[] => (draft.EndpointSpec?.Ports ?? []).map(nameOfPort);
   const before = published();
   changePorts(draft, words);
   const after = new Set(published());
   const gone = before.filter(number => !after.has(number)).map(number => [number, []] as const);
-  const added = addressesByPort(
+  const added = addressesToRecord(
+    draft.Labels ?? {},
     words.add("publish").flatMap(word => parsePublish("publish", word)),
   );
   const changed = new Map([...gone, ...added]);

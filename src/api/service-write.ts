@@ -3,7 +3,6 @@ import { SERVICE_SPEC_SHAPE } from "../model/api/api-shapes.ts";
 import { rawImage } from "../model/api/raw-spec.ts";
 import type { ServiceSpec } from "../model/api/service-spec.ts";
 import { fieldsOf } from "../model/api/untrusted.ts";
-import { publishedBypass } from "../model/service/host-routes.ts";
 import { isClusterImage } from "../model/service/options/cluster-image.ts";
 import { readService } from "../model/service/read-service.ts";
 import { unusedFields } from "../model/validation/decode.ts";
@@ -45,9 +44,7 @@ export async function writeService(
   const written = await write({ spec, fallbackName, registryAuth: registryAuth(exchange) });
   const newTasks = present === null ? [] : ingressNote(present, spec);
   const copies = await copiesOf(exchange, spec);
-  // A published port may let visitors bypass the password or the allow-list of a host name.
-  const bypass = [publishedBypass(spec)].filter(text => text !== null);
-  return [...warnings, ...unused, ...newTasks, ...bypass, ...copies, ...(written.warnings ?? [])];
+  return [...warnings, ...unused, ...newTasks, ...copies, ...(written.warnings ?? [])];
 }
 
 /** Reads a spec from the body, with the fields that exist in the client's version of the API. */

@@ -8,6 +8,7 @@ import { normalizeServiceSpec, validateServiceSpec } from "../model/validation/s
 import { readDueTimes } from "../orchestrator/due-times.ts";
 import { resolveNetworks } from "./core/conflicts/references.ts";
 import { findService } from "./core/lookup.ts";
+import { withoutStaleAddresses } from "./core/services/closed-ports.ts";
 import { withMainService } from "./core/services/companions.ts";
 
 export interface SentSpec {
@@ -31,7 +32,8 @@ export function readSpec(
   const named = given.Name === "" ? { ...given, Name: fallbackName } : given;
   const sent = withMainService(view, resolveNetworks(view, named), input);
   const present = ref === null ? undefined : findService(view, ref).spec;
-  const spec = present === undefined ? sent : withStoredDigest(sent, present);
+  const spec =
+    present === undefined ? sent : withoutStaleAddresses(withStoredDigest(sent, present), present);
   validateServiceSpec(spec, present);
   checkDueTimes(view, spec);
   return spec;

@@ -22,7 +22,7 @@ const MEMBERS = 3;
 /** So that the client, which is outside the cluster, reaches each member. */
 const PORTS = `services:
   etcd:
-    ports: [{ target: 2379, published: 2379, mode: host }]
+    ports: [{ target: 2379, published: 2379, mode: host, host_ip: 0.0.0.0 }]
 `;
 /** A pause is over when so many writes have followed. */
 const SOME_WRITES = 10;

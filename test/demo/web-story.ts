@@ -74,7 +74,7 @@ class WebStory {
     watcher.follow(SERVICE);
     await this.#stage.swarmd(lab.host("m1"), [
       ...["service", "create", "--detach", "--name", SERVICE, "--replicas", `${FEW}`],
-      ...["--publish", "mode=host,target=80", "--replicas-max-per-node", "3"],
+      ...["--publish", "mode=host,target=80,host_ip=0.0.0.0", "--replicas-max-per-node", "3"],
       ...["--update-parallelism", "2", "--update-monitor", "1s", "swarmd/web:1"],
     ]);
     await this.#stage.untilRunning(FEW);

@@ -78,7 +78,7 @@ t.test("a site on hosts with public addresses", { skip }, async t => {
       "--constraint",
       "node.hostname==m3",
       "-p",
-      "8080:80",
+      "0.0.0.0:8080:80",
     ],
     ...["--label", `swarmd.host=${SHOP},*.example.org`, "--label", `swarmd.host.redirect=${WWW}`],
     "swarmd/web:1",
@@ -167,14 +167,9 @@ t.test("a site on hosts with public addresses", { skip }, async t => {
 
   await t.test("a password, maintenance, and the counts of errors", async t => {
     const url = `https://${SHOP}/mark`;
-    const locked = await swarmd(m1, [
-      "service",
-      "update",
-      "--label-add",
-      "swarmd.host.users=staff",
-      "shop",
-    ]);
-    t.match(locked.stdout + locked.stderr, /publishes port 80 .* no password/);
+    await must(m1, "service", "update", "--label-add", "swarmd.host.users=staff", "shop");
+    const { stdout, stderr } = await swarmd(m1, ["edge", "ls"]);
+    t.match(stdout + stderr, /publishes port 80 .* no password/);
     await answers(url, /unavailable.* 503$/);
     t.match(
       await must(m2, "edge", "ls"),

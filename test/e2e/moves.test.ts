@@ -43,7 +43,15 @@ t.test("PostgreSQL moves there and back", { skip }, async t => {
     witness.docker([...client, "--rm", "postgres:17", ...command, connection]);
   await must(
     witness,
-    ...["service", "create", "--name", "db", "--no-resolve-image", "--publish", "5432:5432"],
+    ...[
+      "service",
+      "create",
+      "--name",
+      "db",
+      "--no-resolve-image",
+      "--publish",
+      "0.0.0.0:5432:5432",
+    ],
     ...["--label", "swarmd.data=keep", "--constraint", `node.hostname!=${witness.name}`],
     ...["--mount", "source=db,target=/var/lib/postgresql/data", "--restart-delay", "0s"],
     ...["--env", "POSTGRES_PASSWORD=example", "--detach", "postgres:17"],

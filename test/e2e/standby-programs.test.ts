@@ -119,7 +119,7 @@ t.test("five programs fail over", { skip }, async t => {
         name,
         "--no-resolve-image",
         "--publish",
-        `${port}:${port}`,
+        `0.0.0.0:${port}:${port}`,
       ],
       ...["--label", "swarmd.data=standby", "--mount", `source=${name},target=${target}`],
       ...["--init", "--env", "POSTGRES_PASSWORD=x", image, ...command],

@@ -35,7 +35,7 @@ function server(address: string, options: object, delayS = 0): object {
   };
 }
 
-const inMesh = (port: number): string[] => [`${port}:80`, `${port}:7/udp`];
+const inMesh = (port: number): string[] => [`0.0.0.0:${port}:80`, `${port}:7/udp`];
 const onHost = (published: number): object[] => [
   { mode: "host", published, target: 80 },
   { mode: "host", published, target: 8, protocol: "udp" },

@@ -22,7 +22,7 @@ export function readingOf(spec: ServiceSpec): Readonly<Record<string, unknown>> 
       DriverOpts,
     ]),
     ports: service.ports.map(({ PublishedPort, TargetPort, Protocol, PublishMode }) => {
-      const at = addressesAt(service.publishAddresses, PublishedPort);
+      const at = addressesAt(service.publishAddresses, { PublishedPort });
       return [PublishedPort, TargetPort, Protocol, PublishMode, at];
     }),
     usesIngress: service.usesIngress,

@@ -231,7 +231,8 @@ async function addSiteAndKey(t: Test, lab: Lab): Promise<(t: Test) => Promise<vo
   await m1.exec(["openssl", ...request.split(" ")]);
   await must(m1, "edge", "on", ...authority.flags);
   await must(m1, "edge", "import", SITE, "--cert", cert, "--key", key);
-  await must(m1, "service", "update", "--label-add", `swarmd.host=${SITE}`, "site");
+  const labels = [`swarmd.host=${SITE}`, "swarmd.publish.address=0.0.0.0"];
+  await must(m1, "service", "update", ...labels.flatMap(label => ["--label-add", label]), "site");
   const addrs = lab.hosts().map(({ addr }) => addr);
   const untilServed = async (name: string, ...flags: string[]): Promise<void> => {
     for (const addr of addrs) {

@@ -1,7 +1,10 @@
 import type { Labels, PortConfig } from "../../../src/model/api/service-spec.ts";
+import { addressesToRecord } from "../../../src/model/service/exposure.ts";
 import {
-  addressesAt,
-  addressesByPort,
+  hasAddress,
+  isEverywhere,
+  PUBLISH_ADDRESS_LABEL,
+  PUBLISH_ADDRESSES_MAX,
   withPublishAddresses,
 } from "../../../src/model/service/options/publish-address.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
@@ -67,11 +70,16 @@ export function convertEndpoint(mode: string, ports: readonly ServicePort[]): Ap
  */
 export function withPortAddresses(labels: Labels, ports: readonly ServicePort[]): Labels {
   const { publishAddresses } = readService({ Labels: labels });
-  const free = ports.filter(
-    ({ published = 0 }) => addressesAt(publishAddresses, published).length === 0,
-  );
-  const asked = free.map(port => ({ port: portConfig(port), address: port.host_ip ?? "" }));
-  return withPublishAddresses(labels, addressesByPort(asked));
+  const asked = ports
+    .map(port => ({ port: portConfig(port), address: port.host_ip ?? "" }))
+    .filter(({ port }) => !hasAddress(publishAddresses, port));
+  // The label has no room for each port of a long range, but one entry can stand for all ports.
+  const [address = "", ...others] = new Set(asked.map(port => port.address));
+  const isForAll =
+    others.length === 0 && !isEverywhere(address) && !(PUBLISH_ADDRESS_LABEL in labels);
+  if (isForAll && asked.length > PUBLISH_ADDRESSES_MAX)
+    return { ...labels, [PUBLISH_ADDRESS_LABEL]: address };
+  return withPublishAddresses(labels, addressesToRecord(labels, asked));
 }
 
 function limitsOf(said: ReservedResources): ApiObject {

@@ -1,11 +1,13 @@
 import { isDnsName } from "../../../src/model/api/validate-names.ts";
+import { isEverywhere } from "../../../src/model/service/options/publish-address.ts";
 import { scoped } from "../../../src/model/state/stack-names.ts";
 import { mainServiceOf } from "../../compose-file/core/companions.ts";
-import { type Dict, dictOf, mapValues, without } from "../../compose-file/core/dict.ts";
+import { byText, type Dict, dictOf, mapValues, without } from "../../compose-file/core/dict.ts";
 import { composeError, quoted } from "../../compose-file/core/errors.ts";
 import { Faults } from "../../compose-file/core/faults.ts";
 import { type ComposeFile, type ComposeService, networkOf } from "../../compose-file/core/model.ts";
 import { DEFAULT_NETWORK } from "../../compose-file/core/names.ts";
+import { parseAddress } from "../../compose-file/core/ports.ts";
 import { containerName, innerName, uniqueName } from "./names.ts";
 import type { Differ } from "./notes.ts";
 import type { Project } from "./project.ts";
@@ -101,6 +103,33 @@ function withAliases(service: ComposeService, aliases: readonly string[]): Compo
   };
 }
 
+/** The option of a bridge with the address at which its containers' ports are published by default. */
+const BINDING_OPTION = "com.docker.network.bridge.host_binding_ipv4";
+
+/**
+ * Gives ports without an address that of `BINDING_OPTION`. The Engine publishes a container's ports on the
+ * network of its default route: of those that are not internal, the first by name.
+ */
+function withBinding(
+  service: ComposeService,
+  name: string,
+  project: Project,
+  differ: Differ,
+): ComposeService {
+  const [gateway] = Object.keys(service.networks ?? {})
+    .map(key => ({ key, ...networkOf(dictOf(project.file.networks[key])) }))
+    .filter(({ internal }) => internal !== true)
+    .map(network => ({ ...network, name: network.name || scoped(project.name, network.key) }))
+    .sort((a, b) => byText(a.name, b.name));
+  const address = parseAddress(String(gateway?.driver_opts?.[BINDING_OPTION] ?? ""));
+  const { ports = [] } = service;
+  if (isEverywhere(address) || ports.every(({ host_ip }) => host_ip)) return service;
+  differ(
+    `service ${name}: ports without an address are published at ${address}, as network ${gateway?.key} says`,
+  );
+  return { ...service, ports: ports.map(port => ({ ...port, host_ip: port.host_ip || address })) };
+}
+
 function overlay(key: string, dict: Dict, project: string, differ: Differ): Dict {
   const { driver = "", driver_opts: options = {}, external, name = "" } = networkOf(dict);
   if (external === true) return dict;
@@ -112,8 +141,9 @@ function overlay(key: string, dict: Dict, project: string, differ: Differ): Dict
   }
   const dropped =
     driver === "overlay" ? [] : Object.keys(options).filter(option => option !== "encrypted");
-  if (dropped.length > 0)
-    differ(`network ${key}: it is an overlay network. Ignoring ${dropped.join(", ")}`);
+  const ignored = dropped.filter(option => option !== BINDING_OPTION);
+  if (ignored.length > 0)
+    differ(`network ${key}: it is an overlay network. Ignoring ${ignored.join(", ")}`);
   const full = name === "" ? scoped(project, innerName(project, key)) : name;
   const valid = name === "" || isDnsName(name) ? full : uniqueName(name);
   if (valid !== (name || scoped(project, key)))
@@ -132,7 +162,12 @@ export function withNetworks(file: ComposeFile, project: Project, differ: Differ
   const changed = withServices(file, (service, name) => {
     const place = ["services", name, "network_mode"];
     const placed = faults.attempt(place, () => withMode(service, name, project, differ), service);
-    return withAliases(placed, aliases(service, name));
+    const joined = withAliases(placed, aliases(service, name));
+    return faults.attempt(
+      ["services", name, "ports"],
+      () => withBinding(joined, name, project, differ),
+      joined,
+    );
   });
   const used = new Set(
     servicesOf(changed).flatMap(([, { networks = {} }]) => Object.keys(networks)),

@@ -1,6 +1,5 @@
 import { fnvHash } from "../../../src/base/hash.ts";
 import type { DeployOutcome } from "../../../src/model/answers/stack-views.ts";
-import { addressesAt } from "../../../src/model/service/options/publish-address.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { unscoped } from "../../../src/model/state/stack-names.ts";
 import { composeCommand } from "../../../src/model/text/compose-commands.ts";
@@ -124,10 +123,7 @@ function sectionsOf(facts: PlanFacts): readonly Section[] {
       ],
     ],
     ["Stops for each update", stopLines(notes).map(advice)],
-    [
-      "Open on every address of the hosts, also public ones",
-      portLines(name, translation).map(advice),
-    ],
+    ["Open on every address of the hosts, also public ones", outcome.openPorts?.map(advice) ?? []],
     [
       "Note",
       [
@@ -306,17 +302,4 @@ function noteLines(notes: readonly ServiceNote[]): readonly string[] {
   return [...Map.groupBy(notes, ({ why }) => why)].map(
     ([why, same]) => `${same.map(({ service }) => service).join(", ")}: ${why}`,
   );
-}
-
-function portLines(stack: string, { request }: Translation): readonly string[] {
-  return (request.Services ?? []).flatMap(spec => {
-    const { name, ports, publishAddresses } = readService(spec);
-    const open = ports
-      .filter(({ PublishedPort }) => addressesAt(publishAddresses, PublishedPort).length === 0)
-      .map(({ PublishedPort, TargetPort, Protocol }) => {
-        const port = PublishedPort || `a free port for ${TargetPort}`;
-        return Protocol === "tcp" ? `${port}` : `${port}/${Protocol}`;
-      });
-    return open.length === 0 ? [] : `${unscoped(stack, name)}: ${open.join(", ")}`;
-  });
 }

@@ -5,8 +5,9 @@ import { isRefusal } from "../../../src/model/api/answer-notes.ts";
 import { rawImage, withRawImage, withRawTask } from "../../../src/model/api/raw-spec.ts";
 import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { changeLine } from "../../../src/model/service/change-words.ts";
+import { openPorts } from "../../../src/model/service/exposure.ts";
 import { saysKeep } from "../../../src/model/service/options/data.ts";
-import { addressesAt, portsByReach } from "../../../src/model/service/options/publish-address.ts";
+import { addressesAt, nameOfPort } from "../../../src/model/service/options/publish-address.ts";
 import { CRON_LABEL } from "../../../src/model/service/options/schedule.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import type { Provenance } from "../../../src/model/state/release-rows.ts";
@@ -393,12 +394,14 @@ class Deployment {
   }
 
   #tellClosedPorts(changes: readonly PlannedChange[]): void {
-    const present = changes.flatMap(({ known }) => (known === undefined ? [] : [known.Spec]));
-    const open = new Set(present.flatMap(spec => portsByReach(readService(spec)).open));
+    const open = new Set(
+      changes.flatMap(({ before }) => openPorts(readService(before)).map(nameOfPort)),
+    );
     for (const { name, after } of changes) {
-      const next = readService(after);
-      for (const port of portsByReach(next).limited.filter(number => open.has(number))) {
-        const addresses = addressesAt(next.publishAddresses, port).join(", ");
+      const { ports, publishAddresses } = readService(after);
+      for (const [port, config] of new Map(ports.map(config => [nameOfPort(config), config]))) {
+        const addresses = addressesAt(publishAddresses, config).join(", ");
+        if (addresses === "" || !open.has(port)) continue;
         this.#deps.warn(
           `service ${name}: port ${port} will be published only on ${addresses}. Until now it was ` +
             "published on every address of the hosts",

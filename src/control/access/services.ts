@@ -14,6 +14,7 @@ import { parseImageReference } from "../../model/text/reference.ts";
 import { normalizeServiceSpec } from "../../model/validation/service.ts";
 import { outOfSequence } from "../core/errors.ts";
 import { findService } from "../core/lookup.ts";
+import { withClosedPorts } from "../core/services/closed-ports.ts";
 import { previousSpecAfter } from "../core/services/previous-spec.ts";
 import { readSpec, type SentSpec } from "../read-spec.ts";
 import type { Ref } from "../views.ts";
@@ -88,7 +89,7 @@ export function checkServiceUpdate<Args extends Update>(asked: Asked, args: Args
   checkNetworkAccess(asked, known, service.spec);
   const spec = withFullNamesOf(readSpec(view, withCredentials, args.ref), service.spec);
   const allowed = withOwnNames(asked, withCredentials, spec, service.spec);
-  if (needsOnlyOperator(service.spec, spec)) return allowed;
+  if (needsOnlyOperator(service.spec, withClosedPorts(view, spec))) return allowed;
   if (!isAtLeast(role, "deploy")) throw updateRefusal(asked, service);
   checkClaims(asked, spec, service.spec, "deploy");
   // Check the previous spec too, because a failed update rolls back to it.

@@ -398,7 +398,7 @@ function networkOf(view: StateView, network: Network): OverlayNetwork {
 function publishedPort(port: PortConfig, addresses: PublishAddresses): OverlayPort[] {
   const { Protocol: protocol, PublishedPort: published, TargetPort: target } = completePort(port);
   if (isHostPort(port) || published === 0) return [];
-  const at = addressesAt(addresses, published);
+  const at = addressesAt(addresses, port);
   const found = { protocol, published, target };
   return [at.length === 0 ? found : { ...found, at }];
 }
@@ -468,6 +468,7 @@ function possibleEndpointsOf(task: Task, view: StateView): OverlayEndpoint[] {
       nodeId: task.nodeId,
       ...own,
       ...(mac !== undefined && { mac }),
+      ...(readService(spec).isInternal && { isInternal: true }),
       serving: isAlive && isServing(view, task) && !isEjected,
       ...(isShuttingDown(view, task) && { ending: true }),
       ...(isAlive && (isEjected || isLastResort(view, task)) && { lastResort: true }),

@@ -130,6 +130,8 @@ export interface DeployOutcome extends StackOutcome {
   readonly advice?: readonly string[] | undefined;
   /** Those `warnings` that are advice, and do not concern this deployment. COMPAT(0.6): absent. */
   readonly standingWarnings?: readonly string[];
+  /** For each service, the ports that answer at every address of the hosts: `web: 80, 53/udp`. */
+  readonly openPorts?: readonly string[];
   /** New networks, and new or changed secrets and configs: `network shop_default`. */
   readonly objects: readonly string[];
   /** The host of each kept volume. Empty for a new one. */

@@ -78,7 +78,7 @@ function contains(directory: string, path: string): boolean {
  * names a program, that decides: `pg_dump` in the image `postgres` is no server. Otherwise the image
  * decides.
  */
-function serverOf(service: ServiceSettings): DatabaseServer | undefined {
+export function serverOf(service: ServiceSettings): DatabaseServer | undefined {
   const command = commandOf(service);
   if (/--(?:version|help)\b/.test(command)) return undefined;
   // A command that begins with a flag only passes arguments to the image's own program.

@@ -144,9 +144,9 @@ function isLoopback(address: string): boolean {
 /** A warning if visitors can bypass the service's password or allow-list by a published port. Else null. */
 export function publishedBypass(spec: ServiceSpec): string | null {
   const { hostGuard, traefikRoutes, ports: all, publishAddresses } = readService(spec);
-  const ports = all.filter(({ PublishedPort = 0 }) => {
+  const ports = all.filter(port => {
     // A port without addresses answers at every address of the host.
-    const addresses = addressesAt(publishAddresses, PublishedPort);
+    const addresses = addressesAt(publishAddresses, port);
     return addresses.length === 0 || !addresses.every(isLoopback);
   });
   if (ports.length === 0 || ![hostGuard, ...traefikRoutes].some(isGuarded)) return null;

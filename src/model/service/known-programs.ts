@@ -41,7 +41,7 @@ export interface KnownProgram {
    * A script that starts a server. An image with this command is a database, not a tool based on its image.
    */
   readonly launcher?: RegExp;
-  /** The port of a database. `up` and `status` warn if it is public. */
+  /** The port of a database. Without an address, it is published only at 127.0.0.1. */
   readonly port?: number;
   /** A directory with this entry belongs to a database server, and is not sent with a project. */
   readonly marker?: string;

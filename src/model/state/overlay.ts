@@ -190,6 +190,8 @@ export interface OverlayEndpoint {
   readonly addr6?: string;
   /** The fixed MAC address. If absent, it is derived from the IP address. */
   readonly mac?: string;
+  /** The task has no way out of the cluster, although it is on the ingress network. */
+  readonly isInternal?: true;
   /** Whether the endpoint gets new connections: it runs, is healthy and should continue. */
   readonly serving: boolean;
   /** The task shuts down: it still runs, but gets no new connections. */

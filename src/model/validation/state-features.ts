@@ -1,4 +1,6 @@
 import { ALL_OPTIONS } from "../service/options/all-options.ts";
+import { namesTarget } from "../service/options/publish-address.ts";
+import { readService } from "../service/read-service.ts";
 import type { Change } from "../state/change.ts";
 import { NOTIFICATIONS_FEATURE } from "../state/receiver-rows.ts";
 import { RELEASES_FEATURE } from "../state/release-rows.ts";
@@ -48,9 +50,16 @@ export const STATE_FEATURES: readonly StateFeature[] = [
   },
   { name: RELOCATION_FEATURE, isIn: change => Boolean(fieldsFor("tasks", change)?.relocation) },
   { name: PROJECT_RESTORE_FEATURE, isIn: change => Boolean(fieldsFor("moves", change)?.project) },
-  // No change is detected as these features. Their users ask `managerWithout`.
+  // No change is detected as this feature. Its users ask `managerWithout`.
   { name: STOP_ORDER_FEATURE },
-  { name: SAFE_DEFAULTS_FEATURE },
+  {
+    name: SAFE_DEFAULTS_FEATURE,
+    // An earlier release would open what these labels close. Other users ask `managerWithout`.
+    isIn: change => {
+      const { isInternal, publishAddresses } = readService(fieldsFor("services", change)?.spec);
+      return isInternal || namesTarget(publishAddresses);
+    },
+  },
   ...ALL_OPTIONS.flatMap(({ features }) => features),
 ];
 

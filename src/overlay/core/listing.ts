@@ -92,6 +92,7 @@ function compareFamily(
 function expectedElements({
   hosts,
   self,
+  internal,
   targets,
   slots,
 }: Rules): ReadonlyMap<string, readonly string[]> {
@@ -100,6 +101,7 @@ function expectedElements({
     ["hosts", [...hosts].map(hostElement)],
     ["zones", [...hosts].map(zoneElement)],
     ["self", [...self].map(addr => `${addr} . ${addr}`)],
+    ["internal", [...internal]],
     ["target", [...targets].map(([key, target]) => `${key} : ${target}`)],
     ["svc", served.map(([key, backends]) => `${key} : jump n${backends.length}`)],
     [

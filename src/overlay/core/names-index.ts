@@ -95,6 +95,11 @@ export class NetworkNames {
     return service === undefined ? null : stackOf(service) || null;
   }
 
+  /** Whether the task with this address has no way out of the cluster. */
+  isInternalAt(addr: string): boolean {
+    return this.#endpoints.get(KEY.address + addr).at(-1)?.isInternal === true;
+  }
+
   /** The name for a reverse lookup of a virtual address or a container's address. */
   nameOf(addr: string): string | undefined {
     const owner =

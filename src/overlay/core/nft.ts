@@ -16,6 +16,7 @@ import { hostGateway, hostMac, hostMark, NO_HOST, UPLINK } from "./names.ts";
  * the chain for its number of backends, such as `n3`. That chain picks a random *slot* from 0 to 2, and
  * the map `be` leads from address and slot to a backend. The other sets and maps are:
  * - `self`: local addresses, to recognise a task that is balanced to itself.
+ * - `internal`: local tasks that may answer connections, but open none.
  * - `target`: the container's port for each published port.
  * - `hosts`, `zones`: the mark and the conntrack zone for each host's MAC address.
  * - `waiting`, `members`: connections that are held back while a task is replaced (client-waits.ts).
@@ -180,7 +181,7 @@ export function returnTable(hosts: readonly number[], family: IpFamily): string 
  * hosts.
  *
  * The chain `iso` isolates the tasks. New connections may go from the uplink or the tunnel to a task, and
- * from a task to the uplink, but never from one task to another.
+ * from a task to the uplink, but never from one task to another. Tasks in `internal` only answer.
  */
 export function ingressTable(family: IpFamily): string {
   const { ip, addr, innerAddr } = WORDS[family];
@@ -191,6 +192,7 @@ export function ingressTable(family: IpFamily): string {
     `map be { type inet_proto . inet_service . mark : ${addr}; }`,
     "map target { type inet_proto . inet_service : inet_service; }",
     "map svc { type inet_proto . inet_service : verdict; }",
+    `set internal { type ${addr}; }`,
     ...holdChain(WORDS[family]),
     "chain separate {",
     "  type filter hook prerouting priority raw;",
@@ -210,6 +212,8 @@ export function ingressTable(family: IpFamily): string {
     "  type filter hook forward priority filter;",
     `  iifname != { "${innerDevice}", "vx0" } oifname != "${innerDevice}" ` +
       "ct direction original drop",
+    `  ${ip} saddr @internal ct state invalid drop`,
+    `  ${ip} saddr @internal ct direction original reject`,
     ...GONE.map(end => `  iifname "${innerDevice}" oifname "${innerDevice}" ${end}`),
     `  iifname "vx0" oifname "${innerDevice}" ct direction original drop`,
     "}",

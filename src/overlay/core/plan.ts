@@ -60,6 +60,8 @@ export interface NetworkPlan {
   readonly routes: ReadonlyMap<string, number>;
   /** Connected endpoints on this host. */
   readonly locals: ReadonlySet<string>;
+  /** Endpoints on this host that may only answer; on the ingress network only. */
+  readonly internal: ReadonlySet<string>;
   /** Backends of each virtual address, sorted. They have the same family. */
   readonly vips: ReadonlyMap<string, readonly string[]>;
   /** Backends of published ports such as "tcp . 8080"; on the ingress network only. */
@@ -144,6 +146,7 @@ export function planNetwork(
     peers: new Map(usable.map(host => [host.index, tunnelAddrOf(rows.network, host, facts)])),
     routes: routesOf(endpoints, indexes, locals),
     locals,
+    internal: internalAddresses(rows, facts.nodeId),
     vips: vipsOf(rows, preferred, usedFamilies),
     ports: portsOf(rows, preferred),
     waits: planWaits(rows, facts.nodeId),
@@ -180,6 +183,15 @@ function withoutSickHosts(
   const healthy = endpoints.filter(({ nodeId, serving }) => serving && !sick.has(nodeId));
   const served = new Set(healthy.map(({ serviceId }) => serviceId));
   return endpoints.filter(({ nodeId, serviceId }) => !(sick.has(nodeId) && served.has(serviceId)));
+}
+
+function internalAddresses(
+  { network, endpoints }: NetworkTable,
+  here: string,
+): ReadonlySet<string> {
+  if (!network.ingress) return NONE;
+  const own = endpoints.values().filter(({ nodeId, isInternal }) => isInternal && nodeId === here);
+  return new Set(own.flatMap(addressesOf));
 }
 
 function hasPublishedPorts({ services }: NetworkTable): boolean {

@@ -49,6 +49,8 @@ export interface Rules {
   readonly hosts: ReadonlySet<number>;
   /** Addresses of local containers; not on the ingress network. */
   readonly self: ReadonlySet<string>;
+  /** Addresses of local containers that have no way out; on the ingress network only. */
+  readonly internal: ReadonlySet<string>;
   /** The tasks' port of each published port such as "tcp . 8080". */
   readonly targets: ReadonlyMap<string, number>;
   /** Backends by slot, for each virtual address or published port such as "tcp . 8080". */
@@ -60,6 +62,7 @@ export interface Rules {
 const NONE: Rules = {
   hosts: new Set(),
   self: new Set(),
+  internal: new Set(),
   targets: new Map(),
   slots: new Map(),
   chains: new Set(),
@@ -260,6 +263,9 @@ function diffRules(now: Rules, plan: NetworkPlan, family: IpFamily): RulesStep {
   const self = new Set([...plan.locals].filter(isOwn));
   for (const addr of now.self) if (!self.has(addr)) changes.delete("self", `${addr} . ${addr}`);
   for (const addr of self) if (!now.self.has(addr)) changes.add("self", `${addr} . ${addr}`);
+  const internal = new Set([...plan.internal].filter(addr => familyOf(addr) === family));
+  for (const addr of now.internal) if (!internal.has(addr)) changes.delete("internal", addr);
+  for (const addr of internal) if (!now.internal.has(addr)) changes.add("internal", addr);
   const chains = new Set(now.chains);
   const slots = new Map<string, readonly string[]>();
   const wanted = wantedSlots(plan, family);
@@ -279,7 +285,7 @@ function diffRules(now: Rules, plan: NetworkPlan, family: IpFamily): RulesStep {
   for (const [key, before] of now.slots) {
     if (!wanted.has(key)) changeSlots(changes, key, before, [], chains);
   }
-  const rules = { hosts, self, targets, slots, chains };
+  const rules = { hosts, self, internal, targets, slots, chains };
   return { nft: changes.script(), rules, strandsFlows: losesBackends(now, rules, plan.ingress) };
 }
 

@@ -82,7 +82,10 @@ export class Naming {
     const places = [{ networkId, addr }, ...others];
     const stacks = places.map(place => this.#namesOf(place.networkId)?.stackAt(place.addr) ?? null);
     const stack = stacks.find(other => other !== null);
-    const hasExternalNetwork = ids.some(id => table.network(id)?.network.internal === false);
+    // The ingress network is not internal, but an internal task is there only for its sites.
+    const hasExternalNetwork =
+      this.#namesOf(networkId)?.isInternalAt(addr) !== true &&
+      ids.some(id => table.network(id)?.network.internal === false);
     const key = addressKey(networkId, addr);
     const servers = state.nameservers.get(key) ?? [HOST_SERVERS];
     // Only standalone containers lease their addresses. They ask the Engine's resolver before swarmd, so they

@@ -220,7 +220,7 @@ function portBindings(
   for (const port of ports) {
     const { PublishedPort: published } = port;
     const binding = { HostPort: published === 0 ? "" : String(published) };
-    const hostIps = addressesAt(addresses, published).map(place => hostIpOf(place));
+    const hostIps = addressesAt(addresses, port).map(place => hostIpOf(place));
     const all = hostIps.length === 0 ? [binding] : hostIps.map(HostIp => ({ ...binding, HostIp }));
     bindings[targetKey(port)] = [...(bindings[targetKey(port)] ?? []), ...all];
   }

@@ -37,7 +37,7 @@ export async function benchCuts(lab: Lab, count: number): Promise<void> {
 async function cutPower(lab: Lab, name: string, load: Load): Promise<Cut> {
   const m1 = lab.host("m1");
   const query = (sql: string): Promise<string> => inDatabase(lab, name, "psql", "-Atc", sql);
-  await createDatabase(lab, name, "standby", "--publish", "5432:5432");
+  await createDatabase(lab, name, "standby", "--publish", "0.0.0.0:5432:5432");
   if (load === "pgbench") await inDatabase(lab, name, "sh", "-c", START_PGBENCH);
   const writer = await writerOn(m1);
   await writer.next();

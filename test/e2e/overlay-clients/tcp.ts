@@ -18,7 +18,14 @@ export async function testTcpClients(t: Test, rig: OverlayRig): Promise<void> {
   const w1 = lab.host("w1");
   await m1.swarmDocker(["network", "create", "-d", "overlay", "--ipv6", "-o", "encrypted", "gray"]);
   const on = (host: string) => ["--init", "--network=gray", `--constraint=node.hostname==${host}`];
-  await rig.create("db", ...on("w1"), "-p", `${TCP_PORT}:${TCP_PORT}`, "busybox", ...TCP_ECHO);
+  await rig.create(
+    "db",
+    ...on("w1"),
+    "-p",
+    `0.0.0.0:${TCP_PORT}:${TCP_PORT}`,
+    "busybox",
+    ...TCP_ECHO,
+  );
   await rig.create("app", ...on("m1"), "busybox", ...TCP_ECHO);
   for (const name of ["db", "app"]) await untilRunning(m1, name, 1);
   const [db, app] = [await rig.one("db"), await rig.one("app")];

@@ -38,7 +38,7 @@ services:
       - timeout 20 wget -q web:8000 2>&1 | grep refused && sleep 2 && exec gunicorn -b :8000 --threads 8 app:echo
     environment: [VERSION]
     labels: { swarmd.host: "shop.test:8000" }
-    ports: ["8080:8000"]
+    ports: ["0.0.0.0:8080:8000"]
     volumes: [./app.py:/app.py:ro, static:/static]
   # Declares no port, so its task runs before it listens.
   php:

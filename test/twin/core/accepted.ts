@@ -372,6 +372,16 @@ const DATA: readonly Accepted[] = [
 const COMMANDS: readonly Accepted[] = [
   {
     difference:
+      "A new port without an address is [published only at 127.0.0.1](../cluster/networks.md#private-ports) if it is a database's, or the one behind `swarmd.host`. The plan says so. `0.0.0.0:5432:5432` opens it.",
+    reason:
+      "Files publish these ports for development, and a cluster would open them on every server.",
+    covers: e =>
+      e.step.command.includes("echo closed") &&
+      e.swarmd?.trim() === "closed" &&
+      e.steps.some(({ output }) => output.includes("is published only at 127.0.0.1")),
+  },
+  {
+    difference:
       "These commands are missing: `attach`, `commit`, `events`, `export`, `pause`, `publish`, `push`, `unpause` and `watch`. So are some flags, such as `up -V`, `--exit-code-from` and `run --service-ports`. They fail before any change, and the error of each of these names what to use instead.",
     reason: "They assume one machine, or swarmd has another command for the purpose.",
     endsHistory: true,

@@ -4,6 +4,9 @@ import { history, project, UP, VERSIONED } from "../core/history.ts";
 
 const visit = (port: number): string =>
   `curl -s --retry 5 --retry-all-errors --max-time 10 http://$HOST:${port}/ | show`;
+const knock = (port: number): string =>
+  `{ curl -s --max-time 3 http://$HOST:${port}/ || echo closed; } | show`;
+const BINDING = "com.docker.network.bridge.host_binding_ipv4";
 const SIDECAR = project({
   web: VERSIONED,
   tool: { network_mode: "service:web", command: ["serve", "tool", "8001"] },
@@ -100,6 +103,32 @@ export const NETWORKS = [
     `${UP} && ${visit(8104)}`,
     `compose restart && ${visit(8104)}`,
     visit(8105),
+  ),
+  history(
+    "closed-networks",
+    project(
+      {
+        web: { ports: ["8120:8000", "0.0.0.0:8121:8000"], networks: ["back", "local"] },
+        worker: { ports: ["0.0.0.0:8122:8000"], networks: ["back"] },
+      },
+      {
+        networks: { back: { internal: true }, local: { driver_opts: { [BINDING]: "127.0.0.1" } } },
+      },
+    ),
+    `${UP} && ${visit(8121)}`,
+    knock(8120),
+    knock(8122),
+  ),
+  history(
+    "database-port",
+    project({
+      db: {
+        command: ["sh", "-c", "serve db 5432 & exec serve db 8000"],
+        ports: ["8123:5432", "0.0.0.0:8124:5432"],
+      },
+    }),
+    `${UP} && ${visit(8124)}`,
+    knock(8123),
   ),
   history(
     "published-range",

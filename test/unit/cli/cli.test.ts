@@ -438,7 +438,7 @@ t.test("published ports answer at the named addresses of the hosts", async t => 
   const update = async (...flags: string[]): Promise<string | undefined> =>
     addresses("update", "-d", ...flags, "web");
   t.equal(await create("-p", "127.0.0.1:8080:80", "-p", "443:443"), "8080=127.0.0.1");
-  t.equal(await create("-p", "0.0.0.0:8080:80"), undefined);
+  t.equal(await create("-p", "0.0.0.0:8080:80"), "8080=0.0.0.0,8080=::");
   const both = ["-p", "127.0.0.1:8080:80", "-p", "[::1]:8080:80"];
   t.equal(await create(...both), "8080=127.0.0.1,8080=::1");
   t.same(sent().EndpointSpec?.Ports, [port], "a port that is given twice is published once");

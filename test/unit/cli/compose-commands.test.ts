@@ -114,19 +114,23 @@ t.test("up takes numbers of replicas, and is brief without changes", async t => 
 });
 
 t.test("a release prints advice only while it is new", async t => {
-  const plan = { ...PLAN, warnings: ["no bucket"], standingWarnings: ["no bucket"] };
+  const plan = {
+    ...PLAN,
+    warnings: ["no bucket"],
+    standingWarnings: ["no bucket"],
+    openPorts: ["db: 15432"],
+  };
   const first = await compose(t, "up -d", { [DEPLOY]: { ...plan, volumes: { shop_data: "" } } });
   t.match(first.out, /cannot lose.*Stops for each update.*db: 15432.*no bucket/s);
   const { Advice: advice } = fieldsOf(first.sent[0]?.body);
-  const next = async (more = {}, files = {}, line = "up -d"): Promise<string> => {
+  const next = async (more = {}, line = "up -d"): Promise<string> => {
     const answer = { ...plan, advice, volumes: { shop_data: "m1" }, ...more };
-    const { out } = await compose(t, line, { [DEPLOY]: answer }, files);
+    const { out } = await compose(t, line, { [DEPLOY]: answer });
     return out.slice(out.indexOf("\n") + 1, out.indexOf("Changes:"));
   };
   t.equal(await next(), "");
-  t.match(await next({}, {}, "up --dry-run"), /Stops for each update.*no bucket/s);
-  const otherPort = { "compose.yaml": FILE.replace("15432", "25432") };
-  t.match(await next({}, otherPort), /^Open on every.*\n {2}db: 25432\n$/);
+  t.match(await next({}, "up --dry-run"), /Stops for each update.*no bucket/s);
+  t.match(await next({ openPorts: ["db: 25432"] }), /^Open on every.*\n {2}db: 25432\n$/);
   t.equal(await next({ volumes: { shop_data: "" } }), "Data:\n  shop_data: new\n");
   t.equal(await next({ standingWarnings: [] }), "Note:\n  no bucket\n", "a warning is repeated");
 });

@@ -63,7 +63,7 @@ t.test("a service that changes its mode says what to do", async t => {
 
 t.test("a port that was open to everybody and is limited now is named", async t => {
   const deploy = await stack(t);
-  const file = (port: string): string => `services: {db: {image: a, ports: ['${port}:5432']}}`;
+  const file = (port: string): string => `services: {db: {image: a, ports: ['${port}:7000']}}`;
   await deploy(file("5432"));
   const limited = await deploy(file("127.0.0.1:5432"));
   t.equal(limited.error, null);

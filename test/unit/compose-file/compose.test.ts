@@ -311,7 +311,10 @@ t.test("a port stays at its address of the hosts", async t => {
   t.equal(await labelOf(`ports: [${long}]`), "18123=127.0.0.1");
   t.equal(await labelOf("ports: ['127.0.0.1:80:80', '443:443']"), "80=127.0.0.1");
   t.equal(await labelOf("ports: ['192.168.1.5:80:80', '[::1]:80:80']"), "80=192.168.1.5,80=::1");
-  t.equal(await labelOf("ports: ['0.0.0.0:80:80', {host_ip: '::', target: 1}]"), undefined);
+  t.equal(
+    await labelOf("ports: ['0.0.0.0:80:80', {host_ip: '::', target: 1}]"),
+    "80=0.0.0.0,80=::,:1=0.0.0.0,:1=::",
+  );
   const own = "deploy: {labels: {swarmd.publish.address: '80=10.0.0.0/24'}}";
   const both = "ports: ['127.0.0.1:80:80', '127.0.0.1:81:81']";
   t.equal(
@@ -319,8 +322,13 @@ t.test("a port stays at its address of the hosts", async t => {
     "80=10.0.0.0/24,81=127.0.0.1",
     "the label of the user has priority over host_ip",
   );
-  const refused = await deploy(t, "services: {a: {image: a, ports: ['127.0.0.1::80']}}");
-  t.match(refused.ran.error?.message, /service a: port 80 at 127.0.0.1 has no published port/);
+  t.equal(await labelOf("ports: ['127.0.0.1::80']"), ":80=127.0.0.1");
+  t.equal(await labelOf("ports: ['127.0.0.1:7000-7099:7000-7099']"), "127.0.0.1");
+  t.equal(
+    await labelOf("ports: ['0.0.0.0:5400-5499:5400-5499']"),
+    "5432=0.0.0.0,5432=::",
+    "a range fits",
+  );
   const wrong = await config(t, "services: {a: {image: a, ports: [{target: 1, host_ip: here}]}}");
   t.match(wrong.error?.message, /invalid IP address: here/);
 });

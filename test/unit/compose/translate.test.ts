@@ -302,6 +302,29 @@ t.test("services that mean this host stay on one", async t => {
   );
 });
 
+t.test("ports without an address get that of their network", async t => {
+  const { spec, notes } = await translated(
+    t,
+    `services:
+      admin: {image: a, ports: ["81:80", "0.0.0.0:82:80", "80"], networks: [back, local, open]}
+      web: {image: a, ports: ["83:80"], networks: [local, default]}
+      any: {image: a, ports: ["84:80"], networks: [open]}
+networks:
+  back: {internal: true}
+  local: {driver_opts: {com.docker.network.bridge.host_binding_ipv4: 127.0.0.1}}
+  open: {driver_opts: {com.docker.network.bridge.host_binding_ipv4: 0.0.0.0}}`,
+  );
+  const addressesOf = (name: string): readonly string[] | undefined =>
+    spec(name).Labels?.["swarmd.publish.address"]?.split(",").sort();
+  t.strictSame(addressesOf("admin"), ["81=127.0.0.1", "82=0.0.0.0", "82=::", ":80=127.0.0.1"]);
+  t.equal(addressesOf("web"), undefined, "the first network by name has the ports");
+  t.equal(addressesOf("any"), undefined, "the Engine's default is no consent");
+  t.strictSame(
+    notes.differences.filter(line => line.includes("network")),
+    ["service admin: ports without an address are published at 127.0.0.1, as network local says"],
+  );
+});
+
 t.test("containers keep all their names", async t => {
   const { spec, request, serviceNames, externalNetworks } = await translated(
     t,

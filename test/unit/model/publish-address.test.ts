@@ -20,7 +20,10 @@ import { assertProperty } from "../../support/properties.ts";
 /** Tests published ports that answer only at some addresses (label swarmd.publish.address). */
 
 function at(Labels: Labels, port: number): readonly string[] {
-  return addressesAt(readService({ Labels }).publishAddresses, port);
+  return addressesAt(readService({ Labels }).publishAddresses, {
+    PublishedPort: port,
+    TargetPort: 7,
+  });
 }
 
 t.test("addresses for published ports", async t => {
@@ -38,6 +41,8 @@ t.test("addresses for published ports", async t => {
     "70000=::1",
     "1.2.3.4,",
     "80=",
+    ":=::1",
+    ":70000=::1",
   ]) {
     t.equal(parsePublishAddresses(bad), null, `'${bad}' is refused`);
   }
@@ -49,6 +54,11 @@ t.test("addresses for published ports", async t => {
   const labels = { "swarmd.publish.address": "127.0.0.1,8443=10.77.0.0/24" };
   t.same(at(labels, 8_443), ["10.77.0.0/24"]);
   t.same(at(labels, 80), ["127.0.0.1"]);
+  const byTarget = { "swarmd.publish.address": "::1,:7=127.0.0.1,81=10.0.0.1,82=0.0.0.0,82=::" };
+  t.strictSame(
+    [0, 30_000, 81, 82].map(port => at(byTarget, port)),
+    [["127.0.0.1"], ["127.0.0.1"], ["10.0.0.1"], []],
+  );
   t.same(at({}, 80), [], "without a label the port answers everywhere");
 });
 
@@ -102,6 +112,7 @@ t.test("a service can name addresses only for its own ports", async t => {
   t.doesNotThrow(check("127.0.0.1,8080=10.0.0.0/8", [port]));
   t.throws(check("nowhere", [port]), /invalid value 'nowhere' of label swarmd\.publish\.address/);
   t.throws(check("8443=::1", [port]), /publishes no port 8443/);
+  t.throws(check(":81=::1", [port]), /publishes no port :81/);
   const own = { ...port, PublishMode: "host" };
   t.throws(check("10.0.0.0/8", [own]), /mode=host\), which needs addresses, not the network/);
   t.doesNotThrow(check("10.0.0.1", [own]));
@@ -119,14 +130,14 @@ t.test("what the label cannot say about ports is refused", async t => {
   t.same(byPort(at("::1", 53), at("127.0.0.1", 53)), [[53, ["127.0.0.1", "::1"]]]);
   t.same(
     byPort(at("0.0.0.0", 53), at("::", 53)),
-    [[53, []]],
+    [[53, ["0.0.0.0", "::"]]],
     "the addresses 0.0.0.0 and :: mean everywhere",
   );
   const different = /published port 53 is given with different addresses/;
   t.throws(() => byPort(at("127.0.0.1", 53), at("", 53, "udp")), different);
   t.throws(() => byPort(at("127.0.0.1", 53), at("10.0.0.1", 53, "udp")), different);
   t.throws(() => byPort(at("127.0.0.1", 53), at("", 53)), different);
-  t.throws(() => byPort(at("127.0.0.1", 0)), /port 53 at 127.0.0.1 has no published port/);
+  t.strictSame(byPort(at("127.0.0.1", 0)), [[":53", ["127.0.0.1"]]]);
   const many = addressesByPort(Array.from({ length: 33 }, (_one, i) => at("::1", i + 1)));
   t.throws(() => withPublishAddresses({}, many), /at most 32 published ports/);
 });

@@ -359,6 +359,30 @@ t.test("the ingress network is here only for published ports or containers", asy
   );
 });
 
+t.test("internal tasks of this host may only answer on the ingress network", async t => {
+  const table = new OverlayTable();
+  const here = { nodeId: FACTS.nodeId };
+  table.apply(
+    [
+      host(FACTS.nodeId, 1, "10.77.0.1"),
+      network("in", true, [SUBNET, SUBNET6]),
+      endpoint("in", "shut", { ...here, addr: "10.0.1.3", addr6: "fd00:1::3", isInternal: true }),
+      endpoint("in", "usual", { ...here, addr: "10.0.1.4" }),
+      endpoint("in", "remote", { addr: "10.0.1.5", isInternal: true }),
+    ],
+    true,
+  );
+  const plan = planNetwork(table, "in", { ...FACTS, used: new Set(["in"]) });
+  if (plan === null) throw new Error("the network has no plan");
+  const { batch, next } = diffNetwork(nothingYet(plan.tunnel), plan, true);
+  t.strictSame(batch.nft.match(/^add element .* internal .*/gm), [
+    "add element ip swin internal { 10.0.1.3 }",
+    "add element ip6 swin internal { fd00:1::3 }",
+  ]);
+  const later = diffNetwork(next, { ...plan, internal: new Set() }, false).batch.nft;
+  t.match(later, "delete element ip swin internal { 10.0.1.3 }", "the address can be used again");
+});
+
 t.test("published ports of all protocols", async t => {
   const table = new OverlayTable();
   const ports = [

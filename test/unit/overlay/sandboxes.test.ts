@@ -50,6 +50,7 @@ function planOf(networkId: string): NetworkPlan {
     subnets: [],
     families,
     ingress: false,
+    internal: new Set(),
     ...sets,
     ...maps,
   };

@@ -35,6 +35,7 @@ import { outOfSequence, refusePlainly } from "../../core/errors.ts";
 import { serviceTest } from "../../core/filters.ts";
 import { findService, visibleServices } from "../../core/lookup.ts";
 import { refuseLarge, rehearse, rehearsedSpec } from "../../core/planning/rehearsal.ts";
+import { closingNotes, withClosedPorts } from "../../core/services/closed-ports.ts";
 import { checkCompanions } from "../../core/services/companions.ts";
 import {
   checkNetworksKept,
@@ -103,11 +104,13 @@ async function createService(
   ctx: OperationContext,
   args: CreateServiceArgs,
 ): Promise<Written & { readonly id: string }> {
-  const spec = withRegistryAuth(readSpec(ctx.view, args), args.registryAuth);
+  const { id, past } = args;
+  const sent = withRegistryAuth(readSpec(ctx.view, args), args.registryAuth);
+  // The ports of a service that is taken over are not new.
+  const spec = past ? sent : withClosedPorts(ctx.view, sent);
   const name = spec.Name;
   // Ask the nodes for the devices that the service needs, so that no task goes to a node without them.
   await probeRequirements(ctx, spec);
-  const { id, past } = args;
   if (past !== undefined && ctx.view.table("services").get(id)?.pendingDelete === true) {
     throw new SwarmError(
       "failed_precondition",
@@ -123,6 +126,7 @@ async function createService(
   const volumeWarnings = await dataWarnings(ctx, id);
   // Stacks get no affinity warnings, because their services are created in any order.
   const warnings = [
+    ...closingNotes(sent, spec),
     ...volumeWarnings,
     ...usersWarnings(ctx.view, spec),
     ...(stackOf(spec.Labels) ? [] : affinityWarnings(ctx.view, spec)),
@@ -140,7 +144,8 @@ interface UpdateServiceArgs extends Versioned {
 
 /** Stores the sent spec or, for a rollback, the previous one. The sent spec is checked in both cases. */
 async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Promise<Written> {
-  const given = readSpec(ctx.view, args, args.ref || null);
+  const sent = readSpec(ctx.view, args, args.ref || null);
+  const given = withClosedPorts(ctx.view, sent);
   const rollsBack = isRollback(args.rollback);
   const previous = rollsBack ? findService(ctx.view, args.ref).previousSpec : null;
   await probeRequirements(ctx, given);
@@ -184,6 +189,7 @@ async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Pr
     ...volumeWarnings,
     ...usersWarnings(ctx.view, previous ?? given),
     ...(rollsBack ? [] : replicasWarnings(before, given)),
+    ...(rollsBack ? [] : closingNotes(sent, given, before.spec)),
   ];
   return warnings.length === 0 ? {} : { warnings };
 }
@@ -218,7 +224,7 @@ async function checkAndRehearse(
   args: PlanServiceArgs,
 ): Promise<ServicePlan> {
   const { view } = ctx;
-  const spec = readSpec(view, args, args.ref || null);
+  const spec = withClosedPorts(view, readSpec(view, args, args.ref || null));
   const service = args.ref === "" ? null : findService(view, args.ref);
   if (service === null) checkConflicts(view, { id: args.id, spec });
   else checkUpdate(view, service, spec);

@@ -1,5 +1,6 @@
 import type { IdSource } from "../../../base/ids.ts";
 import { servicesOfStack } from "../../../control/core/lookup.ts";
+import { withHostPortsRebound } from "../../../control/core/services/closed-ports.ts";
 import {
   createServiceChanges,
   type Moment,
@@ -139,7 +140,8 @@ export function specsToRestore(
     const own = present.find(other => other.Name === spec.Name);
     // A service that returns after its removal borrows the credentials of the others.
     if (own === undefined) return withNewestAuth(newest, present);
-    return withNewestAuth(withStateOf(withKeptImageVolumes(newest, own), own), [own]);
+    const kept = withStateOf(withKeptImageVolumes(newest, own), own);
+    return withNewestAuth(withHostPortsRebound(kept, own), [own]);
   });
 }
 

@@ -5,6 +5,7 @@ import { againIfStale, type OperationContext } from "../../../control/context.ts
 import { resolveNetworks } from "../../../control/core/conflicts/references.ts";
 import { refusePlainly } from "../../../control/core/errors.ts";
 import { servicesOfStack } from "../../../control/core/lookup.ts";
+import { withClosedPorts } from "../../../control/core/services/closed-ports.ts";
 import { dryRunContext } from "../../../control/dry-run.ts";
 import { refuseHarms } from "../../../control/ops/services/harms.ts";
 import { probeRequirements } from "../../../control/ops/services/host-requirements.ts";
@@ -78,6 +79,7 @@ import { harmsOf } from "./harms.ts";
 import { putObjects, withNewestObjects } from "./objects.ts";
 import { locateData } from "./old-directories.ts";
 import { chooseHost, createPaths, onHost, pathNotes } from "./one-host.ts";
+import { openPortsOf, portNotes } from "./ports.ts";
 import { provenanceFields } from "./provenance.ts";
 
 /**
@@ -165,6 +167,7 @@ export async function deployProject(
   ]);
   const ofBackups = backupNotes(ctx.view, volumes);
   const advice = [
+    ...portNotes(dryRun.view, Services),
     ...watcherNotes(dryRun.view, stack),
     ...separateFailoverNotes(dryRun.view, stack),
   ];
@@ -177,6 +180,7 @@ export async function deployProject(
     standingWarnings: [...(bucketOf(ctx.view) ? [] : ofBackups), ...advice],
     ...place,
     takesOver: needsTakeOver,
+    openPorts: openPortsOf(dryRun.view, Services),
     warnings: [
       ...warnings,
       ...found.notes,
@@ -374,7 +378,7 @@ function stepFor(dryRun: OperationContext, sent: NamedSpec, deployment: Deployme
   const registryAuth = request.RegistryAuth?.[name] ?? "";
   const args = { spec: withoutReplicaCount(spec), fallbackName: name, registryAuth };
   const read = (allowed: SentSpec, ref: string | null = null): NamedSpec =>
-    readSpec(view, allowed, ref);
+    withClosedPorts(view, readSpec(view, allowed, ref));
   const isNew = before === undefined || !isUpdate({ before, after: withMode(view, spec) });
   if (isNew) {
     const { access } = SERVICE_OPERATIONS["service.create"];

@@ -17,6 +17,7 @@ import { HOOKS } from "./hooks.ts";
 import { HOST_CHECK } from "./host-check.ts";
 import { HOST_GUARD } from "./host-guard.ts";
 import { HOST_NAMES, HOST_PROTOCOL } from "./host-names.ts";
+import { INTERNAL } from "./internal.ts";
 import { LEFT_DATA } from "./left-data.ts";
 import { ONE_OFF } from "./one-off.ts";
 import type { NodeAbility, ServiceOption } from "./option.ts";
@@ -42,6 +43,7 @@ const OPTIONS = {
   affinity: AFFINITY,
   scale: SCALE,
   publishAddresses: PUBLISH_ADDRESSES,
+  isInternal: INTERNAL,
   hostRoutes: HOST_NAMES,
   hostProtocol: HOST_PROTOCOL,
   hostCheck: HOST_CHECK,

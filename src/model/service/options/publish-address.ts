@@ -3,7 +3,7 @@ import { PORT_MAX } from "../../../base/units.ts";
 import type { Labels, PortConfig } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
 import { familyOf, ipText, masked, networkContains, parseCidr, parseIp } from "../../text/ip.ts";
-import { completePort, isHostPort, type ServicePort } from "../service-port.ts";
+import { completePort, isHostPort } from "../service-port.ts";
 import {
   type CheckedService,
   NO_CLAIMS,
@@ -20,10 +20,20 @@ import {
 /** Its value is described at `parsePublishAddresses`. */
 export const PUBLISH_ADDRESS_LABEL = "swarmd.publish.address";
 /** Limit of entries in one label. */
-const PUBLISH_ADDRESSES_MAX = 32;
+export const PUBLISH_ADDRESSES_MAX = 32;
 const FULL_BITS = 128;
 /** `parseCidr` maps IPv4 networks into IPv6, which makes their prefixes longer by this many bits. */
 const V4_OFFSET_BITS = 96;
+
+/**
+ * How the label names a port: by its published number, or as `:80` by its number in the containers. A port
+ * whose published number the cluster chooses needs the second form.
+ */
+export type PortName = number | `:${number}`;
+
+export function nameOfPort({ PublishedPort, TargetPort = 0 }: PortConfig): PortName {
+  return PublishedPort || `:${TargetPort}`;
+}
 
 export interface PublishAddresses {
   /**
@@ -31,29 +41,29 @@ export interface PublishAddresses {
    * address.
    */
   readonly general: readonly string[];
-  /** The addresses for one published port. */
-  readonly byPort: ReadonlyMap<number, readonly string[]>;
+  /** The addresses for one port. */
+  readonly byPort: ReadonlyMap<PortName, readonly string[]>;
 }
 
 const EVERYWHERE: PublishAddresses = { general: [], byPort: new Map() };
 
 /**
- * Reads a list of addresses and networks (CIDR) with commas between them. A number and "=" before
- * an entry limit it to one published port: "127.0.0.1,8443=10.0.0.0/24,8443=::1". Returns null for
+ * Reads a list of addresses and networks (CIDR) with commas between them. A `PortName` and "=" before
+ * an entry limit it to one port: "127.0.0.1,8443=10.0.0.0/24,8443=::1". Returns null for
  * other texts. Addresses get the form that the kernel uses.
  */
 export function parsePublishAddresses(text: string): PublishAddresses | null {
   const entries = text.split(",").map(entry => entry.trim());
   if (entries.length > PUBLISH_ADDRESSES_MAX) return null;
   const general: string[] = [];
-  const byPort = new Map<number, string[]>();
+  const byPort = new Map<PortName, string[]>();
   for (const entry of entries) {
-    const match = /^(?:([1-9][0-9]{0,4})=)?(\S+)$/.exec(entry);
-    const place = match === null ? null : canonicalPlace(match[2] ?? "");
-    const port = Number(match?.[1] ?? 0);
+    const [, colon, number = 0, text = ""] = /^(?:(:)?([1-9][0-9]{0,4})=)?(\S+)$/.exec(entry) ?? [];
+    const place = canonicalPlace(text);
+    const port = Number(number);
     if (place === null || port > PORT_MAX) return null;
     if (port === 0) general.push(place);
-    else addTo(byPort, port, place);
+    else addTo(byPort, colon ? `:${port}` : port, place);
   }
   return {
     general: outermost(general),
@@ -63,6 +73,7 @@ export function parsePublishAddresses(text: string): PublishAddresses | null {
 
 /** The suffix for 0.0.0.0 and ::, which as listen addresses stand for all addresses of their family. */
 const ALL_ADDRESSES = "/0";
+const BOTH_FAMILIES = ["0.0.0.0", "::"];
 
 /**
  * The form in which places are compared. Null if the text is neither an address nor a network. `0.0.0.0`
@@ -104,12 +115,32 @@ function outermost(places: readonly string[]): readonly string[] {
   });
 }
 
-/** The addresses at which a published port answers. If empty, it answers at every address. */
-export function addressesAt(
+/** The addresses that the label has for a port. Empty if it has none. */
+function namedAddresses(
   { byPort, general }: PublishAddresses,
-  published: number,
+  port: PortConfig,
 ): readonly string[] {
-  return byPort.get(published) ?? general;
+  return byPort.get(nameOfPort(port)) ?? byPort.get(`:${port.TargetPort ?? 0}`) ?? general;
+}
+
+/** Whether the port has an address, even if that is `0.0.0.0`. */
+export function hasAddress(addresses: PublishAddresses, port: PortConfig): boolean {
+  return namedAddresses(addresses, port).length > 0;
+}
+
+/** The addresses at which a published port answers. If empty, it answers at every address. */
+export function addressesAt(addresses: PublishAddresses, port: PortConfig): readonly string[] {
+  const places = namedAddresses(addresses, port);
+  return BOTH_FAMILIES.every(all => places.includes(all + ALL_ADDRESSES)) ? [] : places;
+}
+
+export function isNamed(port: PortConfig, name: PortName): boolean {
+  return name === port.PublishedPort || name === `:${port.TargetPort}`;
+}
+
+/** Whether the label names a port by its number in the containers, which earlier releases cannot read. */
+export function namesTarget({ byPort }: PublishAddresses): boolean {
+  return byPort.keys().some(name => typeof name === "string");
 }
 
 /** Converts an entry to the Engine's `HostIp`, which takes an address without a prefix length. */
@@ -129,27 +160,18 @@ export interface AddressedPort {
  * `0.0.0.0:80:80`, each means all addresses of both families, as in Docker's services. Only in the label is
  * it one family.
  */
-function isEverywhere(address: string): boolean {
+export function isEverywhere(address: string): boolean {
   return /^[0.:]*$/.test(address);
 }
 
 /**
- * The addresses by published port, for the ports where the user named any. The list is empty for a port
- * that answers everywhere. Throws invalid_argument for what the label cannot express.
+ * The addresses by port, for the ports where the user named any. Throws invalid_argument for what the label
+ * cannot express.
  */
 export function addressesByPort(
   ports: readonly AddressedPort[],
-): ReadonlyMap<number, readonly string[]> {
-  const byPort = Map.groupBy(ports, ({ port }) => port.PublishedPort ?? 0);
-  // Ports without a published number get one from the cluster later, so the label cannot name them.
-  for (const { port, address } of byPort.get(0) ?? []) {
-    if (isEverywhere(address)) continue;
-    throw refusal(
-      `port ${port.TargetPort} at ${address} has no published port: give it one, or limit all ` +
-        `ports of the service with the label ${PUBLISH_ADDRESS_LABEL}=${address}`,
-    );
-  }
-  byPort.delete(0);
+): ReadonlyMap<PortName, readonly string[]> {
+  const byPort = Map.groupBy(ports, ({ port }) => nameOfPort(port));
   const named = [...byPort].filter(([, same]) => same.some(({ address }) => address !== ""));
   return new Map(named.map(([number, same]) => [number, sharedAddresses(number, same)]));
 }
@@ -158,7 +180,7 @@ export function addressesByPort(
  * The addresses of one port number. Throws if they differ by protocol, because the label has only one
  * list.
  */
-function sharedAddresses(number: number, same: readonly AddressedPort[]): readonly string[] {
+function sharedAddresses(number: PortName, same: readonly AddressedPort[]): readonly string[] {
   const byProtocol = new Map<string, string[]>();
   for (const { port, address } of same) {
     addTo(byProtocol, completePort(port).Protocol, isEverywhere(address) ? "" : address);
@@ -176,19 +198,17 @@ function sharedAddresses(number: number, same: readonly AddressedPort[]): readon
         "and a port without an address is published on all of them",
     );
   }
-  return isOpen ? [] : addresses;
+  return isOpen ? BOTH_FAMILIES : addresses;
 }
 
 /** Returns the labels with other addresses for some published ports. */
 export function withPublishAddresses(
   labels: Labels,
-  changed: ReadonlyMap<number, readonly string[]>,
+  changed: ReadonlyMap<PortName, readonly string[]>,
 ): Labels {
   const { [PUBLISH_ADDRESS_LABEL]: text = "", ...rest } = labels;
-  const isChanged = (entry: string): boolean => {
-    const [port = "", address] = entry.split("=");
-    return address !== undefined && changed.has(Number(port));
-  };
+  const prefixes = new Set(changed.keys().map(port => `${port}=`));
+  const isChanged = (entry: string): boolean => prefixes.has(entry.replace(/=.*/, "=").trim());
   const kept = text.split(",").filter(entry => entry !== "" && !isChanged(entry));
   const added = [...changed].flatMap(([port, places]) => places.map(place => `${port}=${place}`));
   const entries = [...kept, ...added];
@@ -201,23 +221,6 @@ export function withPublishAddresses(
   return entries.length === 0 ? rest : { ...rest, [PUBLISH_ADDRESS_LABEL]: entries.join() };
 }
 
-/** Splits the published ports into those that answer at every address of the hosts, and the others. */
-export function portsByReach({
-  ports,
-  publishAddresses,
-}: {
-  readonly ports: readonly ServicePort[];
-  readonly publishAddresses: PublishAddresses;
-}): {
-  readonly open: readonly number[];
-  readonly limited: readonly number[];
-} {
-  const isOpen = (port: number): boolean => addressesAt(publishAddresses, port).length === 0;
-  const numbers = ports.map(({ PublishedPort }) => PublishedPort).filter(number => number !== 0);
-  const unique = [...new Set(numbers)];
-  return { open: unique.filter(isOpen), limited: unique.filter(port => !isOpen(port)) };
-}
-
 function read(labels: Labels): PublishAddresses {
   return parsePublishAddresses(labels[PUBLISH_ADDRESS_LABEL] ?? "") ?? EVERYWHERE;
 }
@@ -226,15 +229,15 @@ function read(labels: Labels): PublishAddresses {
 function refuse({ labels, ports }: CheckedService): void {
   const addresses = read(labels);
   for (const number of addresses.byPort.keys()) {
-    if (ports.some(({ PublishedPort }) => PublishedPort === number)) continue;
+    if (ports.some(port => isNamed(port, number))) continue;
     throw refusal(`label ${PUBLISH_ADDRESS_LABEL}: the service publishes no port ${number}`);
   }
-  for (const { PublishedPort } of ports.filter(isHostPort)) {
-    const places = addressesAt(addresses, PublishedPort).map(hostIpOf);
+  for (const port of ports.filter(isHostPort)) {
+    const places = addressesAt(addresses, port).map(hostIpOf);
     const network = places.find(place => place.includes("/"));
     if (network === undefined) continue;
     throw refusal(
-      `label ${PUBLISH_ADDRESS_LABEL}: port ${PublishedPort} is published by its host alone ` +
+      `label ${PUBLISH_ADDRESS_LABEL}: port ${port.PublishedPort} is published by its host alone ` +
         `(mode=host), which needs addresses, not the network ${network}`,
     );
   }
@@ -247,13 +250,21 @@ export const PUBLISH_ADDRESSES: ServiceOption<PublishAddresses> = {
   labels: [
     {
       key: PUBLISH_ADDRESS_LABEL,
-      allowed: "comma-separated IP addresses or networks, for one published port as PORT=ADDRESS",
+      allowed:
+        "comma-separated IP addresses or networks, for one published port as PORT=ADDRESS, or by its " +
+        "number in the containers as :PORT=ADDRESS",
       effect:
-        "Ports are published only on these addresses of the hosts. With mode=host only addresses " +
-        "without a port are possible, and they apply to new tasks.",
+        "Ports are published only on these addresses of the hosts. 0.0.0.0 stands for all IPv4 " +
+        "addresses, and :: for all IPv6 addresses. With mode=host, networks are not possible, and a " +
+        "change replaces the tasks.",
       accepts: value => parsePublishAddresses(value) !== null,
     },
   ],
   read,
   refuse,
+  ability: {
+    name: "addresses of ports without a number",
+    isNeeded: namesTarget,
+    field: "safeDefaults",
+  },
 };

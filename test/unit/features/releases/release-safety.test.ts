@@ -1,7 +1,6 @@
 import t from "tap";
 import { NO_IDS } from "../../../../src/base/ids.ts";
 import { releaseProgressOf } from "../../../../src/features/releases/core/progress.ts";
-import { serviceProblems } from "../../../../src/features/status/core/problems/services.ts";
 import { mayUseImage } from "../../../../src/model/access/projects.ts";
 import type { ServiceSpec } from "../../../../src/model/api/service-spec.ts";
 import { NO_SPEC } from "../../../../src/model/api/service-spec.ts";
@@ -391,25 +390,6 @@ t.test("the plan notes data without a bucket, and a proxy that may miss the serv
     exactly([/no backup.*swarmd bucket set/, /network proxy reads Docker's socket/]),
   );
   t.same((await cluster.up({ web: {} }, { isPlan: true })).warnings, []);
-});
-
-t.test("a public port of a database is a note", async t => {
-  const cluster = new ProjectCluster();
-  const database = (name: string, PublishedPort: number, labels = {}) => ({
-    ...projectSpec(name, { labels }),
-    EndpointSpec: { Ports: [{ PublishedPort, TargetPort: 5432 }] },
-  });
-  const local = database("local", 5433, { "swarmd.publish.address": "127.0.0.1" });
-  await addIngress(cluster);
-  await cluster.up({}, { Services: [database("db", 15432), local] });
-  const notes = serviceProblems(cluster.store.view, cluster.clock.nowMs());
-  t.match(
-    notes
-      .filter(({ kind }) => kind === "port")
-      .map(({ level, text }) => `${level}: ${text}`)
-      .join(),
-    /^note: shop_db publishes port 15432 \(PostgreSQL\) on every address of the hosts$/,
-  );
 });
 
 t.test("a rollback that needs the place of a task is refused without its image", async t => {

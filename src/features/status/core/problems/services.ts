@@ -1,7 +1,6 @@
 import { visibleServices } from "../../../../control/core/lookup.ts";
 import { isPausedBySuccess } from "../../../../control/core/services/single-runs.ts";
 import type { Finding, Problem } from "../../../../model/answers/problem.ts";
-import { publicDatabasePorts } from "../../../../model/service/database-ports.ts";
 import { socketAdvice, socketText } from "../../../../model/service/docker-socket.ts";
 import { FAILED_STARTS_MAX, isReplacedAndKept } from "../../../../model/service/kept-containers.ts";
 import { readService } from "../../../../model/service/read-service.ts";
@@ -12,6 +11,7 @@ import { isAutomaticRollback, updateText } from "../../../../model/state/update-
 import type { StateView } from "../../../../model/state/view.ts";
 import { timeOfDay } from "../../../../model/text/durations.ts";
 import { failedInitOf, failedInitText } from "../../../../model/volumes/failed-init.ts";
+import { openPortFinding, wayOutFinding } from "./exposure.ts";
 import { lastFailure, taskFinding } from "./tasks.ts";
 
 /** The problems of single services: their updates, runs, data and ports. */
@@ -34,7 +34,8 @@ export function serviceProblems(view: StateView, nowMs: number): readonly Proble
     add("data", missingDataFinding(view, service), "#/storage");
     add("init", incompleteDatabase(view, service), "#/storage");
     add("container", replacedContainer(view, service));
-    add("port", publicDatabase(service));
+    add("port", openPortFinding(view, service.spec));
+    add("way-out", wayOutFinding(view, service.spec));
     add("socket", dockerSocket(service));
   }
   return problems;
@@ -133,23 +134,6 @@ function replacedContainer(view: StateView, { id, spec }: Service): Finding | nu
     text: `${spec.Name} got a new container after ${FAILED_STARTS_MAX} failed starts`,
     detail: `The old one stays until the next release. To get a file from it: ${command}`,
     command,
-  };
-}
-
-/**
- * Reports database ports that are published on all addresses. Only a note, since a firewall may block
- * them.
- */
-function publicDatabase({ spec }: Service): Finding | null {
-  const ports = publicDatabasePorts(spec);
-  if (ports.length === 0) return null;
-  return {
-    kind: "port",
-    level: "note",
-    text: `${spec.Name} publishes ${ports.join(" and ")} on every address of the hosts`,
-    detail:
-      "Unless a firewall blocks it, anybody can connect. Remove the port, or publish it at 127.0.0.1.",
-    command: `swarmd service inspect --pretty ${spec.Name}`,
   };
 }
 
