@@ -29,15 +29,14 @@ export async function tellDrain(context: CliContext, node: string): Promise<read
   return behind;
 }
 
-/** Asks at a terminal before a drain leaves data behind. A script goes on. */
+/** Asks before a drain leaves data behind. */
 export async function confirmDrain(
   context: CliContext,
   node: string,
   isConfirmed: boolean,
 ): Promise<void> {
   const behind = await tellDrain(context, node);
-  const canAsk = context.streams.stdin.isTTY === true && context.stdoutIsTty;
-  if (behind.length > 0 && canAsk && !isConfirmed) await confirm(context, "Leave the data behind?");
+  if (behind.length > 0 && !isConfirmed) await confirm(context, "Leave the data behind?");
 }
 
 /** Throws if the host has data that services cannot run without. */

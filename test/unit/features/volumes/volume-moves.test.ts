@@ -303,11 +303,11 @@ async function command(t: Test, rig: ControlRig, line: string, answer?: string) 
   });
 }
 
-t.test("a drain asks at a terminal before it leaves data behind", async t => {
+t.test("a drain leaves data behind only with consent", async t => {
   for (const [answer, availability] of [
     ["n", "active"],
     ["y", "drain"],
-    [undefined, "drain"],
+    [undefined, "active"],
   ]) {
     const rig = await world({});
     const { err } = await command(t, rig, "node drain w1", answer);
