@@ -1,4 +1,5 @@
 import type { StackReport } from "../../src/model/answers/stack-report.ts";
+import { harmsText } from "../../src/model/harms/harm.ts";
 import type { ApiClient } from "../client.ts";
 import { composeError } from "../compose-file/core/errors.ts";
 import { checkStackName } from "../compose-file/core/names.ts";
@@ -84,6 +85,7 @@ export async function answerStack(
       return { warnings, created: [], services: [] };
     }
     const plan = await planStack(compose, options, deps);
+    if (plan.harms?.length) throw composeError(harmsText(plan.harms));
     // COMPAT(0.3): its leader names the changes only in words.
     const notes = [...warnings, ...plan.warnings, ...(plan.steps ? [] : plan.changes)];
     return { warnings: notes, created: plan.objects, services: plan.steps ?? [] };

@@ -1,9 +1,13 @@
 import { deepEqual } from "../../../src/base/deep-equal.ts";
 import { errorMessage } from "../../../src/base/errors.ts";
-import type { DeployOutcome } from "../../../src/model/answers/stack-views.ts";
+import type { DeployOutcome, StackStatus } from "../../../src/model/answers/stack-views.ts";
 import { isRefusal } from "../../../src/model/api/answer-notes.ts";
 import { rawImage, withRawImage, withRawTask } from "../../../src/model/api/raw-spec.ts";
 import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import { harmsText } from "../../../src/model/harms/harm.ts";
+import { mayHarmData } from "../../../src/model/harms/left-data.ts";
+import { specsOf } from "../../../src/model/harms/specs.ts";
+import { SERVICE_HARMS } from "../../../src/model/harms/table.ts";
 import { changeLine } from "../../../src/model/service/change-words.ts";
 import { openPorts } from "../../../src/model/service/exposure.ts";
 import { saysKeep } from "../../../src/model/service/options/data.ts";
@@ -86,6 +90,10 @@ interface CheckedFile {
   readonly services: readonly PlannedService[];
 }
 
+function placeholderSpecs({ services }: CheckedFile): ReadonlyMap<string, ApiObject> {
+  return new Map(services.map(({ name, placeholderSpec }) => [name, placeholderSpec]));
+}
+
 /** A deployment remembers its finished steps for the error message. */
 class Deployment {
   readonly #options: DeployOptions;
@@ -99,7 +107,9 @@ class Deployment {
 
   /** Returns the ids of the created and updated services. */
   async run(file: ComposeFile): Promise<string[]> {
-    const { networks, secrets, configs, services } = await this.#checked(file);
+    const checked = await this.#checked(file);
+    const { networks, secrets, configs, services } = checked;
+    await this.#refuseHarms(file, checked);
     await this.#deps.beforeChanges?.();
     try {
       await this.#createNetworks(networks);
@@ -119,8 +129,26 @@ class Deployment {
 
   /** Asks the leader what `run` would change. */
   async plan(file: ComposeFile): Promise<DeployOutcome> {
-    const { networks, secrets, configs, services } = await this.#checked(file);
-    const specs = new Map(services.map(({ name, placeholderSpec }) => [name, placeholderSpec]));
+    return this.#askLeader(file, await this.#checked(file));
+  }
+
+  /** The leader would refuse a harmful update too, but only after the changes that come before it. */
+  async #refuseHarms(file: ComposeFile, checked: CheckedFile): Promise<void> {
+    const specs = placeholderSpecs(checked);
+    const path = `/swarmd/v1/stacks/${encodeURIComponent(this.#options.stack)}?specs=true`;
+    const { specs: before = [] } = ((await this.#deps.api.find(path)) ??
+      {}) as Partial<StackStatus>;
+    // `#held` refuses the services of a compose project.
+    if (before.some(spec => readService(spec).isCompose)) await this.#held(specs);
+    const removed = this.#options.prune ? before.map(({ Name }) => Name) : [];
+    if (!mayHarmData(specsOf(before, [...specs.values()] as ServiceSpec[], removed))) return;
+    const { harms = [] } = await this.#askLeader(file, checked);
+    if (harms.length > 0) throw composeError(harmsText(harms));
+  }
+
+  async #askLeader(file: ComposeFile, checked: CheckedFile): Promise<DeployOutcome> {
+    const { networks, secrets, configs } = checked;
+    const specs = placeholderSpecs(checked);
     const held = new Map((await this.#held(specs)).map(service => [service.Spec.Name, service]));
     const Services: ApiObject[] = [];
     for (const spec of specs.values()) {
@@ -134,10 +162,12 @@ class Deployment {
       Remove: (await this.#orphans(file, specs)).map(({ Spec }) => Spec.Name),
     };
     const path = `/swarmd/v1/stacks/${encodeURIComponent(this.#options.stack)}/deploy`;
-    return (await this.#deps.api.post(path, request, {
-      plan: "true",
-      specs: "true",
-    })) as DeployOutcome;
+    const query = { plan: "true", specs: "true" };
+    const plan = (await this.#deps.api.post(path, request, query)) as DeployOutcome;
+    return {
+      ...plan,
+      harms: (plan.harms ?? []).filter(({ kind }) => SERVICE_HARMS.includes(kind)),
+    };
   }
 
   /** Reads the file and its objects, and checks what can be known before any change. */

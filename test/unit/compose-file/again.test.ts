@@ -6,7 +6,9 @@ import { deployStack } from "../../../cli/stack/requests/deploy.ts";
 import { errorMessage } from "../../../src/base/errors.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { HostRoutes } from "../../../src/model/service/host-routes.ts";
+import { OWN_FEATURES } from "../../../src/model/validation/state-features.ts";
 import { type Ran, runProgram } from "../../support/cli-rig.ts";
+import { SELF_ID } from "../../support/control-rig.ts";
 import { exactly } from "../../support/exactly.ts";
 import { type ManagerRig, managerRig } from "../../support/manager-rig.ts";
 
@@ -72,6 +74,21 @@ t.test("a port that was open to everybody and is limited now is named", async t 
     /^service st_db: port 5432 will be published only on 127\.0\.0\.1\. Until now/m,
   );
   t.equal((await deploy(file("127.0.0.1:5432"))).err, "", "the warning is printed once");
+});
+
+t.test("a harmful change of one service is refused before any other changes", async t => {
+  const asker = { ask: async () => ({}), progress: () => null, expected: () => null };
+  const rig = await managerRig(t, { asker });
+  const fields = { stateFeatures: OWN_FEATURES };
+  rig.store.put({ op: "patch", table: "nodes", id: SELF_ID, fields });
+  const deploy = await stack(t, rig);
+  const file = (directory: string): string =>
+    `services: {app: {image: a}, db: {image: postgres, environment: [PGDATA=${directory}], ` +
+    "volumes: ['db:/data'], deploy: {labels: [swarmd.data=keep]}}}\nvolumes: {db: {}}";
+  const { error, out } = await deploy(file("/other"));
+  t.match(error?.message, /^st_db would lose its database.*swarmd.data=disposable$/s);
+  t.equal(out, "");
+  t.equal((await deploy(file("/data/16"))).error, null);
 });
 
 t.test("a service that is no longer restarted is named", async t => {
