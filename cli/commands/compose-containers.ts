@@ -5,6 +5,7 @@ import type { ProjectFlags } from "../compose/open.ts";
 import type { RunFlags } from "../compose/run.ts";
 import type { CliContext } from "../context.ts";
 import { accepted, load } from "./compose-flags.ts";
+import { projectFlags } from "./project-flags.ts";
 
 /** The flags that `exec` and `run` share. */
 function inContainer(command: Command): Command {
@@ -18,7 +19,7 @@ function inContainer(command: Command): Command {
 
 /** The commands of `swarmd compose` that work inside containers. */
 export function addContainerCommands(group: Command, context: CliContext): void {
-  const project = (): ProjectFlags => group.opts<ProjectFlags>();
+  const project = (): ProjectFlags => projectFlags(group);
   inContainer(group.command("exec <service> <command...>"))
     .description("Run a command in a container of a service")
     .option("--index <n>", "the replica, if there are several")

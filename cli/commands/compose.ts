@@ -1,6 +1,5 @@
 import { type Command, Option } from "commander";
 import { PRODUCT_VERSION } from "../../src/base/version.ts";
-import { shellWord } from "../../src/model/text/shell-words.ts";
 import { collect } from "../argv.ts";
 import type { BackupFlags } from "../compose/backup.ts";
 import type { ConfigFlags } from "../compose/config.ts";
@@ -27,6 +26,7 @@ import {
 } from "./compose-flags.ts";
 import { addImageCommands } from "./compose-images.ts";
 import { addListCommands } from "./compose-lists.ts";
+import { projectFlags } from "./project-flags.ts";
 import { addFormatFlags } from "./shared.ts";
 
 interface DeployFlags extends UpFlags {
@@ -67,20 +67,6 @@ function addDeployFlags(command: Command): Command {
     .option("-y, --yes", "deploy even if the project loses all its host names");
 }
 
-/** The command line, split where further flags of the project belong. */
-function wordsOf(program: Command, group: Command): NonNullable<ProjectFlags["words"]> {
-  const flagsOf = (command: Command): readonly string[] =>
-    command.options.flatMap(option => {
-      const [name, flag] = [option.attributeName(), option.short ?? option.long ?? ""];
-      if (command.getOptionValueSource(name) !== "cli") return [];
-      const value: unknown = command.getOptionValue(name);
-      return option.required ? [value].flat().flatMap(one => [flag, String(one)]) : flag;
-    });
-  // The arguments of `run` may have passwords, which do not belong into a log.
-  const rest = group.args[0] === "run" ? ["run", "..."] : group.args.map(shellWord);
-  return [[...flagsOf(program), "compose", ...flagsOf(group)], rest];
-}
-
 /** `swarmd compose …`. */
 export function addComposeCommands(program: Command, context: CliContext): void {
   const group = program
@@ -92,10 +78,7 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     .option("--profile <profile>", "include the services of this profile", collect, [])
     .option("--project-directory <directory>", "where relative paths start");
   accepted(group, "--ansi <when>", "--parallel <n>", "--progress <type>");
-  const project = (): ProjectFlags => ({
-    ...group.opts<ProjectFlags>(),
-    words: wordsOf(program, group),
-  });
+  const project = (): ProjectFlags => projectFlags(group);
   const deploy = async (services: readonly string[], flags: DeployFlags): Promise<void> => {
     const { up, upWithoutRecreating } = await load();
     await (flags.recreate ? up : upWithoutRecreating)(context, project(), services, flags);

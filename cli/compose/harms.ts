@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import { type Harm, type HarmKind, harmsText } from "../../src/model/harms/harm.ts";
-import type { FileKind } from "../../src/model/harms/inputs.ts";
+import { type FileKind, filesToRecord } from "../../src/model/harms/inputs.ts";
 import { harmsOfFiles } from "../../src/model/harms/table.ts";
 import type { ReleaseFiles } from "../../src/model/state/release-rows.ts";
 import { shellWord } from "../../src/model/text/shell-words.ts";
@@ -8,6 +8,7 @@ import { relativePath } from "../compose-file/core/paths.ts";
 import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
+import { pathInRepository } from "../releases/provenance.ts";
 import type { Project } from "./core/project.ts";
 import type { ProjectFlags } from "./open.ts";
 
@@ -43,12 +44,15 @@ export async function consentTo(
 const FLAG_OF = { compose: "-f", env: "--env-file" };
 
 /** Compares the project's files with those that the current release has `recorded`. */
-export function fileHarms(
+export function compareFiles(
   project: Project,
   { words: [before, after] = [[], []] }: ProjectFlags,
   recorded: ReleaseFiles | undefined,
-): readonly Harm[] {
-  const { name: stack, directory, chosen } = project;
+): { readonly harms: readonly Harm[]; readonly files: ReleaseFiles } {
+  const { name: stack, directory } = project;
+  // `compose.yaml` and `deploy/compose.yaml` have the same name in their projects' directories.
+  const chosen = { ...project.chosen, directory: pathInRepository(directory) };
+  const reading = { ...project, chosen };
   const show = (files: ReleaseFiles, kinds: readonly FileKind[]) => {
     const [here, there] = [chosen.directory, files.directory];
     const start = here && there ? resolve(directory, relativePath(here, there)) : directory;
@@ -67,5 +71,6 @@ export function fileHarms(
       command: ["swarmd", ...[...before, ...flags].map(shellWord), ...after].join(" "),
     };
   };
-  return harmsOfFiles({ stack, reading: project, recorded, show });
+  const harms = harmsOfFiles({ stack, reading, recorded, show });
+  return { harms, files: filesToRecord(reading, recorded) };
 }

@@ -8,7 +8,7 @@ import type { CliContext } from "../context.ts";
 import { servicesOf } from "./core/services.ts";
 import { down } from "./down.ts";
 import { editSpec } from "./edit.ts";
-import { fileHarms, refuseHarms } from "./harms.ts";
+import { compareFiles, refuseHarms } from "./harms.ts";
 import { isAtRest, isReachable, placedTasks } from "./hosts.ts";
 import { scale, start } from "./lifecycle.ts";
 import { openProject, type ProjectFlags, specNamed, statusOf } from "./open.ts";
@@ -27,7 +27,7 @@ export async function upWithoutRecreating(
   const stack = project.name;
   // This command may start and scale services before `up` has looked at its files.
   if (flags.dryRun !== true)
-    refuseHarms(fileHarms(project, projectFlags, (await statusOf(context, stack)).files));
+    refuseHarms(compareFiles(project, projectFlags, (await statusOf(context, stack)).files).harms);
   const deployed = await select(context, { stack, project }, []);
   const isAlone = flags.deps === false && named.length > 0;
   const selected = [...project.selected].filter(

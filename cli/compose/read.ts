@@ -243,6 +243,7 @@ function resolveProject(options: ProjectOptions, files: ProjectFiles, deps: Proj
     named: start.named,
     inputs: {
       supplied: inputsWith(true, key => files.values.get(key)),
+      filled: [...asked].filter(variable).sort(),
       missing: inputsWith(false, key => !variable(key)),
       unset: [...unset],
     },

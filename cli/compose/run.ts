@@ -25,7 +25,7 @@ import { reusedVolumeLines } from "./core/anonymous-volumes.ts";
 import { oneOffOf } from "./core/one-off.ts";
 import type { Project } from "./core/project.ts";
 import type { Translation } from "./core/translate.ts";
-import { fileHarms, refuseHarms } from "./harms.ts";
+import { compareFiles, refuseHarms } from "./harms.ts";
 import { isReachable, readProjectAhead, tasksWithWarnings } from "./hosts.ts";
 import { start } from "./lifecycle.ts";
 import { openProject, type ProjectFlags, projectName, specNamed, statusOf } from "./open.ts";
@@ -175,7 +175,7 @@ async function modelOf(
       throw new CliError(`-v and --pull always need the compose file: ${error.message}`);
     return { spec: deployed, request: {}, origin: null, local: [], running };
   }
-  refuseHarms(fileHarms(project, flags, files));
+  refuseHarms(compareFiles(project, flags, files).harms);
   const { project: own, local } = await withRunVolumes(
     context,
     project,

@@ -2,7 +2,7 @@ import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import type { Harm } from "../../src/model/harms/harm.ts";
-import { filesToRecord, inputsToRecord } from "../../src/model/harms/inputs.ts";
+import { inputsToRecord } from "../../src/model/harms/inputs.ts";
 import { lostHosts } from "../../src/model/harms/lost-hosts.ts";
 import { specsOf } from "../../src/model/harms/specs.ts";
 import { harmsOfCheckout } from "../../src/model/harms/table.ts";
@@ -35,7 +35,7 @@ import type { Shares } from "./core/shares.ts";
 import { withheldText } from "./core/withheld-files.ts";
 import { fetchImages, spreadSentImages, withNewRegistryImage } from "./fetch-images.ts";
 import { giveGrace, type StopFlags } from "./grace.ts";
-import { type ConsentFlags, consentTo, fileHarms, refuseHarms } from "./harms.ts";
+import { type ConsentFlags, compareFiles, consentTo, refuseHarms } from "./harms.ts";
 import { readProjectAhead, tasksWithWarnings } from "./hosts.ts";
 import { recreate, restartable, untilStopped } from "./lifecycle.ts";
 import { copyDirectories, stopWriters } from "./move-in.ts";
@@ -156,7 +156,7 @@ async function prepareDraft(
   }
   readProjectAhead(context, name, () => [readPaths(context, name)]);
   const { specs: deployed, stopsInOrder = false, files: recorded } = await statusOf(context, name);
-  const harms = fileHarms(project, projectFlags, recorded);
+  const { harms, files } = compareFiles(project, projectFlags, recorded);
   if (flags.dryRun !== true) refuseHarms(harms);
   const absent = [...opened.selected].filter(
     service => !project.selected.has(service) && specNamed(name, deployed, service) === undefined,
@@ -180,7 +180,7 @@ async function prepareDraft(
     : [others, []];
   const known = [...inFile, ...removed];
   const shares = await sharesWithOriginal(context, projectFlags, project);
-  const record = { provenance, files: filesToRecord(project, recorded), harms };
+  const record = { provenance, files, harms };
   return { ...prepared, ...record, project, named, deployed, known, orphans, removed, shares };
 }
 

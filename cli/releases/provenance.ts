@@ -19,6 +19,12 @@ function commitOf(directory: string): string {
   return changes === "" ? hash : `${hash}-dirty`;
 }
 
+/** The directory's path in its repository, such as `/` or `/deploy`. Empty if git tracks nothing in it. */
+export function pathInRepository(directory: string): string {
+  if (!git(directory, "ls-tree", "HEAD")) return "";
+  return resolve("/", git(directory, "rev-parse", "--show-prefix") ?? "");
+}
+
 /** The name for the history of a user who has no key of the cluster. */
 export function localUser(directory = "."): string {
   const { SUDO_USER, USER } = process.env;

@@ -13,11 +13,16 @@ import type { Specs } from "./specs.ts";
 export interface Inputs {
   /** The variables that an env file has given a value, and the files that were read. */
   readonly supplied: readonly string[];
+  /** The variables that have a value, also from the caller's environment. */
+  readonly filled: readonly string[];
   /** The variables without a value, and the optional files that do not exist. */
   readonly missing: readonly string[];
   /** The variables that have no default either. */
   readonly unset: readonly string[];
 }
+
+/** In the record of a release, it precedes the names of `filled`. */
+const FILLED = "$";
 
 export type FileKind = "compose" | "env";
 
@@ -70,7 +75,9 @@ export function lostInputs(
   const lost = recorded?.filter(input => inputs.missing.includes(input)) ?? emptied(inputs, specs);
   const file = lost.find(isFileInput);
   if (file !== undefined) return [file];
-  return envFiles.length > 0 ? [] : lost;
+  // A variable with a default may come and go, unless a whole env file is missing.
+  const unset = inputs.unset.filter(name => recorded?.includes(FILLED + name));
+  return [...new Set([...(envFiles.length > 0 ? [] : lost), ...unset])];
 }
 
 export function inputsToRecord(
@@ -78,7 +85,8 @@ export function inputsToRecord(
   recorded: readonly string[] = [],
 ): readonly string[] {
   // CI may have the variables in its environment. The next checkout needs them all the same.
-  return envFiles.length > 0 ? inputs.supplied : [...new Set([...inputs.supplied, ...recorded])];
+  const kept = envFiles.length > 0 ? [] : recorded.filter(input => !input.startsWith(FILLED));
+  return [...new Set([...inputs.supplied, ...kept]), ...inputs.filled.map(name => FILLED + name)];
 }
 
 /** COMPAT(0.5): its releases have no record. The deployed variables show what would become empty. */

@@ -171,11 +171,12 @@ export const harmsOfCheckout = table<CheckoutFacts>(
     message: lost =>
       lost.some(isFileInput)
         ? `the last release had the variables of ${lost.join()}, which this checkout lacks`
-        : `the last release had a value for ${lost.join(", ")}, and this checkout has no env file`,
+        : `the last release had a value for ${lost.join(", ")}, which this checkout lacks`,
     consent: lost =>
       lost.some(isFileInput)
         ? "Copy that file here. To deploy without its variables, create it empty"
-        : "Copy .env here, add --env-file, or set the variables. To do without them, create an empty .env",
+        : "Copy .env here, add --env-file, or set the variables. To do without them, " +
+          `write into .env: ${lost.map(name => `${name}=`).join(" and ")}`,
   }),
   row("missing-path", {
     test: facts => emptiedPaths(facts.missingPaths, facts),

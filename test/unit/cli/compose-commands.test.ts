@@ -102,6 +102,32 @@ t.test("the leader learns which services the file lacks", async t => {
   t.match(JSON.stringify(sent), /"Known":\[[^\]]*"shop_pg"/);
 });
 
+t.test("a script consents to a harm only by its own flag", async t => {
+  const harm = { message: "harm", consent: "advice", question: "Really?" };
+  const sites = { [DEPLOY]: { ...PLAN, harms: [{ ...harm, kind: "lost-sites", flag: "yes" }] } };
+  const data = { [DEPLOY]: { ...PLAN, harms: [{ ...harm, kind: "left-data" }] } };
+  const refused = { error: { message: "harm\nadvice" }, sent: { length: 0 } };
+  for (const line of ["up -d", "up --dry-run", "up -d --take-over", "create"])
+    t.match(await compose(t, line, sites), refused, line);
+  t.match(await compose(t, "up -d --yes --take-over", data), refused);
+  const { sent } = await compose(t, "up -d --yes", sites);
+  t.match(sent, exactly([{ body: { Consents: exactly(["lost-sites"]) } }]));
+});
+
+t.test("a forgotten env file is refused with both commands, before the plan", async t => {
+  const files = { compose: ["compose.yaml"], env: ["/etc/shop.env"], directory: "" };
+  for (const [line, rest] of [
+    ["up -d web", "up -d web"],
+    ["up --no-recreate", "up --no-recreate"],
+    ["run -e KEY=secret web true", "run \\.{3}"],
+  ] as const) {
+    const { error, seen } = await compose(t, line, { [STACK]: { ...STATUS, files } });
+    const command = (file: string): string => `swarmd .*compose -f \\S+ --env-file ${file} ${rest}`;
+    t.match(error?.message, new RegExp(`${command("/etc/shop.env")}\n.*${command("/dev/null")}$`));
+    t.equal(seen.filter(({ url }) => url.includes("/deploy")).length, 0);
+  }
+});
+
 t.test("up takes numbers of replicas, and is brief without changes", async t => {
   const { sent } = await compose(t, "up -d --scale web=3 web");
   t.match(

@@ -1,7 +1,7 @@
 import t, { type Test } from "tap";
-import { inputsToRecord, lostInputs } from "../../../src/model/harms/inputs.ts";
 import { sharesOf } from "../../../cli/compose/core/shares.ts";
 import { translate } from "../../../cli/compose/core/translate.ts";
+import { inputsToRecord, lostInputs } from "../../../src/model/harms/inputs.ts";
 import {
   type Files,
   FROM_DISK,
@@ -20,31 +20,38 @@ async function checkout(t: Test, service: string, files: Files = {}) {
   };
 }
 
-t.test(
-  "a checkout without the env file empties no variable, unless it has an empty one",
-  async t => {
-    const cases = [
-      ["environment: [PASSWORD]", true],
-      ['environment: {URL: "db://app:$PASSWORD@db"}', true],
-      [`environment: {A: "\${PASSWORD:-for-tests}"}`, false],
-      ["command: serve $PASSWORD", false],
-      ["env_file: [{path: .env, required: false}]", false],
-    ] as const;
-    for (const [service, needsNoRecord] of cases) {
-      const first = await checkout(t, service, { ".env": "PASSWORD=secret\nUNUSED=1" });
-      const record = inputsToRecord(first.project);
-      const next = async (files: Files, earlier?: readonly string[]) => {
-        const { project, wanted } = await checkout(t, service, files);
-        return lostInputs(project, earlier, { before: first.wanted, after: wanted });
-      };
-      const lost = service.startsWith("env_file") ? "./.env" : "PASSWORD";
-      t.strictSame(await next({}, record), [lost], service);
-      if (needsNoRecord) t.strictSame(await next({}), [lost], "after a release of 0.5");
-      t.strictSame(await next({ ".env": "" }, record), []);
-      t.strictSame(await next({}, []), [], "the last release had no env file either");
-    }
-  },
-);
+t.test("a checkout without the env file empties no variable, unless it says so", async t => {
+  const cases = [
+    ["environment: [PASSWORD]", true],
+    ['environment: {URL: "db://app:$PASSWORD@db"}', true],
+    [`environment: {A: "\${PASSWORD:-for-tests}"}`, false],
+    ["command: serve $PASSWORD", false],
+    ["env_file: [{path: .env, required: false}]", false],
+  ] as const;
+  for (const [service, needsNoRecord] of cases) {
+    const first = await checkout(t, service, { ".env": "PASSWORD=secret\nUNUSED=1" });
+    const record = inputsToRecord(first.project);
+    const next = async (files: Files, earlier?: readonly string[]) => {
+      const { project, wanted } = await checkout(t, service, files);
+      return lostInputs(project, earlier, { before: first.wanted, after: wanted });
+    };
+    const lost = service.startsWith("env_file") ? "./.env" : "PASSWORD";
+    t.strictSame(await next({}, record), [lost], service);
+    if (needsNoRecord) t.strictSame(await next({}), [lost], "after a release of 0.5");
+    t.strictSame(await next({ ".env": "PASSWORD=" }, record), []);
+    const ofOldFile = await next({ ".env": "OTHER=1" }, record);
+    t.strictSame(ofOldFile, service.includes("$PASSWORD") ? [lost] : [], "only without a default");
+    t.strictSame(await next({}, []), [], "the last release had no env file either");
+  }
+});
+
+t.test("a value from the environment of CI is not emptied by a laptop", async t => {
+  const { project, wanted } = await checkout(t, "command: serve $KEY");
+  const ofCi = { ...project, inputs: { supplied: [], filled: ["KEY"], missing: [], unset: [] } };
+  const specs = { before: wanted, after: wanted };
+  t.strictSame(lostInputs(project, inputsToRecord(ofCi), specs), ["KEY"]);
+  t.strictSame(lostInputs(project, inputsToRecord(project), specs), [], "it never had a value");
+});
 
 t.test("a copy shares what has the same name or value in both projects", async t => {
   const directory = writeProject(t, {
