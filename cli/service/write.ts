@@ -201,6 +201,7 @@ export async function rollback(context: CliContext, ref: string, flags: Flags): 
   const wait = await waitOfChange(context, [ref], flags);
   const { service, answer } = await change(context.client(), ref, () => ({}), {
     rollback: "previous",
+    mustChange: "true",
   });
   printWarnings(context, answer);
   context.out(`${ref}\n`);

@@ -60,9 +60,10 @@ async function update(exchange: Exchange): Promise<void> {
   const ref = exchange.param("ref");
   const registryAuthFrom = query.get("registryAuthFrom") ?? "";
   const rollback = query.get("rollback") ?? "";
+  const options = { registryAuthFrom, rollback, mustChange: query.get("mustChange") === "true" };
   const present = await control.call("service.get", { ref }, signal);
   const warnings = await writeService(exchange, sent, present.spec, args =>
-    control.call("service.update", { ...args, ref, version, registryAuthFrom, rollback }, signal),
+    control.call("service.update", { ...args, ref, version, ...options }, signal),
   );
   exchange.reply(200, { Warnings: warnings.length > 0 ? warnings : null });
 }

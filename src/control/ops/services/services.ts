@@ -11,6 +11,7 @@ import { keptHostNotes } from "../../../model/service/host-tie.ts";
 import { replicasWarnings } from "../../../model/service/replicas.ts";
 import { scheduleIn } from "../../../model/service/schedule.ts";
 import { usersWarnings } from "../../../model/service/site-users.ts";
+import { sameService } from "../../../model/service/spec-equality.ts";
 import { servicesAfter } from "../../../model/service/start-order.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { Service } from "../../../model/state/rows.ts";
@@ -140,6 +141,8 @@ interface UpdateServiceArgs extends Versioned {
   readonly registryAuthFrom: string;
   /** "", "none" or "previous". */
   readonly rollback: string;
+  /** Refuses a rollback that would change nothing. Docker's clients expect that to succeed. */
+  readonly mustChange?: boolean;
 }
 
 /** Stores the sent spec or, for a rollback, the previous one. The sent spec is checked in both cases. */
@@ -171,6 +174,12 @@ async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Pr
     const update = rollsBack ? rollbackOf(service, ctx.nowMs) : { spec, updateStatus: null };
     if (service.version !== args.version) throw outOfSequence();
     if (rollsBack) {
+      if (args.mustChange === true && sameService(service.spec, update.spec)) {
+        refusePlainly(
+          `a rollback would not change ${service.spec.Name}, because its last update changed nothing. ` +
+            "Deploy the version that you want, for example with swarmd service update --image",
+        );
+      }
       // The rest of the cluster may have changed since the previous spec was in use.
       checkConflicts(ctx.view, {
         id: service.id,
