@@ -112,6 +112,7 @@ export async function run(
     if (!faultText(error).includes("needs a long-running service")) throw error;
     throw new CliError(`${service} shares a network namespace, but ${runsOlder("the leader")}`);
   });
+  refuseHarms(plan.harms ?? []);
   for (const line of reusedVolumeLines(service, job, plan)) context.warn(line);
   if (plan.wantsBackup)
     await afterBackup(onStderr, name, { isNeeded: false }, backup => deploy([job], { backup }));
