@@ -3,7 +3,7 @@ import { collect, offSwitch } from "../argv.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { follow, Pending } from "../follow.ts";
-import { updateEncryption } from "../network/encrypt-all.ts";
+import { type EncryptionFlags, updateEncryption } from "../network/encrypt-all.ts";
 import { type ExternalCa, parseExternalCa, readPem } from "../service/external-ca.ts";
 import { parseBytes, parseCount, parseDuration, parseInteger } from "../service/parse.ts";
 import type { ApiNode } from "../types.ts";
@@ -104,17 +104,16 @@ async function unlockKey(context: CliContext): Promise<string> {
   return answer.UnlockKey ?? "";
 }
 
-type UpdateFlags = SpecFlags & {
-  readonly autolock?: boolean;
-  readonly autolockOff?: boolean;
-  readonly foreignLabels?: string;
-  readonly logLimit?: string;
-  readonly allowPrivileged?: boolean;
-  readonly allowPrivilegedOff?: boolean;
-  readonly encryptAll?: boolean;
-  readonly encryptAllOff?: boolean;
-  readonly yes?: boolean;
-};
+type UpdateFlags = SpecFlags &
+  EncryptionFlags & {
+    readonly autolock?: boolean;
+    readonly autolockOff?: boolean;
+    readonly foreignLabels?: string;
+    readonly logLimit?: string;
+    readonly allowPrivileged?: boolean;
+    readonly allowPrivilegedOff?: boolean;
+    readonly yes?: boolean;
+  };
 
 export async function updateSwarm(
   context: CliContext,

@@ -4,11 +4,12 @@ import { mkdir } from "node:fs/promises";
 import { networkInterfaces } from "node:os";
 import type { Command } from "commander";
 import { DAEMON_ENV, DAEMON_FLAGS } from "../../src/base/node-flags.ts";
-import { collect } from "../argv.ts";
+import { collect, offSwitch } from "../argv.ts";
 import { NoDaemonError } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { follow } from "../follow.ts";
+import type { EncryptionFlags } from "../network/encrypt-all.ts";
 import { parseCount } from "../service/parse.ts";
 import type { ApiInfo } from "../types.ts";
 import {
@@ -35,7 +36,7 @@ const START_TIMEOUT = "30s";
 const START_POLL_MS = 50;
 const DEFAULT_LISTEN = "0.0.0.0:2377";
 
-interface InitFlags extends SpecFlags, Omit<JoinFlags, "token"> {
+interface InitFlags extends SpecFlags, EncryptionFlags, Omit<JoinFlags, "token"> {
   readonly autolock?: boolean;
   readonly dataPathPort?: string;
   readonly defaultAddrPool: readonly string[];
@@ -96,6 +97,7 @@ async function init(context: CliContext, flags: InitFlags): Promise<void> {
     SubnetSize: countOr0("default-addr-pool-mask-length", flags.defaultAddrPoolMaskLength),
     ForceNewCluster: flags.forceNewCluster === true,
     AutoLockManagers: flags.autolock === true,
+    ...(flags.encryptAllOff && { Unencrypted: true }),
     Availability: flags.availability,
     Spec,
   });
@@ -210,6 +212,8 @@ function addMemberCommands(program: Command, context: CliContext): void {
     .option("--availability <state>", "active, pause or drain", "active")
     .option("--default-addr-pool <cidr>", "default address pool, repeatable", collect, [])
     .option("--default-addr-pool-mask-length <n>", "default address pool subnet mask length")
+    .option("--encrypt-all", "encrypt all traffic between the hosts (default); =false opts out")
+    .addOption(offSwitch("encrypt-all"))
     .option("--force-new-cluster", "force create a new cluster from the current state")
     .action((flags: InitFlags) => init(context, flags));
   program

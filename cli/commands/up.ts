@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 import { DEFAULT_API_PORT } from "../../src/model/state/api-port.ts";
-import { collect } from "../argv.ts";
+import { collect, offSwitch } from "../argv.ts";
 import { readRecoveryFile } from "../bucket/recovery-file.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
@@ -12,6 +12,7 @@ import { Fleet } from "../hosts/fleet.ts";
 import { PackageSource } from "../hosts/packages.ts";
 import { parseTargets } from "../hosts/targets.ts";
 import { up } from "../hosts/up.ts";
+import { chosenEncryption } from "../network/encrypt-all.ts";
 import { parseLabels } from "./shared.ts";
 
 interface UpFlags extends FromSwarmFlags {
@@ -66,6 +67,7 @@ async function run(context: CliContext, hosts: readonly string[], flags: UpFlags
     contextName: flags.context,
     labels: parseLabels(flags.label),
     restore: flags.restore === undefined ? null : readRecoveryFile(flags.restore),
+    encryptsAll: chosenEncryption(flags),
     opensFirewall: flags.openFirewall === true,
     wantsSecurityUpdates: flags.securityUpdates === true,
     isDryRun: flags.dryRun === true,
@@ -94,6 +96,11 @@ export function addUpCommand(program: Command, context: CliContext): void {
     )
     .option("--context <name>", "name of the Docker context for the cluster", "swarmd")
     .option("--dry-run", "show the plan only")
+    .option(
+      "--encrypt-all",
+      "encrypt all traffic between the hosts (default for a new cluster); =false opts out",
+    )
+    .addOption(offSwitch("encrypt-all"))
     .option(
       "-f, --file <path>",
       "list of hosts: lines, or Terraform's JSON output; - for standard input",

@@ -8,12 +8,13 @@ import { CliError, EXIT_USAGE } from "../errors.ts";
 import type { Fleet } from "../hosts/fleet.ts";
 import { lockHosts } from "../hosts/lock.ts";
 import type { PackageSource } from "../hosts/packages.ts";
+import { chosenEncryption, type EncryptionFlags } from "../network/encrypt-all.ts";
 import { returnToSwarm } from "./back.ts";
 import { endSwarm } from "./finish.ts";
 import { switchToSwarmd } from "./switch.ts";
 import { openHosts } from "./takeover.ts";
 
-export interface FromSwarmFlags {
+export interface FromSwarmFlags extends EncryptionFlags {
   readonly fromSwarm?: boolean;
   readonly back?: boolean;
   readonly finish?: boolean;
@@ -86,6 +87,7 @@ export function readFromSwarm(
       await switchToSwarmd(takeover, {
         packages,
         contextName: flags.context,
+        encryptsAll: chosenEncryption(flags),
         opensFirewall: flags.openFirewall === true,
         choices,
         givenSecrets,

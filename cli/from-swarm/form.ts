@@ -28,6 +28,8 @@ export interface FormOptions {
   readonly packages: PackageSource;
   readonly contextName: string;
   readonly opensFirewall: boolean;
+  /** The value of `--encrypt-all`; null without the flag. */
+  readonly encryptsAll: boolean | null;
 }
 
 /** The Engines are expected to be in swarm mode. */
@@ -152,7 +154,7 @@ export async function formCluster(
   takeover: Takeover,
   { swarm }: OldSwarm,
   progress: Progress | null,
-  { packages, contextName }: FormOptions,
+  { packages, contextName, encryptsAll }: FormOptions,
 ): Promise<ApiClient> {
   const { context, fleet } = takeover;
   const plan = planOf(takeover, progress);
@@ -173,7 +175,7 @@ export async function formCluster(
     fleet,
     plan,
     present,
-    { managers: null, apiAddr: null },
+    { managers: null, apiAddr: null, encryptsAll },
     fields,
   );
   requireAll(takeover);

@@ -6,7 +6,6 @@ import { CliError } from "../errors.ts";
 import { formatTable } from "../format/table.ts";
 import { checkNetwork } from "../hosts/check.ts";
 import { isMember } from "../hosts/core/facts.ts";
-import { encryptIfPublic } from "../hosts/encryption.ts";
 import { confirmPlan } from "../hosts/firewall.ts";
 import {
   copyObjects,
@@ -96,7 +95,6 @@ export async function prepare(
   tell(takeover, "copy node labels, networks, secrets and configs");
   const copying = { old, manager, choices, givenSecrets };
   await copyObjects(takeover, copying);
-  await encryptIfPublic(context, manager);
   if (await checkNetwork(context, manager)) {
     throw new CliError("the network between the hosts has problems. No service was stopped");
   }

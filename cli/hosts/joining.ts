@@ -1,6 +1,7 @@
 import { type ApiClient, ApiError } from "../client.ts";
-import type { CliContext } from "../context.ts";
+import { type CliContext, withClient } from "../context.ts";
 import { CliError } from "../errors.ts";
+import { updateEncryption } from "../network/encrypt-all.ts";
 import type { ApiInfo } from "../types.ts";
 import { untilManager } from "./check.ts";
 import type { Cluster } from "./cluster.ts";
@@ -21,11 +22,17 @@ export async function joinAll(
   fleet: Fleet,
   plan: ClusterPlan,
   present: Cluster | null,
-  wish: Remembered,
+  wish: Remembered & { readonly encryptsAll: boolean | null },
   fields: object = {},
 ): Promise<Cluster> {
-  const cluster = present ?? (await found(fleet, plan, fields));
+  const { encryptsAll } = wish;
+  const optOut = encryptsAll === false && { Unencrypted: true };
+  const cluster = present ?? (await found(fleet, plan, { ...fields, ...optOut }));
   const { manager } = cluster;
+  if (present !== null && encryptsAll !== null) {
+    // The user has agreed to the plan, which says that this interrupts connections.
+    await updateEncryption(withClient(context, manager), encryptsAll, true);
+  }
   await remember(manager, wish);
   const run = async ({ host: name, membership: step }: HostPlan): Promise<void> => {
     if (step === null || step.kind === "create") return;

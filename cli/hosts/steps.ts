@@ -88,6 +88,8 @@ export function installPackage(path: string): string {
   return `set -e
 ${APT}
 if available wireguard-tools; then install wireguard-tools; fi
+has_wireguard() { modprobe -q wireguard || [ -d /sys/module/wireguard ] || command -v wireguard-go; }
+if ! has_wireguard >/dev/null 2>&1 && available wireguard-go; then install wireguard-go; fi
 if available rsync; then install rsync; fi
 if available btrfs-progs; then install btrfs-progs; fi
 if available restic && ! command -v restic >/dev/null; then install restic; fi

@@ -15,7 +15,7 @@ import type { SeenCluster, SeenHost } from "./core/facts.ts";
 import { type ClusterPlan, planHosts, sortOut, upgradeOrder, type Wish } from "./core/plan.ts";
 import { hostWarnings, publicJoiners } from "./core/warnings.ts";
 import { apiText, isIdle, planRows } from "./core/words.ts";
-import { encryptIfPublic, warnIfUnencrypted } from "./encryption.ts";
+import { planEncryption } from "./encryption.ts";
 import {
   confirmPlan,
   type FirewallOptions,
@@ -45,6 +45,8 @@ import { upgradeAll } from "./upgrade.ts";
 export interface UpOptions extends FirewallOptions, SecurityUpdateOptions {
   readonly wish: Wish;
   readonly packages: PackageSource;
+  /** The value of `--encrypt-all`; null without the flag. */
+  readonly encryptsAll: boolean | null;
   /** The name of the Docker context for the cluster. */
   readonly contextName: string;
   /** Labels for the nodes of all listed hosts. */
@@ -81,12 +83,15 @@ export async function up(context: CliContext, fleet: Fleet, options: UpOptions):
     someHost(fleet.names);
     if (cluster === null && wish.network === null) offerNetwork(context, fleet.stillIn(seen));
     context.out(hostWarnings(usable).join(""));
-    if (cluster !== null)
-      await warnIfUnencrypted(context, cluster.manager, publicJoiners(shown, usable));
+    const { encryptsAll } = options;
+    const joiners = publicJoiners(shown, usable);
+    const switches =
+      cluster !== null && (await planEncryption(context, cluster.manager, encryptsAll, joiners));
     if (restore !== null) context.out(`The cluster is restored from ${restore.address}.\n`);
     if (options.wantsSecurityUpdates) context.out(`The listed hosts get ${SECURITY_UPDATES}.\n`);
     if (options.isDryRun) return;
-    if (!isIdle(shown) && !options.isSure) await confirmPlan(context, "Continue?", firewalls);
+    if ((switches || !isIdle(shown)) && !options.isSure)
+      await confirmPlan(context, "Continue?", firewalls);
     const toUpdate = await offerSecurityUpdates(context, fleet.stillIn(seen), options);
     await installPrograms(fleet, shown, packages);
     const areUpdatesOn = await enableSecurityUpdates(context, fleet, toUpdate);
@@ -95,13 +100,12 @@ export async function up(context: CliContext, fleet: Fleet, options: UpOptions):
     const isComplete = ready.length === shown.hosts.length;
     const plan = isComplete ? shown : await makePlan(fleet, ready, known, wish);
     const first = cluster ?? (restore && (await foundFromBucket(context, fleet, plan, restore)));
-    const joined = await joinAll(context, fleet, plan, first, wish);
+    const joined = await joinAll(context, fleet, plan, first, { ...wish, encryptsAll });
     await upgradeAll(context, fleet, joined, upgradeOrder(plan, ready, joined.seen), packages);
     await recordRoutes(context, fleet, joined, options);
     await openApiPorts(context, fleet, joined, plan);
     // The old nodes go first, or the test of the network would wait for them.
     if (restore !== null) await joined.manager.own("POST /swarmd/v1/bucket/recover");
-    if (cluster === null) await encryptIfPublic(context, joined.manager);
     const isBlocked = await checkNetwork(context, joined.manager);
     context.out(`\nThe cluster is the Docker context '${options.contextName}': swarmd node ls\n`);
     context.out(`The tasks of all hosts: docker -c ${allHostsContext(options.contextName)} ps\n`);

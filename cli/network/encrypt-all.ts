@@ -16,6 +16,16 @@ const IF_BLOCKED =
   "If UDP ports 51820 and 51821 are closed between the hosts, the pause lasts about half a minute, and " +
   "the change is undone.\n";
 
+export interface EncryptionFlags {
+  readonly encryptAll?: boolean;
+  readonly encryptAllOff?: boolean;
+}
+
+/** The value of `--encrypt-all`; null without the flag. */
+export function chosenEncryption({ encryptAll, encryptAllOff }: EncryptionFlags): boolean | null {
+  return encryptAllOff ? false : (encryptAll ?? null);
+}
+
 /** `swarmd update --encrypt-all`. */
 export async function updateEncryption(
   context: CliContext,
@@ -24,16 +34,19 @@ export async function updateEncryption(
 ): Promise<void> {
   const client = context.client();
   const { encryptsAll = false } = await client.own("GET /swarmd/v1/mesh");
-  if (encryptsAll === isOn) return;
-  context.out(isOn ? INTERRUPTION + IF_BLOCKED : INTERRUPTION);
-  if (!isSure) await confirm(context, "Continue?");
-  if (!isOn) return setEncryption(client, false);
+  if (encryptsAll && isOn) return;
+  if (encryptsAll !== isOn) {
+    context.out(isOn ? INTERRUPTION + IF_BLOCKED : INTERRUPTION);
+    if (!isSure) await confirm(context, "Continue?");
+  }
+  // In a cluster that is unencrypted already, this records that it is intended.
+  if (!isOn) return setEncryption(client, { On: false });
   const problem = await tryEncryption(context, client);
   if (problem !== "") throw new CliError(`encryption does not work, and is off again:\n${problem}`);
 }
 
 /** Switches encryption on and tests it. If it does not work, switches it off again and returns why. */
-export async function tryEncryption(context: CliContext, client: ApiClient): Promise<string> {
+async function tryEncryption(context: CliContext, client: ApiClient): Promise<string> {
   const keyOf = ({ what, from, to }: DoctorFinding): string => `${what} ${from} ${to}`;
   // A host that is down, for example, says nothing about WireGuard.
   const before = await settledReport(context, client, "Encryption is still off.", () => true);
@@ -41,7 +54,7 @@ export async function tryEncryption(context: CliContext, client: ApiClient): Pro
   const isNew = (finding: DoctorFinding): boolean =>
     finding.what === "wireguard" || !known.has(keyOf(finding));
   const passes = ({ findings }: DoctorReport): boolean => !findings.some(isNew);
-  await setEncryption(client, true);
+  await setEncryption(client, { On: true });
   let works = false;
   try {
     const report = await settledReport(
@@ -55,10 +68,13 @@ export async function tryEncryption(context: CliContext, client: ApiClient): Pro
       ? ""
       : doctorText({ ...report, findings: report.findings.filter(isNew) }).trimEnd();
   } finally {
-    if (!works) await setEncryption(client, false);
+    if (!works) await setEncryption(client, { On: false, Undo: true });
   }
 }
 
-async function setEncryption(client: ApiClient, On: boolean): Promise<void> {
-  await client.own("POST /swarmd/v1/mesh/encrypt-all", { body: { On } });
+async function setEncryption(
+  client: ApiClient,
+  body: { readonly On: boolean; readonly Undo?: true },
+): Promise<void> {
+  await client.own("POST /swarmd/v1/mesh/encrypt-all", { body });
 }

@@ -52,6 +52,8 @@ export interface InitRequest {
   readonly subnetSize: number;
   readonly forceNewCluster: boolean;
   readonly autoLockManagers: boolean;
+  /** Opts out of the encryption of all networks. */
+  readonly isUnencrypted?: true;
   readonly availability: Availability;
   readonly spec: SwarmSpec;
   /**

@@ -42,6 +42,7 @@ const INIT_REQUEST_SHAPE = struct("swarm.InitRequest", {
   SubnetSize: UINT32,
   ForceNewCluster: BOOL,
   AutoLockManagers: BOOL,
+  Unencrypted: BOOL,
   Spec: SWARM_SPEC_SHAPE,
 });
 const JOIN_REQUEST_SHAPE = struct("swarm.JoinRequest", {
@@ -125,6 +126,7 @@ export function readInitRequest(body: Fields): InitRequest {
     subnetSize,
     forceNewCluster: body["ForceNewCluster"] === true,
     autoLockManagers: autoLock,
+    ...(body["Unencrypted"] === true && { isUnencrypted: true }),
     availability: availability(body, badRequestAs500),
     spec: { ...spec, EncryptionConfig: { AutoLockManagers: autoLock } },
     ...fromSwarm(body),

@@ -4,6 +4,7 @@ import { ACCESS_OPERATIONS } from "./ops/cluster/access.ts";
 import { AUDIT_LOG_OPERATIONS } from "./ops/cluster/audit-log.ts";
 import { PRIVILEGED_OPERATIONS } from "./ops/cluster/privileged.ts";
 import { SWARM_OPERATIONS } from "./ops/cluster/swarm.ts";
+import { ADMISSION_OPERATIONS } from "./ops/networks/admission.ts";
 import { DATA_PATH_OPERATIONS } from "./ops/networks/data-path.ts";
 import { LEASE_OPERATIONS } from "./ops/networks/leases.ts";
 import { MESH_OPERATIONS } from "./ops/networks/mesh.ts";
@@ -39,6 +40,7 @@ export const CORE_OPERATIONS = {
   ...KEPT_LOG_OPERATIONS,
   ...LEASE_OPERATIONS,
   ...MESH_OPERATIONS,
+  ...ADMISSION_OPERATIONS,
   ...NETWORK_OPERATIONS,
   ...NODE_OPERATIONS,
   ...OBJECT_NAME_OPERATIONS,

@@ -25,7 +25,7 @@ import type { DaemonConfig } from "./config.ts";
 import { MembershipFiles } from "./disk/membership-files.ts";
 import type { NodeState } from "./disk/node-state.ts";
 import { AddressWatch } from "./membership/address-watch.ts";
-import { requestJoinCertificate, undoJoin } from "./membership/admission.ts";
+import { passTrial, requestJoinCertificate, undoJoin } from "./membership/admission.ts";
 import { refuseEngineInSwarm } from "./membership/engine-swarm.ts";
 import { foundCluster, newFounding } from "./membership/founding.ts";
 import { networksOfHost } from "./membership/host-networks.ts";
@@ -35,6 +35,7 @@ import { isInterface, movedState } from "./membership/new-address.ts";
 import type { NodeControl } from "./membership/new-cluster.ts";
 import {
   type AskedAddresses,
+  dataPathAddrOf,
   hostPart,
   type Interfaces,
   type NodeAddresses,
@@ -310,14 +311,22 @@ export class Lifecycle implements NodeLifecycle {
       const local = this.#localEngine();
       local.engineInfo.prefetch();
       const allowed = this.#checkEngine(request, signal);
-      const host = { advertiseAddr: addresses.advertiseAddr, allowed };
-      const identity = await requestJoinCertificate(request, host, signal, this.#deps);
+      const { advertiseAddr } = addresses;
+      const host = { advertiseAddr, dataPathAddr: dataPathAddrOf(addresses), allowed };
+      const { identity, isOnTrial } = await requestJoinCertificate(
+        request,
+        host,
+        signal,
+        this.#deps,
+      );
       // A manager chooses its Raft id later, when its manager part opens.
       const state: NodeState = { format: 1, ...addresses, raftId: 0, raftJoined: false, managers };
       const inTime = await this.#allOrNothing(async () => {
         try {
           await this.#files.begin(identity, state);
           const running = this.#start(state, "join", local);
+          if (isOnTrial) await running.onTrial(passTrial(managers, identity, signal, this.#deps));
+          running.node.admitted();
           if (identity.role === "manager") return await running.becameManager(signal);
           await running.becameReady(signal);
           return true;

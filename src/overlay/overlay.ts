@@ -247,7 +247,7 @@ export class Overlay implements DataPath {
       ...deps,
       // Probe the mesh only if an encrypted network exists: otherwise the node gets no new keys.
       mesh: async () => (table.hasEncrypted ? this.#meshKeeper.facts() : null),
-      meshProblem: () => this.#mesh.problem,
+      meshProblem: () => this.#mesh.problem ?? this.#meshKeeper.problem,
       troubles: () => this.troubles(),
     });
     this.#reports = new Reports({ ...parts, audits, prober: this.#prober, facts });
@@ -301,9 +301,10 @@ export class Overlay implements DataPath {
     return without6 === null ? [] : [`containers on this node have no IPv6: ${without6}`];
   }
 
-  /** Why unencrypted networks have no IPv6 on this host; null if they can have it. */
+  /** Why networks have no IPv6 on this host; null if they can have it. They are like the ingress network. */
   #ipv6Problem(): string | null {
-    return ipv6Problem({ encrypted: false }, this.#facts());
+    const encrypted = this.networks().some(network => network.ingress && network.encrypted);
+    return ipv6Problem({ encrypted }, this.#facts());
   }
 
   static async open(options: OverlayOptions, deps: OverlayDeps): Promise<Overlay> {
@@ -461,11 +462,13 @@ export class Overlay implements DataPath {
     const { addr } = this.#options;
     if (this.problem !== null) return { addr, publicKey: "", problem: this.problem };
     const { publicKey, publicKeys, lagging } = this.#mesh;
+    const meshProblem = this.#local.facts.wireguardProblem;
     const { hasAddr, ownAddrs = [] } = this.#local.underlay;
     return {
       addr,
       publicKey,
       problem: "",
+      ...(meshProblem !== null && { meshProblem }),
       ...(!hasAddr && { translated: true, ownAddrs }),
       ...(this.#ipv6Problem() === null && { ipv6: true }),
       ...(publicKey !== "" && { changesKeys: true }),

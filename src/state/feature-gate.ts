@@ -25,7 +25,9 @@ export class FeatureGate {
    * Call this before a change is proposed. Throws failed_precondition if a manager cannot read it.
    */
   propose(features: readonly string[]): void {
-    for (const feature of features) {
+    // The transaction that founds a cluster creates the first node, whose row lists what it can read.
+    const isFounding = this.#view.table("nodes").size === 0;
+    for (const feature of isFounding ? [] : features) {
       const manager = this.#joiningWithout(feature) ?? managerWithout(this.#view, feature);
       if (manager !== null) {
         throw new SwarmError(

@@ -152,12 +152,14 @@ export class CaServer {
     if (knownRole === null) {
       const { remoteIp } = context;
       const cert = { certificatePem: certPem, rootGeneration };
-      const node = { nodeId, role, ...choices, remoteIp, ...cert };
+      const { dataPathAddr } = request;
+      const node = { nodeId, role, ...choices, dataPathAddr, remoteIp, ...cert };
       await backend.registerNode(node, context.signal);
       logger.info("admitted a node", { nodeId, role, remote: remoteIp });
     }
     const { clusterId } = backend;
-    return { nodeId, clusterId, role, certPem, caPem: backend.trustedRoots() };
+    const isOnTrial = backend.isOnTrial(nodeId);
+    return { nodeId, clusterId, role, certPem, caPem: backend.trustedRoots(), isOnTrial };
   }
 
   /** Renews a node's certificate. The caller must have authenticated the node. */

@@ -31,6 +31,8 @@ export interface JoinOptions {
    * host:port at which other managers will reach this node. It is necessary for a manager's token.
    */
   readonly advertiseAddr?: string;
+  /** This node's address for tunnels. A caller that gives it must pass the trial, if it gets one. */
+  readonly dataPathAddr?: string;
   readonly hostname?: string;
   /**
    * The caller's own checks, which run while the root is fetched. A request for a certificate adds the node
@@ -38,6 +40,12 @@ export interface JoinOptions {
    */
   readonly allowed?: Promise<void>;
   readonly signal: AbortSignal;
+}
+
+export interface Joined {
+  readonly identity: Identity;
+  /** Whether the node is paused until its encrypted tunnels have been tested. */
+  readonly isOnTrial: boolean;
 }
 
 export interface JoinDeps {
@@ -56,10 +64,7 @@ export interface JoinDeps {
  * Throws invalid_argument for a wrong or changed token, failed_precondition if the root does not match the
  * token, and `unavailable` if there is no manager at the address or no leader answers in time.
  */
-export async function joinRequest(
-  options: JoinOptions,
-  deps: JoinDeps,
-): Promise<{ readonly identity: Identity }> {
+export async function joinRequest(options: JoinOptions, deps: JoinDeps): Promise<Joined> {
   const { rootDigestHex: expected } = parseJoinToken(options.token);
   const peer = new FirstPeer(deps);
   const tls: ChannelTls = { caPem: null, own: null, verifyPeer: cert => peer.check(cert) };
@@ -73,7 +78,7 @@ export async function joinRequest(
     const answer = await requestCertificate(options, { caPem, csrPem, verified }, deps);
     const identity = checkAnswer(answer, caPem, pair);
     deps.logger.info("joined a swarm", { nodeId: identity.nodeId, role: identity.role });
-    return { identity };
+    return { identity, isOnTrial: answer.isOnTrial === true };
   });
 }
 
@@ -159,6 +164,7 @@ function requestCertificate(
     advertiseAddr: options.advertiseAddr ?? "",
     hostname: options.hostname ?? "",
     clockMs: deps.clock.nowMs(),
+    dataPathAddr: options.dataPathAddr,
   };
   const { caPem, verified } = parts;
   const tls = { caPem, own: null, verifyPeer: notAManager };

@@ -9,6 +9,8 @@ export interface NewNode extends RecordedCertificate {
   readonly availability: Availability;
   /** host:port that the node wants to be reached at; may be empty. */
   readonly advertiseAddr: string;
+  /** The node's address for tunnels. COMPAT(0.8): absent from that release, which knows no trial. */
+  readonly dataPathAddr?: string | undefined;
   /** The IP address from which the request came. */
   readonly remoteIp: string;
   /** The node's name until its first session; may be empty. */
@@ -52,6 +54,8 @@ export interface CaBackend {
    * has been added since.
    */
   registerNode(node: NewNode, signal: AbortSignal): Promise<void>;
+  /** Whether a registered node must still pass the test of its encrypted tunnels. */
+  isOnTrial(nodeId: string): boolean;
   /** Commits the certificate and role that the node has now. */
   recordCertificate(nodeId: string, cert: RecordedCertificate, signal: AbortSignal): Promise<void>;
 }

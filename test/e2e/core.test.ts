@@ -73,7 +73,7 @@ t.test("the core", { skip: labUnavailable() ?? false }, async t => {
   });
 
   await t.test("a global service runs on each host, and replicas obey a constraint", async t => {
-    await must(m1, "network", "create", "--driver", "overlay", "--opt", "encrypted", "back");
+    await must(m1, "network", "create", "--driver", "overlay", "back");
     await create("agent", "--mode", "global", "swarmd/app:1");
     t.strictSame(await hostsOf("agent"), ["m1", "m2", "m3", "w1"]);
     const placement = ["--replicas", "4", "--constraint", "node.role==manager"];
@@ -83,7 +83,7 @@ t.test("the core", { skip: labUnavailable() ?? false }, async t => {
     t.strictSame([...new Set(hosts)], ["m1", "m2", "m3"]);
   });
 
-  await t.test("an encrypted network sends no plain packet", async t => {
+  await t.test("a network sends no plain packet", async t => {
     t.match(await lab.asClient(["nft", "-f", "-"], { input: SEEN_RULES }), { code: 0 });
     t.strictSame(await versions(), ["v1", "v1", "v1", "v1"]);
     const { stdout } = await lab.asClient(["nft", "list", "counters", "table", "bridge", "seen"]);

@@ -36,7 +36,7 @@ const SLOW_READS = 40;
 t.setTimeout(NO_TIMEOUT);
 
 t.test("a site on hosts with public addresses", { skip }, async t => {
-  const options = { managers: 3, workers: 0, network: PUBLIC_NETWORK };
+  const options = { managers: 3, workers: 0, network: PUBLIC_NETWORK, isUnencrypted: true };
   const lab = await startLab(t, "edge-public", options);
   const [m1, m2, m3] = [lab.host("m1"), lab.host("m2"), lab.host("m3")];
   const place = {

@@ -26,8 +26,8 @@ t.setTimeout(NO_TIMEOUT);
 
 const CLIENT = "fd77::fe";
 const REPAIR_TIMEOUT_MS = 40_000;
-/** 1450 bytes without the headers of IPv6 and ICMP. */
-const LARGEST_PING = "1402";
+/** 1390 bytes without the headers of IPv6 and ICMP. */
+const LARGEST_PING = "1342";
 interface Inspected {
   readonly EnableIPv6: boolean;
   readonly IPAM: { readonly Config: readonly { readonly Subnet: string }[] };

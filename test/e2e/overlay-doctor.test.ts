@@ -47,7 +47,7 @@ function translation(source: string): string {
 }
 
 t.test("the command line shows the state of the network", { skip }, async t => {
-  const lab = await startLab(t, "doctor", { managers: 1, workers: 2 });
+  const lab = await startLab(t, "doctor", { managers: 1, workers: 2, isUnencrypted: true });
   const [m1, w1, w2] = [lab.host("m1"), lab.host("w1"), lab.host("w2")];
   const examine = async (): Promise<{ code: number; report: DoctorReport }> => {
     const { code, stdout } = await swarmd(m1, ["network", "doctor", "--json"]);

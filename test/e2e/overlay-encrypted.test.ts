@@ -29,7 +29,7 @@ const ROTATIONS = 3;
 const MIN_PACKETS = 20 * ROTATIONS;
 
 t.test("an encrypted network", { skip }, async t => {
-  const lab = await startLab(t, "encrypted", { managers: 1, workers: 1 });
+  const lab = await startLab(t, "encrypted", { managers: 1, workers: 1, isUnencrypted: true });
   const [m1, w1] = [lab.host("m1"), lab.host("w1")];
   const rules = await lab.asClient(["nft", "-f", "-"], { input: SEEN_RULES });
   t.equal(rules.code, 0, rules.stderr);

@@ -190,7 +190,7 @@ t.test("published ports", { skip }, async t => {
   });
 
   await t.test("a task names a VXLAN id that its host uses elsewhere", async t => {
-    const foreign = ["type", "vxlan", "id", "5001", "local", w1.addr, "dstport", "4789"];
+    const foreign = ["type", "vxlan", "id", "5001", "local", w1.addr, "dstport", "4790"];
     await w1.exec(["ip", "link", "add", "foreign0", ...foreign]);
     await must(
       m1,

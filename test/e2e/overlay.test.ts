@@ -79,7 +79,7 @@ t.test("overlay networks", { skip }, async t => {
     if (from === undefined || to === undefined) throw new Error("app runs");
     const url = `http://${await addressOf(to, "blue")}${PAGE}`;
     t.notOk((await fetchEach(from, Array(MANY).fill(url))).includes("FAILED"));
-    const tunnels = ["conntrack", "-L", "-p", "udp", "--dport", "4789"];
+    const tunnels = ["conntrack", "-L", "-p", "udp", "--dport", "4790"];
     const entries = (await lab.host(from.host).exec(tunnels)).trim().split("\n").length;
     t.ok(entries > 0 && entries < MANY, `${MANY} connections take ${entries} entries`);
   });

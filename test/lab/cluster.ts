@@ -25,10 +25,14 @@ export interface NodeView {
 const READY_TIMEOUT_MS = 60_000;
 const LIST_TIMEOUT_MS = 2_000;
 
-export async function formCluster(hosts: readonly ClusterHost[]): Promise<void> {
+export async function formCluster(
+  hosts: readonly ClusterHost[],
+  { isUnencrypted = false }: { readonly isUnencrypted?: boolean } = {},
+): Promise<void> {
   const [first, ...others] = hosts;
   if (first === undefined) throw new LabError("a cluster needs a host");
-  await first.swarmd(["init", "--advertise-addr", first.addr]);
+  const optOut = isUnencrypted ? ["--encrypt-all=false"] : [];
+  await first.swarmd(["init", "--advertise-addr", first.addr, ...optOut]);
   const target = `${first.addr}:${first.clusterPort ?? CLUSTER_PORT}`;
   const join = async (host: ClusterHost): Promise<void> => {
     const token = await first.swarmd(["join-token", "-q", host.role]);

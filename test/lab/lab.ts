@@ -32,6 +32,8 @@ export interface UpOptions {
   readonly workers?: number;
   /** `cluster` by default; `bare` forms none; `engines-only` starts no swarmd. */
   readonly mode?: LabMode;
+  /** The cluster is formed with `--encrypt-all=false`. */
+  readonly isUnencrypted?: boolean;
   readonly engineArgs?: readonly string[];
   readonly daemonArgs?: readonly string[];
   /** The hosts' own network, a CIDR of at most 24 bits. */
@@ -102,7 +104,7 @@ export class Lab {
       await this.host("m1").publish(...IMAGES.map(({ tag }) => tag));
     }
     if (config.mode !== "cluster") return;
-    await formCluster(this.hosts());
+    await formCluster(this.hosts(), options);
     tell(`${at()}  cluster ready`);
   }
 

@@ -127,7 +127,6 @@ export class AgingShop {
     await appendFile(join(this.#lab.dir, "hosts"), names);
     for (const host of this.#lab.hosts())
       await host.exec(["tee", "-a", "/etc/hosts"], { input: names });
-    await must(m1, "update", "--encrypt-all", "--yes");
     await must(m1, "edge", "on", ...this.#authority.flags);
     await this.deploy(1);
     await mkdir(this.bucket);

@@ -1,7 +1,6 @@
 import { isSwarmError } from "../../../src/base/errors.ts";
 import { listed } from "../../../src/base/text.ts";
 import { isDockerSocket, SWARMD_SOCKET } from "../../../src/model/service/docker-socket.ts";
-import { isEncrypted } from "../../../src/model/state/rows.ts";
 import { validateNetworkSpec } from "../../../src/model/validation/objects.ts";
 import { validateServiceSpec } from "../../../src/model/validation/service.ts";
 import type { ApiService, ApiTask } from "../../types.ts";
@@ -255,22 +254,14 @@ function ofSocket({ old, engines, choices }: Survey): readonly Finding[] {
   ];
 }
 
-function ofSwarm(
-  { swarm: { Spec }, networks }: OldSwarm,
-  { without }: Choices,
-): readonly Finding[] {
-  const encrypted = networks.filter(spec => isEncrypted({ spec })).map(({ Name }) => Name);
+function ofSwarm({ swarm: { Spec } }: OldSwarm, { without }: Choices): readonly Finding[] {
   const notes: readonly (readonly [isSo: boolean, text: string, remedy: string])[] = [
     [
       true,
       `swarmd uses port ${BESIDE_PORT}/tcp between the hosts, also after the swarm has ended`,
       "",
     ],
-    [
-      encrypted.length > 0,
-      `WireGuard encrypts ${listed(encrypted)}, at ports 51820/udp and 51821/udp`,
-      "",
-    ],
+    [true, "encryption between the hosts uses WireGuard, at ports 51820/udp and 51821/udp", ""],
     [without.length > 0, `left out, and stopped by the switch: ${without.join(", ")}`, ""],
     [
       Spec.EncryptionConfig?.AutoLockManagers === true,

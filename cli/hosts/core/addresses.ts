@@ -1,11 +1,9 @@
 import { networkContains, parseCidr, parseIp } from "../../../src/model/text/ip.ts";
+import { isPrivate } from "../../../src/model/text/private-ip.ts";
 import type { HostAddress, HostFacts } from "./facts.ts";
 
 /** Devices of containers, bridges and tunnels. Other hosts do not reach their addresses. */
 const VIRTUAL = /^(docker|br-|veth|virbr|cni|flannel|cali|lxc|lxd|vx|swd)/;
-
-/** Ranges for private use, and the one of carriers that mesh VPNs use. */
-const PRIVATE = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10"];
 
 export function isWithin(address: string, cidr: string): boolean {
   const [network, ip] = [parseCidr(cidr), parseIp(address)];
@@ -15,10 +13,6 @@ export function isWithin(address: string, cidr: string): boolean {
 /** The addresses by which other hosts may reach this one. */
 export function ownAddresses(addresses: readonly HostAddress[]): HostAddress[] {
   return addresses.filter(({ device }) => !VIRTUAL.test(device));
-}
-
-export function isPrivate(address: string): boolean {
-  return PRIVATE.some(range => isWithin(address, range));
 }
 
 /** The host's addresses in a network. */

@@ -1,6 +1,7 @@
 import { MB } from "../../../src/base/units.ts";
 import { NFTABLES_EFFECTS, nftablesText } from "../../../src/model/state/engine-firewall.ts";
-import { isPrivate, untriedAddress } from "./addresses.ts";
+import { isPrivate } from "../../../src/model/text/private-ip.ts";
+import { untriedAddress } from "./addresses.ts";
 import { isMember, type SeenHost } from "./facts.ts";
 import type { ClusterPlan } from "./plan.ts";
 

@@ -38,10 +38,11 @@ export const DATA_PATH_ROUTES = [
     method: "POST",
     pattern: "/swarmd/v1/mesh/encrypt-all",
     operation: "mesh.encrypt",
-    body: struct("setting", { On: BOOL }),
-    args: ({ body }) => ({ isOn: required(body.On, "On") }),
+    body: struct("setting", { On: BOOL, Undo: BOOL }),
+    args: ({ body }) => ({ isOn: required(body.On, "On"), isUndo: body.Undo === true }),
     help:
       'Encrypts all networks (`{"On": true}`), or only those that ask for it. It does not test ' +
-      "whether firewalls let WireGuard pass.",
+      'whether firewalls let WireGuard pass. `"On": false` counts as the choice of unencrypted ' +
+      'traffic, unless `"Undo": true` says that it follows a failed test.',
   }),
 ] as const satisfies readonly ApiRoute[];

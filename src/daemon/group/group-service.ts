@@ -22,6 +22,7 @@ import type { FeatureGate } from "../../state/feature-gate.ts";
 import type { StateStore } from "../../state/ports.ts";
 
 export const MEMBERSHIP_ACCESS: Readonly<Record<string, Access>> = {
+  admit: "node",
   join: "manager",
   leave: "node",
 };
@@ -38,15 +39,18 @@ export interface MembershipDeps {
   readonly raft: RaftNode;
   readonly store: StateStore;
   readonly gate: FeatureGate;
+  /** Runs the trial of a new node. */
+  readonly admit: (nodeId: string, signal: AbortSignal) => Promise<object>;
   readonly clock: Clock;
 }
 
 /**
- * Serves `Join` and `Leave`, which add and remove members of the Raft group. Only the leader accepts
- * them.
+ * Serves `Admit`, which ends a new node's trial, and `Join` and `Leave`, which add and remove members of
+ * the Raft group. Only the leader accepts them.
  */
 export function membershipHandlers(deps: MembershipDeps): Handlers<typeof MembershipService> {
   return {
+    admit: (_request, context) => deps.admit(callerOf(deps, context), context.signal),
     join: (request, context) => join(deps, request, context),
     leave: (request, context) => leave(deps, request, context),
   };

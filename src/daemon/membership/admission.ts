@@ -5,10 +5,16 @@ import { timeoutSignal } from "../../base/deadline.ts";
 import { errorMessage, SwarmError, toSwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Rng } from "../../base/rng.ts";
+import { TRIAL_TIMEOUT_MS } from "../../model/state/mesh.ts";
 import { RpcClients } from "../../rpc/clients.ts";
+import { MembershipService } from "../../rpc/gen/swarmd/v1/membership.ts";
+import { callLeader } from "../../rpc/leader-call.ts";
 import type { Identity } from "../../rpc/ports.ts";
-import { joinRequest } from "../../tls/join.ts";
+import { type Joined, type JoinOptions, joinRequest } from "../../tls/join.ts";
 import { LEAVE_GROUP_TIMEOUT_MS, leaveThrough } from "../group/group-calls.ts";
+
+/** The time in which a leader must be found for the trial. */
+const LEADER_WAIT_MS = 20_000;
 
 export interface AdmissionDeps {
   readonly clock: Clock;
@@ -22,10 +28,10 @@ export interface AdmissionDeps {
  */
 export async function requestJoinCertificate(
   request: JoinRequest,
-  host: { readonly advertiseAddr: string; readonly allowed: Promise<void> },
+  host: Required<Pick<JoinOptions, "advertiseAddr" | "dataPathAddr" | "allowed">>,
   signal: AbortSignal,
   deps: AdmissionDeps,
-): Promise<Identity> {
+): Promise<Joined> {
   // Avoid an unhandled rejection if the request fails before it awaits `allowed`.
   host.allowed.catch(() => undefined);
   let failure = new SwarmError("invalid_argument", "at least 1 RemoteAddr is required to join");
@@ -33,7 +39,7 @@ export async function requestJoinCertificate(
     try {
       const { joinToken: token, availability } = request;
       const asked = { addr, token, availability, ...host, hostname: hostname(), signal };
-      return (await joinRequest(asked, deps)).identity;
+      return await joinRequest(asked, deps);
     } catch (error) {
       failure = toSwarmError(error);
       if (failure.code !== "unavailable") break;
@@ -42,15 +48,35 @@ export async function requestJoinCertificate(
   throw failure;
 }
 
+/** Has the leader test the encrypted tunnels of this running node. Throws what is missing. */
+export async function passTrial(
+  addrs: readonly string[],
+  admitted: Identity,
+  signal: AbortSignal,
+  deps: AdmissionDeps,
+): Promise<void> {
+  const clients = clientsOf(admitted, deps);
+  const options = { signal, timeoutMs: TRIAL_TIMEOUT_MS };
+  await callLeader(
+    addr => clients.unary(MembershipService.admit, addr, {}, options),
+    { addrs, signal, timeoutMs: LEADER_WAIT_MS, idempotent: true },
+    deps,
+  ).finally(() => clients.close());
+}
+
+/** Uses the credentials in memory: a join may fail because they cannot be written to disk. */
+function clientsOf(admitted: Identity, deps: AdmissionDeps): RpcClients {
+  const identity = { current: () => admitted, onChange: () => () => undefined };
+  return new RpcClients({}, { ...deps, identity });
+}
+
 /** Asks the cluster to remove a node whose join failed. Best effort. Call it after the node has stopped. */
 export async function undoJoin(
   addrs: readonly string[],
   admitted: Identity,
   deps: AdmissionDeps,
 ): Promise<void> {
-  // Use the credentials in memory: the join may have failed because they could not be written to disk.
-  const identity = { current: () => admitted, onChange: () => () => undefined };
-  const clients = new RpcClients({}, { ...deps, identity });
+  const clients = clientsOf(admitted, deps);
   const signal = timeoutSignal(deps.clock, "leaving the group", LEAVE_GROUP_TIMEOUT_MS);
   try {
     await leaveThrough(clients, { addrs, forget: true, signal }, deps);

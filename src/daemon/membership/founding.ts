@@ -154,6 +154,7 @@ export function foundingRows(
     certificatePem,
     rootGeneration: 0,
   });
+  const encryption = request.isUnencrypted ? { hasOptedOut: true as const } : { encryptsAll: true };
   const cluster: Change = {
     op: "create",
     table: "cluster",
@@ -170,6 +171,7 @@ export function foundingRows(
       dataPathPort: request.dataPathPort,
       rootRotationInProgress: false,
       unlockKey: request.autoLockManagers ? newUnlockKey() : "",
+      ...encryption,
       mesh: {
         generation: 1,
         psk: newMeshKey(),
@@ -188,6 +190,7 @@ export function foundingRows(
       view,
       {
         ...request,
+        ...encryption,
         defaultAddrPool,
         id: clusterId,
         hostNetworks,

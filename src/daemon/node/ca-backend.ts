@@ -1,6 +1,8 @@
 import { assert, SwarmError } from "../../base/errors.ts";
 import { NS_PER_MS } from "../../base/units.ts";
+import { checkJoin } from "../../control/core/networks/admission.ts";
 import { signingUrls } from "../../model/state/external-ca.ts";
+import { isOnTrial } from "../../model/state/mesh.ts";
 import type { Cluster, NodeRole } from "../../model/state/rows.ts";
 import type { SigningRoot } from "../../pki/ca.ts";
 import type { RaftNode } from "../../raft/ports.ts";
@@ -67,7 +69,18 @@ export class StateCaBackend implements CaBackend {
 
   async registerNode(node: NewNode, signal: AbortSignal): Promise<void> {
     assert(node.nodeId !== "", "a new node has an id");
-    await this.#deps.store.submit([{ op: "create", table: "nodes", row: nodeRow(node) }], signal);
+    const { store } = this.#deps;
+    const needsTrial = checkJoin(store.view, node.dataPathAddr ?? node.remoteIp);
+    const row =
+      needsTrial && node.dataPathAddr !== undefined
+        ? { ...nodeRow({ ...node, availability: "pause" }), admitAs: node.availability }
+        : nodeRow(node);
+    await store.submit([{ op: "create", table: "nodes", row }], signal);
+  }
+
+  isOnTrial(nodeId: string): boolean {
+    const node = this.#deps.store.view.table("nodes").get(nodeId);
+    return node !== undefined && isOnTrial(node);
   }
 
   async recordCertificate(

@@ -2,10 +2,11 @@ import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import type { OwnApiCredentials } from "../../api/access/credentials.ts";
 import type { AuditLog } from "../../api/audit/audit-log.ts";
-import { TaskGroup, withSignal } from "../../base/async.ts";
+import { aborted, TaskGroup, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { timeoutSignal, withDeadline } from "../../base/deadline.ts";
 import { errorMessage } from "../../base/errors.ts";
+import { firstOf } from "../../base/first-of.ts";
 import type { IdSource } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Rng } from "../../base/rng.ts";
@@ -91,6 +92,7 @@ export class ClusterNode {
   readonly #workerOpen = Promise.withResolvers<WorkerSide>();
   /** Resolves when the cluster has a row for this node. */
   readonly #registered = Promise.withResolvers<void>();
+  readonly #admitted = Promise.withResolvers<void>();
 
   constructor(options: ClusterNodeOptions, deps: ClusterNodeDeps) {
     this.#options = options;
@@ -183,6 +185,14 @@ export class ClusterNode {
   }
 
   /**
+   * Called by `join` once the node has passed its trial. Only then may a new manager enter the Raft group,
+   * whose quorum it could take along if its join were undone.
+   */
+  admitted(): void {
+    this.#admitted.resolve();
+  }
+
+  /**
    * Runs until the signal aborts. Rejects if only a restart helps, for example after a disk failure. A
    * new node (`start` is not "restart") also rejects if it cannot become a manager, because the user is
    * waiting for the result. A restarted node, or any node after `retryFromNowOn`, retries instead.
@@ -190,6 +200,7 @@ export class ClusterNode {
   async run(signal: AbortSignal, start: StartMode): Promise<void> {
     // After `init` ("bootstrap"), the node's row does not exist until `founded` is called.
     if (start !== "bootstrap") this.#registered.resolve();
+    if (start !== "join") this.admitted();
     const group = new TaskGroup(signal);
     group.start("worker", inner => this.#runWorker(inner));
     group.start("images", inner => {
@@ -200,7 +211,10 @@ export class ClusterNode {
       return sweepImages({ ...this.#deps, store, holds, archives, needed, isManager }, inner);
     });
     group.start("renewer", inner => this.#renewer.run(inner));
-    group.start("manager", inner => this.#managerSide.run(inner, start));
+    group.start("manager", async inner => {
+      await firstOf([this.#admitted.promise, aborted(inner)]);
+      if (!inner.aborted) await this.#managerSide.run(inner, start);
+    });
     try {
       await group.ended();
     } catch (error) {

@@ -262,6 +262,7 @@ export class Manager {
         raft,
         store,
         gate: store.gate,
+        admit: (ref, signal) => this.control.call("node.admit", { ref }, signal),
         clock,
       }),
       MEMBERSHIP_ACCESS,

@@ -1,7 +1,8 @@
 import type { Clock } from "../../base/clock.ts";
-import { startDeadline } from "../../base/deadline.ts";
+import { startDeadline, timeoutSignal } from "../../base/deadline.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import { firstOf } from "../../base/first-of.ts";
+import type { Logger } from "../../base/logger.ts";
 import type { StartMode } from "../../raft/driver/options.ts";
 import { ClusterNode, type ClusterNodeDeps, type ClusterNodeOptions } from "./cluster-node.ts";
 
@@ -18,12 +19,14 @@ export class RunningNode {
   /** Rejects if the node cannot continue. */
   readonly failed: Promise<never>;
   readonly #clock: Clock;
+  readonly #logger: Logger;
   readonly #stop = new AbortController();
   readonly #ended: Promise<void>;
 
   constructor(options: ClusterNodeOptions, mode: StartMode, deps: ClusterNodeDeps) {
     this.node = new ClusterNode(options, deps);
     this.#clock = deps.clock;
+    this.#logger = deps.logger;
     const failure = Promise.withResolvers<never>();
     failure.promise.catch(() => undefined);
     this.failed = failure.promise;
@@ -37,6 +40,19 @@ export class RunningNode {
   async end(why: string): Promise<void> {
     this.#stop.abort(new SwarmError("canceled", why));
     await this.#ended;
+  }
+
+  /** Waits for the trial of a new node. If it fails, removes the tunnels and rules that were made for it. */
+  async onTrial(trial: Promise<void>): Promise<void> {
+    try {
+      await firstOf([trial, this.failed]);
+    } catch (error) {
+      const limit = timeoutSignal(this.#clock, "removing the tunnels", JOIN_WAIT_MS);
+      await this.node.worker?.stopTasks(limit).catch((second: unknown) => {
+        this.#logger.warn("could not remove the tunnels", { error: errorMessage(second) });
+      });
+      throw error;
+    }
   }
 
   /**

@@ -87,6 +87,8 @@ export interface DoctorFinding {
 export interface MeshStatus {
   /** Present if all networks are encrypted. */
   readonly encryptsAll?: true;
+  /** Present if an admin has ever turned that off. */
+  readonly hasOptedOut?: true;
   /** The number of the newest set of keys. */
   readonly generation: number;
   /** Whether every host uses only this generation. */

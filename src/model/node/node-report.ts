@@ -222,9 +222,11 @@ function overlayOf(value: unknown): { readonly overlay?: OverlayCapability } {
 
 /** Decodes how far the node is with the rotation of its WireGuard keys. */
 function meshOf(fields: Fields): Partial<OverlayCapability> {
+  const meshProblem = boundedText(fields["meshProblem"]);
   const meshKeys = itemsOf(fields["meshKeys"], MAX_MESH_KEYS, meshKeyOf);
   const lagging = itemsOf(fields["lagging"], MESH_LAGGING_MAX, id => boundedText(id, ID_MAX_BYTES));
   return {
+    ...(meshProblem !== "" && { meshProblem }),
     ...(fields["changesKeys"] === true && { changesKeys: true }),
     ...(meshKeys.length > 0 && { meshKeys }),
     ...(lagging.length > 0 && { lagging }),

@@ -26,6 +26,15 @@ function udp(PublishedPort: number, use: string): ClusterPort {
   return { Protocol: "udp", PublishedPort, use };
 }
 
+/** The `ENCRYPTION_PORTS` in use. A single server has no tunnels, so it may run a VPN at WireGuard's port. */
+export function encryptionPorts(view: StateView): readonly ClusterPort[] {
+  const encrypted = view.table("networks").unordered().filter(isEncrypted);
+  if (encrypted.length === 0) return [];
+  const isSingle = view.table("nodes").size <= 1;
+  if (!isSingle || encrypted.some(({ spec }) => isEncrypted({ spec }))) return ENCRYPTION_PORTS;
+  return ENCRYPTION_PORTS.filter(port => port.PublishedPort === ENCRYPTED_PORT);
+}
+
 /** The ports that this cluster uses now. */
 export function clusterPorts(view: StateView): readonly ClusterPort[] {
   const nodes = view
@@ -50,6 +59,6 @@ export function clusterPorts(view: StateView): readonly ClusterPort[] {
       .table("cluster")
       .unordered()
       .map(row => udp(row.dataPathPort, "overlay networks")),
-    ...(view.table("networks").unordered().some(isEncrypted) ? ENCRYPTION_PORTS : []),
+    ...encryptionPorts(view),
   ];
 }

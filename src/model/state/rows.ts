@@ -146,6 +146,8 @@ export interface OverlayCapability {
   readonly ownAddrs?: readonly string[];
   /** WireGuard public key in base64. If empty, the node cannot use encrypted networks. */
   readonly publicKey: string;
+  /** What the node lacks for WireGuard, if it has no key. */
+  readonly meshProblem?: string;
   /** Whether containers can have IPv6 addresses. Absent: they cannot. */
   readonly ipv6?: true;
   /** Whether the node can rotate its key. Absent: it keeps the key of the first generation. */
@@ -214,6 +216,8 @@ export interface Node extends RowMeta {
   readonly clone?: Clone;
   /** The number of the host in the data path. The allocator assigns it. */
   readonly overlayIndex?: number;
+  /** While a new node is paused for the test of its encrypted tunnels: the availability that it asked for. */
+  readonly admitAs?: Availability | null;
   /**
    * On a manager: the *state features* that it can read. These are names for kinds of stored data that
    * earlier releases would misread. Absent: none.
@@ -779,6 +783,11 @@ export interface Cluster extends RowMeta {
   readonly logLimitBytes?: number;
   /** Whether all overlay networks are encrypted, the ingress network too. */
   readonly encryptsAll?: boolean;
+  /**
+   * Set once an admin has turned `encryptsAll` off. Its value `false` does not show that, because a failed
+   * test of encryption stores it too.
+   */
+  readonly hasOptedOut?: true;
   /** The labels of other tools that the cluster understands (foreign-labels.ts). Absent: none. */
   readonly foreignLabels?: readonly string[];
   /** Whether services may have power over their hosts (hostAccess in container-options.ts). */

@@ -43,11 +43,11 @@ export class MeshKeeper {
     return this.#worker.tried();
   }
 
-  /** Facts for users of the mesh; null if there is none. */
+  /** Facts for users of the mesh; null if there is none, or if it fails. */
   async facts(): Promise<MeshFacts | null> {
     if (this.#deps.mesh.problem !== null) return null;
-    await this.request();
-    return this.#deps.mesh.facts;
+    await this.#worker.attempt();
+    return (await this.tried()) ? this.#deps.mesh.facts : null;
   }
 
   /**

@@ -35,7 +35,7 @@ export interface MeshDeps {
   /** Whether an encrypted network exists on this node. */
   readonly isNeeded: () => boolean;
   readonly underlayMtu: () => number;
-  /** Called when `publicKeys` or `lagging` have changed, so that they are reported to the managers. */
+  /** Called when `publicKeys`, `lagging` or the MTU have changed, so that they are reported to the managers. */
   readonly onChanged: () => void;
 }
 
@@ -60,11 +60,15 @@ export class Mesh {
   #routes: MeshRoutes = new Map();
   /** `sync` is running. */
   #isChanging = false;
+  /** True at first, because an earlier daemon may have left devices. */
+  #mayHaveDevices = true;
+  /** The inputs of the last `sync`, as JSON. Empty if the devices may differ from them. */
+  #synced = "";
   #problem: string | null = null;
   #facts: MeshFacts | null = null;
   /** The generation for which `#dropOlder` has run, so that it deletes the old device only once. */
   #onlyGeneration = 0;
-  /** The `publicKeys` and `lagging` that were last announced with `onChanged`, as JSON. */
+  /** The `publicKeys`, `lagging` and MTU that were last announced with `onChanged`, as JSON. */
   #reported = "";
 
   constructor(options: MeshOptions, deps: MeshDeps) {
@@ -73,9 +77,15 @@ export class Mesh {
     this.#keys = new MeshKeys(options);
   }
 
-  /** Why encryption is unavailable; null if available. */
+  /** Why encrypted networks cannot work on this host; null if they can. */
   get problem(): string | null {
-    return this.#problem;
+    return this.#isAlone ? null : this.#problem;
+  }
+
+  /** The only host of a cluster sends no packets to others, so it needs neither WireGuard nor its ports. */
+  get #isAlone(): boolean {
+    const hosts = this.#deps.hosts();
+    return hosts.size === 1 && hosts.has(this.#options.nodeId);
   }
 
   /** Empty without a mesh. */
@@ -83,7 +93,7 @@ export class Mesh {
     return this.#problem === null ? (this.#keys.newest?.publicKey ?? "") : "";
   }
 
-  /** Null until a device is up. */
+  /** Null until networks can use the mesh. */
   get facts(): MeshFacts | null {
     return this.#facts;
   }
@@ -118,10 +128,13 @@ export class Mesh {
 
   /** Updates devices, peers and routes. Throws on failure. */
   async sync(): Promise<void> {
-    if (this.#problem !== null) throw new SwarmError("failed_precondition", this.#problem);
+    if (this.problem !== null) throw new SwarmError("failed_precondition", this.problem);
     this.#isChanging = true;
     try {
       await this.#sync();
+    } catch (error) {
+      this.#synced = "";
+      throw error;
     } finally {
       this.#isChanging = false;
     }
@@ -131,23 +144,34 @@ export class Mesh {
     const wanted = this.#wanted();
     const hosts = this.#deps.hosts();
     const self = hosts.get(this.#options.nodeId);
-    if (self === undefined || wanted === null) return;
+    if (self === undefined) return;
+    const mtu = meshMtu(
+      this.#deps.underlayMtu(),
+      [...hosts.values()].map(host => host.addr),
+    );
+    // Every change of a task leads here, and must not wait for programs that would find nothing to do.
+    const inputs = JSON.stringify([wanted, mtu, [...hosts.values()]]);
+    if (inputs === this.#synced && !this.isMoving) return;
+    this.#synced = inputs;
+    if (this.#isAlone) await this.#removeDevices();
+    else if (wanted === null) return;
+    else await this.#connect(wanted, { addr: meshAddr(self.index), mtu });
+    // Networks of a single host have these values too, so that nothing in them changes when another joins.
+    this.#facts = { mtu, addrOf: meshAddr };
+    this.#reportChange();
+  }
+
+  async #connect(wanted: OverlayMesh, own: Omit<DeviceState, "config">): Promise<void> {
     const { generation } = wanted;
     // While keys change, the old generation stays up too, but only if this host still has its key. A new key
     // for the old generation would be useless, because no peer would know it.
     const isOlderNeeded = !wanted.settled && this.#keys.of(generation - 1) !== null;
     const generations = isOlderNeeded ? [generation - 1, generation] : [generation];
     await this.#keys.keep(generations);
-    const mtu = meshMtu(
-      this.#deps.underlayMtu(),
-      [...hosts.values()].map(host => host.addr),
-    );
-    const addr = meshAddr(self.index);
-    for (const other of generations) await this.#setUp(other, wanted, { addr, mtu });
-    await this.#chooseRoutes(generations, addr);
+    this.#mayHaveDevices = true;
+    for (const other of generations) await this.#setUp(other, wanted, own);
+    await this.#chooseRoutes(generations, own.addr);
     if (!isOlderNeeded) await this.#dropOlder(generation);
-    this.#facts = { mtu, addrOf: meshAddr };
-    this.#reportChange();
   }
 
   /** The mesh settings from the leader. An older leader sends none, which means generation 1. */
@@ -175,6 +199,7 @@ export class Mesh {
       if (state === "up") continue;
       // An MTU of 0 makes the next `sync` set the device up like a new one.
       this.#devices.set(generation, { ...known, mtu: 0 });
+      this.#synced = "";
       this.#deps.logger.warn("a device of the encrypted mesh is missing: repairing it", {
         device,
         state,
@@ -198,6 +223,13 @@ export class Mesh {
 
   async remove(): Promise<void> {
     this.#facts = null;
+    this.#synced = "";
+    await this.#removeDevices();
+  }
+
+  async #removeDevices(): Promise<void> {
+    if (!this.#mayHaveDevices) return;
+    this.#mayHaveDevices = false;
     this.#devices.clear();
     this.#routes = new Map();
     // Generations alternate between two devices, so these numbers cover both.
@@ -307,7 +339,7 @@ export class Mesh {
   }
 
   #reportChange(): void {
-    const report = JSON.stringify([this.publicKeys, this.lagging]);
+    const report = JSON.stringify([this.publicKeys, this.lagging, this.#facts?.mtu]);
     if (report === this.#reported) return;
     this.#reported = report;
     this.#deps.onChanged();

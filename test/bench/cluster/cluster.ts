@@ -55,6 +55,8 @@ export class Cluster {
       AdvertiseAddr: host.addr,
       ForceNewCluster: false,
       Spec: {},
+      // Like swarm mode, which ignores this field.
+      Unencrypted: true,
     });
   }
 

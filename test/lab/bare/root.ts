@@ -25,7 +25,7 @@ const INSTALLED = [
 ];
 const INSTALLABLE =
   "docker.io conntrack iptables nftables libatomic1 libstdc++6 wireguard-tools haproxy rsync restic apparmor" +
-  " btrfs-progs unattended-upgrades";
+  " btrfs-progs unattended-upgrades wireguard-go";
 const TIMEOUT_MS = 1_800_000;
 
 /** Makes the folder `/srv/packages` the only source of packages. */
@@ -43,7 +43,7 @@ rm -f /etc/machine-id
 
 /** The number changes with the packages above. */
 const BARE: DebianRoot = {
-  dir: join(CACHE, "bare", "bookworm-7"),
+  dir: join(CACHE, "bare", "bookworm-8"),
   release: "bookworm",
   script: LOCAL_PACKAGES,
 };

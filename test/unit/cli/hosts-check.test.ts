@@ -1,7 +1,7 @@
 import t from "tap";
 import { ApiClient, ApiError } from "../../../cli/client.ts";
 import { checkNetwork, untilActive } from "../../../cli/hosts/check.ts";
-import { warnIfUnencrypted } from "../../../cli/hosts/encryption.ts";
+import { planEncryption } from "../../../cli/hosts/encryption.ts";
 import { untilJoined } from "../../../cli/hosts/joining.ts";
 import { reminding } from "../../../cli/remind.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
@@ -33,17 +33,27 @@ t.test("the test of the network waits for a node that connects again", async t =
   t.same([out, error], ["blocked: false", null]);
 });
 
-t.test("a join at a public address gets a warning, unless the cluster encrypts", async t => {
-  const warning = async (mesh: object, joiners: readonly string[]): Promise<string> => {
+t.test("the plan refuses a public address, unless the admin has chosen", async t => {
+  const plan = async (
+    mesh: object,
+    joiners: readonly string[],
+    chosen: boolean | null = null,
+  ): Promise<string> => {
     const { socket } = await fakeDaemon(t, { "GET /swarmd/v1/mesh": mesh });
     const { out, error } = await runProgram(socket, ["plan"], (program, context) => {
-      program.command("plan").action(() => warnIfUnencrypted(context, context.client(), joiners));
+      program.command("plan").action(async () => {
+        await planEncryption(context, context.client(), chosen, joiners);
+      });
     });
     return error?.message ?? out;
   };
-  t.match(await warning({}, ["b"]), /^Warning: b will join .* NOT encrypted.* --encrypt-all/s);
-  t.equal(await warning({ encryptsAll: true }, ["b"]), "");
-  t.equal(await warning({}, []), "");
+  t.match(await plan({}, ["b"]), /^b would join at a public address.* --encrypt-all/);
+  t.equal(await plan({ encryptsAll: true }, ["b"]), "");
+  t.equal(await plan({ hasOptedOut: true }, ["b"]), "");
+  t.equal(await plan({}, []), "");
+  t.equal(await plan({}, ["b"], false), "");
+  t.match(await plan({}, ["b"], true), /is turned on. Traffic stops/);
+  t.match(await plan({ encryptsAll: true }, [], false), /is turned off. Traffic stops/);
 });
 
 t.test("a manager that goes on joining after its request is waited for", async t => {

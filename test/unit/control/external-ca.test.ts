@@ -177,6 +177,9 @@ class KeylessCluster implements CaBackend {
   assertLeader(): void {
     // This manager leads.
   }
+  isOnTrial(): boolean {
+    return false;
+  }
   async registerNode(node: NewNode): Promise<void> {
     this.nodes.push(node);
   }

@@ -12,6 +12,12 @@ import { aTask } from "../../support/tasks.ts";
 const PATIENCE_MS = 11_000;
 /** The time before a failed change is repeated. */
 const RETRY_MS = 100;
+const OTHER = {
+  id: "n2",
+  addr: "192.0.2.2",
+  index: 2,
+  publicKey: Buffer.alloc(32, 1).toString("base64"),
+};
 
 /** A host whose own tunnel uses the port of encrypted networks. */
 class WithTunnel extends HostTables {
@@ -32,6 +38,7 @@ t.test("a tunnel of the host on the port of encrypted networks is named", async 
   const network = { id: "net", name: "db", vni: 4_097, subnets, ...flags, dataPathPort: 4_789 };
   const changes: OverlayChange[] = [
     { action: "update", kind: "host", item: { ...SELF, index: 1, publicKey: "" } },
+    { action: "update", kind: "host", item: OTHER },
     { action: "update", kind: "mesh", item: { id: MESH_ID, ...FIRST_MESH } },
     { action: "update", kind: "network", item: network },
   ];
@@ -61,6 +68,29 @@ t.test("a tunnel of the host on the port of encrypted networks is named", async 
   await endOverlay(overlay);
 });
 
+t.test("a single server needs neither the port nor WireGuard", async t => {
+  for (const wireguard of [null, "missing program: wg"]) {
+    const { overlay } = await overlayNode(t, { commands: new WithTunnel(), wireguard });
+    const flags = { internal: false, attachable: false, ingress: false, encrypted: true };
+    const subnets = [{ subnet: "10.0.1.0/24", gateway: "10.0.1.1" }];
+    const network = { id: "net", name: "db", vni: 4_097, subnets, ...flags, dataPathPort: 4_789 };
+    const changes: OverlayChange[] = [
+      { action: "update", kind: "host", item: { ...SELF, index: 1, publicKey: "" } },
+      { action: "update", kind: "mesh", item: { id: MESH_ID, ...FIRST_MESH } },
+      { action: "update", kind: "network", item: network },
+    ];
+    overlay.apply({ changes, isComplete: true });
+    await overlay.programmed();
+    const { wanted } = await overlay.answers.network(
+      { kind: "network", networkId: "net" },
+      new AbortController().signal,
+    );
+    t.match(wanted, { hosts: 0 }, "the network has a plan, without peers");
+    t.notMatch(overlay.troubles().join(), /encrypted networks/);
+    await endOverlay(overlay);
+  }
+});
+
 /** The addresses and routes of the mesh, as `ip` changes and lists them. */
 class WithMesh extends HostTables {
   readonly lines = new Set<string>();
@@ -80,14 +110,12 @@ class WithMesh extends HostTables {
 t.test("addresses and routes of the mesh come back after somebody deleted them", async t => {
   const commands = new WithMesh();
   const { overlay, clock } = await overlayNode(t, { commands, wireguard: null });
-  const publicKey = Buffer.alloc(32, 1).toString("base64");
-  const other = { id: "n2", addr: "192.0.2.2", index: 2, publicKey };
   const flags = { internal: false, attachable: false, ingress: true, encrypted: true };
   const subnets = [{ subnet: "10.0.1.0/24", gateway: "10.0.1.1" }];
   const network = { id: "net", name: "db", vni: 4_097, subnets, ...flags, dataPathPort: 4_789 };
   const changes: OverlayChange[] = [
     { action: "update", kind: "host", item: { ...SELF, index: 1, publicKey: "" } },
-    { action: "update", kind: "host", item: other },
+    { action: "update", kind: "host", item: OTHER },
     { action: "update", kind: "mesh", item: { id: MESH_ID, ...FIRST_MESH } },
     { action: "update", kind: "network", item: network },
   ];

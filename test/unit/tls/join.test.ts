@@ -75,6 +75,10 @@ class FakeCluster implements CaBackend {
   assertLeader(): void {
     // This manager leads.
   }
+  isOnTrial(): boolean {
+    return false;
+  }
+
   async registerNode(node: NewNode): Promise<void> {
     this.nodes.set(node.nodeId, node);
     const failure = this.registerFailures.shift();

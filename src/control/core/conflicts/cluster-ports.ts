@@ -1,9 +1,12 @@
 import type { ServiceSpec } from "../../../model/api/service-spec.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { publishedKey } from "../../../model/service/service-port.ts";
-import { clusterPorts, ENCRYPTION_PORTS } from "../../../model/state/cluster-ports.ts";
+import {
+  clusterPorts,
+  ENCRYPTION_PORTS,
+  encryptionPorts,
+} from "../../../model/state/cluster-ports.ts";
 import { EDGE_ID } from "../../../model/state/edge.ts";
-import { isEncrypted } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { rpcError } from "../errors.ts";
 import { visibleServices } from "../lookup.ts";
@@ -59,7 +62,7 @@ export function checkNewPorts(view: StateView, spec: ServiceSpec, present: Servi
 
 /** Refuses the first encrypted network while a service publishes one of its ports. */
 export function checkEncryptionPorts(view: StateView): void {
-  if (view.table("networks").unordered().some(isEncrypted)) return;
+  if (encryptionPorts(view).length === ENCRYPTION_PORTS.length) return;
   for (const { spec } of visibleServices(view)) {
     const published = publishedKeys(spec);
     const port = ENCRYPTION_PORTS.find(other => published.has(publishedKey(other)));

@@ -20,7 +20,7 @@ import {
 
 export const MAX_FINDINGS = 500;
 /** UDP ports of the encrypted mesh. Two generations of keys use them in turn. */
-const MESH_PORTS = "51820 and 51821";
+export const MESH_PORTS = "51820 and 51821";
 
 /** The order of the report. */
 const SHOWN: readonly ProbedThing[] = ["control", "vxlan", "mtu", "wireguard"];

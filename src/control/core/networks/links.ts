@@ -3,6 +3,7 @@ import { remembered } from "../../../base/lookups.ts";
 import type { LinkProbe } from "../../../model/node/data-path.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { LinkFault } from "../../../model/state/host-faults.ts";
+import { isOnTrial } from "../../../model/state/mesh.ts";
 import { MTU_OPTION, parseMtu } from "../../../model/state/overlay.ts";
 import { isEncrypted, type Node } from "../../../model/state/rows.ts";
 import { networksInUse } from "../../../model/state/serving.ts";
@@ -64,7 +65,9 @@ export function brokenLinks(view: StateView): readonly Link[] {
     .filter(({ fromId, toId }) => isReady(fromId) && isReady(toId));
 }
 
-function takesPart({ status, description, overlayIndex }: Node): boolean {
+function takesPart(node: Node): boolean {
+  const { status, description, overlayIndex } = node;
+  if (isOnTrial(node)) return false;
   const hasTunnels = description?.overlay?.problem === "" && overlayIndex !== undefined;
   return status.state === "ready" && description?.probesLinks === true && hasTunnels;
 }

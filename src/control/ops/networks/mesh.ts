@@ -55,7 +55,7 @@ function statusOf(view: StateView, mesh: MeshState): MeshStatus {
   const { generation, settled, startedAtMs } = mesh;
   const late = settled ? [] : meshLaggards(view, mesh);
   const withoutDaemon = namesOf(late.filter(lacksOnlyDaemon));
-  const { encryptsAll } = clusterOf(view);
+  const { encryptsAll, hasOptedOut } = clusterOf(view);
   return {
     generation,
     settled,
@@ -63,20 +63,27 @@ function statusOf(view: StateView, mesh: MeshState): MeshStatus {
     waitingFor: namesOf(late),
     ...(withoutDaemon.length > 0 && { withoutDaemon }),
     ...(encryptsAll && { encryptsAll }),
+    ...(hasOptedOut && { hasOptedOut }),
   };
 }
 
-/** Turns encryption of all networks on or off. Networks that were created as encrypted stay so. */
+/**
+ * Turns encryption of all networks on or off. Networks that were created as encrypted stay so. To undo a
+ * failed attempt is not to choose unencrypted traffic.
+ */
 async function encryptAll(
   ctx: OperationContext,
-  { isOn }: { readonly isOn: boolean },
+  { isOn, isUndo }: { readonly isOn: boolean; readonly isUndo?: boolean },
 ): Promise<MeshStatus> {
   await ctx.exclusive(["networks", "ports"], async () => {
     if (isOn) {
       checkEncryptionPorts(ctx.view);
       checkNodesEncrypt(ctx.view);
     }
-    const networks = [...ctx.view.table("networks").all()].map(
+    const outdated = [...ctx.view.table("networks").all()].filter(
+      ({ isEncryptedByCluster = false }) => isEncryptedByCluster !== isOn,
+    );
+    const networks = outdated.map(
       ({ id }): Change => ({
         op: "patch",
         table: "networks",
@@ -85,10 +92,8 @@ async function encryptAll(
       }),
     );
     const { id } = clusterOf(ctx.view);
-    await ctx.submit([
-      { op: "patch", table: "cluster", id, fields: { encryptsAll: isOn } },
-      ...networks,
-    ]);
+    const fields = { encryptsAll: isOn, ...(!isOn && !isUndo && { hasOptedOut: true as const }) };
+    await ctx.submit([{ op: "patch", table: "cluster", id, fields }, ...networks]);
   });
   return getMesh(ctx);
 }

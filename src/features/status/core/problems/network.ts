@@ -5,8 +5,10 @@ import { mtuAdvice } from "../../../../control/core/networks/doctor.ts";
 import { brokenLinks, type Link } from "../../../../control/core/networks/links.ts";
 import { slowRotation, subnetClashes } from "../../../../control/core/networks/state-findings.ts";
 import type { Problem } from "../../../../model/answers/problem.ts";
-import type { Node } from "../../../../model/state/rows.ts";
+import { isUndecided } from "../../../../model/state/mesh.ts";
+import { hostnameOf, type Node } from "../../../../model/state/rows.ts";
 import type { StateView } from "../../../../model/state/view.ts";
+import { isPrivate } from "../../../../model/text/private-ip.ts";
 import type { ManagerHealth } from "./hosts.ts";
 
 /** Nodes that reach the leader only through another manager. */
@@ -128,4 +130,29 @@ export function setupProblems(view: StateView, nowMs: number): readonly Problem[
       owner: "",
     }),
   );
+}
+
+/** A cluster from before encryption was the default, whose tunnels may cross the internet. */
+export function encryptionProblems(view: StateView): readonly Problem[] {
+  if (!view.table("cluster").unordered().some(isUndecided)) return [];
+  const hosts = [...view.table("nodes").all()].flatMap(node => {
+    const addr = node.description?.overlay?.addr;
+    return addr ? { name: hostnameOf(node), addr } : [];
+  });
+  const exposed = hosts.filter(({ addr }) => !isPrivate(addr)).map(({ name }) => name);
+  if (hosts.length < 2 || exposed.length === 0) return [];
+  return [
+    {
+      key: "unencrypted",
+      kind: "network",
+      level: "warning",
+      text: "Traffic between the hosts is not encrypted",
+      detail:
+        `it uses public addresses (${listed(exposed.sort())}), so others may read it, also the ` +
+        "requests of HTTPS sites. If that is intended, run `swarmd update --encrypt-all=false`",
+      command: "swarmd update --encrypt-all",
+      link: "#/hosts",
+      owner: "",
+    },
+  ];
 }

@@ -29,7 +29,7 @@ import {
 import { cloneProblems } from "./conditions.ts";
 import { type CertificateSpan, expiryProblems } from "./expiry.ts";
 import { hostProblems, type ManagerHealth } from "./hosts.ts";
-import { linkProblems, networkProblems, setupProblems } from "./network.ts";
+import { encryptionProblems, linkProblems, networkProblems, setupProblems } from "./network.ts";
 import { oldSwarmProblems } from "./old-swarm.ts";
 import { receiverProblems } from "./receivers.ts";
 import { serviceProblems } from "./services.ts";
@@ -74,6 +74,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
     ...poolProblems(view),
     ...networkProblems(view, facts.managers),
     ...setupProblems(view, nowMs),
+    ...encryptionProblems(view),
     ...cloneProblems(view, nowMs),
     ...oldCopyProblems(view),
     ...olderDiskProblems(view),

@@ -42,7 +42,11 @@ export interface IssueCertificateRequest {
   advertiseAddr: string;
   hostname: string;
   /** The new node's clock, in milliseconds since 1970. COMPAT(0.1): absent from release 0.1. */
-  clockMs?: number | undefined;
+  clockMs?:
+    | number
+    | undefined;
+  /** The new node's address for tunnels. COMPAT(0.8): absent from that release, which knows no trial. */
+  dataPathAddr?: string | undefined;
 }
 
 export interface IssueCertificateResponse {
@@ -52,6 +56,8 @@ export interface IssueCertificateResponse {
   role: string;
   certPem: string;
   caPem: string;
+  /** The node is paused until it has passed Membership.Admit. */
+  isOnTrial?: boolean | undefined;
 }
 
 export interface RenewCertificateRequest {
@@ -145,7 +151,15 @@ export const GetRootCAResponse: MessageFns<GetRootCAResponse> = {
 };
 
 function createBaseIssueCertificateRequest(): IssueCertificateRequest {
-  return { token: "", csrPem: "", availability: "", advertiseAddr: "", hostname: "", clockMs: undefined };
+  return {
+    token: "",
+    csrPem: "",
+    availability: "",
+    advertiseAddr: "",
+    hostname: "",
+    clockMs: undefined,
+    dataPathAddr: undefined,
+  };
 }
 
 export const IssueCertificateRequest: MessageFns<IssueCertificateRequest> = {
@@ -167,6 +181,9 @@ export const IssueCertificateRequest: MessageFns<IssueCertificateRequest> = {
     }
     if (message.clockMs !== undefined) {
       writer.uint32(48).uint64(message.clockMs);
+    }
+    if (message.dataPathAddr !== undefined) {
+      writer.uint32(58).string(message.dataPathAddr);
     }
     return writer;
   },
@@ -232,6 +249,14 @@ export const IssueCertificateRequest: MessageFns<IssueCertificateRequest> = {
             message.clockMs = longToNumber(reader.uint64());
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.dataPathAddr = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -246,7 +271,7 @@ export const IssueCertificateRequest: MessageFns<IssueCertificateRequest> = {
 };
 
 function createBaseIssueCertificateResponse(): IssueCertificateResponse {
-  return { nodeId: "", clusterId: "", role: "", certPem: "", caPem: "" };
+  return { nodeId: "", clusterId: "", role: "", certPem: "", caPem: "", isOnTrial: undefined };
 }
 
 export const IssueCertificateResponse: MessageFns<IssueCertificateResponse> = {
@@ -265,6 +290,9 @@ export const IssueCertificateResponse: MessageFns<IssueCertificateResponse> = {
     }
     if (message.caPem !== "") {
       writer.uint32(42).string(message.caPem);
+    }
+    if (message.isOnTrial !== undefined) {
+      writer.uint32(48).bool(message.isOnTrial);
     }
     return writer;
   },
@@ -320,6 +348,14 @@ export const IssueCertificateResponse: MessageFns<IssueCertificateResponse> = {
             }
 
             message.caPem = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.isOnTrial = reader.bool();
             continue;
           }
         }

@@ -23,6 +23,12 @@ export const protobufPackage = "swarmd.v1";
 
 export const protobufFileName = "swarmd/v1/membership.proto";
 
+export interface AdmitRequest {
+}
+
+export interface AdmitResponse {
+}
+
 export interface JoinGroupRequest {
   /** A new random number that the caller has chosen. */
   raftId: number;
@@ -49,6 +55,76 @@ export interface LeaveGroupRequest {
 
 export interface LeaveGroupResponse {
 }
+
+function createBaseAdmitRequest(): AdmitRequest {
+  return {};
+}
+
+export const AdmitRequest: MessageFns<AdmitRequest> = {
+  encode(_: AdmitRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AdmitRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAdmitRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAdmitResponse(): AdmitResponse {
+  return {};
+}
+
+export const AdmitResponse: MessageFns<AdmitResponse> = {
+  encode(_: AdmitResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AdmitResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAdmitResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
 
 function createBaseJoinGroupRequest(): JoinGroupRequest {
   return { raftId: 0, addr: "", stateFeatures: [] };
@@ -314,11 +390,21 @@ export const LeaveGroupResponse: MessageFns<LeaveGroupResponse> = {
 };
 
 /**
- * Adds managers to the Raft group and removes them. The leader answers. Other managers return its
- * address.
+ * Admits new nodes, adds managers to the Raft group, and removes them. The leader answers. Other
+ * managers return its address.
  */
 export type MembershipService = typeof MembershipService;
 export const MembershipService = {
+  /** Tests the encrypted tunnels of a new node that is on trial. A manager calls it before Join. */
+  admit: {
+    path: "/swarmd.v1.Membership/Admit" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: AdmitRequest): Buffer => Buffer.from(AdmitRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): AdmitRequest => AdmitRequest.decode(value),
+    responseSerialize: (value: AdmitResponse): Buffer => Buffer.from(AdmitResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): AdmitResponse => AdmitResponse.decode(value),
+  },
   /**
    * Adds the caller as a learner. It becomes a voter when it has the whole log and the leader can
    * connect to it. The call may be repeated with the same raft_id.
@@ -345,6 +431,8 @@ export const MembershipService = {
 } as const;
 
 export interface MembershipServer extends UntypedServiceImplementation {
+  /** Tests the encrypted tunnels of a new node that is on trial. A manager calls it before Join. */
+  admit: handleUnaryCall<AdmitRequest, AdmitResponse>;
   /**
    * Adds the caller as a learner. It becomes a voter when it has the whole log and the leader can
    * connect to it. The call may be repeated with the same raft_id.
@@ -355,6 +443,22 @@ export interface MembershipServer extends UntypedServiceImplementation {
 }
 
 export interface MembershipClient extends Client {
+  /** Tests the encrypted tunnels of a new node that is on trial. A manager calls it before Join. */
+  admit(
+    request: AdmitRequest,
+    callback: (error: ServiceError | null, response: AdmitResponse) => void,
+  ): ClientUnaryCall;
+  admit(
+    request: AdmitRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: AdmitResponse) => void,
+  ): ClientUnaryCall;
+  admit(
+    request: AdmitRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: AdmitResponse) => void,
+  ): ClientUnaryCall;
   /**
    * Adds the caller as a learner. It becomes a voter when it has the whole log and the leader can
    * connect to it. The call may be repeated with the same raft_id.
