@@ -1,4 +1,5 @@
 import {
+  accessSync,
   constants,
   cpSync,
   existsSync,
@@ -98,8 +99,8 @@ class Context {
       const [path, found] = [relative(this.#root, place), lstatSync(place)];
       if (path === "") return true;
       if (leftOut.includes(path) || this.#isIgnored(path, found.isDirectory())) return false;
-      if (found.isDirectory()) return ifReadable(() => readdirSync(place)) !== undefined;
-      return found.isFile() || found.isSymbolicLink();
+      if (!found.isFile() && !found.isDirectory()) return found.isSymbolicLink();
+      return ifReadable(() => accessSync(place, constants.R_OK)) !== null;
     };
     const mode = constants.COPYFILE_FICLONE;
     cpSync(this.#root, copy, { recursive: true, verbatimSymlinks: true, mode, filter });
@@ -111,12 +112,12 @@ function textOf(path: string): string | undefined {
   return existsSync(path) ? readFileSync(path, "utf8") : undefined;
 }
 
-/** Undefined for what is gone, or closed to this user. Docker cannot send that either. */
-function ifReadable<T>(read: () => T): T | undefined {
+/** Null for what is gone, or closed to this user. Docker cannot send that either. */
+function ifReadable<T>(read: () => T): T | null {
   try {
     return read();
   } catch (error) {
     if (!["EACCES", "EPERM", "ENOENT"].includes(errnoOf(error))) throw error;
-    return undefined;
+    return null;
   }
 }

@@ -5,7 +5,13 @@ import { Readable } from "node:stream";
 import { type Header, pack } from "tar-stream";
 import { contentDigest } from "../../src/images/content.ts";
 import type { FileEntry } from "../../src/model/node/file-entry.ts";
-import { ACCESS_LABEL, traitLabels } from "../../src/model/project-files/file-traits.ts";
+import {
+  ACCESS_LABEL,
+  CHECKOUT_LABEL,
+  KEYS_LABEL,
+  pathsLabel,
+  traitLabels,
+} from "../../src/model/project-files/file-traits.ts";
 import { type FileTree, SINGLE_FILE } from "../../src/model/project-files/fill-plan.ts";
 import { FILES_PATH } from "../../src/model/service/options/project-files.ts";
 import { asReadable } from "../../src/system/files/tar-streams.ts";
@@ -76,7 +82,7 @@ export async function packFiles(
 
 async function imageOf(
   source: FileSource,
-  { root, entries, leftOut, keys, databases }: PathContent,
+  { root, entries, leftOut, keys, databases, checkout }: PathContent,
   architecture: string,
 ): Promise<FilesImage> {
   const all = withMountPoints(entries, source.covered);
@@ -122,7 +128,12 @@ async function imageOf(
       }),
     );
   const image = `${source.name}@${digest}`;
-  return { image, bytes, leftOut, keys, databases, labels: traitLabels(all), tree, archive };
+  const labels = {
+    ...traitLabels(all),
+    ...pathsLabel(KEYS_LABEL, keys),
+    ...(checkout && { [CHECKOUT_LABEL]: checkout }),
+  };
+  return { image, bytes, leftOut, keys, databases, labels, tree, archive };
 }
 
 /** The Engine cannot create a mount point in a read-only mount. */

@@ -50,7 +50,9 @@ export function gitFactsOf(
       if (isIgnored)
         return { ...known, ignoredFolders: [""], ...(isInside && { isBuildOutput: true }) };
     }
-    return { ...known, ignoredFolders: ignoredFolders(paths, ignoredIn(root)) };
+    const ignored = ignoredIn(root);
+    const ignoredFiles = paths.filter(path => ignored.has(path));
+    return { ...known, ignoredFolders: ignoredFolders(paths, ignored), ignoredFiles };
   } catch (error) {
     if (!(error instanceof GitError)) throw error;
     return { ...known, gitFailure: error.message };

@@ -21,7 +21,7 @@ import type { InspectPath } from "./core/project-paths.ts";
 import type { PathFacts, Purpose } from "./core/sources.ts";
 import { hasDatabaseName, isDatabaseFile, isStore, journalsOf, serverOf } from "./databases.ts";
 import { gitFactsOf, PLACEHOLDERS } from "./git-facts.ts";
-import { GitError, isTrackedFile, trackedIn } from "./tracked-files.ts";
+import { checkoutOf, GitError, isTrackedFile, trackedIn } from "./tracked-files.ts";
 
 /** What is sent of a mounted path. */
 
@@ -46,6 +46,8 @@ export interface PathContent {
   readonly keys: readonly string[];
   /** These and their journals are left out of a volume. */
   readonly databases: readonly string[];
+  /** As in `CHECKOUT_LABEL`. A path that is missing or empty has none, and so removes nothing. */
+  readonly checkout?: string | undefined;
   /** As in `GitFacts`. No entry counts as tracked then. */
   readonly gitFailure?: string | undefined;
 }
@@ -205,6 +207,7 @@ class Listing implements PathContent {
   readonly leftOut: string[] = [];
   readonly keys: string[] = [];
   readonly databases: string[] = [];
+  readonly checkout: string | undefined;
   readonly gitFailure: string | undefined;
   readonly #covered: ReadonlySet<string>;
   readonly #isVolume: boolean;
@@ -224,7 +227,10 @@ class Listing implements PathContent {
     this.#project = statSync(project);
     try {
       if (this.#isVolume && lstatSync(root).isFile()) this.#isTrackedFile = isTrackedFile(root);
-      else if (this.#isVolume && readdirSync(root).length > 0) this.#tracked = trackedIn(root);
+      else if (this.#isVolume && readdirSync(root).length > 0) {
+        this.#tracked = trackedIn(root);
+        this.checkout = checkoutOf(project);
+      }
     } catch (error) {
       if (!(error instanceof GitError)) throw error;
       this.gitFailure = error.message;

@@ -1,5 +1,6 @@
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import { CHECKOUT_LABEL } from "../../src/model/project-files/file-traits.ts";
 import { SINGLE_FILE } from "../../src/model/project-files/fill-plan.ts";
 import { imageVolumesOf } from "../../src/model/service/image-volumes.ts";
 import { isClusterImage } from "../../src/model/service/options/cluster-image.ts";
@@ -12,6 +13,8 @@ import type { CliContext } from "../context.ts";
 import { registryAuth } from "../stack/requests/registry-auth.ts";
 import { rememberArguments, withRememberedArguments } from "./build-arguments.ts";
 import { withImageVolumes } from "./core/image-volumes.ts";
+import { hasLeftFiles } from "./core/path-labels.ts";
+import { factsOf } from "./core/path-memory.ts";
 import type { Project } from "./core/project.ts";
 import type { ImageSource, ReadyImages } from "./core/sources.ts";
 import { sourcesOf, type Translation, translate } from "./core/translate.ts";
@@ -94,16 +97,18 @@ export async function prepare(
     changesOf: async (
       source,
       { volume, data, ignored, code, deployed: images },
-      { image, tree },
+      { image, tree, keys, labels },
     ) => {
-      if (images.includes(image) || flags.skipsImages === true) return [];
+      const isDeployed =
+        images.includes(image) && !hasLeftFiles(factsOf(memory.volumes.get(volume)), labels);
+      if (isDeployed || flags.skipsImages === true) return [];
       const view = memory.volumes.has(volume) ? await volumes.withContent(volume) : undefined;
       if (typeof view?.facts === "string")
         return [`cannot be compared on ${view.host}: ${view.facts}`];
       const paths = data.map(path => path || SINGLE_FILE);
       const { lines, conflicts, removed } = fillChanges(
         view?.content ?? [],
-        { image, tree: tree(), data: paths, ignored, code },
+        { image, tree: tree(), data: paths, ignored, code, keys, checkout: labels[CHECKOUT_LABEL] },
         volume,
       );
       refuseMissingSubmodules(source, removed);
@@ -113,7 +118,7 @@ export async function prepare(
     },
   });
   const planned = translated(prepared.ready);
-  const compared = await volumes.memory(deployed, volumesToCompare(planned.paths));
+  const compared = await volumes.memory(deployed, volumesToCompare(planned.paths, prepared.ready));
   const unsent = checkUnsent(planned.paths, compared, prepared.ready);
   for (const line of unsent.warnings) context.warn(`warning: ${line}`);
   withheld.push(...unsent.withheld);

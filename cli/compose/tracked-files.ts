@@ -1,11 +1,13 @@
 import { spawnSync } from "node:child_process";
-import { existsSync } from "node:fs";
+import { createHash } from "node:crypto";
+import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join, posix } from "node:path";
 import { errnoOf } from "../../src/base/errors.ts";
 import { MIB } from "../../src/base/units.ts";
 import { gitEnvironment } from "../git-environment.ts";
 
 const OUTPUT_MAX_BYTES = 256 * MIB;
+const CHECKOUT_ID_CHARS = 16;
 const SUBMODULE_MODE = "160000";
 
 /** There is a repository, but git has not answered. So it is not known what is tracked or ignored. */
@@ -57,6 +59,20 @@ export function ignoredIn(directory: string): ReadonlySet<string> {
 
 export function isTrackedFile(path: string): boolean {
   return listFiles(dirname(path), ["--", basename(path)]) === `${basename(path)}\0`;
+}
+
+/**
+ * Identifies the checkout of a project by the inodes of its directory and of git's, so that a copy, or a
+ * fresh clone in the same place, is another one. Undefined if git tracks nothing there, and if the file
+ * system has no times of creation, without which a reused inode would look the same.
+ */
+export function checkoutOf(project: string): string | undefined {
+  if (!listFiles(project, [])) return undefined;
+  const repository = git(project, ["rev-parse", "--absolute-git-dir"])?.slice(0, -1) ?? project;
+  const found = [repository, project].map(path => statSync(path, { bigint: true }));
+  if (found[0]?.birthtimeNs === 0n) return undefined;
+  const identity = found.flatMap(({ ino, birthtimeNs }) => [ino, birthtimeNs]).join();
+  return createHash("sha256").update(identity).digest("hex").slice(0, CHECKOUT_ID_CHARS);
 }
 
 interface IndexEntry {

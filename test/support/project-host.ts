@@ -19,7 +19,7 @@ import type { PathVolumeView } from "../../src/model/answers/path-volumes.ts";
 import type { Remount } from "../../src/model/answers/stack-request.ts";
 import type { Mount, ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { fieldsOf } from "../../src/model/api/untrusted.ts";
-import { innerPaths, type PathVolumeFacts } from "../../src/model/node/path-volumes.ts";
+import { innerPaths } from "../../src/model/node/path-volumes.ts";
 import { PATH_LABEL } from "../../src/model/project-files/file-traits.ts";
 import { isAtOrBelow } from "../../src/model/project-files/fill-plan.ts";
 import { nameOnNode } from "../../src/model/service/options/cluster-image.ts";
@@ -57,8 +57,6 @@ export class ProjectHost {
   readonly #createdAtMs = new Map<string, number>();
   #reading = "";
   #tasks = 0;
-  /** Makes the node's answers those of another version. */
-  editFacts = (facts: PathVolumeFacts): PathVolumeFacts => facts;
   /** Of the last call of `specsOf`. */
   warnings: readonly string[] = [];
   withheld: readonly WithheldFiles[] = [];
@@ -138,7 +136,7 @@ export class ProjectHost {
           name,
           host: "n",
           engine,
-          facts: this.editFacts(facts),
+          facts,
           occupied,
           ...(asked && { content }),
         });
@@ -161,7 +159,7 @@ export class ProjectHost {
       ready.set(source.name, { image, labels, platforms: [], volumes: [] });
     }
     const { request, paths } = translate(project, inspect, ready, FROM_DISK, memory);
-    const more = volumesToCompare(paths);
+    const more = volumesToCompare(paths, ready);
     const compared = more.length === 0 ? memory : await this.memory([...needed, ...more]);
     ({ warnings: this.warnings, withheld: this.withheld } = checkUnsent(paths, compared, ready));
     this.remounts = request.Remounts ?? [];

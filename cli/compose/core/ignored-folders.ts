@@ -37,13 +37,15 @@ export interface IgnoredContent {
   readonly folders: readonly string[];
   /** The folders inside those that follow the project all the same. */
   readonly code: readonly string[];
+  /** The ignored files outside those folders that are not known to be code. Once sent, they follow. */
+  readonly files: readonly string[];
   readonly untracked: NonNullable<GitFacts["untracked"]>;
 }
 
 /** Takes the build output out of ignored folders, and what else is known to be code. */
 export function withoutCode(
   ignored: readonly string[],
-  { untracked = new Map() }: GitFacts,
+  { untracked = new Map(), ignoredFiles = [] }: GitFacts,
   isCode: (path: string) => boolean,
 ): IgnoredContent {
   const [folders, code] = [new Set<string>(), new Set<string>()];
@@ -58,7 +60,10 @@ export function withoutCode(
     if (found === undefined || folder === "") folders.add(folder);
   }
   const held = [...folders];
-  return { folders: held, code: [...code].filter(folder => isInAny(held, folder)), untracked };
+  const files = ignoredFiles.filter(
+    path => !isInAny(ignored, path) && !isCode(path) && !foldersAbove(path).some(hasBuildName),
+  );
+  return { folders: held, code: [...code].filter(path => isInAny(held, path)), files, untracked };
 }
 
 /** The untracked files in these folders that a volume has neither got nor has. */

@@ -1,5 +1,6 @@
 import {
   ACCESS_LABEL,
+  CHECKOUT_LABEL,
   CODE_LABEL,
   DATA_PATHS_LABEL,
   IGNORED_LABEL,
@@ -39,8 +40,15 @@ export function pathLabels(
   const isHeld = is !== "kept" && files === null;
   // COMPAT(0.5): its mounts get the ignored folders only together with other files.
   const hasChanged =
-    [ACCESS_LABEL, DATA_PATHS_LABEL].some(isNew) || releasesFiles(path, old, labels);
+    [ACCESS_LABEL, DATA_PATHS_LABEL].some(isNew) ||
+    releasesFiles(path, old, labels) ||
+    (isNew(CHECKOUT_LABEL) && hasLeftFiles(path, labels));
   return isHeld || !hasChanged ? old : labels;
+}
+
+/** Whether the volume still has files of this checkout, which another one has deployed without. */
+export function hasLeftFiles(volume: Pick<ProjectPath, "leftBy"> | null, labels: Labels): boolean {
+  return volume?.leftBy?.includes(labels[CHECKOUT_LABEL] ?? "") === true;
 }
 
 /** Whether the new labels let the volume have a file that the old ones withhold. */

@@ -60,6 +60,8 @@ export interface ProjectPath extends PathNote {
   readonly labels: Readonly<Record<string, string>>;
   /** The mounts that its volume has now. */
   readonly deployed: readonly DeployedMount[];
+  /** As in `FillManifest`. */
+  readonly leftBy?: readonly string[] | undefined;
   /** Why the content on this machine stays here. Null if there is none, or if it is sent. */
   readonly localData: string | null;
   readonly ignored?: IgnoredContent | undefined;
@@ -294,7 +296,8 @@ class Contents {
       declared.some(code => isWithin(code, candidate)) || !this.#isWritable(candidate);
     const follows =
       this.#isCode(path) || (all.includes("") && (facts.isBuildOutput || isCode(path)));
-    return withoutCode(follows ? [] : all, facts, relative => isCode(`${path}/${relative}`));
+    if (follows) return withoutCode([], { ...facts, ignoredFiles: [] }, isCode);
+    return withoutCode(all, facts, relative => isCode(`${path}/${relative}`));
   }
 
   /** Adds what this machine has for a path with data, if that may be code after all. */
@@ -482,7 +485,7 @@ class Contents {
       return { ...first, is: "seeded", labels: { ...first.labels, ...SEED_LABELS } };
     }
     const gitFailure = this.#isCode(path) ? undefined : facts.gitFailure;
-    return filled({ ...kept, ignored, gitFailure }, source, data);
+    return filled({ ...kept, ignored, gitFailure, leftBy: factsOf(known)?.leftBy }, source, data);
   }
 }
 

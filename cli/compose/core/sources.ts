@@ -89,6 +89,8 @@ export type Purpose = "read" | "new" | "follow" | "compare";
 export interface GitFacts {
   /** The outermost folders in which git ignores all files. Absent if git knows nothing of the project. */
   readonly ignoredFolders?: readonly string[];
+  /** The files that it ignores one by one. */
+  readonly ignoredFiles?: readonly string[];
   /** It has a usual name of build output, or lies in an ignored directory with such a name. */
   readonly isBuildOutput?: true;
   /** The files that git does not track, each with a function that returns its hash. */

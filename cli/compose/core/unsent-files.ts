@@ -4,6 +4,7 @@ import {
   isInAny,
   namedPaths,
 } from "../../../src/model/project-files/fill-plan.ts";
+import { shownBelow } from "../../../src/model/project-files/path-mounts.ts";
 import { composeError } from "../../compose-file/core/errors.ts";
 import { cleanPath } from "../../compose-file/core/paths.ts";
 import { differingFiles, type IgnoredContent } from "./ignored-folders.ts";
@@ -23,7 +24,7 @@ import type { WithheldFiles } from "./withheld-files.ts";
 
 /** Finds the files that services would not see, so that no deployment leaves them out in silence. */
 
-/** An ignored directory with files that its volume does not get. */
+/** An ignored file, or an ignored directory with files, that its volume does not get. */
 interface Unsent {
   readonly shown: string;
   readonly volume: string;
@@ -35,11 +36,23 @@ interface Unsent {
 }
 
 /** The volumes whose content `checkUnsent` needs. */
-export function volumesToCompare(paths: readonly ProjectPath[]): readonly string[] {
-  return paths.flatMap(({ volume, ignored }) => (ignored?.folders.length ? (volume ?? []) : []));
+export function volumesToCompare(
+  paths: readonly ProjectPath[],
+  ready: ReadyImages,
+): readonly string[] {
+  const hasIgnored = (path: ProjectPath): boolean =>
+    Boolean(
+      path.ignored?.folders.length || (path.ignored?.files.length && !isDeployed(path, ready)),
+    );
+  return paths.filter(hasIgnored).flatMap(({ volume }) => volume ?? []);
 }
 
-/** Throws if only the user can tell whether a directory is data or code. */
+/** Whether the services have these very files already. */
+function isDeployed({ source }: ProjectPath, ready: ReadyImages): boolean {
+  return source?.fills?.deployed.includes(ready.get(source.name)?.image ?? "") === true;
+}
+
+/** Throws if only the user can tell whether an ignored path is data or code. */
 export function checkUnsent(
   paths: readonly ProjectPath[],
   { volumes }: PathMemory,
@@ -52,8 +65,10 @@ export function checkUnsent(
     refuseWithoutGit(path, ready);
     const [{ ignored }, volume] = [path, volumes.get(path.volume ?? "")];
     if (ignored === undefined || volume?.view === undefined) return [];
-    refuseOldHost(path, ignored, volume);
-    return ignored.folders.flatMap(folder => unsentIn(folder, path, ignored, volume) ?? []);
+    return [
+      ...(isDeployed(path, ready) ? [] : newPaths(path, ignored, volume)),
+      ...ignored.folders.flatMap(folder => unsentIn(folder, path, ignored, volume) ?? []),
+    ];
   });
   refuseUndecided(unsent.filter(({ why }) => why === null));
   const warnings = [
@@ -73,14 +88,32 @@ export function checkUnsent(
   return { warnings, withheld };
 }
 
+/** The ignored files and directories that are new to a volume which has had its first deployment. */
+function newPaths(
+  path: ProjectPath,
+  ignored: IgnoredContent,
+  volume: KnownVolume,
+): readonly Unsent[] {
+  const content = volume.view?.content ?? [];
+  if (factsOf(volume)?.holds !== "files" || path.source === null) return [];
+  if (!content.some(({ sent }) => sent !== undefined)) return [];
+  const present = new Set(content.map(state => state.path));
+  const added = [
+    ...ignored.files.filter(file => !present.has(file)),
+    ...ignored.folders.filter(folder => statesBelow(volume, folder)?.length === 0),
+  ];
+  const { shown: top, fills } = path.source;
+  const found = { volume: fills?.volume ?? "", files: [], edited: [], why: null };
+  return added.map(inner => ({ ...found, shown: shownBelow(top, inner) }));
+}
+
 function unsentIn(
   folder: string,
   path: ProjectPath,
   ignored: IgnoredContent,
   volume: KnownVolume,
 ): Unsent | null {
-  const top = path.source?.shown ?? path.shown;
-  const shown = folder === "" ? top : `${top.replace(/\/$/, "")}/${folder}`;
+  const shown = shownBelow(path.source?.shown ?? path.shown, folder);
   const isDataPart = path.subpath !== "" && path.source === null;
   const following = path.source?.fills?.code ?? [];
   const states = isDataPart ? null : statesBelow(volume, folder);
@@ -92,7 +125,8 @@ function unsentIn(
   const inFolder = (file: string): string => (folder === "" ? file : file.slice(folder.length + 1));
   const [files, edited] = [
     differing.map(inFolder),
-    differing.filter(file => sent.has(file)).map(inFolder),
+    // Nobody edits a log to deploy it.
+    differing.filter(file => sent.has(file) && !file.endsWith(".log")).map(inFolder),
   ];
   const found = (why: string | null): Unsent => ({
     shown,
@@ -127,35 +161,23 @@ function refuseUndecided(undecided: readonly Unsent[]): void {
   if (undecided.length === 0) return;
   const list = undecided.map(({ shown }) => JSON.stringify(shown)).join(", ");
   const lines = [
-    "git ignores these directories, and their files differ from the deployed ones:",
-    ...undecided.map(({ shown, files }) => `  ${shown}: ${namedPaths(files)}`),
+    "git ignores these paths, and their files differ from the deployed ones:",
+    ...undecided.map(({ shown, files }) => `  ${shown}: ${namedPaths(files) || "new"}`),
     "Nothing was changed. Say in the compose file what each of them is:",
-    `  code, which each deployment sends:  x-swarmd: {code: [${list}]}`,
-    `  data, which no deployment touches:  x-swarmd: {data: [${list}]}`,
+    `  code, which each deployment sends:          x-swarmd: {code: [${list}]}`,
+    `  data or local, which no deployment touches: x-swarmd: {data: [${list}]}`,
   ];
   throw composeError(lines.join("\n"));
 }
 
 /** Files that are deployed already need no answer. */
-function refuseWithoutGit({ shown, source, gitFailure }: ProjectPath, ready: ReadyImages): void {
-  if (gitFailure === undefined || source === null) return;
-  if (source.fills?.deployed.includes(ready.get(source.name)?.image ?? "")) return;
+function refuseWithoutGit(path: ProjectPath, ready: ReadyImages): void {
+  const { shown, source, gitFailure } = path;
+  if (gitFailure === undefined || source === null || isDeployed(path, ready)) return;
   throw composeError(
     `cannot tell code from data in ${shown}, because git has failed: ${gitFailure}\n` +
       "Nothing was changed. Make git work in this directory, or list the path in x-swarmd.code " +
       "and its directories with data in x-swarmd.data",
-  );
-}
-
-/** COMPAT(0.6): its nodes would keep the old code. */
-function refuseOldHost(path: ProjectPath, ignored: IgnoredContent, volume: KnownVolume): void {
-  const [facts, content] = [factsOf(volume), volume.view?.content ?? []];
-  if (facts === null || facts.knowsCode || facts.holds === "nothing") return;
-  const files = differingFiles(ignored, path.source?.fills?.code ?? [], content);
-  if (files.length === 0) return;
-  throw composeError(
-    `${path.shown} cannot get ${namedPaths(files)}, because an older swarmd treats them as data. ` +
-      `Upgrade ${volume.view?.host} and the managers first`,
   );
 }
 

@@ -56,7 +56,11 @@ export function fillChanges(
       `, which git did not track, ${saved}, which grows until you remove it. ${advice}`,
     ],
     ["removes", removed, ""],
-    ["keeps", plan.stale, ", which the project no longer has, and git did not track"],
+    [
+      "keeps",
+      plan.stale,
+      ", which this checkout lacks, and git did not track. To remove it, use swarmd compose exec",
+    ],
     ["keeps a container's version of", plan.kept, ""],
   ];
   const lines = lists.flatMap(([verb, paths, why]) =>

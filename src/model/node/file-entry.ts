@@ -20,4 +20,6 @@ export interface FileEntry extends FileTraits {
   readonly mode: number;
   /** Set if it was sent as the initial content of a directory that git ignores. */
   readonly isSeed?: true;
+  /** The checkout that has sent this content, if git did not track it (`CHECKOUT_LABEL`). */
+  readonly sender?: string;
 }

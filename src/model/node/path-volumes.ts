@@ -16,11 +16,8 @@ export interface PathVolumeFacts {
   readonly data: readonly string[];
   /** The services whose users own its files, if the node knows any. */
   readonly owners?: readonly string[];
-  /**
-   * Set if the node can update directories that git ignores, such as `vendor` (`CODE_LABEL`).
-   * COMPAT(0.6): its nodes cannot.
-   */
-  readonly knowsCode?: true;
+  /** As in `FillManifest`. */
+  readonly leftBy?: readonly string[];
 }
 
 /** One path in a volume that follows the project: what was deployed there, and what is there now. */
@@ -79,7 +76,7 @@ function decodeNames(value: unknown): readonly string[] {
 }
 
 function decodeEntry(value: unknown): FileEntry {
-  const { kind, hash, bytes, mode, isTracked, isSeed, access } = fieldsOf(value);
+  const { kind, hash, bytes, mode, isTracked, isSeed, sender, access } = fieldsOf(value);
   return {
     kind: kind === "file" || kind === "directory" || kind === "link" ? kind : "other",
     hash: boundedText(hash),
@@ -87,6 +84,7 @@ function decodeEntry(value: unknown): FileEntry {
     mode: countOf(mode),
     ...(isTracked === true && { isTracked }),
     ...(isSeed === true && { isSeed }),
+    ...(sender !== undefined && { sender: boundedText(sender) }),
     ...(access !== undefined && { access: boundedText(access) }),
   };
 }
@@ -101,13 +99,13 @@ function decodeState(value: unknown): PathState {
 }
 
 function decodeFacts(value: unknown): PathVolumeFacts {
-  const { path, holds, data, owners, knowsCode } = fieldsOf(value);
+  const { path, holds, data, owners, leftBy } = fieldsOf(value);
   return {
     path: boundedText(path),
     holds: holds === "files" || holds === "file" || holds === "nothing" ? holds : "data",
     data: decodeNames(data),
     ...(owners !== undefined && { owners: decodeNames(owners) }),
-    ...(knowsCode === true && { knowsCode }),
+    ...(leftBy !== undefined && { leftBy: decodeNames(leftBy) }),
   };
 }
 

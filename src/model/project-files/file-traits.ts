@@ -22,6 +22,10 @@ export const CODE_LABEL = "swarmd.files.code";
 export const KIND_LABEL = "swarmd.files.kind";
 /** Whether git tracks each entry of the image, in the order of their paths, as `encodeRuns` writes it. */
 export const TRACKED_LABEL = "swarmd.files.tracked";
+/** Identifies the git checkout from which the image comes. It may remove the untracked files that it has sent. */
+export const CHECKOUT_LABEL = "swarmd.files.checkout";
+/** The key files that the image leaves out, one on each line. The volume loses any that it has got. */
+export const KEYS_LABEL = "swarmd.files.keys";
 /** The `accessText` of each entry, in the same form. */
 export const ACCESS_LABEL = "swarmd.files.access";
 

@@ -19,7 +19,15 @@ export function manifestText({ sent, pending, ...rest }: FillManifest): string {
 export function readManifest(text: string): FillManifest {
   try {
     // COMPAT(0.3): its manifests have no `data`, and no traits of entries.
-    const { image, sent, pending, data = [], differences, added } = fieldsOf(JSON.parse(text));
+    const {
+      image,
+      sent,
+      pending,
+      data = [],
+      differences,
+      added,
+      leftBy,
+    } = fieldsOf(JSON.parse(text));
     const { to, paths } = fieldsOf(added);
     // A null entry is a pending removal. The casts are unchecked: a wrong form throws a TypeError.
     const entries = (list: unknown): [string, FileEntry | null][] =>
@@ -33,6 +41,7 @@ export function readManifest(text: string): FillManifest {
       pending: new Map(entries(pending)),
       data: (data as unknown[]).map(String),
       differences: String(differences).slice(0, DIFFERENCES_MAX_CHARS),
+      ...(Array.isArray(leftBy) && { leftBy: leftBy.map(String) }),
       ...(Array.isArray(paths) && { added: { to: String(to), paths: paths.map(String) } }),
     };
   } catch (error) {
@@ -42,7 +51,7 @@ export function readManifest(text: string): FillManifest {
 }
 
 function entryOf(value: unknown): FileEntry {
-  const { kind, hash, bytes, mode, isTracked, isSeed, access } = fieldsOf(value);
+  const { kind, hash, bytes, mode, isTracked, isSeed, sender, access } = fieldsOf(value);
   if (kind !== "file" && kind !== "directory" && kind !== "link")
     throw new TypeError("invalid kind");
   return {
@@ -52,6 +61,7 @@ function entryOf(value: unknown): FileEntry {
     mode: Number(mode),
     ...(isTracked === true && { isTracked }),
     ...(isSeed === true && { isSeed }),
+    ...(sender !== undefined && { sender: boundedText(sender) }),
     ...(access !== undefined && { access: boundedText(access) }),
   };
 }

@@ -1,4 +1,3 @@
-import { isIn } from "../../base/lookups.ts";
 import type { FileEntry } from "../node/file-entry.ts";
 import { known } from "../service/known-programs.ts";
 
@@ -36,6 +35,8 @@ export interface FillManifest {
    * (`to`). A rollback to that version removes them again.
    */
   readonly added?: { readonly to: string; readonly paths: readonly string[] };
+  /** The checkouts that have sent files which the image lacks. Their next fill removes these. */
+  readonly leftBy?: readonly string[];
 }
 
 /** A value of `FillManifest.image`: the volume has become data after its first fill. */
@@ -73,10 +74,10 @@ export interface FillTarget {
   readonly ignored?: readonly string[] | undefined;
   /** The folders inside the ignored ones that get all their files. */
   readonly code?: readonly string[] | undefined;
-  /**
-   * Whether a rollback asks for this version. Only then are untracked files removed that the last fill has
-   * added. In a deployment, the user's checkout may just lack them.
-   */
+  /** As in `KEYS_LABEL` and `CHECKOUT_LABEL`. */
+  readonly keys?: readonly string[] | undefined;
+  readonly checkout?: string | undefined;
+  /** Whether a rollback asks for this version. */
   readonly isRollback?: boolean | undefined;
 }
 
@@ -148,25 +149,46 @@ export function sentSoFar({ sent, pending, data }: FillManifest, present: FileTr
   return new Map([...soFar].filter(([path]) => !isInAny(data, path)));
 }
 
+function isUndo({ added }: FillManifest, { image, isRollback }: FillTarget): boolean {
+  return isRollback === true && added?.to === image;
+}
+
 /**
- * The manifest's entry for a file that a fill with `tree` leaves alone, whatever its content is now. The
- * node need not read such a file. Undefined for other paths.
+ * Tells whether a sent path that the target lacks was deleted on purpose. An untracked one may only be
+ * missing, as in a fresh clone.
  */
-export function unaffectedFile(
-  { image, sent, pending, added }: FillManifest,
-  tree: FileTree,
-  path: string,
-): FileEntry | undefined {
-  const [old, next] = [sent.get(path), tree.get(path)];
-  // The manifest may be wrong about the file after an interrupted fill, or if docker compose made the
-  // content.
-  if (old?.kind !== "file" || pending.has(path) || image === CHECKED_OUT) return undefined;
-  if (next === undefined) {
-    const mayRemove = old.isTracked || isClutter(path) || (added && isIn(added.paths, path));
-    return mayRemove ? undefined : old;
-  }
-  const isSame = isSameContent(old, next) && old.mode === next.mode && old.access === next.access;
-  return isSame ? old : undefined;
+function deletions(
+  manifest: FillManifest,
+  target: FillTarget,
+): (path: string, sent: FileEntry) => boolean {
+  const undone = isUndo(manifest, target) ? (manifest.added?.paths ?? []) : [];
+  const named = new Set([...undone, ...(target.keys ?? [])]);
+  return (path, entry) =>
+    entry.isTracked === true ||
+    isClutter(path) ||
+    named.has(path) ||
+    (entry.sender !== undefined && entry.sender === target.checkout && !entry.isSeed);
+}
+
+/**
+ * Gives the manifest's entry for a file that the fill leaves alone, whatever its content is now. The node
+ * need not read such a file. Undefined for other paths.
+ */
+export function unaffectedFiles(
+  manifest: FillManifest,
+  target: FillTarget,
+): (path: string) => FileEntry | undefined {
+  const isDeleted = deletions(manifest, target);
+  return path => {
+    const [old, next] = [manifest.sent.get(path), target.tree.get(path)];
+    // The manifest may be wrong about the file after an interrupted fill, or if docker compose made the
+    // content.
+    if (old?.kind !== "file" || manifest.pending.has(path) || manifest.image === CHECKED_OUT)
+      return undefined;
+    if (next === undefined) return isDeleted(path, old) ? undefined : old;
+    const isSame = isSameContent(old, next) && old.mode === next.mode && old.access === next.access;
+    return isSame ? old : undefined;
+  };
 }
 
 /**
@@ -193,14 +215,14 @@ function removable(
  * - If the volume's entry is still as it was sent (*untouched*), it gets the target's.
  * - If a container has changed it, it stays. It is listed in `kept` if the project has changed it too.
  *
- * A path that the target lacks is removed only if it is untouched, and is tracked, clutter, or was added by
- * the fill that a rollback undoes. Other untouched files stay, and are listed in `stale`.
+ * A path that the target lacks is removed only if it is untouched, and `deletions` has a proof. Other
+ * untouched files stay, and are listed in `stale`.
  *
  * @param present - the paths of the manifest and of the target that exist, and all other entries of the
  * directories among them.
  */
 export function planFill(manifest: FillManifest, present: FileTree, target: FillTarget): FillPlan {
-  const { image } = target;
+  const { image, checkout } = target;
   // 1. Establish what was sent, and what the volume should get.
   const data = [...new Set([...manifest.data, ...target.data])];
   // After a migration from docker compose, no fill has sent anything yet, so the tracked files count as
@@ -213,14 +235,12 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
   const inUse = new Set([...present.keys()].map(databaseOfJournal));
   const isUntouched = (path: string): boolean =>
     isSameContent(sent.get(path), present.get(path)) && !inUse.has(path);
-  // 2. Remove obsolete paths. A rollback also removes the untracked files that the last fill has added.
-  const isUndo = target.isRollback === true && manifest.added?.to === image;
-  const undone = new Set(isUndo ? manifest.added.paths : []);
+  // 2. Remove obsolete paths.
+  const isDeleted = deletions(manifest, target);
   const removals = removable(present, (path, now) => {
-    const next = wanted.get(path);
+    const [old, next] = [sent.get(path), wanted.get(path)];
     const isObsolete = next === undefined ? !target.tree.has(path) : needsRemoval(now, next);
-    const mayRemove = sent.get(path)?.isTracked === true || isClutter(path) || undone.has(path);
-    return isObsolete && isUntouched(path) && mayRemove;
+    return isObsolete && old !== undefined && isUntouched(path) && isDeleted(path, old);
   });
   // 3. Write new and changed entries, parents first. `nextSent` becomes the `sent` of the new manifest.
   const nextSent = new Map(
@@ -236,12 +256,13 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
     const [old, now] = [sent.get(path), present.get(path)];
     const hasParent = writableDirectories.has(parentOf(path));
     if (isInAny(data, path)) {
-      // Data is never overwritten. Only a data path itself is created, if it is missing.
-      if (hasParent && now === undefined && target.data.includes(path)) writes.set(path, asked);
+      if (hasParent && now === undefined && startsData(path, manifest, target))
+        writes.set(path, asked);
       continue;
     }
-    const entry = withTraitsOf(old, asked);
-    const isCurrent = isSameContent(entry, now);
+    const isCurrent = isSameContent(asked, now);
+    const isOwn = checkout !== undefined && !isCurrent && !asked.isTracked;
+    const entry = withTraitsOf(old, isOwn ? { ...asked, sender: checkout } : asked);
     const database = databaseOfJournal(path);
     // The project's journal must not appear beside the volume's database, which it could damage.
     const isJournalOfDatabase = database !== null && present.has(database);
@@ -265,11 +286,13 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
     .map(([path]) => path);
   const losesUntrackedFile = ([path, entry]: readonly [string, FileEntry | null]): boolean => {
     const old = sent.get(path);
-    const isLost = entry === null ? undone.has(path) : !isSameContent(old, entry);
+    const isLost = entry === null ? !isClutter(path) : !isSameContent(old, entry);
     return old?.kind === "file" && !old.isTracked && isLost;
   };
   const differences = differencesOf(kept, stale);
-  const added = isUndo ? manifest.added : addedBy(writes, manifest, present);
+  const leftBy = [...new Set(stale.flatMap(path => nextSent.get(path)?.sender ?? []))];
+  const undoes = isUndo(manifest, target);
+  const added = undoes ? manifest.added : addedBy(writes, manifest, present);
   return {
     during: { image: "", sent, pending, data, differences: "", ...(added && { added }) },
     removals: [...removals],
@@ -280,12 +303,23 @@ export function planFill(manifest: FillManifest, present: FileTree, target: Fill
       pending: new Map(),
       data,
       differences,
-      ...(added && !isUndo && { added }),
+      ...(added && !undoes && { added }),
+      ...(leftBy.length > 0 && { leftBy }),
     },
     kept,
     stale,
     untracked: [...pending].filter(losesUntrackedFile).map(([path]) => path),
   };
+}
+
+/**
+ * Whether a missing data path is created: a directory that has just become data, or the volume's single
+ * file. The image has only an empty stand-in for any other file, which a program would take for real.
+ */
+function startsData(path: string, { data, pending }: FillManifest, target: FillTarget): boolean {
+  if (!target.data.includes(path)) return false;
+  if (target.tree.get(path)?.kind !== "directory") return path === SINGLE_FILE;
+  return !data.includes(path) || pending.has(path);
 }
 
 /**
@@ -386,11 +420,12 @@ function trackedPart(present: FileTree, wanted: FileTree): FileTree {
  */
 function withTraitsOf(old: FileEntry | undefined, entry: FileEntry): FileEntry {
   if (old?.kind !== entry.kind) return entry;
-  const { access, isTracked, isSeed } = old;
+  const { access, isTracked, isSeed, sender } = old;
   return {
     ...(isSeed && { isSeed }),
     ...(access && { access }),
     ...(isTracked && isSameContent(old, entry) && { isTracked }),
+    ...(sender && isSameContent(old, entry) && { sender }),
     ...entry,
   };
 }

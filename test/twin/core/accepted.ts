@@ -219,7 +219,7 @@ const FILES: readonly Accepted[] = [
   },
   {
     difference:
-      "If you delete a file that git does not track, it stays in a writable mount, and `up` names it. A mount with `:ro` is always an exact copy.",
+      "If you delete a file that git does not track, it stays in a writable mount unless your checkout has sent it, and `up` names it. A mount with `:ro` is always an exact copy.",
     reason: "A colleague's checkout, or that of CI, may simply never have had the file.",
     covers: ({ kind, compose, source, subject, name, step }) =>
       kind === "file" &&
@@ -230,7 +230,7 @@ const FILES: readonly Accepted[] = [
   },
   {
     difference:
-      "`up` refuses changes in a writable directory that git ignores, until you [list it as code or data](../deploy/compose-files.md#directories-that-git-ignores). Usual build output such as `dist` counts as code without that. Another directory counts as data once a container has written to it.",
+      "In a writable mount, `up` refuses a new file that git ignores, and changes in a directory that git ignores, until you [list it as code or data](../deploy/compose-files.md#directories-that-git-ignores). Usual build output such as `dist` counts as code without that. Another directory counts as data once a container has written to it.",
     reason: "Either guess could be harmful: old code would stay, or data would be overwritten.",
     endsHistory: true,
     covers: e => isRefusal(e, /x-swarmd: \{code: \["\.\/src\/core"/),

@@ -178,14 +178,6 @@ t.test("build output that 0.6 has made data follows from its next change on", as
   }
 });
 
-t.test("new build output is refused while a node of 0.6 would leave it out", async t => {
-  const { host, clone, upAsBefore } = await aSite(t, "dist", "dist");
-  const { specs } = await upAsBefore({ app: "1" }, SEED_LABELS);
-  host.editFacts = ({ path, holds, data }) => ({ path, holds, data });
-  t.same(await host.specsOf(clone({ app: "1" })), specs);
-  await t.rejects(host.specsOf(clone({ app: "2" })), /cannot get app.*Upgrade n /);
-});
-
 t.test("a directory that 0.6 has updated by half is found, and completed", async t => {
   const { host, clone, up, upAsBefore } = await aSite(t, "wp", "core");
   const version = (n: string) => ({

@@ -351,7 +351,7 @@ t.test("the plan names what happens in a volume", async t => {
     "replaces code",
     "saves the old version of code, which git did not track, in volume v.replaced, which grows until you remove it. If that is data, list it in x-swarmd.data",
     "removes old",
-    "keeps photo, which the project no longer has, and git did not track",
+    "keeps photo, which this checkout lacks, and git did not track. To remove it, use swarmd compose exec",
     "keeps a container's version of conf",
   ]);
   const single = { image: "i", tree: new Map([["file", file("2")]]), data: [] };

@@ -7,11 +7,13 @@ import {
   ACCESS_LABEL,
   type Access,
   accessOf,
+  CHECKOUT_LABEL,
   CODE_LABEL,
   DATA_PATHS_LABEL,
   dataPathsOf,
   IGNORED_LABEL,
   isSeed,
+  KEYS_LABEL,
   pathsIn,
   traitsOf,
 } from "../../../model/project-files/file-traits.ts";
@@ -24,7 +26,7 @@ import {
   planFill,
   SEEDED,
   SINGLE_FILE,
-  unaffectedFile,
+  unaffectedFiles,
 } from "../../../model/project-files/fill-plan.ts";
 import { Directory } from "./directory.ts";
 import {
@@ -162,7 +164,8 @@ function isAllData({ data }: FillManifest): boolean {
 /** Identifies a version of the files: the image, plus a hash of the labels that affect a fill. */
 function versionOf({ image, labels }: Filling): string {
   const traits = [ACCESS_LABEL, DATA_PATHS_LABEL].map(key => labels[key] ?? "");
-  for (const key of [IGNORED_LABEL, CODE_LABEL]) if (labels[key]) traits.push(labels[key]);
+  for (const key of [IGNORED_LABEL, CODE_LABEL, CHECKOUT_LABEL])
+    if (labels[key]) traits.push(labels[key]);
   return traits.some(Boolean) ? `${image} ${hashOf(JSON.stringify(traits))}` : image;
 }
 
@@ -194,19 +197,20 @@ async function newFill(root: Directory, manifest: FillManifest, files: Filling):
       .filter(([path]) => !path.startsWith(OWN_PREFIX))
       .map(([path, entry]) => [path || SINGLE_FILE, entry]),
   );
-  const data = dataPathsOf(labels).map(path => (isFile ? SINGLE_FILE : path));
-  const [ignored, code] = [IGNORED_LABEL, CODE_LABEL].map(key => pathsIn(labels, key));
-  // Do not read files that the release leaves unchanged, because the service may be down during a fill.
-  const assume = (path: string): FileEntry | undefined => unaffectedFile(manifest, tree, path);
-  const scan = await scanVolume(root, [manifest.sent, manifest.pending, tree], { assume });
-  const plan = planFill(manifest, scan.tree, {
+  const target = {
     image: versionOf(files),
     tree,
-    data,
-    ignored,
-    code,
+    data: dataPathsOf(labels).map(path => (isFile ? SINGLE_FILE : path)),
+    ignored: pathsIn(labels, IGNORED_LABEL),
+    code: pathsIn(labels, CODE_LABEL),
+    keys: pathsIn(labels, KEYS_LABEL),
+    checkout: labels[CHECKOUT_LABEL],
     isRollback: files.isRollback,
-  });
+  };
+  // Do not read files that the release leaves unchanged, because the service may be down during a fill.
+  const assume = unaffectedFiles(manifest, target);
+  const scan = await scanVolume(root, [manifest.sent, manifest.pending, tree], { assume });
+  const plan = planFill(manifest, scan.tree, target);
   return { root, files, scan, plan, own, temporary: await temporaryOf(root) };
 }
 

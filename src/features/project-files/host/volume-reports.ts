@@ -54,7 +54,6 @@ export class VolumeReports {
       path: volume.Labels?.[PATH_LABEL] ?? "",
       holds: "data",
       data: [],
-      knowsCode: true,
     };
     // A volume with another driver or with driver options is not read, because that may hang.
     if (whyNotPlainFolder(volume) !== null) return { ...NO_PAGE, facts: asData };
@@ -74,7 +73,8 @@ export class VolumeReports {
         };
       const holds = (await hasMountedFile(dir, manifest)) ? "file" : "files";
       const page = wantsListing ? await this.#page(root, manifest, question) : NO_PAGE;
-      return { ...page, facts: { ...asData, holds, data: manifest.data } };
+      const { data, leftBy } = manifest;
+      return { ...page, facts: { ...asData, holds, data, ...(leftBy && { leftBy }) } };
     };
     const readAll = async (root: Directory): Promise<PathVolumeAnswer> => {
       const { facts, ...page } = await readContent(root);

@@ -9,7 +9,7 @@ import {
   NO_MANIFEST,
   parentOf,
   planFill,
-  unaffectedFile,
+  unaffectedFiles,
 } from "../../../../src/model/project-files/fill-plan.ts";
 import { assertProperty } from "../../../support/properties.ts";
 
@@ -56,7 +56,7 @@ function fill(
   const target = { image: "image", tree: wanted, data: [] };
   const scanned = [...volume].map(([path, entry]): [string, FileEntry] => [
     path,
-    (entry.kind === "file" && unaffectedFile(manifest, wanted, path)) || entry,
+    (entry.kind === "file" && unaffectedFiles(manifest, target)(path)) || entry,
   ]);
   const plan = planFill(manifest, new Map(scanned), target);
   assert.deepEqual(plan, planFill(manifest, volume, target), "unread files change no plan");
@@ -152,10 +152,38 @@ t.test("only a rollback takes back the untracked files that the last fill has ad
     const { removals, untracked } = planFill(manifest, volume, back);
     t.strictSame([removals, untracked], [["bad"], ["bad"]]);
   }
-  const unread = ["local", "bad"].filter(path => unaffectedFile(stored, back.tree, path));
+  const unread = ["local", "bad"].filter(unaffectedFiles(stored, back));
   t.strictSame(unread, ["local"], "a file that may be removed is read first");
   const clone = planFill(stored, volume, target("1", "a"));
   t.strictSame(clone.removals, []);
   const later = planFill(clone.after, volume, target("3", "a")).after;
   t.strictSame(planFill(later, volume, back).removals, []);
+});
+
+t.test("an untracked file is removed only by its sender, and is saved first", async t => {
+  const files = fc.dictionary(fc.constantFrom("a", "b", "c"), fc.constantFrom("1", "2"));
+  const checkouts = fc.constantFrom("laptop", "ci", undefined);
+  await assertProperty(
+    fc.property(fc.array(fc.tuple(checkouts, files)), deployments => {
+      const [volume, senders] = [new Map<string, FileEntry>(), new Map<string, unknown>()];
+      let manifest = NO_MANIFEST;
+      for (const [checkout, hashes] of deployments) {
+        const tree = new Map(
+          Object.entries(hashes).map(([path, hash]) => [path, { ...file(hash), isTracked: false }]),
+        );
+        const plan = planFill(manifest, volume, { image: "i", tree, data: [], checkout });
+        const own = [...volume.keys()].filter(path => checkout && senders.get(path) === checkout);
+        assert.deepEqual(new Set(plan.removals), new Set(own.filter(path => !tree.has(path))));
+        assert(plan.removals.every(path => plan.untracked.includes(path)));
+        for (const path of plan.removals) volume.delete(path);
+        for (const [path, entry] of plan.writes) {
+          volume.set(path, entry);
+          senders.set(path, checkout);
+        }
+        manifest = readManifest(manifestText(plan.after));
+      }
+    }),
+    { numRuns: 1_000 },
+  );
+  t.pass();
 });
