@@ -3,6 +3,7 @@ import { collect, offSwitch } from "../argv.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { follow, Pending } from "../follow.ts";
+import { checkKeyOutput } from "../keys/key-place.ts";
 import { type EncryptionFlags, updateEncryption } from "../network/encrypt-all.ts";
 import { type ExternalCa, parseExternalCa, readPem } from "../service/external-ca.ts";
 import { parseBytes, parseCount, parseDuration, parseInteger } from "../service/parse.ts";
@@ -198,6 +199,7 @@ interface QuietFlags {
 }
 
 async function showUnlockKey(context: CliContext, flags: QuietFlags): Promise<void> {
+  checkKeyOutput(context);
   if (flags.rotate === true) {
     const swarm = await context.client().get<Swarm>("/swarm");
     if (swarm.Spec.EncryptionConfig?.AutoLockManagers !== true) {

@@ -9,6 +9,7 @@ import { NoDaemonError } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { follow } from "../follow.ts";
+import { checkKeyOutput } from "../keys/key-place.ts";
 import type { EncryptionFlags } from "../network/encrypt-all.ts";
 import { parseCount } from "../service/parse.ts";
 import type { ApiInfo } from "../types.ts";
@@ -175,6 +176,7 @@ async function joinToken(
   if (role !== "worker" && role !== "manager") {
     throw new CliError(`unknown role ${role}: use worker or manager`, EXIT_USAGE);
   }
+  checkKeyOutput(context);
   const client = context.client();
   if (flags.rotate === true) {
     const swarm = await client.get<Swarm>("/swarm");

@@ -57,7 +57,7 @@ export interface UpOptions extends FirewallOptions, SecurityUpdateOptions {
 
 /** Without `--address`, a key has the addresses that the managers advertise, which may be private. */
 const ACCESS_HINT =
-  "To give a user access: swarmd access add NAME --role deploy --address PUBLIC_ADDRESS > NAME.tar\n";
+  "To give a user access: swarmd access add NAME --role deploy --address PUBLIC_ADDRESS > ~/NAME.tar\n";
 const NO_UPDATES =
   "the cluster runs, but some hosts get no security updates: fix the cause, and use --security-updates";
 

@@ -38,6 +38,8 @@ t.test("keys and local files stay on the laptop", { skip: labUnavailable() ?? fa
 
   await t.rejects(sh("swarmd backup state"), /must not lie in the project/);
   await t.rejects(sh("swarmd access add ada --role view >ada.tar"), /with > ~\/ada.tar/);
+  for (const command of ["join-token -q worker", "unlock-key"])
+    await t.rejects(sh(`swarmd ${command} >token`), /with > ~\/token/);
   t.equal(await sh("swarmd access ls -q"), "");
   await sh(`mkdir ~/bucket; swarmd bucket set ~/bucket --recovery-file ~/1.private; swarmd bucket unset
     swarmd backup ~/2.private
