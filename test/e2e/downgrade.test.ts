@@ -40,8 +40,8 @@ for (const release of RELEASES.filter(({ name }) => /^0\.[4-7]\./.test(name))) {
     const present = (...args: string[]) =>
       m1.exec([process.execPath, PRESENT, ...args], { timeoutMs: 300_000 });
     await formCluster(lab.hosts());
-    await writeFile(path("compose.yaml"), COMPOSE_FILE);
-    await must(m1, "compose", "-f", path("compose.yaml"), "up");
+    await writeFile(path("shop.yaml"), COMPOSE_FILE);
+    await must(m1, "compose", "-f", path("shop.yaml"), "up");
     await mkdir(path("bucket"));
     await must(m1, "bucket", "set", path("bucket"), "--recovery-file", path("shop.recovery"));
     await must(m1, "bucket", "backup");

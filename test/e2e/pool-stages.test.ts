@@ -39,7 +39,7 @@ t.test("stages in the pool", { skip: labUnavailable() ?? false }, async t => {
   const write = (text: string) =>
     inVolumes(home, `echo ${text} | tee shop_data/_data/file >shop_wal/_data/file`);
   await write("old");
-  await run(`bucket set ${dir}/bucket --recovery-file ${dir}/recovery`);
+  await run(`bucket set ${dir}/bucket --recovery-file ${lab.dir}/recovery`);
   await run("compose backup");
 
   /** Returns the files of both volumes afterwards. */

@@ -138,7 +138,7 @@ t.test("the first hour", async t => {
   });
 
   await t.test("after a restore, nothing counts as running before it is heard", async t => {
-    const file = join(folder, "backup");
+    const file = join(t.testdir(), "backup");
     await told(t, m1, ["backup", file], { says: ["The data in volumes is not in it"] });
     await w1.poweroff();
     await m1.swarmd(["leave", "--force"]);
