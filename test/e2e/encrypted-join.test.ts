@@ -89,6 +89,8 @@ t.test("hosts with public addresses", { skip }, async t => {
 
   await t.test("a host joins, and all its traffic is encrypted", async t => {
     t.match(await lab.asClient(["nft", "-f", "-"], { input: SEEN_RULES }), { code: 0 });
+    // A server that has been alone for a day is past its first keys.
+    await must(m1, "network", "rotate-keys");
     t.match(await join(w1), { code: 0 });
     t.equal((await nodeOf(m1, "w1")).Spec.Availability, "active");
     await untilRunning(m1, "web", 2);

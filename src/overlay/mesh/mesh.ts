@@ -82,10 +82,17 @@ export class Mesh {
     return this.#isAlone ? null : this.#problem;
   }
 
-  /** The only host of a cluster sends no packets to others, so it needs neither WireGuard nor its ports. */
+  /**
+   * A host without a possible peer needs neither WireGuard nor its ports. A single server is such a host,
+   * also after a restore, while the entry of a predecessor without WireGuard remains.
+   */
   get #isAlone(): boolean {
     const hosts = this.#deps.hosts();
-    return hosts.size === 1 && hosts.has(this.#options.nodeId);
+    const { nodeId } = this.#options;
+    return (
+      hosts.has(nodeId) &&
+      hosts.values().every(({ id, publicKey }) => id === nodeId || publicKey === "")
+    );
   }
 
   /** Empty without a mesh. */

@@ -76,6 +76,8 @@ t.test("a single server needs neither the port nor WireGuard", async t => {
     const network = { id: "net", name: "db", vni: 4_097, subnets, ...flags, dataPathPort: 4_789 };
     const changes: OverlayChange[] = [
       { action: "update", kind: "host", item: { ...SELF, index: 1, publicKey: "" } },
+      // The entry of the server whose backup this one has restored.
+      { action: "update", kind: "host", item: { ...OTHER, publicKey: "" } },
       { action: "update", kind: "mesh", item: { id: MESH_ID, ...FIRST_MESH } },
       { action: "update", kind: "network", item: network },
     ];
