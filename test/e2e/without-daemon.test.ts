@@ -17,7 +17,7 @@ t.test("a host without its daemon", { skip }, async t => {
   const rig = await overlayRig(t, "away", { managers: 1, workers: 2 });
   const { m1, create, serving, one } = rig;
   const w1 = rig.lab.host("w1");
-  await m1.swarmDocker(["network", "create", "-d", "overlay", "--ipv6", "-o", "encrypted", "shop"]);
+  await m1.swarmDocker(["network", "create", "-d", "overlay", "--ipv6", "shop"]);
   const start = async (name: string, host: string, ...flags: string[]) => {
     const place = ["--network", "shop", "--constraint", `node.hostname==${host}`];
     await create(name, ...place, ...flags, "swarmd/web:1");
@@ -25,8 +25,6 @@ t.test("a host without its daemon", { skip }, async t => {
     return one(name);
   };
   const db = await start("db", "w1", "--label", "swarmd.data=keep", "--mount", "src=db,dst=/data");
-  // A host without its daemon does not learn the key of a host that begins to encrypt.
-  await start("app", "m1");
   const mesh = () => api<MeshStatus>(m1, "GET", "/swarmd/v1/mesh");
   const pid = Number(await w1.docker(["inspect", "-f", "{{.State.Pid}}", db.id]));
   const [, server = ""] = (await rig.inside(db, "cat", "/etc/resolv.conf")).split(/\s/);

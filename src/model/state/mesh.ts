@@ -41,7 +41,7 @@ export function publicJoinRefusal(hosts: readonly string[]): string {
 /** The limit for a node's trial, including its wait for those of other nodes that join at the same time. */
 export const TRIAL_TIMEOUT_MS = 300_000;
 
-/** Whether the node is joining, and has not shown yet that encrypted packets pass between it and the others. */
+/** Whether the node is joining, and has not shown yet that it passes encrypted packets. */
 export function isOnTrial({ admitAs, spec }: Node): boolean {
   return Boolean(admitAs) && spec.Availability === "pause";
 }

@@ -35,7 +35,7 @@ export interface MeshDeps {
   /** Whether an encrypted network exists on this node. */
   readonly isNeeded: () => boolean;
   readonly underlayMtu: () => number;
-  /** Called when `publicKeys`, `lagging` or the MTU have changed, so that they are reported to the managers. */
+  /** Called when `publicKeys`, `lagging` or the MTU have changed, so that the managers are told. */
   readonly onChanged: () => void;
 }
 

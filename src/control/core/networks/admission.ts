@@ -17,7 +17,7 @@ import { MESH_PORTS } from "./doctor.ts";
 
 const OPT_OUT = "To run the cluster without encryption: swarmd update --encrypt-all=false";
 
-/** Checks a join before the node exists. `addr` is its address for tunnels. Returns whether it needs a trial. */
+/** Checks the join of a host with this address for tunnels. Returns whether it needs a trial. */
 export function checkJoin(view: StateView, addr: string): boolean {
   const cluster = clusterOf(view);
   if (isUndecided(cluster) && !isPrivate(addr)) {
