@@ -28,7 +28,7 @@ t.test("up refuses harmful changes", { skip: labUnavailable() ?? false }, async 
     t.equal(result.code, 0, what, result);
   };
   await succeeds(
-    `echo '${FILE}' >compose.yaml; mkdir uploads code; touch uploads/.gitkeep code/app
+    `echo '${FILE}' >compose.yaml; mkdir uploads code; touch uploads/logo.png code/app
     git init -q; git add .; swarmd compose up -d
     swarmd compose exec -T web sh -c 'echo invoice >/uploads/1.pdf'`,
     "the first deployment",
@@ -49,6 +49,6 @@ t.test("up refuses harmful changes", { skip: labUnavailable() ?? false }, async 
   const [, change = "false"] = /To change them: +(.*)/.exec(refused.stderr) ?? [];
   t.equal(change, "swarmd compose -f compose.yaml -f compose.override.yaml up -d");
   await succeeds(change, "the printed command and the label consent");
-  t.equal((await sh("swarmd compose exec -T web ls -A /uploads")).stdout, ".gitkeep\n");
+  t.equal((await sh("swarmd compose exec -T web ls -A /uploads")).stdout, "logo.png\n");
   t.match(await sh("swarmd compose up -d"), { code: 0, stdout: "No changes" });
 });

@@ -46,6 +46,13 @@ function withholdsEdit({ compose, swarmd, output }: Played): boolean {
 
 const RELEASES: readonly Accepted[] = [
   {
+    difference:
+      "`up` and `run` refuse other compose files or env files than those of the current release, unless the command names them.",
+    reason: "An override file or a `.env` for development would reconfigure production.",
+    endsHistory: true,
+    covers: e => isRefusal(e, /was deployed with[\s\S]*To change them/),
+  },
+  {
     difference: "`up` always builds, as with `--build`. `--no-build` turns that off.",
     reason: "Otherwise a forgotten flag would leave the old code running.",
     endsHistory: true,
@@ -304,6 +311,13 @@ const FILES: readonly Accepted[] = [
 ];
 
 const DATA: readonly Accepted[] = [
+  {
+    difference:
+      "`up` and `run` refuse to move a service from a volume with data to an empty one, until it has the label `swarmd.data.leave`.",
+    reason: "A renamed directory takes its files along on your machine, but not on the hosts.",
+    endsHistory: true,
+    covers: e => isRefusal(e, /would no longer see its data[\s\S]*swarmd\.data\.leave=/),
+  },
   {
     difference:
       "If `./data` is deployed and has data in `sub`, a new mount of `./data/sub` needs Docker Engine 26. With an older Engine, `up` refuses it: mount `./data` instead.",

@@ -1,4 +1,7 @@
+import { anonymousVolume } from "../../../cli/compose/core/names.ts";
 import { randomInt, SeededRng } from "../../../src/base/rng.ts";
+import { LEAVE_LABEL } from "../../../src/model/service/options/left-data.ts";
+import { unscoped } from "../../../src/model/state/stack-names.ts";
 import {
   APP,
   after,
@@ -52,6 +55,13 @@ const SOURCES = {
   "/m/uploads": ["./uploads", "./src/cache"],
   "/m/backup": ["one", "./data"],
 };
+
+/** All data that the service can have. It may leave each, so that no refusal ends a history early. */
+function placesOf(service: string): readonly string[] {
+  const anonymous = Object.keys(SOURCES).map(target => anonymousVolume("p", service, target, "1"));
+  const named = new Set(Object.values(SOURCES).flat().filter(Boolean));
+  return [...named, ...anonymous.map(name => unscoped("p", name))];
+}
 
 const OPTIONS = {
   user: ["1000:1000", "1000", "nobody"],
@@ -218,6 +228,7 @@ class User {
       ...(name === "tool" && { profiles: ["tools"] }),
       ...(name !== "db" && this.#oneIn(2) && after("db", "started", { restart: this.#oneIn(3) })),
       ...(name === "web" && this.#services.has("job") && after("job", "completed_successfully")),
+      labels: { [LEAVE_LABEL]: placesOf(name).join() },
       volumes: [],
     };
     for (let count = 0; count < 2; count += 1) {

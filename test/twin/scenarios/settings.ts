@@ -88,6 +88,13 @@ export const SETTINGS = [
     "compose -f compose.yaml up -d",
   ),
   history(
+    "override-file-appears",
+    project({ web: {} }),
+    UP,
+    { "compose.override.yaml": { services: { web: { environment: { A: "1" } } } } },
+    UP,
+  ),
+  history(
     "extends",
     project({ web: { extends: { file: "base/base.yaml", service: "base" } } }),
     { "base/base.yaml": composeFile({ base: { volumes: ["./a:/m/a:ro"] } }), "base/a": "1" },
