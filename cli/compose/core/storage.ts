@@ -231,14 +231,11 @@ export function withStorage(planned: ProjectPaths, deps: StorageDeps): ComposeFi
     const local = localVolumes(file, whole);
     const labels = { ...service.labels, ...service.deploy?.labels };
     const runsToEnd = isJob(service) || isStep(file, name) || CRON_LABEL in labels;
-    const isFree =
-      local.length > 0 && local.every(({ target }) => ofImages.has(`${name} ${target}`));
+    // A client in a database's image, such as pg_dump, stores nothing in the server's directory.
+    const isUnused = ({ target = "" }: ServiceVolume): boolean =>
+      ofImages.has(`${name} ${target}`) && isDatabaseDirectory(target);
+    const isFree = local.length > 0 && local.every(isUnused);
     if (!runsToEnd || !isFree || DATA_LABEL in labels) return whole;
-    // Such a job often runs only the client of a database's image.
-    for (const { target = "" } of local.filter(mount => !isDatabaseDirectory(mount.target ?? "")))
-      deps.differ(
-        `job ${name}: the image's volume ${target} is not kept. To keep it, list it in volumes`,
-      );
     return { ...whole, labels: { ...service.labels, [DATA_LABEL]: "disposable" } };
   });
   const generated = [...done.values()]

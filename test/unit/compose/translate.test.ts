@@ -31,6 +31,12 @@ interface Translated extends Translation {
 }
 
 /** The image `db` declares a volume. All services pass the cluster's validation. */
+const IMAGE_VOLUMES: Readonly<Record<string, readonly string[]>> = {
+  db: ["/var/db/"],
+  mariadb: ["/var/lib/mysql"],
+  dumper: ["/var/lib/mysql", "/backups"],
+};
+
 async function translated(
   t: Test,
   text: string,
@@ -42,7 +48,7 @@ async function translated(
   const sources = sourcesOf(project, inspectPath);
   const ready = [...sources.images, ...sources.files].map(({ name }): [string, ReadyImage] => [
     name,
-    { image: name + PIN, platforms: PLATFORMS, volumes: name === "db" ? ["/var/db/"] : [] },
+    { image: name + PIN, platforms: PLATFORMS, volumes: IMAGE_VOLUMES[name] ?? [] },
   ]);
   const result = translate(project, inspectPath, new Map(ready), FROM_DISK);
   const specs = result.request.Services ?? [];
@@ -563,20 +569,22 @@ t.test("a volume whose name looks like a drive is refused", async t => {
   await t.rejects(translated(t, text), /"v:\/v" is a path of Windows/);
 });
 
-t.test("the volume of an image ties a server to its host, and no job", async t => {
-  const { spec, notes } = await translated(
+t.test("a job keeps the volumes of its image, except the directory of a database", async t => {
+  const { spec } = await translated(
     t,
     `services:
-  server: {image: db, depends_on: {step: {condition: service_completed_successfully}}}
-  step: {image: db}
+  server: {image: mariadb, depends_on: {step: {condition: service_completed_successfully}}}
+  step: {image: mariadb, command: mariadb-upgrade}
   nightly: {image: db, labels: {swarmd.cron: "0 3 * * *"}}
-  dump: {image: db, labels: {swarmd.cron: "0 3 * * *"}, volumes: [/var/db]}`,
+  dump: {image: dumper, labels: {swarmd.cron: "0 3 * * *"}}
+  listed: {image: mariadb, labels: {swarmd.cron: "0 3 * * *"}, volumes: [/var/lib/mysql]}
+  cache: {image: db, labels: {swarmd.cron: "0 3 * * *", swarmd.data: disposable}}`,
   );
-  t.same(
-    ["server", "step", "nightly", "dump"].map(name => spec(name).Labels?.["swarmd.data"]),
-    ["keep", "disposable", "disposable", "keep"],
+  const names = ["server", "step", "nightly", "dump", "listed", "cache"];
+  t.strictSame(
+    names.map(name => spec(name).Labels?.["swarmd.data"]),
+    ["keep", "disposable", "keep", "keep", "keep", "disposable"],
   );
-  t.match(notes.differences.join(), "job nightly: the image's volume /var/db is not kept");
 });
 
 t.test("a build keeps the name of its image when another service shares it", async t => {
