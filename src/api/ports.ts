@@ -1,6 +1,7 @@
 import type { Duplex } from "node:stream";
 import type { ControlClient } from "../control/operations.ts";
 import type { SwarmEventFeed } from "../control/swarm-events.ts";
+import type { VolumeHold } from "../engine/volume-hold.ts";
 import type { ImageOffers } from "../images/offers.ts";
 import type { RequestFilter, RequestLine, RequestPage } from "../model/access/audit-log.ts";
 import type { Right } from "../model/access/person.ts";
@@ -182,6 +183,7 @@ export interface ManagerParts {
 
 /** What the API uses of the worker part, which every node of a cluster has. */
 export interface WorkerParts {
+  readonly volumeHold: Pick<VolumeHold, "without">;
   /**
    * Creates an attachable network of the cluster on this node's Engine, for a standalone container. The
    * network is given by id or name. Throws `not_found`, `permission_denied` if it is not attachable,

@@ -30,7 +30,7 @@ import { refuseEngineInSwarm } from "./membership/engine-swarm.ts";
 import { foundCluster, newFounding } from "./membership/founding.ts";
 import { networksOfHost } from "./membership/host-networks.ts";
 import { removalAdvice } from "./membership/leave-advice.ts";
-import { freeImages, removeLeftContainers } from "./membership/left-containers.ts";
+import { removeHolds, removeLeftContainers } from "./membership/left-containers.ts";
 import { isInterface, movedState } from "./membership/new-address.ts";
 import type { NodeControl } from "./membership/new-cluster.ts";
 import {
@@ -564,7 +564,7 @@ export class Lifecycle implements NodeLifecycle {
     const state = running?.node.state ?? this.#locked;
     this.#locked = null;
     await this.#files.forget(state);
-    await freeImages(this.#localEngine().engine, this.#deps);
+    await removeHolds(this.#localEngine().engine, this.#deps);
   }
 
   async #runExclusively<T>(what: MembershipChange, work: () => Promise<T>): Promise<T> {

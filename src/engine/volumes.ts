@@ -20,6 +20,19 @@ export function inspectVolume(
   return orNull(engine.docker(signal).getVolume(encodeURIComponent(name)).inspect());
 }
 
+/** The named volumes that exist in the Engine. */
+export async function listVolumes(
+  engine: Pick<DockerEngine, "docker">,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<readonly EngineVolume[]> {
+  const wanted = new Set(names);
+  const { Volumes }: { readonly Volumes: readonly EngineVolume[] | null } = await engine
+    .docker(signal)
+    .listVolumes();
+  return (Volumes ?? []).filter(({ Name }) => wanted.has(Name));
+}
+
 /** Why the volume's data is not a plain local folder; null if it is. Reading a remote volume may hang. */
 export function whyNotPlainFolder({ Driver, Options }: EngineVolume): string | null {
   if (Driver !== "local") return `it has the driver ${Driver}`;

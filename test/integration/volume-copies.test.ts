@@ -32,6 +32,7 @@ import { realClock } from "../../src/system/real.ts";
 import { labUnavailable } from "../support/e2e.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
 import { FolderEngine } from "../support/folder-engine.ts";
+import { NO_HOLD } from "../support/no-hold.ts";
 import { NO_POOL } from "../support/no-pool.ts";
 import {
   DESCRIBE_FILES,
@@ -78,6 +79,7 @@ function world(t: Test, root = t.testdir(), hasList = true) {
       ...deps,
       bucket: new BucketWork(options, deps),
       pool: NO_POOL,
+      volumeHold: NO_HOLD,
     });
     const end = async (id: string, start?: LocalJob): Promise<JobReport> => {
       const report = await host.answers["volume-job"](

@@ -147,7 +147,7 @@ export class WorkerHost {
       return { volumes: this.#deps.volumes.find(this.nodeId, question.names) };
     }
     if (question.kind === "get-image") return { lack: "" };
-    if (question.kind === "mark-volumes") return {};
+    if (question.kind === "mark-volumes" || question.kind === "protect-volumes") return {};
     if (question.kind === "stamp-disk") return { stampMs: question.nextMs };
     if (question.kind === "measure-volumes") return jobs.measure(question.names);
     if (question.kind === "volume-job") return jobs.ask(question);

@@ -35,6 +35,7 @@ import type { PeerInfo, RaftNode } from "../../src/raft/ports.ts";
 import { realClock } from "../../src/system/real.ts";
 import { MemoryStore } from "./memory-store.ts";
 import { NO_CATALOG } from "./no-bucket.ts";
+import { NO_HOLD } from "./no-hold.ts";
 import type { ControlClient } from "./operations.ts";
 import { aCluster, aNetwork, aNode } from "./rows.ts";
 
@@ -132,6 +133,7 @@ export const NO_OFFERS: ManagerParts["images"] = {
 
 /** A node that records the calls. */
 class ScriptedLifecycle implements NodeLifecycle, WorkerParts {
+  readonly volumeHold = NO_HOLD;
   info: LocalNodeInfo = {
     localNodeState: "active",
     nodeId: SELF_ID,

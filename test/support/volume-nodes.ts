@@ -10,6 +10,7 @@ import type { JobReport, LocalJob, VolumeReport } from "../../src/model/node/vol
 import { realClock } from "../../src/system/real.ts";
 import { never } from "./control-calls.ts";
 import { FolderEngine } from "./folder-engine.ts";
+import { NO_HOLD } from "./no-hold.ts";
 import { NO_POOL } from "./no-pool.ts";
 
 const ROOM = { bytes: 2 ** 40, files: 2 ** 20 };
@@ -45,6 +46,7 @@ export class VolumeNode {
         engine: this.disk.engine,
         bucket: { restore, backUp: unused, download: unused, maintain: unused },
         pool: this.#pool,
+        volumeHold: NO_HOLD,
         openTunnel: unused,
         clock: realClock,
         logger: silentLogger,

@@ -50,11 +50,14 @@ export async function refuseEmptyVolumes(exchange: Exchange, hostConfig: Fields)
 async function remove(exchange: Exchange): Promise<void> {
   const name = exchange.param("ref");
   const host = await otherHostOf(exchange, name);
-  if (host === null) return exchange.passToEngine();
-  throw new SwarmError(
-    "failed_precondition",
-    `volume ${name} is on ${host}. To delete its data: swarmd volume rm ${host}/${name}`,
-  );
+  if (host !== null) {
+    throw new SwarmError(
+      "failed_precondition",
+      `volume ${name} is on ${host}. To delete its data: swarmd volume rm ${host}/${name}`,
+    );
+  }
+  const pass = (): Promise<void> => exchange.passToEngine();
+  await (exchange.deps.worker()?.volumeHold.without(name, pass, exchange.signal) ?? pass());
 }
 
 export const LOCAL_VOLUME_ROUTES = [

@@ -19,6 +19,7 @@ import { watchDisks } from "../../features/volumes/disk-stamps.ts";
 import { VolumeFinder } from "../../features/volumes/finder.ts";
 import { VolumeMarker } from "../../features/volumes/marker.ts";
 import { runMoves } from "../../features/volumes/mover.ts";
+import { protectVolumes } from "../../features/volumes/protection.ts";
 import { followRejoins } from "../../features/volumes/rejoins.ts";
 import { relieveDisks } from "../../images/disk-relief.ts";
 import { spreadImages } from "../../images/spread.ts";
@@ -139,6 +140,7 @@ export class LeaderDuties {
     group.start("marks of volumes", inner => new VolumeMarker(volumes).run(inner));
     // Checks the disks that have kept volumes.
     group.start("stamps of disks", inner => watchDisks(volumes, inner));
+    group.start("protection of volumes", inner => protectVolumes(volumes, inner));
     const standbys = new Standbys({ ...volumes, raft, leaderlessMs: this.#leaderlessMs });
     group.start("standbys", inner => standbys.run(inner));
     group.start("moves", inner => runMoves({ ...volumes, sendRound: standbys.sendRound }, inner));

@@ -3,6 +3,7 @@ import { timeoutSignal, withDeadline } from "../../base/deadline.ts";
 import { errorMessage, isSwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { DockerEngine } from "../../engine/docker-engine.ts";
+import { VolumeHold } from "../../engine/volume-hold.ts";
 import { ImageHolds } from "../../images/holds.ts";
 import { CLUSTER_LABEL } from "../../worker/core/container-config.ts";
 
@@ -39,15 +40,18 @@ export async function removeLeftContainers(
   }
 }
 
-/** Removes the containers that a manager uses to hold the cluster's images in its Engine. */
-export async function freeImages(
+/** Removes the containers that protect the cluster's images and volumes from the Engine's prunes. */
+export async function removeHolds(
   engine: DockerEngine,
   deps: { readonly clock: Clock; readonly logger: Logger },
 ): Promise<void> {
   const signal = timeoutSignal(deps.clock, "removing containers", REMOVE_TIMEOUT_MS);
   try {
+    await new VolumeHold({ ...deps, engine }).keepOnly([], signal);
     await new ImageHolds(engine).keepOnly([], signal);
   } catch (error) {
-    deps.logger.warn("containers that keep images remain", { error: errorMessage(error) });
+    deps.logger.warn("containers that keep images or volumes remain", {
+      error: errorMessage(error),
+    });
   }
 }

@@ -2,6 +2,7 @@ import { connect } from "node:net";
 import type { AuditLog } from "../../api/audit/audit-log.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
+import type { VolumeHold } from "../../engine/volume-hold.ts";
 import type { BucketWork } from "../../features/backups/host/bucket-work.ts";
 import type { EdgeProxy } from "../../features/edge/host/proxy.ts";
 import type { ProjectFiles } from "../../features/project-files/host/project-files.ts";
@@ -32,6 +33,7 @@ export interface NodeAnswersDeps {
   readonly executor: Pick<DockerExecutor, "findMissing">;
   readonly dataPath: Pick<DataPath, "answers">;
   readonly volumes: Pick<HostVolumes, "answers">;
+  readonly volumeHold: Pick<VolumeHold, "keepOnly">;
   readonly standbys: Pick<NodeStandbys, "answers">;
   readonly bucket: Pick<BucketWork, "answers">;
   readonly remover: Pick<ImageRemover, "answers">;
@@ -64,6 +66,10 @@ export function nodeAnswers(deps: NodeAnswersDeps): AnswerSource {
     "named-containers": (question, signal) => namedContainers(deps.engine, question, signal),
     "container-names": (question, signal) => containerNames(deps.engine, question, signal),
     "compose-mounts": (question, signal) => deps.composeMounts.answer(question, signal),
+    "protect-volumes": async ({ names }, signal) => {
+      await deps.volumeHold.keepOnly(names, signal);
+      return {};
+    },
     "host-paths": inspectHostPaths,
     requirements: question => deps.executor.findMissing(question),
     "image-volumes": (question, signal) => deps.images.store.volumesOf(question, signal),

@@ -11,6 +11,7 @@ import type { Logger } from "../../base/logger.ts";
 import type { Rng } from "../../base/rng.ts";
 import { MS_PER_MINUTE, MS_PER_S } from "../../base/units.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
+import { VolumeHold } from "../../engine/volume-hold.ts";
 import { BucketWork } from "../../features/backups/host/bucket-work.ts";
 import { withEdge } from "../../features/edge/host/agent.ts";
 import { EdgeProxy } from "../../features/edge/host/proxy.ts";
@@ -114,6 +115,7 @@ interface Parts {
  * (`edge`), volumes, standbys and the probes of the host's health.
  */
 export class WorkerSide {
+  readonly volumeHold: VolumeHold;
   readonly #agent: Agent;
   readonly #registered: Promise<void>;
   readonly #session: SessionClient;
@@ -229,7 +231,12 @@ export class WorkerSide {
       { runDir, cacheDir, engineSocket: engine.socketPath },
       { ...deps, pool: standbys },
     );
-    this.#volumes = new HostVolumes({ nodeId, runDir }, { ...deps, bucket, pool: standbys });
+    const volumeHold = new VolumeHold(deps);
+    this.volumeHold = volumeHold;
+    this.#volumes = new HostVolumes(
+      { nodeId, runDir },
+      { ...deps, bucket, pool: standbys, volumeHold },
+    );
     this.#tunnels = new TunnelDialer({
       dial: ({ addr, nodeId: manager }) => deps.clients.tunnel(addr, { nodeId: manager }),
       reach: (target, signal) => {
@@ -250,6 +257,7 @@ export class WorkerSide {
           clock,
           engine: deps.engine,
           volumes: this.#volumes,
+          volumeHold,
           composeMounts: new ComposeMounts(
             join(workerDirOf(options.dataDir), "compose-mounts.json"),
             deps,

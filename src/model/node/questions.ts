@@ -155,6 +155,11 @@ const KINDS = {
       volumes: itemsOf(fieldsOf(value)["volumes"], question.names.length, decodeFoundVolume),
     }),
   }),
+  /** The node protects these volumes from Docker's prunes, and no others. */
+  "protect-volumes": kind<{ readonly names: readonly string[] }, Nothing>({
+    timeoutMs: 30_000,
+    decode: nothing,
+  }),
   /** The node writes a mark beside each volume's data, which says whether that copy is the current one. */
   "mark-volumes": kind<
     { readonly marks: readonly { readonly name: string; readonly mark: VolumeMark }[] },

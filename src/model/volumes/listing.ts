@@ -18,7 +18,7 @@ import { isKept, isRemote, mountedNames, usersOf } from "./users.ts";
 /**
  * Builds the lists of `swarmd volume ls` from the stored records, the tasks, and the reports of nodes. A
  * record describes one node's copy of a volume. The copy that tasks use is the *home*; the others are
- * *left*. A volume is *kept* if its tasks wait for its data, and *plain* if it has no `swarmd.data=keep`.
+ * *left*. A volume is *kept* if its tasks wait for its data, and otherwise *plain*.
  */
 
 /**
@@ -40,7 +40,7 @@ export function isInUse(view: StateView, volume: VolumeFields): boolean {
   });
 }
 
-function isKeptRecord(view: StateView, volume: VolumeFields): boolean {
+export function isKeptRecord(view: StateView, volume: VolumeFields): boolean {
   const { owner } = readVolume(volume);
   return owner === "stateful" || owner === "kept" || isKept(view, volume.name);
 }

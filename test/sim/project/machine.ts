@@ -18,6 +18,7 @@ import { answerBy } from "../../../src/worker/session/answers.ts";
 import { SessionClient } from "../../../src/worker/session/client.ts";
 import { StatusOutbox } from "../../../src/worker/session/status-outbox.ts";
 import { MemoryLocalStore } from "../../support/memory-local-store.ts";
+import { NO_HOLD } from "../../support/no-hold.ts";
 import { NO_POOL } from "../../support/no-pool.ts";
 import { GatedExecutor } from "../gated-executor.ts";
 import type { ManagerHost } from "../host.ts";
@@ -119,7 +120,14 @@ export class Machine implements DaemonParts {
     const bucket = new BucketWork(paths, { ...basics, engine });
     const work = new HostVolumes(
       { ...paths, nodeId },
-      { ...basics, engine, bucket, pool: NO_POOL, openTunnel: this.#openTunnel.bind(this) },
+      {
+        ...basics,
+        engine,
+        bucket,
+        pool: NO_POOL,
+        volumeHold: NO_HOLD,
+        openTunnel: this.#openTunnel.bind(this),
+      },
     );
     this.#work = work;
     const outbox = new StatusOutbox();
@@ -136,6 +144,7 @@ export class Machine implements DaemonParts {
     );
     const answerers: Partial<Answerers> = {
       ...work.answers,
+      "protect-volumes": async () => ({}),
       ...bucket.answers,
       "get-image": async ({ image }) => ({ lack: this.lacksImage(image) ? "not found" : "" }),
       "site-answers": (question, signal) => agent.siteAnswers(question, signal),

@@ -48,6 +48,7 @@ export class Disk {
     return {
       "round-digest": (question, signal) => digests.answer(question, signal),
       "mark-volumes": async () => ({}),
+      "protect-volumes": async () => ({}),
       "stamp-disk": async ({ expectedMs, nextMs }) => {
         if (this.#stampMs >= expectedMs) this.#stampMs = Math.max(this.#stampMs, nextMs);
         return { stampMs: this.#stampMs };

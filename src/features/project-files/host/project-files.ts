@@ -7,6 +7,7 @@ import type { Logger } from "../../../base/logger.ts";
 import { Turns } from "../../../base/turns.ts";
 import type { DockerEngine } from "../../../engine/docker-engine.ts";
 import { dataFolderOf } from "../../../engine/pool-links.ts";
+import { isVolumeHold } from "../../../engine/volume-hold.ts";
 import { inspectVolume, whyNotPlainFolder } from "../../../engine/volumes.ts";
 import type { ImageTaker } from "../../../images/taker.ts";
 import type { Mount } from "../../../model/api/service-spec.ts";
@@ -366,7 +367,9 @@ export class ProjectFiles implements TaskProjectFiles {
   async hideManifests(signal: AbortSignal): Promise<void> {
     const { engine, logger } = this.#deps;
     const containers = await engine.docker(signal).listContainers();
-    const names = containers.flatMap(({ Mounts }) => Mounts.flatMap(({ Name }) => Name ?? []));
+    const names = containers
+      .filter(container => !isVolumeHold(container))
+      .flatMap(({ Mounts }) => Mounts.flatMap(({ Name }) => Name ?? []));
     for (const name of new Set(names.filter(candidate => PATH_VOLUME.test(candidate)))) {
       try {
         const volume = await inspectVolume(engine, name, signal);

@@ -3,6 +3,7 @@ import { dirname, join } from "node:path";
 import type { Writable } from "node:stream";
 import type { Clock } from "../../../base/clock.ts";
 import { orMissing, orNull } from "../../../base/errors.ts";
+import { isVolumeHold } from "../../../engine/volume-hold.ts";
 import {
   gateEscape,
   gateScript,
@@ -38,7 +39,7 @@ export class KernelGateRules implements GateRules {
     const writers: Writer[] = [];
     for (const { Id } of await docker.listContainers({ filters: { volume: [...names] } })) {
       const found = await orNull(docker.getContainer(Id).inspect());
-      if (!found?.State.Running) continue;
+      if (!found?.State.Running || isVolumeHold(found.Config)) continue;
       const { NetworkMode, Privileged, CapAdd } = found.HostConfig;
       const why =
         found.Config.Labels[CLUSTER_LABEL] === undefined

@@ -3,6 +3,7 @@ import { TaskGroup } from "../../../base/async.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { Turns } from "../../../base/turns.ts";
 import { dataFolderOf, dataPathOf } from "../../../engine/pool-links.ts";
+import { isVolumeHold } from "../../../engine/volume-hold.ts";
 import type { Answerers, Question } from "../../../model/node/questions.ts";
 import type {
   PooledStage,
@@ -252,7 +253,7 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
     const filters = { volume: [...strays], status: ["created", "running", "paused", "restarting"] };
     const users = await engine.docker(signal).listContainers({ all: true, filters });
     // If other containers use the volumes, leave it to the leader, which stops them all with a move.
-    if (users.some(({ Id }) => Id !== ownId)) return false;
+    if (users.some(user => user.Id !== ownId && !isVolumeHold(user))) return false;
     const stageId = ids.newId();
     const job = { stageId, names, isPooled: true, flushedAtMs: clock.nowMs(), isLast: true };
     // Wait for the job even if the task is given up, because no container may start while it runs.

@@ -8,12 +8,12 @@ import {
   poolPlaceOf,
   removePooledData,
 } from "../../../engine/pool-links.ts";
-import type { EngineVolume } from "../../../engine/volumes.ts";
+import { type EngineVolume, listVolumes } from "../../../engine/volumes.ts";
 import type { PooledStage, PoolJob, PoolReport } from "../../../model/node/standby-work.ts";
 import { flush } from "../../../system/files/durable.ts";
 import { copyManifest } from "../../project-files/host/manifest-place.ts";
 import { hashOf } from "../../project-files/host/new-files.ts";
-import { folderOf, isEmptyFolder, listVolumes } from "../../volumes/host/folders.ts";
+import { folderOf, isEmptyFolder } from "../../volumes/host/folders.ts";
 import { bytesOf } from "../../volumes/host/measure.ts";
 import { copyFolder, finishCopy, prepareNextRound } from "../../volumes/host/rsync.ts";
 import { Stages } from "../../volumes/host/stages.ts";

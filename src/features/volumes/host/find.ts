@@ -1,11 +1,11 @@
 import { lstat, opendir } from "node:fs/promises";
 import { join } from "node:path";
-import { type EngineVolume, whyNotPlainFolder } from "../../../engine/volumes.ts";
+import { type EngineVolume, listVolumes, whyNotPlainFolder } from "../../../engine/volumes.ts";
 import type { Question } from "../../../model/node/questions.ts";
 import type { FoundVolume } from "../../../model/node/volume-work.ts";
 import { isLocalFileSystem } from "../../../model/service/local-volumes.ts";
 import { Directory } from "../../project-files/host/directory.ts";
-import { type Engine, listVolumes } from "./folders.ts";
+import type { Engine } from "./folders.ts";
 import { readMark } from "./marks.ts";
 
 /**

@@ -3,25 +3,13 @@ import { getSystemErrorMap } from "node:util";
 import { SwarmError } from "../../../base/errors.ts";
 import type { DockerEngine } from "../../../engine/docker-engine.ts";
 import { dataFolderOf } from "../../../engine/pool-links.ts";
+import { isVolumeHold } from "../../../engine/volume-hold.ts";
 import { type EngineVolume, inspectVolume, whyNotPlainFolder } from "../../../engine/volumes.ts";
 import type { ProgramEnd } from "./programs.ts";
 
 /** The folders in which the Engine keeps volumes. */
 
 export type Engine = Pick<DockerEngine, "docker" | "messages">;
-
-/** The named volumes that exist in the Engine. */
-export async function listVolumes(
-  engine: Engine,
-  names: readonly string[],
-  signal: AbortSignal,
-): Promise<readonly EngineVolume[]> {
-  const wanted = new Set(names);
-  const { Volumes }: { readonly Volumes: readonly EngineVolume[] | null } = await engine
-    .docker(signal)
-    .listVolumes();
-  return (Volumes ?? []).filter(({ Name }) => wanted.has(Name));
-}
 
 /** The folder of a volume. Throws if it does not exist, or if its data is elsewhere. */
 export async function folderOf(engine: Engine, name: string, signal: AbortSignal): Promise<string> {
@@ -67,11 +55,13 @@ export async function runningContainers(
   signal: AbortSignal,
 ): Promise<readonly RunningContainer[]> {
   const containers = await engine.docker(signal).listContainers();
-  return containers.map(({ Names: [name = ""], Labels, Mounts }) => ({
-    name: name.slice(1),
-    labels: Labels,
-    volumes: Mounts.flatMap(({ Name }) => Name ?? []),
-  }));
+  return containers
+    .filter(container => !isVolumeHold(container))
+    .map(({ Names: [name = ""], Labels, Mounts }) => ({
+      name: name.slice(1),
+      labels: Labels,
+      volumes: Mounts.flatMap(({ Name }) => Name ?? []),
+    }));
 }
 
 /** Throws if a container could write to one of the volumes. */

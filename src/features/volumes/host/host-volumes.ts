@@ -4,6 +4,7 @@ import { type Clock, sleep } from "../../../base/clock.ts";
 import { errnoOf, errorMessage, SwarmError } from "../../../base/errors.ts";
 import { withLinked } from "../../../base/linked-controller.ts";
 import type { Logger } from "../../../base/logger.ts";
+import type { VolumeHold } from "../../../engine/volume-hold.ts";
 import type {
   BackupJob,
   BackupPart,
@@ -73,6 +74,7 @@ export interface HostVolumesDeps {
   readonly bucket: BucketWorker;
   readonly pool: PoolWorker;
   readonly engine: Engine;
+  readonly volumeHold: Pick<VolumeHold, "without" | "renew">;
   /** Opens a tunnel to another node, which only a manager can do. */
   readonly openTunnel: (
     nodeId: string,
@@ -126,7 +128,7 @@ export class HostVolumes {
       },
       "mark-volumes": (question, signal) => writeMarks(question, deps, signal),
       "measure-volumes": (question, signal) => meter.report(question, signal),
-      "remove-volume": (question, signal) => removeVolume(question, deps, signal),
+      "remove-volume": ({ name }, signal) => this.#remove(name, signal),
       "relay-volume": (question, signal) => this.#relay(question, signal),
       "stamp-disk": (question, signal) => stamp.answer(question, signal),
       "volume-job": ({ id, start }, signal) => {
@@ -326,7 +328,11 @@ export class HostVolumes {
       result: () => result,
       run: async signal => {
         if (job.action === "backup") result = await this.#deps.bucket.backUp(job, signal, id);
-        else await this.#work(job, signal);
+        // The services of a move wait for its job, so the job does not wait for the hold.
+        else
+          await this.#work(job, signal).finally(
+            () => void this.#deps.volumeHold.renew(this.#stopped.signal),
+          );
       },
     });
   }
@@ -343,7 +349,7 @@ export class HostVolumes {
       await this.#restore(job, signal);
     } else if (job.action === "set-aside") {
       await this.#stages.setAside(job.name, job.keptAs, signal);
-      await removeVolume(job, this.#deps, signal);
+      await this.#remove(job.name, signal);
     } else if (job.action === "pool" || "standbyId" in job) {
       await this.#deps.pool.work(job, signal);
     } else if (job.action === "discard") {
@@ -351,6 +357,11 @@ export class HostVolumes {
     } else {
       await this.#deps.bucket.maintain(job, signal);
     }
+  }
+
+  #remove(name: string, signal: AbortSignal): Promise<object> {
+    const remove = (): Promise<object> => removeVolume({ name }, this.#deps, signal);
+    return this.#deps.volumeHold.without(name, remove, signal);
   }
 
   async #restore(job: RestoreJob, signal: AbortSignal): Promise<void> {

@@ -1,11 +1,11 @@
 import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { errnoOf } from "../../../base/errors.ts";
-import type { EngineVolume } from "../../../engine/volumes.ts";
+import { type EngineVolume, listVolumes } from "../../../engine/volumes.ts";
 import type { Question } from "../../../model/node/questions.ts";
 import type { VolumeMark } from "../../../model/state/volume-rows.ts";
 import { replaceFile } from "../../../system/files/durable.ts";
-import { type Engine, listVolumes } from "./folders.ts";
+import type { Engine } from "./folders.ts";
 
 /**
  * A volume's *mark* says whether this copy is the home or was left, and since which index of the state,

@@ -7,7 +7,7 @@ import type { Logger } from "../../../base/logger.ts";
 import { remembered } from "../../../base/lookups.ts";
 import { Semaphore } from "../../../base/semaphore.ts";
 import { dataFolderOf } from "../../../engine/pool-links.ts";
-import { type EngineVolume, whyNotPlainFolder } from "../../../engine/volumes.ts";
+import { type EngineVolume, listVolumes, whyNotPlainFolder } from "../../../engine/volumes.ts";
 import type { Question } from "../../../model/node/questions.ts";
 import type {
   DiskAmount,
@@ -16,13 +16,7 @@ import type {
   VolumeSize,
 } from "../../../model/node/volume-work.ts";
 import { CLUSTER_LABEL } from "../../../worker/core/container-config.ts";
-import {
-  type Engine,
-  isEmptyFolder,
-  listVolumes,
-  onlyFilesVanished,
-  runningContainers,
-} from "./folders.ts";
+import { type Engine, isEmptyFolder, onlyFilesVanished, runningContainers } from "./folders.ts";
 import { lastWriteMs } from "./last-write.ts";
 import { failureOf, runProgram } from "./programs.ts";
 import { hasRsync } from "./rsync.ts";

@@ -3,6 +3,7 @@ import { withDeadline } from "../../../base/deadline.ts";
 import { errorMessage, orNull, SwarmError } from "../../../base/errors.ts";
 import { LinkedController } from "../../../base/linked-controller.ts";
 import { MS_PER_S, NS_PER_MS } from "../../../base/units.ts";
+import { isVolumeHold } from "../../../engine/volume-hold.ts";
 import { disturbance } from "../../../model/node/volume-work.ts";
 import type { Engine } from "./folders.ts";
 
@@ -137,8 +138,8 @@ async function usersOf(
 ): Promise<readonly VolumeUser[]> {
   const filters = { volume: [...names] };
   const users: VolumeUser[] = [];
-  for (const { Id } of await engine.docker(signal).listContainers({ all: true, filters })) {
-    const user = await inspect(engine, Id, signal);
+  for (const container of await engine.docker(signal).listContainers({ all: true, filters })) {
+    const user = isVolumeHold(container) ? null : await inspect(engine, container.Id, signal);
     if (user !== null) users.push(user);
   }
   return users;
