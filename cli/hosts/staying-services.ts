@@ -1,4 +1,5 @@
-import { readService } from "../../src/model/service/read-service.ts";
+import { localMounts } from "../../src/model/service/local-volumes.ts";
+import { readService, type ServiceSettings } from "../../src/model/service/read-service.ts";
 import { type ApiClient, orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import type { ApiService } from "../types.ts";
@@ -29,6 +30,8 @@ export async function explainStayingServices(
   for (const [reason, alike] of Map.groupBy(names, name => reasons.get(name))) {
     context.out(`  ${alike.join(", ")}: ${reason}\n`);
   }
-  if (staying.some(({ data, stateful, hasStandby }) => data === "keep" && !stateful && !hasStandby))
+  const keepsVolume = (service: ServiceSettings): boolean =>
+    service.data === "keep" || (service.replicas === 1 && localMounts(service, null).length > 0);
+  if (staying.some(service => keepsVolume(service) && !service.stateful && !service.hasStandby))
     context.out(DATA_HINT);
 }

@@ -21,7 +21,7 @@ const STACK = `services:
       restart_policy: { delay: 0s }
   wiki:
     image: swarmd/app:1
-    volumes: ["pages:/data"]
+    volumes: ["pages:/data:ro"]
     deploy: { restart_policy: { delay: 0s } }
 volumes: { db: {}, pages: {} }
 `;
@@ -69,7 +69,7 @@ t.test("local volumes", { skip }, async t => {
     t.match(files, /sparse: 1/);
   });
 
-  await t.test("a volume without a label is found again after the stack was removed", async t => {
+  await t.test("a volume that is only read is found again after the stack was removed", async t => {
     const home = await hostOf("wiki");
     await inFolder(home, "shop_pages", 'echo text >"$1/page"');
     await must(m1, "service", "update", "--force", "--update-monitor", "0s", "shop_wiki");

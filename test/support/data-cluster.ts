@@ -16,6 +16,8 @@ import { SimCluster } from "./sim-cluster.ts";
 export interface DataForm {
   readonly data?: "keep" | "standby" | "disposable" | "stateful";
   readonly volumes?: readonly string[];
+  /** Without a label, a service that only reads its volumes does not keep them. */
+  readonly isReader?: true;
   readonly replicas?: number;
   /** A constraint on the host name, such as `==n1`. */
   readonly host?: string;
@@ -32,7 +34,14 @@ export interface DataForm {
 
 export function dataSpec(Name: string, form: DataForm = {}): NamedSpec {
   const { data, volumes = ["data"], replicas = 1, host, cpus = 0, image = "app:1" } = form;
-  const Mounts = volumes.map((Source): Mount => ({ Type: "volume", Source, Target: `/${Source}` }));
+  const Mounts = volumes.map(
+    (Source): Mount => ({
+      Type: "volume",
+      Source,
+      Target: `/${Source}`,
+      ...(form.isReader && { ReadOnly: true }),
+    }),
+  );
   const job = { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } };
   return {
     Name,

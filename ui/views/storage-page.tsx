@@ -93,7 +93,8 @@ function Volumes() {
         </table>
       )}
       <p class="quiet">
-        A service starts on another host without its data, unless it has the label swarmd.data=keep.
+        A service with several replicas starts on other hosts without its data, unless it has the
+        label swarmd.data=keep.
       </p>
     </section>
   );

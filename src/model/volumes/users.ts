@@ -5,6 +5,7 @@ import { mostSlotsOf } from "../service/replicas.ts";
 import type { Service } from "../state/rows.ts";
 import type { StateView } from "../state/view.ts";
 import type { VolumeFields } from "../state/volume-rows.ts";
+import { defaultKeepers } from "./default-keep.ts";
 import { readVolume } from "./read-volume.ts";
 
 /**
@@ -12,8 +13,8 @@ import { readVolume } from "./read-volume.ts";
  * volumes and services that must therefore be on one node.
  *
  * A service *keeps its data* (`swarmd.data=keep`) if its tasks wait for their volumes instead of starting
- * with empty ones elsewhere. Such volumes are *kept*. A *companion* is a sidecar service, whose tasks run
- * beside those of its *main service*.
+ * with empty ones elsewhere. Such volumes are *kept*, and so are those of default-keep.ts. A *companion* is
+ * a sidecar service, whose tasks run beside those of its *main service*.
  */
 
 export type Mounting = Pick<Service, "id" | "spec">;
@@ -82,8 +83,8 @@ export function usersOf(view: StateView, name: string): readonly VolumeUser[] {
 }
 
 /**
- * Whether the service keeps its data. Global services never count: their tasks stay on their nodes
- * anyway.
+ * Whether a label makes the service keep its data. Global services never count: their tasks stay on their
+ * nodes anyway.
  */
 export function keepsData({ spec }: Pick<Service, "spec">): boolean {
   const { data, isGlobal } = readService(spec);
@@ -96,8 +97,30 @@ export function isRemote(view: StateView, name: string): boolean {
 }
 
 /** Whether the volume ties all its users to one node. One user that keeps its data is enough. */
-export function isKept(view: StateView, name: string): boolean {
+export function isKeptByLabel(view: StateView, name: string): boolean {
   return usersOf(view, name).some(({ service }) => keepsData(service)) && !isRemote(view, name);
+}
+
+/** Whether some service waits for the volume's data, by its label or by default. */
+export function isKept(view: StateView, name: string): boolean {
+  return isKeptByLabel(view, name) || defaultKeepers(view, name).length > 0;
+}
+
+/** Whether the service keeps this volume itself, by its label or by default (see `defaultKeepers`). */
+export function keeps(
+  view: StateView,
+  service: Mounting,
+  name: string,
+  homeIds?: readonly string[],
+): boolean {
+  return (
+    keepsData(service) || defaultKeepers(view, name, homeIds).some(({ id }) => id === service.id)
+  );
+}
+
+/** Whether the service's tasks run only where the volume's data is. */
+export function isTiedTo(view: StateView, service: Mounting, name: string): boolean {
+  return keeps(view, service, name) || isKeptByLabel(view, name);
 }
 
 /** The kept volumes whose data the tasks of this spec can change. Templates are not expanded. */

@@ -106,6 +106,7 @@ export class ServiceDraft {
   /** Undefined until it is first needed. */
   #formerWriter: FormerWriter | null | undefined;
   #givesUpVolume: boolean | undefined;
+  #awaitsEnds: boolean | undefined;
 
   constructor(view: StateView, service: Service, ctx: PlanContext) {
     this.view = view;
@@ -177,7 +178,8 @@ export class ServiceDraft {
     const unwanted = (this.#slots.get(key)?.tasks ?? []).filter(
       task => !isWanted(task.desiredState),
     );
-    const mayStillRun = awaitsEnds(this.#service) ? mayRun : isEnding;
+    this.#awaitsEnds ??= awaitsEnds(this.view, this.#service);
+    const mayStillRun = this.#awaitsEnds ? mayRun : isEnding;
     return [...unwanted, ...this.#departingFrom(key)].some(
       task => mayStillRun(this.view, task) && !this.#isLeftBehind(task, key),
     );

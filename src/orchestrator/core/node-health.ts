@@ -67,7 +67,7 @@ function planOrphans(view: StateView, nodeId: string, ctx: PlanContext): Plan {
   for (const task of view.tasksOfNode(nodeId)) {
     const service = view.table("services").get(task.serviceId);
     const needsProofOfEnd =
-      task.stateful === true || (service !== undefined && awaitsEnds(service));
+      task.stateful === true || (service !== undefined && awaitsEnds(view, service));
     // The container may still run on a node that is only down. Marking its task as orphaned would let a
     // second container use the same data, so such a task is orphaned only when the node is removed.
     if (node !== undefined && needsProofOfEnd) continue;

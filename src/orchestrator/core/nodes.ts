@@ -1,9 +1,9 @@
 import { readService } from "../../model/service/read-service.ts";
-import type { Node, Service, Task } from "../../model/state/rows.ts";
+import type { Node, Task } from "../../model/state/rows.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { mayHaveLocalVolumes } from "../../model/volumes/slot-volumes.ts";
-import { keepsData } from "../../model/volumes/users.ts";
+import { keeps, keepsData, type Mounting, mountedNames } from "../../model/volumes/users.ts";
 
 /**
  * Whether tasks may stay on the node. That includes the state "unknown", in which a new leader has not
@@ -60,9 +60,12 @@ export function mayRun(
 }
 
 /** Whether the service waits for proof that a container on a silent node has ended. */
-export function awaitsEnds(service: Pick<Service, "spec">): boolean {
-  const { stateful } = readService(service.spec);
-  return stateful || (keepsData(service) && mayHaveLocalVolumes(service.spec));
+export function awaitsEnds(view: StateView, service: Mounting): boolean {
+  if (readService(service.spec).stateful) return true;
+  if (!mayHaveLocalVolumes(service.spec)) return false;
+  return (
+    keepsData(service) || [...mountedNames(service).keys()].some(name => keeps(view, service, name))
+  );
 }
 
 export function nodeOf(view: StateView, nodeId: string | null): Node | undefined {

@@ -16,7 +16,7 @@ import {
 import {
   isKept,
   isSpread,
-  keepsData,
+  isTiedTo,
   mountedNames,
   namesOfSlot,
   withCompanions,
@@ -53,7 +53,7 @@ export function homeOf(draft: ServiceDraft, slot: number): string | null {
 /** The node of the slot's kept volumes. Null if they have none. */
 export function keptHomeOf({ view, service }: ServiceDraft, slot: number): string | null {
   const tie = tiesOf(view, service, slot).find(({ nodeId, name }) => {
-    return nodeOf(view, nodeId) !== undefined && (keepsData(service) || isKept(view, name));
+    return nodeOf(view, nodeId) !== undefined && isTiedTo(view, service, name);
   });
   return tie?.nodeId ?? null;
 }
@@ -107,7 +107,7 @@ function mustSeek(draft: ServiceDraft, slot: number, spec: NamedSpec): boolean {
   const names = parts.flatMap(part => namesOfSlot(part, slot));
   // `mountedNames` has null instead of a slot number for a volume that all replicas mount.
   const isShared = (name: string): boolean => mountedNames(service).get(name) === null;
-  // With `swarmd.data=prefer`, a task returns to its data if it can. A volume that several replicas mount is
+  // Without a label, a task returns to its data if it can. A volume that several replicas mount is
   // an exception, because it has a copy on each of their nodes.
   const hasOneHome = (name: string): boolean =>
     readService(service.spec).data === "prefer" && !(isSpread(service) && isShared(name));

@@ -10,7 +10,7 @@ import { awaitsRestore, giveUpData } from "../../model/volumes/backups.ts";
 import { leaveChanges, tasksMounting } from "../../model/volumes/homes.ts";
 import { tiesOf } from "../../model/volumes/slot-volumes.ts";
 import { supersede } from "../../model/volumes/superseded.ts";
-import { isKept, keepsData, namesOfSlot, withCompanions } from "../../model/volumes/users.ts";
+import { isTiedTo, namesOfSlot, withCompanions } from "../../model/volumes/users.ts";
 import { awaitsEnds, isGone, keepsTasks, mayRun, nodeOf } from "./nodes.ts";
 import { lastContainer } from "./slot-home.ts";
 
@@ -49,7 +49,7 @@ export function tasksOfSlot(
  */
 export function pinOf(view: StateView, service: Service, slot: number): SlotPin {
   const ties = withCompanions(view, service).flatMap(part => tiesOf(view, part, slot));
-  const kept = [...new Set(ties)].filter(({ name }) => keepsData(service) || isKept(view, name));
+  const kept = [...new Set(ties)].filter(({ name }) => isTiedTo(view, service, name));
   // The user may have restored some of the volumes on another node. So if any volume is out of reach, only
   // those out of reach are given up, and the slot keeps the others.
   const away = kept.filter(({ nodeId }) => !keepsTasks(nodeOf(view, nodeId)));
@@ -60,7 +60,7 @@ export function pinOf(view: StateView, service: Service, slot: number): SlotPin 
   // A release moves all tasks that mount these volumes, also those of other services.
   const users = volumes.flatMap(({ nodeId, name }) => tasksMounting(view, nodeId, [name]));
   const sharing = users.filter(task => !readService(specOfTask(view, task)?.spec).isGlobal);
-  const own = awaitsEnds(service) ? tasksOfSlot(view, service, slot) : [];
+  const own = awaitsEnds(view, service) ? tasksOfSlot(view, service, slot) : [];
   const tasks = [...new Set([...own, ...sharing])];
   const silent = tasks.filter(task => {
     return occupiesNode(task) && mayRun(view, task) && isGone(nodeOf(view, task.nodeId));

@@ -10,6 +10,7 @@ import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import type { SlotVolume } from "../../model/state/volume-rows.ts";
 import { managerWithout } from "../../model/validation/state-features.ts";
+import { wouldKeep } from "../../model/volumes/default-keep.ts";
 import {
   homesOf,
   isHome,
@@ -29,10 +30,13 @@ import {
 } from "../../model/volumes/slot-volumes.ts";
 import {
   isKept,
+  isKeptByLabel,
   isRemote,
+  keeps,
   keepsData,
   mountedNames,
   servicesOfVolumes,
+  withCompanions,
 } from "../../model/volumes/users.ts";
 import { groupBySlot, type Slot } from "./draft.ts";
 import { lastContainer } from "./slot-home.ts";
@@ -43,8 +47,8 @@ import { lastContainer } from "./slot-home.ts";
  * services that mount the volume owns the record. Keys are service ids. If two services write the same
  * record, the version check refuses the second write.
  *
- * A volume is "kept" if a service that mounts it keeps its data (`swarmd.data=keep`), so that tasks wait for
- * that data. Otherwise it is "plain".
+ * A volume is "kept" if a service that mounts it waits for its data, by the label `swarmd.data=keep` or by
+ * default. Otherwise it is "plain".
  */
 export const volumeRecorder: Planner = {
   name: "volume-records",
@@ -70,13 +74,20 @@ function keysOf(event: RowEvent, view: StateView): Iterable<string> {
   // release was upgraded or removed.
   const isUpgrade =
     table === "nodes" && String(before?.stateFeatures) !== String(after?.stateFeatures);
-  return isUpgrade || (table === "members" && after === null) ? allKeys(view) : [];
+  // Whether a volume is kept by default depends on the nodes that meet its writers' constraints.
+  const mayFitOthers =
+    table === "nodes" &&
+    (before?.spec !== after?.spec ||
+      before?.description?.hostname !== after?.description?.hostname);
+  return isUpgrade || mayFitOthers || (table === "members" && after === null) ? allKeys(view) : [];
 }
 
 /** The service and all that mount one of its volumes. Whether a volume is kept depends on all its users. */
 function keysOfService(view: StateView, event: RowEvent): readonly string[] {
   const rows = event.table === "services" ? [event.before, event.after] : [];
-  const names = rows.flatMap(row => (row === null ? [] : [...mountedNames(row).keys()]));
+  const names = rows
+    .flatMap(row => (row === null ? [] : withCompanions(view, row)))
+    .flatMap(part => [...mountedNames(part).keys()]);
   if (names.length === 0) return [];
   return [event.id, ...names.flatMap(name => view.servicesMounting(name).map(({ id }) => id))];
 }
@@ -94,7 +105,11 @@ function keysOfTask(view: StateView, before: Task | null, after: Task | null): r
   if (!versions.some(version => version !== undefined && mayHaveLocalVolumes(version.spec)))
     return [];
   const owners = volumesOfTask(view, task).flatMap(name => {
-    return view.serviceByName(recordOn(view, task.nodeId, name)?.serviceName ?? "")?.id ?? [];
+    const records = [
+      recordOn(view, task.nodeId, name),
+      ...(wouldKeep(view, { id: task.serviceId }, name) ? homesOf(view, name) : []),
+    ];
+    return records.flatMap(row => view.serviceByName(row?.serviceName ?? "")?.id ?? []);
   });
   return [task.serviceId, ...owners];
 }
@@ -165,12 +180,17 @@ function planRecords(view: StateView, id: string): Plan {
     const isUsedAwayFromHome = !keepsData(service) && isKeptElsewhere(view, name, nodes);
     const used = isUsedAwayFromHome ? new Map<string, Task>() : nodes;
     const others = isAllowed ? view.volumesNamed(name).filter(row => !used.has(row.nodeId)) : [];
+    const homes = others.filter(isHome);
+    const left = new Set(
+      homes.filter(row => used.size > 0 && isLeftBehindBy(view, service, row, runsBy)),
+    );
+    const staying = homes.filter(row => !left.has(row)).map(({ nodeId }) => nodeId);
+    const kind = kindOf(view, service, name, [...used.keys(), ...staying]);
     return [
-      ...[...used.values()].flatMap(task => recordHome(view, service, task, name)),
-      ...others.flatMap(row => {
-        const isLeft = used.size > 0 && isHome(row) && isLeftBehindBy(view, service, row, runsBy);
-        return isLeft ? leaveChanges(view, row) : kindChanges(view, service, row);
-      }),
+      ...[...used.values()].flatMap(task => recordHome(view, service, task, name, kind)),
+      ...others.flatMap(row =>
+        left.has(row) ? leaveChanges(view, row) : kindChanges(view, service, row, kind),
+      ),
     ];
   });
   return { ...EMPTY_PLAN, changes };
@@ -220,16 +240,25 @@ function recordDeletions(view: StateView, service: Service): readonly Change[] {
  * Ranks the users of a volume: the highest owns its record. Jobs rank low, because a job that has ended
  * says little about where the data is needed.
  */
-export function rankOf(service: Service): number {
+export function rankOf(view: StateView, service: Service, name: string): number {
   const { stateful } = readService(service.spec);
-  return (
-    Number(stateful) * 4 + Number(keepsData(service)) * 2 + Number(runsContinuously(service.spec))
-  );
+  const traits = [
+    stateful,
+    keepsData(service),
+    wouldKeep(view, service, name),
+    runsContinuously(service.spec),
+  ];
+  return traits.reduce((rank, has) => 2 * rank + Number(has), 0);
 }
 
-export function kindOf(service: Service): OwnerKind {
+export function kindOf(
+  view: StateView,
+  service: Service,
+  name: string,
+  homeIds?: readonly string[],
+): OwnerKind {
   if (readService(service.spec).stateful) return "stateful";
-  return keepsData(service) ? "kept" : "plain";
+  return keeps(view, service, name, homeIds) ? "kept" : "plain";
 }
 
 function ownerOf(view: StateView, { serviceName, name }: SlotVolume): Service | undefined {
@@ -246,10 +275,10 @@ function recordHome(
   service: Service,
   task: Task,
   name: string,
+  kind: OwnerKind,
 ): readonly Change[] {
   const { nodeId, slot } = task;
   const serviceName = service.spec.Name;
-  const kind = kindOf(service);
   const own = kind === "stateful" ? {} : { kind, serviceId: service.id };
   const row = { id: slotVolumeId(nodeId, name), name, nodeId, serviceName, slot, ...own };
   const known = recordOn(view, nodeId, name);
@@ -257,8 +286,8 @@ function recordHome(
   const owner = ownerOf(view, known);
   const isOwn = known.serviceName === serviceName;
   // Another owner of the same or a higher rank keeps the record, except against a stateful service.
-  if (!isOwn && owner !== undefined && kind !== "stateful" && rankOf(owner) >= rankOf(service))
-    return [];
+  const isOutranked = owner && rankOf(view, owner, name) >= rankOf(view, service, name);
+  if (!isOwn && isOutranked && kind !== "stateful") return [];
   // The services of a stack are removed one by one. The last of them must not make a kept volume plain.
   const isOwnerRemoved = view.serviceByName(known.serviceName) === undefined;
   if (isOwnerRemoved && kind === "plain" && readVolume(known).owner !== "plain") return [];
@@ -284,6 +313,10 @@ function isLeftBehindBy(
   const owner = ownerOf(view, home);
   // A service that keeps its data prevails over an owner that does not.
   if (keepsData(service) && (owner === undefined || !keepsData(owner))) return true;
+  // So does one that keeps it by default, over a reader or a removed service that has not kept it.
+  const isOwnerWeaker = owner === undefined || !wouldKeep(view, owner, home.name);
+  const isPlain = readVolume(home).owner === "plain" && !isKeptByLabel(view, home.name);
+  if (isPlain && isOwnerWeaker && wouldKeep(view, service, home.name)) return true;
   // Without an owner the home stays, because a removed service may be created again.
   if (owner === undefined || view.table("nodes").get(home.nodeId) === undefined) return false;
   // Otherwise the owner itself must have moved on, and no live task may still mount this copy.
@@ -294,8 +327,13 @@ function isLeftBehindBy(
   });
 }
 
-/** Updates the record's kind to match the labels of its owner, even while no task uses the volume. */
-function kindChanges(view: StateView, service: Service, volume: SlotVolume): readonly Change[] {
+/** Updates the record's kind to match its owner, even while no task uses the volume. */
+function kindChanges(
+  view: StateView,
+  service: Service,
+  volume: SlotVolume,
+  due: OwnerKind,
+): readonly Change[] {
   const { version, createdAtMs, updatedAtMs, kind, ...row } = volume;
   const { state, owner: recordedKind } = readVolume(volume);
   const isOwn = row.serviceName === service.spec.Name && state !== "remote";
@@ -303,6 +341,6 @@ function kindChanges(view: StateView, service: Service, volume: SlotVolume): rea
   // A plain copy that was left behind does not become kept when the service gets the label later. Scripts
   // remove kept volumes that were left behind, and this one may hold the only copy of its data.
   const isLeftBehind = recordedKind === "plain" && state !== "home";
-  if (!isOwn || isNodeRemoved || isLeftBehind || recordedKind === kindOf(service)) return [];
-  return [putVolume(view, { ...row, ...ownedBy(kindOf(service)) })];
+  if (!isOwn || isNodeRemoved || isLeftBehind || recordedKind === due) return [];
+  return [putVolume(view, { ...row, ...ownedBy(due) })];
 }

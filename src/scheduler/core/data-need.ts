@@ -17,10 +17,10 @@ import {
 } from "../../model/volumes/slot-volumes.ts";
 import {
   groupOf,
-  isKept,
+  isKeptByLabel,
   isRemote,
   isSpread,
-  keepsData,
+  keeps,
   type Mounting,
   mountedNames,
   namesOfSlot,
@@ -89,7 +89,7 @@ export class DataNeeds {
    */
   of(task: Task, spec: NamedSpec): DataNeed {
     const view = this.#view;
-    const present = view.table("services").get(task.serviceId) ?? { spec };
+    const present = view.table("services").get(task.serviceId) ?? { id: task.serviceId, spec };
     const parts = withCompanions(view, { id: task.serviceId, spec });
     const kept = new Set<string>();
     const plain = new Set<string>();
@@ -104,7 +104,7 @@ export class DataNeeds {
       const global = volumesOfGlobalDrivers(view, part, task.slot);
       for (const name of new Set([...namesOfSlot(part, task.slot), ...own.map(tie => tie.name)])) {
         if (isRemote(view, name) || global.has(name)) continue;
-        if (keepsData(labelSource) || this.#isKept(name)) kept.add(name);
+        if (this.#isTied(labelSource, name)) kept.add(name);
         else if (isIn(local, name) && !isDisposable) plain.add(name);
       }
       for (const tie of own) ties.push(tie);
@@ -134,7 +134,7 @@ export class DataNeeds {
     const sharedBy = (other: Mounting): readonly string[] => {
       if (readService(other.spec).stateful) return [];
       return [...mountedNames(other)]
-        .filter(([name, slot]) => slot === null && this.#isKept(name))
+        .filter(([name, slot]) => slot === null && this.#isKeptByLabel(name))
         .map(([name]) => name);
     };
     if (projectOf(service) === "" || sharedBy(service).length === 0) return [];
@@ -151,8 +151,13 @@ export class DataNeeds {
     this.#groups.clear();
   }
 
-  #isKept(name: string): boolean {
-    return remembered(this.#kept, name, () => isKept(this.#view, name));
+  #isKeptByLabel(name: string): boolean {
+    return remembered(this.#kept, name, () => isKeptByLabel(this.#view, name));
+  }
+
+  /** `isTiedTo`, with the labels of all users cached. */
+  #isTied(service: Mounting, name: string): boolean {
+    return this.#isKeptByLabel(name) || keeps(this.#view, service, name);
   }
 
   /**
@@ -180,7 +185,7 @@ export class DataNeeds {
     const start = kept.filter(name => usersOf(view, name).length > 0);
     const known = this.#groups.get(start[0] ?? "");
     if (known !== undefined && start.every(name => this.#groups.get(name) === known)) return known;
-    const group = groupOf(view, start, name => this.#isKept(name));
+    const group = groupOf(view, start, name => this.#isKeptByLabel(name));
     const existing = group.names.filter(name => {
       return homesOf(view, name).length > 0 || this.traces.nodesOf(name).size > 0;
     });

@@ -9,7 +9,7 @@ import { readVolume } from "../../../model/volumes/read-volume.ts";
 import { tiesOf, volumesOfSlot } from "../../../model/volumes/slot-volumes.ts";
 import {
   groupOf,
-  isKept,
+  isKeptByLabel,
   keepsData,
   type Mounting,
   mountedNames,
@@ -73,7 +73,7 @@ function checkOneNode(view: StateView, spec: NamedSpec, id: string, slot: number
 /**
  * Refuses a service that begins to share kept volumes which no single node can serve. Existing mounts are
  * accepted, because clients change the services of a stack one after another. A *kept* volume ties all its
- * users to the node with its data, its *home*.
+ * users to the node with its data, its *home*. Volumes that are kept by default cause no refusal.
  */
 export function checkSharedVolumes(
   view: StateView,
@@ -83,11 +83,11 @@ export function checkSharedVolumes(
   const { name, isGlobal, placement } = readService(service.spec);
   const slots = hasSlotVolumes(readService(service.spec)) ? slotsOf(service.spec) : [1];
   const had = mountedNames({ id: service.id, spec: present });
-  const tiesToNode = (volume: string): boolean => keepsData(service) || isKept(view, volume);
+  const tiesToNode = (volume: string): boolean => keepsData(service) || isKeptByLabel(view, volume);
   for (const slot of isGlobal ? [] : slots) {
     const kept = namesOfSlot(service, slot).filter(tiesToNode);
     if (kept.every(volume => had.has(volume))) continue;
-    const group = groupOf(view, kept, volume => isKept(view, volume));
+    const group = groupOf(view, kept, volume => isKeptByLabel(view, volume));
     // Skip volumes with several homes: the user still has to choose a copy.
     const homes = group.names
       .map(volume => homesOf(view, volume))

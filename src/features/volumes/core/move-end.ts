@@ -42,11 +42,18 @@ function targetRecord(
     const { serviceName, slot, kind, serviceId } = known;
     return { ...place, serviceName, slot, ...(kind && { kind }), ...(serviceId && { serviceId }) };
   }
-  const [user] = usersOf(view, name).toSorted((a, b) => rankOf(b.service) - rankOf(a.service));
+  const [user] = usersOf(view, name).toSorted(
+    (a, b) => rankOf(view, b.service, name) - rankOf(view, a.service, name),
+  );
   // No service mounts the volume. A `plain` record does not ask for its data to be kept.
   if (user === undefined) return { ...place, serviceName: "", slot: 1, kind: "plain" };
   const serviceName = user.service.spec.Name;
-  return { ...place, serviceName, slot: user.slot ?? 1, ...ownedBy(kindOf(user.service)) };
+  return {
+    ...place,
+    serviceName,
+    slot: user.slot ?? 1,
+    ...ownedBy(kindOf(view, user.service, name)),
+  };
 }
 
 function lineageOf(view: StateView, move: VolumeMove, name: string): string {

@@ -19,6 +19,7 @@ import { slotVolumeId } from "../../../model/volumes/slot-volumes.ts";
 import { mayBeOutdatedHome } from "../../../model/volumes/trust.ts";
 import {
   isKept,
+  isKeptByLabel,
   isRemote,
   type Mounting,
   namesOfSlot,
@@ -82,7 +83,7 @@ export function searchPolicyOf({ stateful }: Task): SearchPolicy {
 }
 
 /**
- * The *kept* volumes, those with `swarmd.data=keep`, of the slot and of its *companions*: the services
+ * The *kept* volumes of the slot and of its *companions*: the services
  * whose tasks run beside its own. Other volumes are `plain`.
  */
 export function keptNamesOfSlot(
@@ -224,14 +225,16 @@ function chooseCopies(
   const fitting = all.filter(({ node }) => meets(node));
   const bestFirst = (fitting.length > 0 ? fitting : all).toSorted(compareCopies);
   const owner = isKept(view, name) ? "kept" : "plain";
-  // For a plain volume, the best copy becomes the home. For kept data that is too risky, because the newest
-  // copy may be an accidentally created empty database. So all candidates are recorded as homes, and if
-  // there are several, the task waits until the user chooses.
-  const chosen = new Set(owner === "kept" ? bestFirst : bestFirst.slice(0, 1));
-  return all.map(copy => ({
-    ...recordOf(findings, copy, owner),
-    ...(!chosen.has(copy) && AS_LEFT),
-  }));
+  // The newest copy may be an accidentally created empty database. So for kept data, all candidates are
+  // recorded as homes, and if there are several, the task waits until the user chooses. Without a label,
+  // the task must start as in swarm mode: the best copy becomes the home, and the others are left behind.
+  const isLabeled = isKeptByLabel(view, name);
+  const chosen = new Set(isLabeled ? bestFirst : bestFirst.slice(0, 1));
+  return all.map(copy =>
+    chosen.has(copy)
+      ? recordOf(findings, copy, owner)
+      : { ...recordOf(findings, copy, isLabeled ? owner : "plain"), ...AS_LEFT },
+  );
 }
 
 /** Whether the task may start without data that exists elsewhere, and so needs a note. */
@@ -244,6 +247,6 @@ function mayMissData(findings: Findings, homes: readonly VolumeFields[]): boolea
   return (
     copies.some(({ node, changedAtMs }) => node.id !== homeId && changedAtMs > 0) ||
     nodes.some(({ id }) => answers.get(id)?.found === null) ||
-    namesOf(findings).some(name => isKept(view, name))
+    namesOf(findings).some(name => isKeptByLabel(view, name))
   );
 }

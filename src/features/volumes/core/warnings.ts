@@ -7,6 +7,7 @@ import { formatBytes } from "../../../model/service/resources.ts";
 import { hostnameOf, type Node, type Service } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { formatDuration } from "../../../model/text/quantities.ts";
+import { wouldKeep } from "../../../model/volumes/default-keep.ts";
 import { homesOf, hostOfVolume, lineageOn } from "../../../model/volumes/homes.ts";
 import { volumesOfSlot } from "../../../model/volumes/slot-volumes.ts";
 import {
@@ -14,6 +15,7 @@ import {
   isKept,
   isRemote,
   isSpread,
+  isTiedTo,
   mountedNames,
   usersOf,
 } from "../../../model/volumes/users.ts";
@@ -21,8 +23,8 @@ import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { volumesText } from "../../../scheduler/core/home-wait.ts";
 
 /**
- * Warnings about where the data of volumes is. A volume is *kept* if one of its services keeps its data, as
- * with the label `swarmd.data=keep`. Its tasks then run only on its *home*, the node that has the data.
+ * Warnings about where the data of volumes is. A volume is *kept* if one of its services keeps its data, by
+ * default or by a label. Its tasks then run only on its *home*, the node that has the data.
  */
 
 /** The warnings about the volumes of a service that was just created or updated. */
@@ -38,7 +40,7 @@ export function volumeWarnings(
     return node !== undefined && !placement.meets(node);
   };
   const excluded = [...mountedNames(service).keys()].flatMap(volume => {
-    const homes = isKept(view, volume) ? homesOf(view, volume) : [];
+    const homes = isTiedTo(view, service, volume) ? homesOf(view, volume) : [];
     return homes
       .filter(isExcluded)
       .map(
@@ -99,11 +101,13 @@ export function splitWarnings(
   });
 }
 
-/** Warns that a service without the label `swarmd.data` may start on another node, without its data. */
+/** Warns that a service that keeps none of its volumes, as with several replicas, may start without them. */
 function unlabeledWarnings(view: StateView, service: Service): readonly string[] {
   const all = volumesOfSlot(service.spec, 1, service.id).filter(name => !isRemote(view, name));
   // A kept volume ties the tasks to their node, and so their other volumes too.
-  if (all.length === 0 || all.some(name => isKept(view, name))) return [];
+  const willBeKept = (name: string): boolean =>
+    isKept(view, name) || (wouldKeep(view, service, name) && homesOf(view, name).length <= 1);
+  if (all.length === 0 || all.some(willBeKept)) return [];
   const isMountedByAllSlots = (name: string): boolean => mountedNames(service).get(name) === null;
   const isSplit = isSpread(service) && all.some(isMountedByAllSlots);
   const risk = isSplit

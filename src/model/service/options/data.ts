@@ -21,7 +21,8 @@ export const HOMES_FEATURE = "homes of volumes";
 /**
  * What a task does if the node with its local volumes cannot run it:
  * - `keep`: it waits for that node.
- * - `prefer`: it starts on another node with empty volumes, and a warning.
+ * - `prefer`: there is no label. It waits for the volumes that it keeps by default
+ *   (src/model/volumes/default-keep.ts). Without such, it starts on another node with empty volumes.
  * - `disposable`: it runs on any node, because its data does not matter.
  */
 export type DataRule = "keep" | "prefer" | "disposable";
@@ -43,8 +44,8 @@ export const DATA: ServiceOption<DataRule> = {
       ...oneOf("keep", STANDBY_VALUE, "disposable"),
       effect:
         "Tasks run only on the node that has their local volumes, and wait for it (keep) or fail " +
-        "over to a copy on another node (standby). Or they run anywhere (disposable). Default: they " +
-        "prefer that node.",
+        "over to a copy on another node (standby). Or they run anywhere (disposable). Default: keep " +
+        "for a service with one replica. Several replicas only prefer their nodes.",
     },
   ],
   read: ruleIn,

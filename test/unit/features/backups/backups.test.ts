@@ -121,7 +121,7 @@ t.test(
   "kept volumes are backed up at once and then hourly, those of a service together",
   async t => {
     const { sim, lead, pass, done, status, node, bucket } = world(t, { volumes: ["data", "wal"] });
-    sim.deploy("web", { volumes: ["uploads"] }).rest();
+    sim.deploy("web", { volumes: ["uploads"], replicas: 2 }).rest();
     lead();
     await pass(1);
     t.match(
@@ -381,7 +381,7 @@ t.test("new keys reach the bucket within minutes", async t => {
 });
 
 t.test("kept data without a bucket is a note", async t => {
-  const sim = new DataCluster(1).deploy("web", { volumes: ["cache"] }).rest();
+  const sim = new DataCluster(1).deploy("web", { volumes: ["cache"], replicas: 2 }).rest();
   t.same(backupProblems(sim.store.view, []), []);
   sim.deploy("db", { data: "keep" }).rest();
   t.match(
@@ -506,7 +506,7 @@ t.test("backups do not end silently when an update drops the label", async t => 
   const { sim, lead, pass } = world(t);
   lead();
   const { view } = sim.store;
-  const spec = dataSpec("db", { host: "==n1" });
+  const spec = dataSpec("db", { host: "==n1", replicas: 2 });
   const warnings = (value: string): string => {
     const before = { ...spec, Labels: { "swarmd.data": value } };
     return view
@@ -518,6 +518,9 @@ t.test("backups do not end silently when an update drops the label", async t => 
   await pass(2);
   t.equal(warnings("keep"), "");
   t.match(warnings("standby"), "db no longer has a standby of volume data");
+  sim.updateService("db", dataSpec("db", { host: "==n1" }));
+  await pass(2);
+  t.strictSame([warnings("keep"), backupProblems(view, [])], ["", []], "one replica needs none");
   sim.updateService("db", spec);
   await pass(2);
   t.match(warnings("keep"), "db no longer keeps or backs up volume data");

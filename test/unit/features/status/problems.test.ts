@@ -553,7 +553,9 @@ t.test("a dead host and its services name the restore of a volume that has a bac
   };
   cluster.store.put({ op: "create", table: "volumes", row });
   const problems = (last: BackupView["last"]) =>
-    cluster.problems({ backups: [{ ...BACKUP, name: "pg", problem: "", isLost: true, last }] });
+    cluster
+      .problems({ backups: [{ ...BACKUP, name: "pg", problem: "", isLost: true, last }] })
+      .filter(({ level }) => level !== "note");
   const commands = (last: BackupView["last"]): readonly string[] =>
     problems(last).map(({ command }) => command);
   const restore = "swarmd volume restore pg";

@@ -10,6 +10,8 @@ import { aStatus } from "../../../support/rows.ts";
 
 /** The table of docs/data/volumes.md, with the real planners. */
 
+const READER = { isReader: true } as const;
+
 /** A cluster in which db has written on n2, and the scheduler would choose any other node. */
 function withDb(form: DataForm = {}, nodes = 3): DataCluster {
   const sim = new DataCluster(nodes);
@@ -18,8 +20,8 @@ function withDb(form: DataForm = {}, nodes = 3): DataCluster {
   return sim.deploy("db", form).rest();
 }
 
-for (const form of [{}, { data: "keep" }, { data: "stateful" }] as const) {
-  t.test(`a task goes to its data: ${form.data ?? "no label"}`, async t => {
+for (const form of [READER, {}, { data: "keep" }, { data: "stateful" }] as const) {
+  t.test(`a task goes to its data: ${JSON.stringify(form)}`, async t => {
     const sim = withDb({ ...form, cpus: 3 });
     for (let crashes = 0; crashes < 8; crashes += 1) {
       sim.failAll("app:1");
@@ -34,8 +36,8 @@ for (const form of [{}, { data: "keep" }, { data: "stateful" }] as const) {
   });
 }
 
-t.test("without a label, a task starts elsewhere and says so", async t => {
-  const sim = withDb();
+t.test("a task that keeps no volume starts elsewhere and says so", async t => {
+  const sim = withDb(READER);
   sim.setNode("n2", "ready", "drain");
   const note = "starts with a new, empty volume: data stays behind on node n2 (drained)";
   t.equal(sim.where("db"), `n1: ${note}`);
@@ -51,7 +53,7 @@ t.test("without a label, a task starts elsewhere and says so", async t => {
 
 t.test("a label that comes too late does not offer the old data for removal", async t => {
   for (const data of ["keep", "stateful"] as const) {
-    const sim = new DataCluster(2).deploy("db");
+    const sim = new DataCluster(2).deploy("db", READER);
     const first = sim.where("db");
     sim.setNode(first, "ready", "drain");
     sim.rest().deploy("db", { data });
@@ -66,12 +68,21 @@ t.test("a task with a volume says for which service it waits", async t => {
   t.match(sim.where("app"), /^waits for service db/);
 });
 
-t.test("a home is not a reason to refuse a task without a label", async t => {
-  const full = withDb({ cpus: 3 });
-  full.deploy("db", { replicas: 0 }).rest().deploy("big", { volumes: [], host: "==n2", cpus: 2 });
-  t.match(full.rest().deploy("db", { cpus: 3 }).where("db"), /^n1: .* n2 \(cannot run it\)$/);
-  const broken = withDb();
-  broken.deploy("db", { image: "app:2" });
+t.test("a home is not a reason to refuse a task that keeps no volume", async t => {
+  const full = withDb({ ...READER, cpus: 3 });
+  full
+    .deploy("db", { ...READER, replicas: 0 })
+    .rest()
+    .deploy("big", { volumes: [], host: "==n2", cpus: 2 });
+  t.match(
+    full
+      .rest()
+      .deploy("db", { ...READER, cpus: 3 })
+      .where("db"),
+    /^n1: .* n2 \(cannot run it\)$/,
+  );
+  const broken = withDb(READER);
+  broken.deploy("db", { ...READER, image: "app:2" });
   for (let i = 0; i < 40 && broken.wanted("db")[0]?.nodeId !== "n1"; i += 1) {
     broken.clock.advance(6_000);
     broken.settle();
@@ -84,7 +95,7 @@ t.test("a home is not a reason to refuse a task without a label", async t => {
 });
 
 t.test("a full disk does not part a task from its data", async t => {
-  const sim = withDb().deploy("db", { image: "app:2" });
+  const sim = withDb(READER).deploy("db", { ...READER, image: "app:2" });
   for (
     let i = 0;
     i < 10 && !sim.wanted("db").some(one => one.nodeId && !one.runningSinceMs);
@@ -99,7 +110,7 @@ t.test("a full disk does not part a task from its data", async t => {
 });
 
 t.test("a task waits for a home that is only connecting to a new leader", async t => {
-  const sim = withDb();
+  const sim = withDb(READER);
   const status = { state: "unknown", message: "", addr: "" } as const;
   sim.store.put({ op: "patch", table: "nodes", id: "n2", fields: { status } });
   sim.failAll("app:1");
@@ -208,12 +219,12 @@ t.test("a volume stays kept, whichever of its users is removed first", async t =
     ["db", "dump"],
     ["dump", "db"],
   ]) {
-    const sim = withDb({ data: "keep" }).deploy("dump").rest();
+    const sim = withDb({ data: "keep" }).deploy("dump", READER).rest();
     for (const name of order) sim.remove(name).rest();
     const left = { length: 1, 0: { nodeId: "n2", service: "db", state: "left" } };
     t.match(keptVolumes(sim.store.view), left, `${order}`);
-    sim.deploy("dump").rest().deploy("db").rest();
-    t.same(keptVolumes(sim.store.view), [], "until the service returns without the label");
+    sim.deploy("dump", READER).rest().deploy("db", READER).rest();
+    t.same(keptVolumes(sim.store.view), [], "until the service returns without keeping it");
   }
 });
 
@@ -310,7 +321,7 @@ t.test("a failed move prevents the drain, however long the other moves take", as
 });
 
 t.test("the copy that a move has left is not chosen again", async t => {
-  const plain = withDb().move(["data"], "n2", "n1").remove("load").rest();
+  const plain = withDb(READER).move(["data"], "n2", "n1").remove("load").rest();
   plain.setNode("n1", "ready", "drain");
   t.match(plain.where("db"), /^n3: starts with a new, empty volume/);
   plain.setNode("n3", "ready", "drain");
@@ -392,9 +403,9 @@ t.test(
   },
 );
 
-t.test("after a cold start, a task without a label waits a while for its host", async t => {
+t.test("after a cold start, a task that keeps no volume waits a while for its host", async t => {
   const late = (): DataCluster => {
-    const sim = withDb();
+    const sim = withDb(READER);
     const status = {
       state: "down",
       message: "",

@@ -309,7 +309,7 @@ t.test("a drain leaves data behind only with consent", async t => {
     ["y", "drain"],
     [undefined, "active"],
   ]) {
-    const rig = await world({});
+    const rig = await world({ isReader: true });
     const { err } = await command(t, rig, "node drain w1", answer);
     t.match(err, /volume data stays behind on w1/);
     t.equal(rig.store.view.table("nodes").get("w1")?.spec.Availability, availability);
@@ -327,7 +327,7 @@ t.test("a node that is made active while its data moves is not drained afterward
 
 t.test("a drain leaves no volume behind whose users wait for a kept one", async t => {
   const rig = await world();
-  await create(rig, dataSpec("dump", { volumes: ["data", "dumps"] }));
+  await create(rig, dataSpec("dump", { volumes: ["data", "dumps"], isReader: true }));
   const place = { id: slotVolumeId("w1", "dumps"), name: "dumps", nodeId: "w1" };
   const row = {
     ...place,
