@@ -83,7 +83,16 @@ t.test("attention", { skip: labUnavailable() ?? programsUnavailable() ?? false }
   await must(manager, "update", "--task-history-limit", "2", "--log-limit", "3m");
   const counting = "n=$(($(cat /d/n || echo 0) + 1)); echo $n >/d/n; echo failure $n; exit 1";
   const looping = ["--restart-delay", "1s", "--mount", "source=runs,target=/d"];
-  await create("loop", manager.name, ...looping, "busybox", "sh", "-c", counting);
+  await create(
+    "loop",
+    manager.name,
+    "--label=swarmd.data=disposable",
+    ...looping,
+    "busybox",
+    "sh",
+    "-c",
+    counting,
+  );
 
   await t.test("a log without pause and 20 new images do not fill a small disk", async t => {
     await importProgram("registry", [manager], ["registry"]);

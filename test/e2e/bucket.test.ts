@@ -116,7 +116,7 @@ t.test("backups of databases under load", { skip }, async t => {
       "-c",
       SQLITE_LOAD,
     ),
-    create("cache", "--mount", "source=cache,target=/data", "swarmd/app:1"),
+    create("cache", "--mount", "source=cache,target=/data,readonly", "swarmd/app:1"),
   ]);
   await inDb("pgbench", "-U", "postgres", "--initialize", "--quiet");
   const load = ["pgbench", "-U", "postgres", "-n", "-c", "2", "-R", "100", "-T", "3600"];

@@ -61,6 +61,7 @@ for (const release of RELEASES.filter(({ name }) => /^0\.[4-7]\./.test(name))) {
     await inTasks(m1, "echo newest >/data/word");
     for (const host of [m1, m2]) await must(host, "leave", "--force");
     await restartAs(released, m1, m2, w1);
+    await w1.exec(["sh", "-c", "docker rm -f $(docker ps -aqf label=swarmd.keeps-volumes)"]);
     await must(m1, "restore", path("cluster.backup"), "--advertise-addr", m1.addr);
     const token = (await must(m1, "join-token", "-q", "manager")).trim();
     await must(m2, "join", "--token", token, `${m1.addr}:2377`);

@@ -30,7 +30,7 @@ t.test(
         "create",
         "--name=plain",
         "--no-resolve-image",
-        "--mount=source=loose,target=/data",
+        "--mount=source=loose,target=/data,readonly",
         "swarmd/app:1",
       ),
     ]);

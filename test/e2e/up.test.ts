@@ -203,6 +203,7 @@ t.test(
           (await swarmd("node", "inspect", ...names)).stdout,
           /swarmd\.reboot|"(drain|pause)"/,
         );
+        await swarmd("service", "update", "-d", "--label-add", "swarmd.data=disposable", "cart");
         await swarmd("service", "rm", "cart");
         for (const host of lab.hosts) await host.sh(`${entry}; docker volume rm -f cart || :`);
       },
