@@ -7,6 +7,7 @@ import { agoText, backedUpText, dateText, pauseText } from "../format/backup-tim
 import { humanDuration } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
 import { formatTable } from "../format/table.ts";
+import { unsavedLines } from "../format/unsaved.ts";
 
 export function lastText({ last, schedule }: BackupView, nowMs: number): string {
   if (schedule === "off") return "off";
@@ -40,13 +41,17 @@ function columnsAt(nowMs: number): readonly Column<BackupView>[] {
 
 /** `swarmd bucket status`. It fails if anything needs attention, so that scripts notice. */
 export async function showStatus(context: CliContext, flags: ListFlags): Promise<void> {
-  const { address, backups } = await context.client().own("GET /swarmd/v1/bucket");
+  const { address, backups, unsaved } = await context.client().own("GET /swarmd/v1/bucket");
   if (address === "")
     throw new CliError("no bucket is set, so nothing is backed up: see swarmd bucket set --help");
   if (flags.format === undefined && flags.json !== true) context.out(`Bucket: ${address}\n\n`);
   printList(context, backups, columnsAt(context.nowMs()), flags, ({ name }) => name);
   const faulty = backups.filter(({ problem }) => problem !== "").map(({ name }) => name);
-  if (faulty.length > 0) throw new CliError(`backups need attention: ${faulty.join(", ")}`);
+  const lines = [
+    ...(faulty.length > 0 ? [`backups need attention: ${faulty.join(", ")}`] : []),
+    ...unsavedLines(unsaved),
+  ];
+  if (lines.length > 0) throw new CliError(lines.join("\n"));
 }
 
 /** Tells the end of each. Throws if `problemOf` finds one. */

@@ -3,7 +3,9 @@ import { formatBytes } from "../../src/model/service/resources.ts";
 import { runsOlder } from "../../src/model/state/abilities.ts";
 import type { BucketAccess } from "../../src/model/state/bucket-rows.ts";
 import { exactTime } from "../../src/model/text/compose-commands.ts";
+import { readDirectory } from "../../src/model/volumes/directories.ts";
 import type { ApiClient } from "../client.ts";
+import { restoreLostDirectories } from "../compose/restore.ts";
 import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
@@ -149,12 +151,24 @@ export async function confirmAndRestoreAll(
 /** Gives a restored cluster its volumes. One that fails does not stop the others. It can be repeated. */
 export async function restoreAll(context: CliContext): Promise<void> {
   const client = context.client();
-  const { lost, unmet } = await client.own("POST /swarmd/v1/bucket/recover");
+  const { lost, directories = [], unmet } = await client.own("POST /swarmd/v1/bucket/recover");
   const open = unmet.map(({ service, constraints }) => {
     return `no node meets the constraints of ${service}: ${constraints.join(", ")}`;
   });
   const before = await reportsBefore(context);
   const services: string[] = [];
+  // The directories come first, while services that also have a volume still wait for that.
+  for (const { name, obstacle } of directories)
+    if (obstacle !== "") open.push(`${name} is not restored: ${obstacle}`);
+  const restorable = directories.filter(({ obstacle }) => obstacle === "");
+  for (const stack of new Set(restorable.map(({ name }) => readDirectory(name).stack))) {
+    try {
+      services.push(...(await restoreLostDirectories(context, stack)));
+    } catch (error) {
+      if (context.interrupt.aborted) throw error;
+      open.push(`the directories of ${stack} are not restored: ${faultText(error)}`);
+    }
+  }
   const done = new Set<string>();
   for (const volume of lost) {
     const { name } = volume;
@@ -191,6 +205,7 @@ export async function restoreAll(context: CliContext): Promise<void> {
 function checkRestorable({
   name,
   isBackedUp,
+  hasDriver,
   foundOn: [host],
 }: RecoveryView["lost"][number]): void {
   if (host !== undefined) {
@@ -199,6 +214,10 @@ function checkRestorable({
         `or swarmd volume restore ${name}`,
     );
   }
+  if (hasDriver)
+    throw new CliError(
+      "its driver keeps its data elsewhere. When the data is there: swarmd service release",
+    );
   if (isBackedUp) return;
   throw new CliError(
     "its labels exclude it from backups. To start it empty: swarmd service release",

@@ -12,6 +12,7 @@ import { ApiError } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { formatTable } from "../format/table.ts";
+import { unsavedLines } from "../format/unsaved.ts";
 import { checkKeyPlace } from "../keys/key-place.ts";
 import type { Volume } from "../volume/lookup.ts";
 import {
@@ -62,8 +63,9 @@ export async function setBucket(
   });
   if (known !== null) await replaceFile(path, recoveryText(access));
   context.out(`Backups go to ${address}.\n\n`);
-  const { backups, isPaused } = await context.client().own("GET /swarmd/v1/bucket");
+  const { backups, isPaused, unsaved } = await context.client().own("GET /swarmd/v1/bucket");
   await tellVolumes(context, backups);
+  if (unsaved?.length) context.out(`${unsavedLines(unsaved).join("\n")}\n\n`);
   const next = isPaused
     ? "This cluster writes nothing to the bucket before: swarmd bucket resume"
     : "The first backups start now. See: swarmd bucket status";
@@ -91,14 +93,6 @@ async function tellVolumes(context: CliContext, backups: readonly BackupView[]):
     );
   const titles = ["VOLUME", "NODE", "SCHEDULE", "EXTRA DISK SPACE", "EXPECTED PAUSE"];
   if (rows.length > 0) context.out(`${formatTable(titles, rows)}\n`);
-  const others = used.filter(({ name, data }) => {
-    return data !== "disposable" && !backups.some(backup => backup.name === name);
-  });
-  if (others.length === 0) return;
-  const names = [...new Set(others.map(({ name }) => name))].sort().join(", ");
-  context.out(
-    `These volumes are NOT backed up, because their services lack the label swarmd.data=keep: ${names}\n\n`,
-  );
 }
 
 /** The pause is longest if all files have changed. */

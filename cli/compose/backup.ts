@@ -1,4 +1,8 @@
-import type { ListedProjectBackup, ProjectVolume } from "../../src/model/answers/project-data.ts";
+import type {
+  ListedProjectBackup,
+  ProjectData,
+  ProjectVolume,
+} from "../../src/model/answers/project-data.ts";
 import { isRefusal } from "../../src/model/api/answer-notes.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import { composeCommand, exactTime } from "../../src/model/text/compose-commands.ts";
@@ -8,6 +12,7 @@ import { CliError, faultText } from "../errors.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
 import { agoText, backedUpText, dateText } from "../format/backup-times.ts";
 import { formatTable } from "../format/table.ts";
+import { unsavedLines } from "../format/unsaved.ts";
 import { type ProjectFlags, projectName } from "./open.ts";
 
 export interface BackupFlags extends WaitFlags {
@@ -33,14 +38,14 @@ export async function backup(
   if (flags.list === true) return listBackups(context, name);
   const afterwards =
     "A backup that has begun continues in the background. See: swarmd compose backup --list";
-  const volumes = await backUp(context, name, ({ state }) => state === "ended", {
+  const data = await backUp(context, name, ({ state }) => state === "ended", {
     ...flags,
     afterwards,
   });
+  const { volumes } = data;
   for (const volume of volumes)
     if (volume.failure === "") context.out(`${volume.name}: ${backedUpText(volume)}\n`);
-  const failures = failureLines(volumes);
-  if (failures.length > 0) throw new CliError(failures.join("\n"));
+  checkComplete(name, data);
   // Each host has its own time for the copy, and only the latest one selects them all.
   const times = volumes.flatMap(({ copy }) => copy?.atMs ?? []);
   if (times.length === volumes.length) {
@@ -66,9 +71,9 @@ export async function backUpBeforeDown(context: CliContext, name: string): Promi
       last !== null || state !== "ended";
     if (!data?.volumes.some(hasBackups)) return;
     const wait = { afterwards: "", timeout: PATIENCE };
-    const volumes = await backUp(context, name, ({ state }) => state === "ended", wait);
-    if (failureLines(volumes).length > 0) throw new CliError(failureLines(volumes).join("\n"));
-    context.out(`${name} is backed up, as it was at ${timeOf(volumes)}.\n`);
+    const saved = await backUp(context, name, ({ state }) => state === "ended", wait);
+    checkComplete(name, saved);
+    context.out(`${name} is backed up, as it was at ${timeOf(saved.volumes)}.\n`);
   } catch (error) {
     if (context.interrupt.aborted) throw error;
     context.warn(`warning: ${name} goes down without a backup of this moment: ${faultText(error)}`);
@@ -98,7 +103,7 @@ async function backUp(
   name: string,
   isEnough: (volume: ProjectVolume) => boolean,
   { afterwards, timeout, hint = "", claim = false }: BackupWait,
-): Promise<readonly ProjectVolume[]> {
+): Promise<ProjectData> {
   const params = { name };
   let isRequested = false;
   return follow(context, { afterwards, timeout, everyMs: POLL_MS }, async () => {
@@ -107,16 +112,13 @@ async function backUp(
         .client()
         .own("POST /swarmd/v1/stacks/{name}/backups", { params, query: { claim } });
     isRequested = true;
-    const { volumes, oldDumps = [] } = await context
-      .client()
-      .own("GET /swarmd/v1/stacks/{name}/data", { params });
-    if (volumes.length === 0)
-      throw new CliError(`${name} has no volume that is backed up any more`);
+    const data = await context.client().own("GET /swarmd/v1/stacks/{name}/data", { params });
+    const { volumes, oldDumps = [] } = data;
     const open = volumes.filter(volume => !isEnough(volume));
     if (open.length === 0) {
       for (const service of oldDumps)
         context.warn(`warning: ${service} does not run, so this backup has only its previous dump`);
-      return volumes;
+      return data;
     }
     return new Pending(
       open.some(({ state }) => state === "waiting")
@@ -128,6 +130,14 @@ async function backUp(
 
 function failureLines(volumes: readonly ProjectVolume[]): readonly string[] {
   return volumes.flatMap(({ name, failure }) => (failure === "" ? [] : `${name}: ${failure}`));
+}
+
+/** Throws unless the backup has all data of the project that needs one. */
+function checkComplete(name: string, data: ProjectData): void {
+  const lines = [...failureLines(data.volumes), ...unsavedLines(data.unsaved)];
+  if (lines.length > 0) throw new CliError(lines.join("\n"));
+  if (data.volumes.length === 0)
+    throw new CliError(`${name} has no volume that is backed up any more`);
 }
 
 /** Null unless the copies are of one backup. */
@@ -144,7 +154,10 @@ function timeOf(volumes: readonly ProjectVolume[]): string {
   return dateText(Math.min(...volumes.flatMap(({ copy }) => copy?.atMs ?? [])));
 }
 
-/** Returns the moment of a new backup once the hosts have their copies. Null if another came between. */
+/**
+ * Returns the moment of a new backup once the hosts have their copies. Null if another came between, and 0
+ * if nothing can be backed up.
+ */
 async function copyData(
   context: CliContext,
   name: string,
@@ -153,12 +166,15 @@ async function copyData(
 ): Promise<number | null> {
   const isCopied = ({ state, copy }: ProjectVolume): boolean =>
     state === "ended" || (state === "running" && copy !== null);
-  const volumes = await backUp(context, name, isCopied, {
+  const data = await backUp(context, name, isCopied, {
     timeout,
     hint,
     afterwards: "",
     claim: true,
   });
+  const { volumes } = data;
+  for (const line of unsavedLines(data.unsaved)) context.warn(line);
+  if (volumes.length === 0) return 0;
   if (failureLines(volumes).length > 0) throw new CliError(failureLines(volumes).join("\n"));
   const moment = momentOf(volumes);
   if (moment === null) return null;

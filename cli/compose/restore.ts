@@ -3,6 +3,7 @@ import type { ProjectRestoreView, RestoreProgress } from "../../src/model/answer
 import { isRefusal } from "../../src/model/api/answer-notes.ts";
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
+import { runsContinuously } from "../../src/model/service/role.ts";
 import { isStopped } from "../../src/model/service/stopping.ts";
 import { runsOlder } from "../../src/model/state/abilities.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
@@ -64,6 +65,30 @@ export function rollBackWithData(
     { at: wishedTime(context, flags), rollback: true, to: releaseNumber(name, number) },
     flags,
   );
+}
+
+/** For `swarmd bucket restore`. Returns the project's services, which start afterwards. */
+export async function restoreLostDirectories(
+  context: CliContext,
+  name: string,
+): Promise<readonly string[]> {
+  // An interrupted run may have left a restore that is under way.
+  let id = (await restoresOf(context, name)).find(({ state }) => state === "running")?.id;
+  if (id === undefined) {
+    const query = { lostDirectories: true, interruptJobs: true, user: localUser() };
+    const view = await context
+      .client()
+      .own("POST /swarmd/v1/stacks/{name}/restore", { params: { name }, query });
+    for (const { name: directory, host, bytes, atMs } of view.volumes) {
+      const when = whenText(atMs, context.nowMs());
+      context.out(
+        `Restoring ${directory} (${formatBytes(bytes)}) on ${host}, as it was at ${when}.\n`,
+      );
+    }
+    id = view.id;
+  }
+  await awaitRestore(context, name, id, {});
+  return (await statusOf(context, name)).specs.filter(runsContinuously).map(({ Name }) => Name);
 }
 
 async function undo(

@@ -145,7 +145,7 @@ t.test("backups of databases under load", { skip }, async t => {
     const { stdout, code } = await set(s3.address);
     t.equal(code, 0);
     t.match(stdout, /^db +w1 +@hourly +[\d.]+ ?Mi?B +up to \d+ s$/m);
-    t.match(stdout, /NOT backed up.*: cache$/m);
+    t.notMatch(stdout, /cache/, "a volume that is only read needs no backup");
     const other = await set(s3.address, s3.credentialsFile, join(lab.dir, "other.recovery"));
     t.match(other, { code: 1, stderr: /wrong password/ });
     await until("the first backups", async () =>

@@ -56,7 +56,7 @@ function world(t: Test, root = t.testdir()) {
   const times = { version: 1, createdAtMs: 1, updatedAtMs: 1 };
   const bucket = { ...access, ...times, id: BUCKET_ID, isPaused: false };
   const catalog = new Catalog(join(root, "cache"), realClock, () => 0);
-  const shadowCopies = new ShadowCopies(runDir, deps);
+  const shadowCopies = new ShadowCopies({ runDir }, deps);
   return {
     disk,
     engine,

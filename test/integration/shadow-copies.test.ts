@@ -34,7 +34,7 @@ function world(t: Test) {
   const root = t.testdir();
   const disk = new FolderEngine(root);
   const deps = { engine: disk.engine, engineSocket, clock: realClock };
-  const shadowCopies = new ShadowCopies(join(root, "run"), deps);
+  const shadowCopies = new ShadowCopies({ runDir: join(root, "run") }, deps);
   disk.containers.set("db", ["data"]);
   return {
     root,

@@ -1,5 +1,5 @@
+import { isOfTheSystem, isOnAllHosts } from "../../../src/model/service/host-paths.ts";
 import { isEngineSocket } from "../../../src/model/service/host-power.ts";
-import { isOnAllHosts } from "../../../src/model/service/host-tie.ts";
 import { mainServiceOf } from "../../compose-file/core/companions.ts";
 import { dictOf } from "../../compose-file/core/dict.ts";
 import {
@@ -14,15 +14,6 @@ import { isGlobal, servicesOf, withServices } from "./services.ts";
 
 /** Finds the services that mean "this host". The remaining bind mounts are all of the hosts' paths. */
 
-/** Parts of the system. They tell nothing about which host has a project's data. */
-const OF_THE_SYSTEM = [
-  /^\/(?:proc|sys|dev|run|boot|bin|sbin|lib|lib64|var\/run|var\/lib\/(?:docker|containerd|dbus))(?:\/|$)/,
-  /^\/(?:etc|home|media|mnt|opt|root|srv|tmp|usr|var|var\/lib|var\/log|var\/log\/journal|var\/tmp)?$/,
-  /^\/usr\/(?:bin|sbin|lib|libexec|src|local\/bin)(?:\/|$)/,
-  /^\/etc\/(?:passwd|group|shadow|hosts|hostname|machine-id|os-release|resolv\.conf|ssl)$/,
-  /\.sock(?:et)?$|^\/tmp\/\.X11-unix$/,
-];
-
 /** The paths that only one host has with this content. */
 export function hostPathsOf(
   file: ComposeFile,
@@ -34,10 +25,6 @@ export function hostPathsOf(
       return (type === "volume" ? boundDirectory(dictOf(file.volumes[source])) : null) ?? [];
     })
     .filter(path => !isOnAllHosts(path));
-}
-
-function hasData(path: string): boolean {
-  return !OF_THE_SYSTEM.some(pattern => pattern.test(path));
 }
 
 export interface HostTies {
@@ -92,7 +79,7 @@ export function hostTies(file: ComposeFile, differ: Differ): HostTies {
     if (why === null || isGlobal(serviceOf(dictOf(file.services[main])))) continue;
     if (main === name) tied.set(name, why);
     else if (!tied.has(main)) tied.set(main, `runs with ${name}, which ${why}`);
-    for (const path of hostPathsOf(file, service).filter(hasData)) hostPaths.add(path);
+    for (const path of hostPathsOf(file, service)) if (!isOfTheSystem(path)) hostPaths.add(path);
   }
   // The cluster creates a path with data once. If it is missing later, a disk is not mounted.
   const created = (mount: ServiceVolume): ServiceVolume => {

@@ -9,10 +9,11 @@ import { findDependency } from "../../model/service/start-order.ts";
 import { isWildcard } from "../../model/state/edge.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { COPY_PREFIXES } from "../../model/volumes/directories.ts";
 import { visibleServices } from "../core/lookup.ts";
 import { checkRoutes } from "./host-names.ts";
 import { type Asked, powersIn } from "./powers.ts";
-import { needsAdmin, outside, volumeOfAdmins, wildcardOfAdmins } from "./refusals.ts";
+import { copyOfAdmins, needsAdmin, outside, volumeOfAdmins, wildcardOfAdmins } from "./refusals.ts";
 
 /**
  * Checks the claims of a service spec: the things outside the service that it refers to by name, such as
@@ -50,6 +51,16 @@ export function checkClaims(
   const reserved = volumes.length === 0 ? [] : privilegedVolumes(view);
   const shared = volumes.find(volume => reserved.some(other => mayBeSame(volume, other)));
   if (shared !== undefined) throw volumeOfAdmins(shared);
+  const copy = volumes.find(volume => mayBeCopy(volume, name));
+  if (copy !== undefined) throw copyOfAdmins(copy);
+}
+
+/** Whether the volume may be one of swarmd's own copies, which can have the content of a host's directory. */
+function mayBeCopy(volume: string, service: string): boolean {
+  const name = volume.replace(/^\{\{\s*\.(?:Service|Task)\.Name\s*\}\}/, service);
+  return COPY_PREFIXES.some(prefix =>
+    name.includes("{{") ? mayBeSame(name, prefix) : name.startsWith(prefix),
+  );
 }
 
 /** Whether the claimed name belongs to a project in which the person has at least `minRole`. */

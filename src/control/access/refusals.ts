@@ -55,6 +55,13 @@ export function volumeOfAdmins(volume: string): SwarmError {
   );
 }
 
+export function copyOfAdmins(volume: string): SwarmError {
+  return refused(
+    `volume ${volume} may be a copy that swarmd has made of other data: only a cluster admin may ` +
+      "mount it. Begin the name with that of your project",
+  );
+}
+
 function projectsOf({ rights }: Person): readonly string[] {
   return [...new Set(rights.map(({ project }) => project))].filter(Boolean).sort();
 }

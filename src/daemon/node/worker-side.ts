@@ -227,14 +227,15 @@ export class WorkerSide {
     const described = withSettings(this.#disk.describing(this.#agent, standbys), deps, options);
     this.#containers = new ContainerReach({ clusterId }, { engine, files, logger });
     const cacheDir = bucketCacheOf(options.dataDir);
+    const dirs = { runDir, ownDirs: [options.dataDir] };
     const bucket = new BucketWork(
-      { runDir, cacheDir, engineSocket: engine.socketPath },
+      { ...dirs, cacheDir, engineSocket: engine.socketPath },
       { ...deps, pool: standbys },
     );
     const volumeHold = new VolumeHold(deps);
     this.volumeHold = volumeHold;
     this.#volumes = new HostVolumes(
-      { nodeId, runDir },
+      { ...dirs, nodeId },
       { ...deps, bucket, pool: standbys, volumeHold },
     );
     this.#tunnels = new TunnelDialer({

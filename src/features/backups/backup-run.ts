@@ -3,7 +3,7 @@ import { errorMessage } from "../../base/errors.ts";
 import { LinkedController } from "../../base/linked-controller.ts";
 import { MS_PER_DAY } from "../../base/units.ts";
 import type { BackupJob, BackupResult, JointReport } from "../../model/node/backup-work.ts";
-import { isDisturbance, type JobReport } from "../../model/node/volume-work.ts";
+import { isDisturbance, type JobReport, leftOutBy } from "../../model/node/volume-work.ts";
 import type { UnsentCopy } from "../../model/state/bucket-rows.ts";
 import {
   type Backup,
@@ -24,15 +24,12 @@ import { NodeJobs } from "../volumes/node-jobs.ts";
 import type { MoverDeps } from "../volumes/open-move.ts";
 import type { Catalog } from "./catalog.ts";
 import type { ClusterBackup } from "./cluster-backup.ts";
+import { PROJECT_VOLUMES_MAX, projectOf, sampleBytes } from "./core/coverage.ts";
+import { leftOutAfter } from "./core/left-out.ts";
 import { neededCopy } from "./core/needed-copies.ts";
-import { backupPolicyOf, commandsBefore, sampleBytes } from "./core/policy.ts";
+import { backupPolicyOf, commandsBefore } from "./core/policy.ts";
 import { projectRecord } from "./core/project-record.ts";
-import {
-  PROJECT_VOLUMES_MAX,
-  pinnedBackups,
-  projectOf,
-  volumesOfProject,
-} from "./core/projects.ts";
+import { pinnedBackups, restorableOf } from "./core/projects.ts";
 import { writerOf } from "./core/receipts.ts";
 import {
   backupSource,
@@ -141,7 +138,8 @@ export class BackupRun {
     if (!isResumed) await this.#write(begin, signal);
     const result = await this.#copy(bucket, run.id, signal).catch((error: unknown) => ({
       message: errorMessage(error),
-      ...(isDisturbance(error) && { isDisturbed: true }),
+      isDisturbed: isDisturbance(error),
+      blamed: leftOutBy(error),
     }));
     this.#joint?.leave();
     signal.throwIfAborted();
@@ -151,10 +149,24 @@ export class BackupRun {
         return this.#write(() => START_AGAIN, signal);
       if (this.#joint?.isDropped) return this.#write(dropped, signal);
       logger.error("a backup has failed", { volumes: names, error: result.message });
-      await this.#write(({ failure, generation }, i) => {
+      const { message, isDisturbed, blamed } = result;
+      const isOfNode = this.#hasReachedBucket && !isDisturbed;
+      const leftOuts = leftOutAfter(this.#rows, { blamed, isOfNode });
+      await this.#write((row, i) => {
+        const { id, failure, generation } = row;
         // Not a failure if a restore has replaced the data meanwhile, as after the loss of its host.
         if (generation !== this.#rows[i]?.generation) return START_AGAIN;
-        return { run: null, failure: { atMs, ...result, count: (failure?.count ?? 0) + 1 } };
+        const leftOut = leftOuts.get(id);
+        // The others start again at once, without the directories that have failed.
+        if (leftOuts.size > 0 && leftOut === undefined)
+          return this.#joint?.work.isRequested ? dropped(row) : START_AGAIN;
+        const count = (failure?.count ?? 0) + 1;
+        const causes = { ...(isDisturbed && { isDisturbed }), ...(leftOut && { leftOut }) };
+        return {
+          run: null,
+          failure: { atMs, message, count, ...causes },
+          ...(leftOut && clearUnclaimed(row)),
+        };
       }, signal);
       if (this.#mayBeShortOfSpace()) await this.#cleanUp(bucket, signal, { mayBeFull: true });
       return;
@@ -391,8 +403,8 @@ export class BackupRun {
   #mayBeShortOfSpace(): boolean {
     const { view } = this.#deps.store;
     const isUnexplained = (name: string): boolean => {
-      const { count = 0, isDisturbed = false } = backupOf(view, name)?.failure ?? {};
-      return count > 1 && !isDisturbed && backupSource(view, name).blocker === null;
+      const { count = 0, isDisturbed, leftOut } = backupOf(view, name)?.failure ?? {};
+      return count > 1 && !isDisturbed && !leftOut && backupSource(view, name).blocker === null;
     };
     const { names } = this.#item;
     // Do not clean up while a move runs, because a restore may be reading one of the expired backups.
@@ -408,7 +420,7 @@ export class BackupRun {
       pinned: pinnedBackups(store.view, id),
     }));
     const stack = projectOf(store.view, this.#item.names[0] ?? "");
-    const all = stack === null ? [] : volumesOfProject(store.view, stack);
+    const all = stack === null ? [] : restorableOf(store.view, stack);
     // A larger project is not backed up as a whole, so its volumes expire separately.
     const project = all.length <= PROJECT_VOLUMES_MAX ? all : [];
     const isUnfinished = this.#rows.some(({ cleanUp }) => cleanUp.problem !== "");

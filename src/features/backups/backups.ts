@@ -9,7 +9,7 @@ import { newDueTimesReader } from "../../orchestrator/due-times.ts";
 import { onChanges } from "../../state/on-changes.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
 import { BackupRun, type BackupRunDeps } from "./backup-run.ts";
-import { bucketView, newBackup } from "./core/bucket-view.ts";
+import { newBackup, plannedBackups } from "./core/bucket-view.ts";
 import { neededShadowCopies } from "./core/needed-copies.ts";
 import { dueProjects, jointVolumes, type ProjectWork } from "./core/projects.ts";
 import {
@@ -46,7 +46,7 @@ export class Backups {
   async run(signal: AbortSignal): Promise<void> {
     const group = new TaskGroup(signal);
     const duty = {
-      tables: ["bucket", "backups", "volumes", "moves"],
+      tables: ["bucket", "backups", "volumes", "moves", "releases"],
       failure: "cannot start backups",
       step: () => this.#step(group),
       onWake: (wake: () => void) => {
@@ -63,7 +63,7 @@ export class Backups {
     const { view } = store;
     if (bucketOf(view) === undefined && this.#shadowCopies.size === 0) return null;
     const nowMs = clock.nowMs();
-    const { backups } = bucketView(view, nowMs, this.#read);
+    const backups = plannedBackups(view, nowMs, this.#read);
     const changes = backups.flatMap(({ name: id }): readonly Change[] => {
       const row = backupOf(view, id);
       if (row === undefined) return [{ op: "create", table: "backups", row: newBackup(id, nowMs) }];

@@ -206,11 +206,13 @@ export const STACK_ROUTES = [
       ifOff: boolParam,
       plan: boolParam,
       interruptJobs: boolParam,
+      lostDirectories: boolParam,
       user: textParam(),
     },
     args: ({ params, query }, { deps }) => ({
       ...params,
       id: deps.ids.newId(),
+      isForLostDirectories: query.lostDirectories,
       atMs: query.at === 0 ? null : query.at,
       to: query.rollback ? query.to : null,
       lastRelease: query.lastRelease,
@@ -226,7 +228,8 @@ export const STACK_ROUTES = [
       "last release instead, or to those of release `?to=N`. If several choices are reasonable, it needs " +
       "`?at=`. `?lastRelease=N`: only if that is still the " +
       "newest. `?force=true`: also if a node that is down may still run services. `?ifOff=true`: the same, " +
-      "unless other nodes reach its host. `?plan=true`, " +
+      "unless other nodes reach its host. `?lostDirectories=true`: only the directories of hosts that a " +
+      "restored cluster lacks. `?plan=true`, " +
       "`?interruptJobs=true` and `?user=`: as for a rollback.",
   }),
   operationRoute({

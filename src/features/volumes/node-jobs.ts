@@ -6,6 +6,8 @@ import type { AnswerTo, Question, QuestionName } from "../../model/node/question
 import {
   type JobOnNode,
   type JobReport,
+  type LeftOut,
+  LeftOutError,
   type LocalJob,
   wasDisturbed,
 } from "../../model/node/volume-work.ts";
@@ -90,7 +92,12 @@ export class NodeJobs {
       const report = await this.ask(nodeId, { kind: "volume-job", id, start }, signal);
       if (report.state === "done") return report;
       if (report.state !== "running")
-        throw this.#failure(nodeId, report.error || RESTARTED, wasDisturbed(report));
+        throw this.#failure(
+          nodeId,
+          report.error || RESTARTED,
+          wasDisturbed(report),
+          report.leftOut,
+        );
     }
   }
 
@@ -200,12 +207,10 @@ export class NodeJobs {
     return leader;
   }
 
-  #failure(nodeId: string, reason: string, isDisturbed = false): SwarmError {
+  #failure(nodeId: string, reason: string, isDisturbed = false, leftOut?: LeftOut): SwarmError {
     const node = this.#deps.view.table("nodes").get(nodeId);
-    return new SwarmError(
-      "failed_precondition",
-      `node ${(node && hostnameOf(node)) || nodeId}: ${reason}`,
-      { isDisturbed },
-    );
+    const text = `node ${(node && hostnameOf(node)) || nodeId}: ${reason}`;
+    if (leftOut) return new LeftOutError(leftOut.names, text, leftOut.hasData);
+    return new SwarmError("failed_precondition", text, { isDisturbed });
   }
 }

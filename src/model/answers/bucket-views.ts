@@ -7,7 +7,7 @@ import type { Snapshot } from "../node/backup-work.ts";
 
 /** The backup schedule of one volume, and its last results. */
 export interface BackupView {
-  /** The name of a volume, or `(cluster)` for the state and the images. */
+  /** The name of a volume, `PROJECT:PATH` for a directory, or `(cluster)` for the state and images. */
   readonly name: string;
   /** One of the services that use the volume. */
   readonly service: string;
@@ -39,12 +39,22 @@ export interface BackupView {
   readonly problem: string;
 }
 
+/** Data that a service writes, and that gets no backups. */
+export interface UnsavedData {
+  readonly service: string;
+  /** A volume, or a path of the host. */
+  readonly place: string;
+  readonly reason: string;
+}
+
 export interface BucketView {
   /** Empty if no bucket is set. */
   readonly address: string;
   /** The cluster writes nothing to the bucket, for example because it was restored. */
   readonly isPaused: boolean;
   readonly backups: readonly BackupView[];
+  /** The data of which no backup is tried, although no label excludes it. Only in the API's answer. */
+  readonly unsaved?: readonly UnsavedData[];
 }
 
 export interface ListedBackup extends Snapshot {
@@ -95,9 +105,13 @@ export interface RecoveryView {
     readonly name: string;
     /** False if labels exclude the volume from backups. */
     readonly isBackedUp: boolean;
+    /** Set if the volume's data is not in a folder of the Engine, so that it has no backup of its own. */
+    readonly hasDriver?: true;
     /** Hosts that have data under this name, which may be newer than the backup. */
     readonly foundOn: readonly string[];
   }[];
+  /** The directories of hosts that are not restored yet. `obstacle` says why one cannot be, or is empty. */
+  readonly directories: readonly { readonly name: string; readonly obstacle: string }[];
   /** Services that no node can run. */
   readonly unmet: readonly { readonly service: string; readonly constraints: readonly string[] }[];
 }

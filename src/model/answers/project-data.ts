@@ -1,6 +1,6 @@
 import type { LocalCopy } from "../state/bucket-rows.ts";
 import type { RestorePhase } from "../state/volume-rows.ts";
-import type { BackupView } from "./bucket-views.ts";
+import type { BackupView, UnsavedData } from "./bucket-views.ts";
 
 /**
  * The API's answers about the backups and restores of a whole compose project (docs/design/undo.md). A
@@ -66,6 +66,8 @@ export interface ProjectData {
    * COMPAT(0.5): absent.
    */
   readonly oldDumps?: readonly string[];
+  /** The project's data that its backups lack. COMPAT(0.8): absent. */
+  readonly unsaved?: readonly UnsavedData[];
 }
 
 /** A restore of a project that would start, or has started. */

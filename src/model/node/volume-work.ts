@@ -2,6 +2,7 @@ import { isSwarmError, SwarmError } from "../../base/errors.ts";
 import { boundedText, countOf, fieldsOf, itemsOf, textMapOf, timeOf } from "../api/untrusted.ts";
 import type { VolumeMark } from "../state/volume-rows.ts";
 import {
+  BACKED_UP_AT_ONCE,
   type BackupPart,
   type BackupResult,
   type BucketJob,
@@ -179,12 +180,20 @@ export type LocalJob =
   /** Removes a stage without installing it. */
   | { readonly action: "discard"; readonly stageId: string };
 
+/** Directories of a host that cannot be copied, and whether users would miss their content. */
+export interface LeftOut {
+  readonly names: readonly string[];
+  readonly hasData: boolean;
+}
+
 export interface JobReport {
   /** `unknown`: it was never started, or the daemon has restarted since. */
   readonly state: "running" | "done" | "failed" | "unknown";
   readonly error: string;
   /** Whether a container started or stopped during the job, so that another attempt may succeed. */
   readonly isDisturbed?: boolean;
+  /** Set if a backup has failed only because of these directories. */
+  readonly leftOut?: LeftOut;
   /** When it started, on the node's clock. */
   readonly startedAtMs: number;
   /** The bytes that have passed through its tunnel. */
@@ -212,15 +221,40 @@ export function isDisturbance(error: unknown): boolean {
   return isSwarmError(error) && error.details["isDisturbed"] === true;
 }
 
+/** The error of a job that would succeed without some directories. It sets `leftOut`. */
+export class LeftOutError extends SwarmError {
+  readonly leftOut: LeftOut;
+
+  constructor(names: readonly string[], text: string, hasData = true) {
+    super("failed_precondition", text);
+    this.leftOut = { names, hasData };
+  }
+}
+
+export function leftOutBy(error: unknown): LeftOut | null {
+  return error instanceof LeftOutError ? error.leftOut : null;
+}
+
+function decodeLeftOut(value: unknown): LeftOut | null {
+  if (!value) return null;
+  const { names, hasData } = fieldsOf(value);
+  return {
+    names: itemsOf(names, BACKED_UP_AT_ONCE, name => boundedText(name)),
+    hasData: hasData !== false,
+  };
+}
+
 export function decodeJobReport(value: unknown): JobReport | null {
   const fields = fieldsOf(value);
   const state = JOB_STATES.find(known => known === fields["state"]);
   if (state === undefined) return null;
   const { error, isDisturbed, startedAtMs, bytes, result } = fields;
+  const leftOut = decodeLeftOut(fields["leftOut"]);
   return {
     state,
     error: boundedText(error),
     ...(typeof isDisturbed === "boolean" && { isDisturbed }),
+    ...(leftOut && { leftOut }),
     startedAtMs: timeOf(startedAtMs),
     bytes: countOf(bytes),
     ...(result !== undefined && { result: decodeBackupResult(result) }),

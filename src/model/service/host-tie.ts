@@ -1,5 +1,6 @@
 import type { NamedSpec, ServiceSpec } from "../api/service-spec.ts";
 import { withConstraintsOf } from "./edit-spec.ts";
+import { hostPathOf, isOnAllHosts } from "./host-paths.ts";
 import { readService } from "./read-service.ts";
 
 /**
@@ -10,34 +11,12 @@ import { readService } from "./read-service.ts";
 /** The key of the constraint that ties a service to a host. */
 export const HOST_KEY = "node.hostname";
 
-/** Paths that are equivalent on every host: the time zone, certificates and kernel modules. */
-const ON_ALL_HOSTS = [
-  "/etc/localtime",
-  "/etc/timezone",
-  "/usr/share/zoneinfo",
-  "/etc/ssl/certs",
-  "/etc/ca-certificates",
-  "/etc/pki/ca-trust",
-  "/usr/share/ca-certificates",
-  "/lib/modules",
-  "/usr/lib/modules",
-];
-
-export function isOnAllHosts(path: string): boolean {
-  return ON_ALL_HOSTS.some(shared => `${path}/`.startsWith(`${shared}/`));
-}
-
 /** The paths of its host whose content a service would not find on another one. */
 export function tiedPaths(spec: ServiceSpec): readonly string[] {
   const { mounts, isGlobal } = readService(spec);
   if (isGlobal) return [];
   return mounts
-    .flatMap(({ Type, Source = "", VolumeOptions }) => {
-      const { o = "", device = "" } = VolumeOptions?.DriverConfig?.Options ?? {};
-      if (Type === "bind") return [Source];
-      // A volume with the mount option `bind` is a host path too.
-      return /\br?bind\b/.test(o) ? [device] : [];
-    })
+    .flatMap(mount => hostPathOf(mount) ?? [])
     .filter(path => !isOnAllHosts(path) && !path.endsWith(".sock"));
 }
 

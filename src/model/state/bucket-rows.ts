@@ -65,7 +65,7 @@ export const BUCKET_ID = "bucket";
 /** The id of the row for the cluster's state and images. No volume can have this name. */
 export const CLUSTER_BACKUP = "(cluster)";
 
-/** The backups of one volume, whose name is the id. Times are start times, by the leader's clock. */
+/** The backups of the volume or directory that the id names. Times are start times, by the leader's clock. */
 export interface Backup extends RowMeta {
   /**
    * When the volume's data was last replaced, by a restore or by an empty start. That begins a new
@@ -94,6 +94,8 @@ export interface Backup extends RowMeta {
     readonly count: number;
     /** As in `JobReport`. */
     readonly isDisturbed?: boolean;
+    /** Set for a directory of a host that cannot be copied. `no data`: it is a socket, for example. */
+    readonly leftOut?: "data" | "no data";
   } | null;
   /** The order number of the volume's last receipt. It is stored before the receipt is written. */
   readonly order?: number;

@@ -11,6 +11,7 @@ import { stackOf } from "../state/stack-names.ts";
 import { compareTaskStates } from "../state/task-state.ts";
 import { type StateView, specOfTask } from "../state/view.ts";
 import type { MovePhase, VolumeMove } from "../state/volume-rows.ts";
+import { writesTo } from "./directories.ts";
 import { stopsSlowly } from "./slow-workers.ts";
 import { namesOfSlot, servicesOfVolumes, withCompanions } from "./users.ts";
 
@@ -101,9 +102,11 @@ export function isInterruptedBy(view: StateView, task: Task, move: MoveScope): b
   if (move.kind === "unpool" && !isOnTarget && task.nodeId !== "") return false;
   // A global service has a separate copy on each node, so its tasks on other nodes keep running.
   if (readService(spec).isGlobal && !isOnTarget && task.nodeId !== move.fromId) return false;
-  return withCompanions(view, { id: task.serviceId, spec }).some(service => {
-    return namesOfSlot(service, task.slot).some(name => isIn(move.names, name));
-  });
+  return withCompanions(view, { id: task.serviceId, spec }).some(
+    service =>
+      namesOfSlot(service, task.slot).some(name => isIn(move.names, name)) ||
+      move.names.some(name => writesTo(service.spec, name)),
+  );
 }
 
 /** The users of the move's volumes. The restore of a project interrupts all of its services. */

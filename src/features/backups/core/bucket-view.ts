@@ -8,18 +8,14 @@ import {
   CLUSTER_BACKUP,
 } from "../../../model/state/bucket-rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
+import { composeCommand } from "../../../model/text/compose-commands.ts";
 import { backupOf, bucketOf } from "../../../model/volumes/backups.ts";
-import { homesOf } from "../../../model/volumes/homes.ts";
-import { usersOf } from "../../../model/volumes/users.ts";
+import { isDirectory, readDirectory } from "../../../model/volumes/directories.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
-import {
-  backupPolicyOf,
-  CHECK_EVERY_MS,
-  DEFAULT_POLICY,
-  keptNames,
-  safestSchedule,
-} from "./policy.ts";
+import { hasNoData, sourceNames } from "./coverage.ts";
+import { backupPolicyOf, CHECK_EVERY_MS, DEFAULT_POLICY, safestSchedule } from "./policy.ts";
 import { CLOCK_TOLERANCE_MS } from "./snapshots.ts";
+import { nodesOfSource, usersOfSource } from "./sources.ts";
 
 /**
  * Computes what `swarmd bucket status` shows: the last backup, the next one and the problem of each
@@ -56,12 +52,22 @@ export function newBackup(id: string, nowMs: number): BackupFields {
 }
 
 export function bucketView(view: StateView, nowMs: number, read: ReadDueTimes): BucketView {
+  const { address = "", isPaused = false } = bucketOf(view) ?? {};
+  const backups = plannedBackups(view, nowMs, read).filter(({ name }) => !hasNoData(view, name));
+  return { address, isPaused, backups };
+}
+
+/** All that the leader tries to back up. That includes paths without data, because they may get some. */
+export function plannedBackups(
+  view: StateView,
+  nowMs: number,
+  read: ReadDueTimes,
+): readonly BackupView[] {
   const bucket = bucketOf(view);
-  if (bucket === undefined) return { address: "", isPaused: false, backups: [] };
-  const backups = [CLUSTER_BACKUP, ...keptNames(view)].map(name => {
-    return backupView(view, bucket, name, { nowMs, read });
-  });
-  return { address: bucket.address, isPaused: bucket.isPaused, backups };
+  if (bucket === undefined) return [];
+  return [CLUSTER_BACKUP, ...sourceNames(view)].map(name =>
+    backupView(view, bucket, name, { nowMs, read }),
+  );
 }
 
 function backupView(
@@ -93,7 +99,7 @@ function backupView(
     zeroIfFuture(last?.atMs ?? sinceMs) || zeroIfFuture(row.run?.atMs ?? 0) || nowMs;
   const shown = {
     name,
-    service: isCluster ? "" : (usersOf(view, name)[0]?.service.spec.Name ?? ""),
+    service: isCluster ? "" : (usersOfSource(view, name)[0]?.service.spec.Name ?? ""),
     schedule,
     pauseLimitMs,
     last: last && { atMs: last.atMs, bytes: last.bytes, pauseMs: last.pauseMs },
@@ -108,7 +114,7 @@ function backupView(
       isScheduled && last && !failure && !check?.problem
         ? zeroIfFuture(check?.atMs ?? sinceMs) + CHECK_EVERY_MS
         : null,
-    isLost: !isCluster && homesOf(view, name).every(({ nodeId }) => isGone(nodeOf(view, nodeId))),
+    isLost: !isCluster && nodesOfSource(view, name).every(nodeId => isGone(nodeOf(view, nodeId))),
   };
   return { ...shown, problem: backupProblem(shown, row, bucket, nowMs) };
 }
@@ -175,7 +181,10 @@ function backupProblem(
   if (isLost && (isAwaited || last !== null)) {
     if (bucket.isPaused)
       return "its host has not connected. If the old hosts are permanently lost, run: swarmd bucket restore";
-    return `its host is down or gone. If that is permanent, run: swarmd volume restore ${name}`;
+    const remedy = isDirectory(name)
+      ? `deploy the project on another host, and run: ${composeCommand(readDirectory(name).stack, "restore")}`
+      : `run: swarmd volume restore ${name}`;
+    return `its host is down or gone. If that is permanent, ${remedy}`;
   }
   // A failure matters only while backups are wanted, and if it will not pass by itself.
   if (failure !== null && schedule !== OFF && !bucket.isPaused && !isTransient(failure))

@@ -1,18 +1,18 @@
-import { MIB, MS_PER_DAY, MS_PER_HOUR } from "../../../base/units.ts";
+import { MS_PER_DAY, MS_PER_HOUR } from "../../../base/units.ts";
 import type { BackupJob } from "../../../model/node/backup-work.ts";
+import { writtenPaths } from "../../../model/service/host-paths.ts";
 import { BEFORE_LABEL, OFF } from "../../../model/service/options/backup.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import type { ReadDueTimes } from "../../../model/service/schedule.ts";
 import type { Retention } from "../../../model/state/bucket-rows.ts";
-import { CLUSTER_BACKUP } from "../../../model/state/bucket-rows.ts";
 import { isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { tasksMounting } from "../../../model/volumes/homes.ts";
-import { isInUse } from "../../../model/volumes/listing.ts";
+import { isDirectory, readDirectory } from "../../../model/volumes/directories.ts";
 import { isSkipped } from "../../../model/volumes/skipped.ts";
-import { isKept, usersOf, type VolumeUser } from "../../../model/volumes/users.ts";
+import type { VolumeUser } from "../../../model/volumes/users.ts";
+import { tasksOfSources, usersOfSource } from "./sources.ts";
 
-/** Which volumes are backed up, and how. */
+/** How the labels of services want a volume or a directory to be backed up. */
 
 export interface BackupPolicy {
   /** The cron expressions that the volume's services ask for. Empty if it gets no backups. */
@@ -35,16 +35,13 @@ export const DEFAULT_POLICY: BackupPolicy = {
 const HOURS_OF_A_WEEK = Array.from({ length: 7 * 24 }, (_, hour) => hour * MS_PER_HOUR);
 
 export const CHECK_EVERY_MS = 7 * MS_PER_DAY;
-/** How much the weekly checks read in total. Free tiers allow downloads of 1 GB a day. */
-const SAMPLE_BYTES = 200 * MIB;
-
-/** How many bytes the check of one repository reads. Repositories of removed volumes are not checked. */
-export function sampleBytes(view: StateView): number {
-  return SAMPLE_BYTES / [CLUSTER_BACKUP, ...keptNames(view)].length;
-}
 
 function skips({ service, slot }: VolumeUser, name: string): boolean {
-  return isSkipped(service, slot ?? 1, name);
+  if (!isDirectory(name)) return isSkipped(service, slot ?? 1, name);
+  const { skipped } = readService(service.spec).backup;
+  return writtenPaths(service.spec).some(
+    ({ path, target }) => path === readDirectory(name).path && skipped.includes(target),
+  );
 }
 
 /**
@@ -52,7 +49,7 @@ function skips({ service, slot }: VolumeUser, name: string): boolean {
  * schedule over none, the longer pause, and more backups kept.
  */
 export function backupPolicyOf(view: StateView, name: string): BackupPolicy {
-  const users = usersOf(view, name);
+  const users = usersOfSource(view, name);
   const labels = users.map(({ service }) => readService(service.spec).backup);
   const named = [...new Set(labels.flatMap(({ schedule }) => schedule ?? []))].sort();
   const keeps = labels.flatMap(({ keep }) => keep ?? []);
@@ -84,23 +81,6 @@ export function safestSchedule(schedules: readonly string[], read: ReadDueTimes)
 }
 
 /**
- * The sorted names of the *kept* volumes that services use: those whose tasks wait for their data instead
- * of starting empty. This includes volumes that no node has, and that wait for a restore (`isAwaited`).
- */
-export function keptNames(view: StateView): readonly string[] {
-  const homes = view
-    .table("volumes")
-    .unordered()
-    .filter(row => isInUse(view, row));
-  const awaited = view
-    .table("backups")
-    .unordered()
-    .filter(({ isAwaited }) => isAwaited);
-  const names = new Set([...homes.map(({ name }) => name), ...awaited.map(({ id }) => id)]);
-  return [...names].filter(name => isKept(view, name)).sort();
-}
-
-/**
  * The commands to run before a backup, such as a database dump: one for each service that has
  * `BEFORE_LABEL`. Returns a string with the reason if one cannot run. A stopped service is left out: it
  * changes no data, so its last dump stays valid.
@@ -110,7 +90,7 @@ export function commandsBefore(
   nodeId: string,
   names: readonly string[],
 ): BackupJob["before"] | string {
-  const tasks = tasksMounting(view, nodeId, names).filter(task => isWanted(task.desiredState));
+  const tasks = tasksOfSources(view, nodeId, names).filter(task => isWanted(task.desiredState));
   const commands: BackupJob["before"][number][] = [];
   for (const serviceId of new Set(tasks.map(task => task.serviceId))) {
     const { name, backup } = readService(view.table("services").get(serviceId)?.spec);

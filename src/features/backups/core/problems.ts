@@ -2,16 +2,19 @@ import { listed } from "../../../base/text.ts";
 import { MS_PER_S } from "../../../base/units.ts";
 import type { BackupView } from "../../../model/answers/bucket-views.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
-import { BACKUP_LABEL, OFF, PAUSE_LABEL } from "../../../model/service/options/backup.ts";
-import { DATA_LABEL } from "../../../model/service/options/data.ts";
-import { readService } from "../../../model/service/read-service.ts";
+import {
+  BACKUP_LABEL,
+  OFF,
+  PAUSE_LABEL,
+  SKIP_LABEL,
+} from "../../../model/service/options/backup.ts";
 import { CLUSTER_BACKUP } from "../../../model/state/bucket-rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { bucketOf } from "../../../model/volumes/backups.ts";
+import { isDirectory } from "../../../model/volumes/directories.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
-import { isKept, isRemote, usersOf } from "../../../model/volumes/users.ts";
 import { nodeOf } from "../../../orchestrator/core/nodes.ts";
-import { isBackedUp, keptNames } from "./policy.ts";
+import { isLeftOut, sourceNames, unsavedData } from "./coverage.ts";
 
 /** The problems of backups, and the advice to restore lost volumes, for `swarmd status`. */
 
@@ -21,6 +24,10 @@ const NOTE = {
   command: "swarmd bucket status",
   link: "#/storage",
 } as const;
+
+const NEEDS_NONE =
+  `If it needs none, give the service the label ${BACKUP_LABEL}=${OFF}, ` +
+  `or name the mount's target in ${SKIP_LABEL}`;
 
 /** Whether the volume's host may return with newer data than the backup: its node has not been removed. */
 function mayReturn(view: StateView, name: string): boolean {
@@ -56,18 +63,18 @@ export function withRestore(
   return { ...problem, detail, command: hasChoice ? problem.command : command };
 }
 
-function failures(backups: readonly BackupView[]): readonly Problem[] {
+function failures(view: StateView, backups: readonly BackupView[]): readonly Problem[] {
   return backups
     .filter(({ problem }) => problem !== "")
-    .map(({ name, problem, isLost }) => ({
+    .map(({ name, service, problem, isLost }) => ({
       key: `backup/${name}`,
       kind: "backup",
       level: "warning",
       text: `The backup of ${name === CLUSTER_BACKUP ? "the cluster" : name} has a problem`,
-      detail: problem,
+      detail: isLeftOut(view, name) && !isLost ? `${problem}. ${NEEDS_NONE}` : problem,
       command: "swarmd bucket status",
       link: "#/storage",
-      owner: name === CLUSTER_BACKUP ? "" : name,
+      owner: name === CLUSTER_BACKUP || isDirectory(name) ? service : name,
       ...(isLost && { cause: "down" }),
     }));
 }
@@ -123,47 +130,42 @@ export function replacedProblems(view: StateView): readonly Problem[] {
 
 /** Warns of pauses above half of their limit. The pause grows with the database, until backups fail. */
 function longPauses(backups: readonly BackupView[]): readonly Problem[] {
-  return backups.flatMap(({ name, last, pauseLimitMs, schedule, problem }): readonly Problem[] => {
-    const isWatched = problem === "" && schedule !== OFF && pauseLimitMs > 0;
-    if (!isWatched || last === null || last.pauseMs <= pauseLimitMs / 2) return [];
-    const text = `The last backup of ${name} paused it for ${(last.pauseMs / MS_PER_S).toFixed(1)} s`;
-    const limitS = pauseLimitMs / MS_PER_S;
-    const detail = `backups fail at ${limitS} s: raise ${PAUSE_LABEL}, or back up a dump`;
-    return [{ ...NOTE, key: `backup-pause/${name}`, text, detail, owner: name }];
-  });
+  return backups.flatMap(
+    ({ name, service, last, pauseLimitMs, schedule, problem }): readonly Problem[] => {
+      const isWatched = problem === "" && schedule !== OFF && pauseLimitMs > 0;
+      if (!isWatched || last === null || last.pauseMs <= pauseLimitMs / 2) return [];
+      const text = `The last backup of ${name} paused it for ${(last.pauseMs / MS_PER_S).toFixed(1)} s`;
+      const limitS = pauseLimitMs / MS_PER_S;
+      const detail = `backups fail at ${limitS} s: raise ${PAUSE_LABEL}, or back up a dump`;
+      return [
+        {
+          ...NOTE,
+          key: `backup-pause/${name}`,
+          text,
+          detail,
+          owner: isDirectory(name) ? service : name,
+        },
+      ];
+    },
+  );
 }
 
-/**
- * Warns of volumes that had backups and are still mounted, but get no more because their service has lost
- * the label that keeps its data. There is no warning if a label turns the backups off.
- */
-function endedBackups(view: StateView): readonly Problem[] {
-  return [...view.table("backups").all()].flatMap(({ id: name, last, isAwaited }): Problem | [] => {
-    // The volume never had a backup, or a user has given up its data.
-    if (last === null || !isAwaited) return [];
-    // A kept volume still gets backups, and one on a remote file system needs none from swarmd.
-    if (isKept(view, name) || isRemote(view, name)) return [];
-    // `prefer` is the mode of a service without the label `swarmd.data`.
-    const user = usersOf(view, name)
-      .map(({ service }) => readService(service.spec))
-      .find(({ data, isGlobal }) => data === "prefer" && !isGlobal);
-    if (user === undefined || !isBackedUp(view, name)) return [];
-    return {
-      ...NOTE,
-      key: `backup/${name}`,
-      level: "warning",
-      text: `The backups of ${name} have ended`,
-      detail:
-        `${user.name} lacks the label ${DATA_LABEL}=keep. Add it, also in its stack file. ` +
-        `If you want no backups, add ${BACKUP_LABEL}=${OFF} instead`,
-      command: `swarmd service update --label-add ${DATA_LABEL}=keep ${user.name}`,
-      owner: name,
-    };
-  });
+/** Reports the data that gets no backups although a bucket is set, until a label accepts that. */
+function unsavedProblems(view: StateView): readonly Problem[] {
+  if (bucketOf(view) === undefined) return [];
+  return unsavedData(view).map(({ service, place, reason }) => ({
+    ...NOTE,
+    key: `backup/${service}/${place}`,
+    level: "warning",
+    text: `${place} of ${service} has no backup`,
+    detail: `${reason}. ${NEEDS_NONE}`,
+    command: `swarmd service update --label-add ${BACKUP_LABEL}=${OFF} ${service}`,
+    owner: service,
+  }));
 }
 
 function missingBucket(view: StateView): readonly Problem[] {
-  if (bucketOf(view) !== undefined || keptNames(view).length === 0) return [];
+  if (bucketOf(view) !== undefined || sourceNames(view).length === 0) return [];
   const command = "swarmd bucket set --help";
   const detail = `no bucket is set: see ${command}`;
   return [
@@ -176,8 +178,8 @@ export function backupProblems(
   backups: readonly BackupView[],
 ): readonly Problem[] {
   return [
-    ...failures(backups),
-    ...endedBackups(view),
+    ...failures(view, backups),
+    ...unsavedProblems(view),
     ...longPauses(backups),
     ...missingBucket(view),
   ];

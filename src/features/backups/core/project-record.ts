@@ -10,7 +10,7 @@ import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { specOfTask } from "../../../model/state/view.ts";
 import { outcomeOfJob } from "../../../orchestrator/core/jobs.ts";
-import { volumesOfProject } from "./projects.ts";
+import { restorableOf } from "./projects.ts";
 
 /**
  * What each backup of a project records about its data: which code has run on it, and which jobs have
@@ -29,7 +29,7 @@ const OTHERS_MAX = 20;
 
 export function projectRecord(view: StateView, stack: string, nowMs: number): ProjectRecord {
   return {
-    volumes: volumesOfProject(view, stack),
+    volumes: restorableOf(view, stack),
     oldDumps: oldDumpsOf(view, stack),
     history: dataHistory(view, stack, nowMs),
   };

@@ -1,37 +1,60 @@
 import { MS_PER_MINUTE } from "../../../base/units.ts";
-import type { BackupView } from "../../../model/answers/bucket-views.ts";
+import type { BackupView, UnsavedData } from "../../../model/answers/bucket-views.ts";
 import { OFF } from "../../../model/service/options/backup.ts";
-import { readService } from "../../../model/service/read-service.ts";
 import type { ReadDueTimes } from "../../../model/service/schedule.ts";
 import { currentNumber, savedData } from "../../../model/state/releases.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { backupOf } from "../../../model/volumes/backups.ts";
-import { groupOf, usersOf } from "../../../model/volumes/users.ts";
-import { isBackedUp, keptNames } from "./policy.ts";
+import { isDirectory, readDirectory } from "../../../model/volumes/directories.ts";
+import {
+  hasNoData,
+  isLeftOut,
+  PROJECT_VOLUMES_MAX,
+  projectOf,
+  sourceNames,
+  unsavedData,
+} from "./coverage.ts";
+import { isBackedUp } from "./policy.ts";
 import { backupSource, isAtRest, type WorkItem } from "./schedule.ts";
+import { pausedTogether, usersOfSource } from "./sources.ts";
 
 /** Which volumes of a compose project are backed up together, and when (docs/design/undo.md). */
-
-/** The most volumes in one backup of a project. All their rows change in one transaction. */
-export const PROJECT_VOLUMES_MAX = 20;
 
 /** Due volumes wait this long for a volume of their project that is being uploaded, checked or moved. */
 const BUSY_VOLUME_WAIT_MS = 5 * MS_PER_MINUTE;
 
-/** The compose project whose services alone mount the volume. Null if there is none. */
-export function projectOf(view: StateView, name: string): string | null {
-  const [stack, ...others] = new Set(
-    usersOf(view, name).map(({ service: { spec } }) =>
-      readService(spec).isCompose ? stackOf(spec.Labels) : null,
-    ),
+/** The project's volumes and directories that get backups, or would if they could be copied. Sorted. */
+function sourcesOfProject(view: StateView, stack: string): readonly string[] {
+  return sourceNames(view).filter(
+    name => projectOf(view, name) === stack && isBackedUp(view, name),
   );
-  return stack && others.length === 0 ? stack : null;
 }
 
-/** The project's volumes that are backed up. Sorted. */
+/** The volumes and directories that the project's next backup has. */
 export function volumesOfProject(view: StateView, stack: string): readonly string[] {
-  return keptNames(view).filter(name => projectOf(view, name) === stack && isBackedUp(view, name));
+  return sourcesOfProject(view, stack).filter(name => !isLeftOut(view, name));
+}
+
+/** `volumesOfProject`, and the directories that had backups before they were left out. */
+export function restorableOf(view: StateView, stack: string): readonly string[] {
+  return sourcesOfProject(view, stack).filter(
+    name => !isLeftOut(view, name) || backupOf(view, name)?.last,
+  );
+}
+
+/** The project's data that its next backup lacks. */
+export function unsavedOfProject(view: StateView, stack: string): readonly UnsavedData[] {
+  const leftOut = sourcesOfProject(view, stack)
+    .filter(name => isLeftOut(view, name) && !hasNoData(view, name))
+    .map(name => ({
+      service: usersOfSource(view, name)[0]?.service.spec.Name ?? "",
+      place: readDirectory(name).path,
+      reason: backupOf(view, name)?.failure?.message ?? "",
+    }));
+  const isOwn = ({ service }: UnsavedData): boolean =>
+    stackOf(view.serviceByName(service)?.spec.Labels) === stack;
+  return [...leftOut, ...unsavedData(view).filter(isOwn)];
 }
 
 /** The times of the volume's backups that releases need. */
@@ -71,7 +94,7 @@ export function jointVolumes(
   backups: readonly BackupView[],
 ): ReadonlyMap<string, readonly BackupView[]> {
   const byStack = Map.groupBy(
-    backups.filter(({ schedule }) => schedule !== OFF),
+    backups.filter(({ name, schedule }) => schedule !== OFF && !isLeftOut(view, name)),
     ({ name }) => projectOf(view, name),
   );
   const projects = new Map<string, readonly BackupView[]>();
@@ -149,6 +172,7 @@ function inParts(
   free: readonly BackupView[],
 ): readonly WorkItem[] {
   const left = new Map(free.map(backup => [backup.name, backup]));
+  const directories = [...left.keys()].filter(isDirectory);
   return due.flatMap(first => {
     if (!left.has(first.name)) return [];
     const place = backupSource(view, first.name);
@@ -161,7 +185,7 @@ function inParts(
       const isIncluded = due.includes(other) || other.schedule === first.schedule;
       return isIncluded && backupSource(view, name).nodeId === place.nodeId;
     };
-    const { names } = groupOf(view, [first.name], joins);
+    const names = pausedTogether(view, first.name, directories, joins);
     for (const name of names) left.delete(name);
     return { kind: "backup", names, ...place };
   });

@@ -6,11 +6,13 @@ import { type Backup, CLUSTER_BACKUP } from "../../../model/state/bucket-rows.ts
 import { hostnameOf } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { backupOf, isCopyInUse } from "../../../model/volumes/backups.ts";
+import { isDirectory, nodeOfDirectory } from "../../../model/volumes/directories.ts";
 import { whyHeld } from "../../../model/volumes/holds.ts";
 import { homesOf, hostOfVolume } from "../../../model/volumes/homes.ts";
 import { isUnderWay, isWaiting, moveOf } from "../../../model/volumes/moves.ts";
 import { groupOf } from "../../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
+import { nodesOfSource } from "./sources.ts";
 
 /** Decides which backups and checks the leader starts next, and on which nodes. */
 
@@ -33,6 +35,11 @@ const RESTORE_WAIT_MAX_MS = 30 * MS_PER_MINUTE;
 /** The node that backs up a volume, or why there is none. */
 export function backupSource(view: StateView, name: string): Pick<WorkItem, "nodeId" | "blocker"> {
   if (name === CLUSTER_BACKUP) return { nodeId: "", blocker: null };
+  if (isDirectory(name)) {
+    const node = nodeOfDirectory(view, name);
+    if (node !== undefined && !isGone(node)) return { nodeId: node.id, blocker: null };
+    return { nodeId: "", blocker: "its host is down or was removed" };
+  }
   const [home, other] = homesOf(view, name);
   if (home === undefined) return { nodeId: "", blocker: "no node has the volume" };
   if (other !== undefined) {
@@ -60,7 +67,7 @@ export const START_AGAIN = { run: null, isRequested: true, copy: null } as const
 /** Whether the volume's home has changed during its backup, so that the job may be reading a stale copy. */
 export function hasMovedDuringRun(view: StateView, { id, run }: Backup): boolean {
   if (run === null || run.nodeId === "") return false;
-  return homesOf(view, id).some(({ nodeId }) => nodeId !== run.nodeId);
+  return nodesOfSource(view, id).some(nodeId => nodeId !== run.nodeId);
 }
 
 /** Whether no move or restore is using the volume or its local copy. */

@@ -37,9 +37,11 @@ export function tagsOf({
   if (moment !== undefined) tags.push(`moment=${moment}`);
   if (release !== undefined) tags.push(`release=${release}`);
   if (isTogether === true) tags.push("together");
-  // restic splits tags at commas, so use `;` and `'` in the JSON. No name in a record contains those.
-  if (record)
-    tags.push(`project=${JSON.stringify(record).replaceAll(",", ";").replaceAll('"', "'")}`);
+  // restic splits tags at commas, so use `;` and `'` in the JSON, after escaping those of a path.
+  if (record) {
+    const json = JSON.stringify(record).replaceAll(";", "\\u003b").replaceAll("'", "\\u0027");
+    tags.push(`project=${json.replaceAll(",", ";").replaceAll('"', "'")}`);
+  }
   return isLive ? [...tags, "live"] : tags;
 }
 

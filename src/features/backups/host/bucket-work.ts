@@ -17,12 +17,14 @@ import { HOLD_MS } from "../../../model/node/backup-work.ts";
 import type { Answerers } from "../../../model/node/questions.ts";
 import type { DiskAmount } from "../../../model/node/volume-work.ts";
 import { runsOlder } from "../../../model/state/abilities.ts";
+import { isDirectory } from "../../../model/volumes/directories.ts";
 import { CLUSTER_PATH } from "../../../recovery/repositories.ts";
 import { flush } from "../../../system/files/durable.ts";
 import { copyManifest } from "../../project-files/host/manifest-place.ts";
+import type { DirectoryOptions } from "../../volumes/host/directory-restore.ts";
 import { type Engine, folderOf, isEmptyFolder } from "../../volumes/host/folders.ts";
 import type { BucketWorker } from "../../volumes/host/host-volumes.ts";
-import { bytesOf, countFiles, lengthOf } from "../../volumes/host/measure.ts";
+import { bytesOf, countFiles, lengthOf, needRoom } from "../../volumes/host/measure.ts";
 import { outputOf } from "../../volumes/host/programs.ts";
 import { copyFolder, hasRsync } from "../../volumes/host/rsync.ts";
 import type { AroundSnapshot, VolumeSnapshot } from "../../volumes/host/snapshot.ts";
@@ -36,13 +38,7 @@ import type { NotedCopy } from "./held-copies.ts";
 import { HeldCopies, type ListSnapshots } from "./held-copies.ts";
 import { JointPart } from "./joint-part.ts";
 import { type PauseDeps, whilePaused } from "./pause.ts";
-import {
-  keepShadowCopies,
-  type Moment,
-  needRoom,
-  removeShadowCopy,
-  ShadowCopies,
-} from "./shadow-copies.ts";
+import { keepShadowCopies, type Moment, removeShadowCopy, ShadowCopies } from "./shadow-copies.ts";
 
 const ANSWER_LIMIT_MS = 12_000;
 /** A placeholder for a test of the connection. restic refuses an empty password before it connects. */
@@ -53,8 +49,7 @@ const BEFORE_LIMIT_MS = 3 * MS_PER_HOUR;
 const NOT_BEGUN_MS = 50;
 const WITH_HOLES = " (restic before 0.15 fills the holes of sparse files)";
 
-export interface BucketWorkOptions {
-  readonly runDir: string;
+export interface BucketWorkOptions extends DirectoryOptions {
   readonly cacheDir: string;
   readonly engineSocket: string;
 }
@@ -118,16 +113,21 @@ export class BucketWork implements BucketWorker {
   /** Serializes uploads. The parts of a project are copied concurrently, but restic needs too much memory. */
   #uploads = Promise.resolve();
 
-  constructor({ runDir, cacheDir, engineSocket }: BucketWorkOptions, deps: BucketWorkDeps) {
+  constructor(options: BucketWorkOptions, deps: BucketWorkDeps) {
+    const { runDir, cacheDir, engineSocket } = options;
     this.#cacheDir = cacheDir;
     this.#runDir = runDir;
     this.#deps = { ...deps, engineSocket };
     this.#held = new HeldCopies(
       deps.engine,
-      async (signal, names) => deps.pool?.backupSnapshots(signal, names) ?? [],
+      async (signal, names) =>
+        deps.pool?.backupSnapshots(
+          signal,
+          names?.filter(name => !isDirectory(name)),
+        ) ?? [],
     );
     this.#stages = new Stages(deps.engine);
-    this.#shadowCopies = new ShadowCopies(runDir, this.#deps);
+    this.#shadowCopies = new ShadowCopies(options, this.#deps);
   }
 
   async backUp(job: BackupJob, signal: AbortSignal, id = ""): Promise<BackupResult> {
@@ -164,6 +164,9 @@ export class BucketWork implements BucketWorker {
       for (const { repository } of volumes)
         await new BackupRepository(repository, this.#cacheDir, this.#deps.clock, signal).create();
     }
+    for (const { name, repository } of volumes)
+      if (isDirectory(name))
+        await this.#shadowCopies.checkDirectory(name, repository.bucket, signal);
     for (const command of before) {
       await withDeadline(this.#deps.clock, "the dump", BEFORE_LIMIT_MS, signal, inner =>
         runBefore(command, this.#deps, inner),
@@ -179,13 +182,14 @@ export class BucketWork implements BucketWorker {
     let isHeld = false;
     try {
       // Volumes in the pool need no shadow copy any more.
-      if (pooled) for (const name of names) await removeShadowCopy(this.#deps.engine, name);
+      const isPooled = (name: string): boolean => pooled !== null && !isDirectory(name);
+      for (const name of names.filter(isPooled)) await removeShadowCopy(this.#deps.engine, name);
       const { folders, atMs, pauseMs } =
         pooled ?? (await this.#shadowCopies.take(names, job.pauseLimitMs, signal, pausing));
       const wasPaused = pausesContainers && pooled?.hasPauseFailed !== true;
       const copies = volumes.map(({ name, generation }, i): NotedCopy => {
         const facts = { ...part?.tags(wasPaused), atMs, generation, isLive: !pausesContainers };
-        const isReused = !pooled && !this.#shadowCopies.isClone(name);
+        const isReused = !isPooled(name) && !this.#shadowCopies.isClone(name);
         return { name, dir: folders[i] ?? "", jobId, pauseMs, facts, isReused };
       });
       if (job.holdsCopy) {
@@ -214,7 +218,8 @@ export class BucketWork implements BucketWorker {
 
   /**
    * Takes a snapshot if the volumes are in the standby pool, or returns null. Their containers are paused
-   * only so that the snapshot has the same moment as the project's other parts.
+   * only so that the snapshot has the same moment as the project's other parts, and as the shadow copies of
+   * the job's directories.
    */
   async #snapshot(
     { volumes, pauseLimitMs: limitMs }: BackupJob,
@@ -222,9 +227,21 @@ export class BucketWork implements BucketWorker {
     signal: AbortSignal,
   ): Promise<(Moment & VolumeSnapshot & { readonly hasPauseFailed: boolean }) | null> {
     const { pool, clock } = this.#deps;
-    const names = volumes.map(({ name }) => name);
-    const facts = { atMs: 0, pauseMs: 0, hasPauseFailed: false };
+    const all = volumes.map(({ name }) => name);
+    const { names, directories } = Object.groupBy(all, name =>
+      isDirectory(name) ? "directories" : "names",
+    );
+    if (names === undefined) return null;
+    const facts = { atMs: 0, pauseMs: 0, hasPauseFailed: false, folders: [] as readonly string[] };
     const snapshot = await pool?.snapshot(names, signal, async take => {
+      if (directories !== undefined) {
+        const pooled = { names, take };
+        Object.assign(
+          facts,
+          await this.#shadowCopies.take(directories, limitMs, signal, part, pooled),
+        );
+        return;
+      }
       const takeNow = (inner: AbortSignal): Promise<void> => {
         facts.atMs = clock.nowMs();
         return take(inner);
@@ -242,7 +259,14 @@ export class BucketWork implements BucketWorker {
         await takeNow(signal);
       }
     });
-    return snapshot ? { ...snapshot, ...facts } : null;
+    if (!snapshot) return null;
+    const folders = all.map(
+      name =>
+        snapshot.folders[names.indexOf(name)] ??
+        facts.folders[directories?.indexOf(name) ?? -1] ??
+        "",
+    );
+    return { ...snapshot, ...facts, folders };
   }
 
   async #upload(

@@ -1,15 +1,24 @@
 import { createHash } from "node:crypto";
-import { readFile, rm, stat, statfs, writeFile } from "node:fs/promises";
+import { readFile, rm, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { allOf } from "../../../base/async.ts";
-import { isDiskFull, isSwarmError, orMissing, orNull, SwarmError } from "../../../base/errors.ts";
-import { MIB } from "../../../base/units.ts";
+import {
+  errorMessage,
+  isDiskFull,
+  isSwarmError,
+  orMissing,
+  orNull,
+  SwarmError,
+} from "../../../base/errors.ts";
 import type { EngineVolume } from "../../../engine/volumes.ts";
-import { formatBytes } from "../../../model/service/resources.ts";
+import { LeftOutError } from "../../../model/node/volume-work.ts";
+import { isDirectory, readDirectory } from "../../../model/volumes/directories.ts";
 import { flush } from "../../../system/files/durable.ts";
 import { copyManifest } from "../../project-files/host/manifest-place.ts";
-import { type Engine, folderOf } from "../../volumes/host/folders.ts";
-import { bytesOf } from "../../volumes/host/measure.ts";
+import { findDirectory } from "../../volumes/host/directories.ts";
+import type { DirectoryOptions } from "../../volumes/host/directory-restore.ts";
+import { type Engine, folderOf, isEmptyFolder } from "../../volumes/host/folders.ts";
+import { bytesOf, needRoom } from "../../volumes/host/measure.ts";
 import { outputOf, runProgram, WITH_DAEMON } from "../../volumes/host/programs.ts";
 import { copyFolder, finishCopy, prepareNextRound } from "../../volumes/host/rsync.ts";
 import { REMOVAL_TIMEOUT_MS } from "../../volumes/host/stages.ts";
@@ -33,8 +42,6 @@ const SHADOW_COPY_LABEL = "swarmd.still";
 const HASH_CHARS = 16;
 /** One restart of a task can spoil two attempts: one by its stop, and one by its start. */
 const ATTEMPTS_MAX = 3;
-/** The disk space that a copy leaves free for the services. */
-const SPARE_BYTES = 256 * MIB;
 
 export function shadowCopyName(name: string): string {
   return `swarmd-still-${createHash("sha256").update(name).digest("hex").slice(0, HASH_CHARS)}`;
@@ -63,6 +70,12 @@ export interface Moment {
   readonly pauseMs: number;
 }
 
+/** Volumes in the standby pool, whose snapshot is taken in the same pause as the shadow copies. */
+interface Pooled {
+  readonly names: readonly string[];
+  readonly take: (signal: AbortSignal) => Promise<void>;
+}
+
 export async function removeShadowCopy(engine: Engine, name: string): Promise<void> {
   // Use a separate signal, because the copy of a canceled job must be removed too.
   const docker = engine.docker(new AbortController().signal, REMOVAL_TIMEOUT_MS);
@@ -71,13 +84,54 @@ export async function removeShadowCopy(engine: Engine, name: string): Promise<vo
 
 export class ShadowCopies {
   readonly #runDir: string;
+  readonly #ownDirs: readonly string[];
   readonly #deps: PauseDeps;
   /** The volumes whose shadow copies are clones. */
   readonly #cloned = new Set<string>();
 
-  constructor(runDir: string, deps: PauseDeps) {
+  constructor({ runDir, ownDirs = [] }: DirectoryOptions, deps: PauseDeps) {
     this.#runDir = runDir;
+    this.#ownDirs = ownDirs;
     this.#deps = deps;
+  }
+
+  /**
+   * Throws unless the directory can be copied. Its first copy must leave as much room as it takes: nobody
+   * has planned the Engine's disk for a directory that may be on another one.
+   */
+  async checkDirectory(name: string, bucket: string, signal: AbortSignal): Promise<void> {
+    const from = await this.#directoryOf(name, bucket.startsWith("/") ? [bucket] : [], signal);
+    const to = await this.#open(name, signal);
+    try {
+      const bytes = (await bytesOf(from, signal)) - (await bytesOf(to, signal));
+      await needRoom(to, (await isEmptyFolder(to)) ? 2 * bytes : bytes, `a copy of ${from}`);
+    } catch (error) {
+      signal.throwIfAborted();
+      throw new LeftOutError([name], errorMessage(error));
+    }
+  }
+
+  async #directoryOf(
+    name: string,
+    reserved: readonly string[],
+    signal: AbortSignal,
+  ): Promise<string> {
+    const dir = await findDirectory(
+      this.#deps.engine,
+      name,
+      [...this.#ownDirs, ...reserved],
+      signal,
+    );
+    if (dir === null) throw new LeftOutError([name], `${readDirectory(name).path} does not exist`);
+    return dir;
+  }
+
+  /** The folder of the shadow copy, which is created if necessary. */
+  async #open(name: string, signal: AbortSignal): Promise<string> {
+    const { engine } = this.#deps;
+    const Name = shadowCopyName(name);
+    await engine.docker(signal).createVolume({ Name, Labels: { [SHADOW_COPY_LABEL]: name } });
+    return folderOf(engine, Name, signal);
   }
 
   /** Copies all volumes at one moment. With a limit of 0, their containers are not paused. */
@@ -86,11 +140,17 @@ export class ShadowCopies {
     limitMs: number,
     signal: AbortSignal,
     part?: JointPart,
+    pooled?: Pooled,
   ): Promise<Moment> {
     for (let attempt = 1; ; attempt += 1) {
       try {
-        return await this.#takeOnce(names, limitMs, signal, part);
+        return await this.#takeOnce(names, limitMs, signal, part, pooled);
       } catch (error) {
+        // The volumes may need a shorter pause without the directories.
+        const directories = names.filter(isDirectory);
+        const isMixed = directories.length > 0 && (directories.length < names.length || pooled);
+        if (isMixed && (isDiskFull(error) || isSwarmError(error, "deadline_exceeded")))
+          throw new LeftOutError(directories, errorMessage(error));
         if (isDiskFull(error)) throw noRoomForCopy(names, error);
         // Retry on `unavailable`: a task has started or ended meanwhile, for example in an update.
         if (attempt === ATTEMPTS_MAX || !isSwarmError(error, "unavailable")) throw error;
@@ -117,6 +177,7 @@ export class ShadowCopies {
     limitMs: number,
     signal: AbortSignal,
     part?: JointPart,
+    pooled?: Pooled,
   ): Promise<Moment> {
     const { clock } = this.#deps;
     const shadowCopies: ShadowCopy[] = [];
@@ -125,6 +186,7 @@ export class ShadowCopies {
     await part?.ready(signal);
     const copyRest = async (inner: AbortSignal): Promise<void> => {
       atMs = clock.nowMs();
+      await pooled?.take(inner);
       for (const { from, to, isClone, flushedAtMs } of shadowCopies) {
         if (isClone) await outputOf([...WITH_DAEMON, ...CLONE, `${from}/.`, to], inner);
         else await finishCopy({ from, to, runDir: this.#runDir }, flushedAtMs, inner);
@@ -132,8 +194,9 @@ export class ShadowCopies {
     };
     const finish = (inner: AbortSignal): Promise<void> =>
       allOf([copyRest(inner), ...(part ? [part.hold(limitMs, inner)] : [])]);
-    const pauseMs =
-      limitMs === 0 ? 0 : await whilePaused({ names, limitMs }, finish, this.#deps, signal);
+    const paused = { names: [...names, ...(pooled?.names ?? [])], limitMs };
+    const pauseMs = limitMs === 0 ? 0 : await whilePaused(paused, finish, this.#deps, signal);
+    if (limitMs === 0) await pooled?.take(signal);
     for (const { from, to, origin } of shadowCopies) {
       await copyManifest(from, to);
       if ((await originOf(from)) === origin) continue;
@@ -145,15 +208,16 @@ export class ShadowCopies {
   /** Does the part of the copy that can be done while the containers run. */
   async #prepare(name: string, willPause: boolean, signal: AbortSignal): Promise<ShadowCopy> {
     const { engine, clock } = this.#deps;
-    const from = await folderOf(engine, name, signal);
-    const Name = shadowCopyName(name);
-    await engine.docker(signal).createVolume({ Name, Labels: { [SHADOW_COPY_LABEL]: name } });
-    const to = await folderOf(engine, Name, signal);
+    const from = await (isDirectory(name)
+      ? this.#directoryOf(name, [], signal)
+      : folderOf(engine, name, signal));
+    const to = await this.#open(name, signal);
     const origin = await originOf(from);
     // The file `flushed` says which source the last copy was made of, and when that was flushed.
     const notePath = join(dirname(to), "flushed");
     const note = (await orMissing(readFile(notePath, "utf8"))) ?? "";
-    const isClone = willPause && (await canClone(dirname(to), signal));
+    // A directory may be on another file system than its copy.
+    const isClone = willPause && !isDirectory(name) && (await canClone(dirname(to), signal));
     if (isClone) {
       this.#cloned.add(name);
       await outputOf(["find", to, "-mindepth", "1", "-delete"], signal);
@@ -212,17 +276,6 @@ async function checkRoom(
 ): Promise<void> {
   const [all, copied] = await Promise.all([bytesOf(from, signal), bytesOf(to, signal)]);
   await needRoom(to, all - copied, `a copy of volume ${name}`);
-}
-
-/** Throws unless the file system of `dir` has room for `bytes`, and some to spare. */
-export async function needRoom(dir: string, bytes: number, what: string): Promise<void> {
-  const { bavail, bsize } = await statfs(dir);
-  const [needed, free] = [bytes + SPARE_BYTES, bavail * bsize];
-  if (bytes <= 0 || free >= needed) return;
-  throw new SwarmError(
-    "resource_exhausted",
-    `not enough disk space for ${what}: ${formatBytes(needed)} needed, ${formatBytes(free)} free`,
-  );
 }
 
 /** Removes all shadow copies, except those of these volumes. */

@@ -4,6 +4,7 @@ import { refuse, rpcError } from "../../../control/core/errors.ts";
 import type { ListedBackup } from "../../../model/answers/bucket-views.ts";
 import type { Snapshot } from "../../../model/node/backup-work.ts";
 import { backupOf } from "../../../model/volumes/backups.ts";
+import { storedName } from "../../../model/volumes/directories.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
 import { namesInCluster } from "../../../model/volumes/listing.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
@@ -32,7 +33,7 @@ export async function backupsOf(
   ctx: OperationContext,
   name: string,
 ): Promise<readonly ListedBackup[]> {
-  checkName(name);
+  checkName(storedName(name));
   const all = await ctx.catalog
     .list(theBucket(ctx.view), name, ctx.signal)
     .catch((error: unknown) => {

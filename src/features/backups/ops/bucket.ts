@@ -28,6 +28,7 @@ import { ofVolumeGroup } from "../../volumes/ops/access.ts";
 import { readyNodes } from "../../volumes/ops/volume-reports.ts";
 import { checkAccess } from "../core/address.ts";
 import { bucketView, newBackup } from "../core/bucket-view.ts";
+import { unsavedData } from "../core/coverage.ts";
 import { writerOf } from "../core/receipts.ts";
 
 /**
@@ -44,7 +45,8 @@ export function theBucket(view: StateView): Bucket {
 }
 
 function status({ view, nowMs }: OperationContext): BucketView {
-  return bucketView(view, nowMs, newDueTimesReader());
+  const bucket = bucketView(view, nowMs, newDueTimesReader());
+  return bucket.address === "" ? bucket : { ...bucket, unsaved: unsavedData(view) };
 }
 
 /** The status, reduced to what the caller may see. */
@@ -57,7 +59,8 @@ function shownStatus(asked: Asked, bucket: BucketView): BucketView {
       failure: failure && { ...failure, message: shownText(asked, failure.message) },
       check: check && { ...check, problem: shownText(asked, check.problem) },
     }));
-  return { ...bucket, backups };
+  const unsaved = bucket.unsaved?.filter(({ service }) => sees(asked, service));
+  return { ...bucket, backups, ...(unsaved && { unsaved }) };
 }
 
 function deletions(view: StateView): readonly Change[] {

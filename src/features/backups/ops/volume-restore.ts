@@ -13,9 +13,12 @@ import { runsOlder } from "../../../model/state/abilities.ts";
 import type { Node } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import type { MoveFields } from "../../../model/state/volume-rows.ts";
+import { composeCommand } from "../../../model/text/compose-commands.ts";
 import { timeOfDay } from "../../../model/text/durations.ts";
+import { isDirectory, readDirectory } from "../../../model/volumes/directories.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
 import { standbysOf } from "../../../model/volumes/standbys.ts";
+import { supersede } from "../../../model/volumes/superseded.ts";
 import { groupOf, isKept } from "../../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { resticRepository } from "../../../recovery/repositories.ts";
@@ -33,12 +36,13 @@ import {
 import { offerOf } from "../../volumes/ops/volume-moves.ts";
 import { answered, readyNodes, reportOf, reportsOf } from "../../volumes/ops/volume-reports.ts";
 import { freeReplacedName } from "../../volumes/replaced-name.ts";
-import { isBackedUp, keptNames } from "../core/policy.ts";
+import { isBound, isCopyable, keptNames, projectOf } from "../core/coverage.ts";
+import { isBackedUp } from "../core/policy.ts";
 import { recordOf } from "../core/project-backups.ts";
-import { projectOf } from "../core/projects.ts";
 import { markUndone, unseenJobs, unseenText } from "../core/undone-jobs.ts";
 import { type BackupChoice, chooseBackups, listBackups, withoutRecord } from "./backup-choice.ts";
 import { patchBackups, theBucket } from "./bucket.ts";
+import { lostDirectories } from "./lost-directories.ts";
 
 /**
  * Brings volumes back from the bucket. A restore is a move whose source is a snapshot. A *kept* volume
@@ -76,6 +80,9 @@ function liveHomes(view: StateView, names: readonly string[]): readonly Node[] {
 async function chooseAll(ctx: OperationContext, args: RestoreArgs): Promise<BackupChoice> {
   const { view } = ctx;
   const names = [...new Set([args.name, ...(args.others ?? [])])];
+  // Only the restore of a project keeps the services stopped if a directory is left half-written.
+  for (const { stack, path } of names.filter(isDirectory).map(readDirectory))
+    refuse(`${path} is restored with its project: ${composeCommand(stack, "restore")}`);
   if (names.length > BACKED_UP_AT_ONCE)
     refuse(`restore at most ${BACKED_UP_AT_ONCE} volumes at once`);
   const group = groupOf(view, [args.name], name => isKept(view, name)).names;
@@ -254,13 +261,20 @@ async function recover(
   const removed = old.map(({ id }) => nodeHostname(view, id)).sort();
   const isOld = (nodeId: string): boolean =>
     !nodeOf(view, nodeId) || old.some(({ id }) => id === nodeId);
-  const missing = keptNames(view).filter(name => {
-    return homesOf(view, name).every(({ nodeId }) => isOld(nodeId));
-  });
+  const { missing = [], bound = [] } = Object.groupBy(
+    keptNames(view).filter(name => homesOf(view, name).every(({ nodeId }) => isOld(nodeId))),
+    name => (isBound(view, name) ? "bound" : "missing"),
+  );
   if (!isPlan) {
     await ctx.exclusive(["roles"], async () => {
       await submitInParts(ctx, patchBackups(ctx, missing, { isAwaited: true }));
       for (const { id } of old) await submitInParts(ctx, nodeRemoval(view, id, nowMs));
+      // Nothing waits for a volume that only mounts a directory: the Engine creates it again.
+      const homes = bound.flatMap(name => homesOf(view, name));
+      await submitInParts(
+        ctx,
+        homes.map(home => supersede(view, home)),
+      );
     });
   }
   const ready = readyNodes(ctx);
@@ -277,9 +291,10 @@ async function recover(
   const lost = missing.map(name => ({
     name,
     isBackedUp: isBackedUp(view, name),
+    ...(!isCopyable(view, name) && { hasDriver: true as const }),
     foundOn: copies.filter(copy => copy.name === name).map(({ host }) => host),
   }));
-  return { removed, lost, unmet };
+  return { removed, lost, directories: await lostDirectories(ctx), unmet };
 }
 
 export const RESTORE_OPERATIONS = {

@@ -7,6 +7,7 @@ import type { Service } from "../../../model/state/rows.ts";
 import { authorOf } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import type { VolumeMove } from "../../../model/state/volume-rows.ts";
+import { isDirectory } from "../../../model/volumes/directories.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
 import { isUnderWay } from "../../../model/volumes/moves.ts";
 import {
@@ -59,7 +60,9 @@ function consentOf(
 ): { readonly by: string } | null {
   const all = servicesOfStack(view, stack);
   const left = leftStopped(view, stack);
-  const hasData = partial.some(({ names }) => names.some(name => homesOf(view, name).length > 0));
+  const hasData = partial.some(({ names }) =>
+    names.some(name => isDirectory(name) || homesOf(view, name).length > 0),
+  );
   if (all.length === 0) return hasData ? null : { by: "" };
   // The user must start the services that the restore has stopped, or, if it lists none, all but jobs.
   const awaited = all.filter(({ spec }) =>

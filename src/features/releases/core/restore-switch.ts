@@ -18,6 +18,7 @@ import type { Service } from "../../../model/state/rows.ts";
 import { occupiesNode } from "../../../model/state/serving.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import type { VolumeMove } from "../../../model/state/volume-rows.ts";
+import { isDirectory } from "../../../model/volumes/directories.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
 import { isUnderWay } from "../../../model/volumes/moves.ts";
 import type { Restore } from "../../../model/volumes/project-restores.ts";
@@ -251,7 +252,9 @@ function replacedData({
   const volumes = parts.flatMap(({ names, toId: nodeId, asideNames }) =>
     names.map((name, i): ReplacedVolume => ({ name, nodeId, keptAs: asideNames?.[i] ?? "" })),
   );
-  const isWhole = volumes.every(({ name, nodeId }) => homesOf(view, name)[0]?.nodeId === nodeId);
+  const isWhole = volumes.every(
+    ({ name, nodeId }) => isDirectory(name) || homesOf(view, name)[0]?.nodeId === nodeId,
+  );
   if (!isWhole || partialRestoreOf(view, stack)) return undefined;
   return { atMs: nowMs, isOneMoment: true, volumes };
 }

@@ -19,14 +19,16 @@ import { unscoped } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { composeCommand, undoCommand } from "../../../model/text/compose-commands.ts";
 import { backupOf, bucketOf } from "../../../model/volumes/backups.ts";
+import { directoriesWrittenBy } from "../../../model/volumes/directories.ts";
 import { holdOnProject, holdText } from "../../../model/volumes/holds.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
 import { standbysOf } from "../../../model/volumes/standbys.ts";
-import { usersOf } from "../../../model/volumes/users.ts";
 import type { Listed } from "../../backups/core/choice.ts";
+import { PROJECT_VOLUMES_MAX } from "../../backups/core/coverage.ts";
 import { projectBackups } from "../../backups/core/project-backups.ts";
 import { dataHistory } from "../../backups/core/project-record.ts";
-import { PROJECT_VOLUMES_MAX, volumesOfProject } from "../../backups/core/projects.ts";
+import { restorableOf, unsavedOfProject, volumesOfProject } from "../../backups/core/projects.ts";
+import { usersOfSource } from "../../backups/core/sources.ts";
 import { backupsOf } from "../../backups/ops/backup-choice.ts";
 import { patchBackups, theBucket } from "../../backups/ops/bucket.ts";
 import type { Step } from "../core/steps.ts";
@@ -38,8 +40,12 @@ interface Named {
   readonly name: string;
 }
 
-/** The project's volumes that are backed up. Throws if there are none, or too many to back up together. */
-export function requireProjectVolumes(view: StateView, stack: string): readonly string[] {
+/** The project's volumes and directories with backups. Throws if there are none, or too many. */
+export function requireProjectVolumes(
+  view: StateView,
+  stack: string,
+  namesOf = restorableOf,
+): readonly string[] {
   // Throws if no bucket is set.
   theBucket(view);
   if (servicesOfStack(view, stack).length === 0)
@@ -47,11 +53,15 @@ export function requireProjectVolumes(view: StateView, stack: string): readonly 
       "not_found",
       `project ${stack} is not deployed: ${composeCommand(stack, "up")}`,
     );
-  const names = volumesOfProject(view, stack);
-  if (names.length === 0)
+  const names = namesOf(view, stack);
+  if (names.length === 0) {
+    const [unsaved] = unsavedOfProject(view, stack);
     refusePlainly(
-      `project ${stack} has no volume of its own that is backed up: see swarmd bucket status`,
+      unsaved === undefined
+        ? `project ${stack} has no volume of its own that is backed up: see swarmd bucket status`
+        : `${unsaved.place} has no backup: ${unsaved.reason}`,
     );
+  }
   if (names.length > PROJECT_VOLUMES_MAX) {
     refusePlainly(
       `project ${stack} has ${names.length} volumes, and at most ${PROJECT_VOLUMES_MAX} are backed up ` +
@@ -77,7 +87,9 @@ export async function requestProjectBackup(
   ctx: OperationContext,
   { name, prepare, claim }: BackupRequest,
 ): Promise<readonly string[]> {
-  const names = requireProjectVolumes(ctx.view, name);
+  // The project's only directory may have been left out since the release was planned.
+  if (claim && volumesOfProject(ctx.view, name).length === 0) return [];
+  const names = requireProjectVolumes(ctx.view, name, volumesOfProject);
   if (theBucket(ctx.view).isPaused)
     refusePlainly("this cluster writes nothing to the bucket before swarmd bucket resume");
   const hold = holdOnProject(ctx.view, name, "backup");
@@ -120,7 +132,9 @@ function canPrepare(view: StateView, names: readonly string[]): boolean {
     return Boolean(last) && !run && !failure && !unsent && !isProjectRequested;
   };
   const hasDump = (name: string): boolean =>
-    usersOf(view, name).some(({ service }) => readService(service.spec).backup.before !== null);
+    usersOfSource(view, name).some(
+      ({ service }) => readService(service.spec).backup.before !== null,
+    );
   // COMPAT(0.4): nodes of that release do not wait for the leader's cue to copy.
   const canWaitForCue = (name: string): boolean =>
     homesOf(view, name).every(
@@ -220,7 +234,10 @@ export function backupPlan(view: StateView, stack: string, steps: readonly Step[
   if (servicesOfStack(view, stack).length === 0) {
     const specs = steps.flatMap(({ after }) => (after && hasData(view, after) ? after : []));
     if (specs.length === 0) return none;
-    const atMs = lastCommonBackup(view, specs.flatMap(keptVolumesOf));
+    const atMs = lastCommonBackup(
+      view,
+      specs.flatMap(spec => [...keptVolumesOf(spec), ...directoriesWrittenBy(spec)]),
+    );
     if (atMs === null) return noBackupBecause("the project is down");
     const command = undoCommand(stack, undefined, atMs);
     const note = `the project is down. To return to its last backup afterwards: ${command}`;
@@ -286,7 +303,10 @@ export function recordRuns(
 }
 
 function hasData(view: StateView, spec: NamedSpec): boolean {
-  return keptVolumesOf(spec).some(name => homesOf(view, name).length > 0);
+  return (
+    keptVolumesOf(spec).some(name => homesOf(view, name).length > 0) ||
+    directoriesWrittenBy(spec).some(name => backupOf(view, name)?.last)
+  );
 }
 
 /** Whether the steps run a job, or change the image of a service with data. Such a release needs a backup. */

@@ -119,26 +119,20 @@ function awaitsRemoved(
     );
 }
 
-/** Warns that the data in host paths is neither moved nor backed up. */
+/** Warns that the data in host paths is not moved. */
 export function pathNotes(
   { view }: OperationContext,
-  { Services, OnOneHost = [], HostPaths = [] }: NamedRequest,
+  { OnOneHost = [] }: NamedRequest,
   { host, newPaths }: OneHost,
 ): readonly string[] {
   const present = OnOneHost.flatMap(name => view.serviceByName(name)?.spec ?? []);
   const earlier = earlierHost(present) ?? host;
   const wasBound = boundPaths(present);
-  const written = boundPaths(Services, { onlyWritable: true });
-  const left = newPaths.filter(path => earlier !== host && isIn(wasBound, path));
-  const added = HostPaths.filter(path => isIn(written, path) && !isIn(wasBound, path));
-  return [
-    ...left.map(
+  return newPaths
+    .filter(path => earlier !== host && isIn(wasBound, path))
+    .map(
       path => `${path} starts EMPTY on ${host}: its data stays on ${earlier}, unless you copy it`,
-    ),
-    ...added.map(
-      path => `${path} gets no backup, because it is a path of the host and not a volume`,
-    ),
-  ];
+    );
 }
 
 /** The name of the host to which a constraint ties the deployed services, if any. */

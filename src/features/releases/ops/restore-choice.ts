@@ -16,12 +16,15 @@ import { currentOf, isDown, releasesOf, savedData } from "../../../model/state/r
 import { composeCommand, undoCommand } from "../../../model/text/compose-commands.ts";
 import { duration } from "../../../model/text/durations.ts";
 import { backupOf } from "../../../model/volumes/backups.ts";
+import { directoriesWrittenBy } from "../../../model/volumes/directories.ts";
 import { usersOf } from "../../../model/volumes/users.ts";
 import type { Chosen, Listed } from "../../backups/core/choice.ts";
 import { backupAt, isNamedBy, preferred, warningsAbout } from "../../backups/core/choice.ts";
+import { PROJECT_VOLUMES_MAX } from "../../backups/core/coverage.ts";
+import { isBackedUp } from "../../backups/core/policy.ts";
 import { projectBackups, recordOf } from "../../backups/core/project-backups.ts";
 import { dataHistory, ownServices } from "../../backups/core/project-record.ts";
-import { PROJECT_VOLUMES_MAX, volumesOfProject } from "../../backups/core/projects.ts";
+import { restorableOf } from "../../backups/core/projects.ts";
 import { backupsOf, isWhole } from "../../backups/ops/backup-choice.ts";
 import { theBucket } from "../../backups/ops/bucket.ts";
 import {
@@ -88,13 +91,18 @@ function offerLines(
   ];
 }
 
-/** Chooses the data for `compose restore`: the last backup until `atMs`, or with null the newest. */
+/**
+ * Chooses the data for `compose restore`: the last backup until `atMs`, or with null the newest.
+ *
+ * @param only - the volumes and directories to restore, if not all.
+ */
 export async function chooseByTime(
   ctx: OperationContext,
   stack: string,
   atMs: number | null,
+  only?: readonly string[],
 ): Promise<Choice> {
-  const histories = await historiesOf(ctx, requireProjectVolumes(ctx.view, stack));
+  const histories = await historiesOf(ctx, only ?? requireProjectVolumes(ctx.view, stack));
   const backups = projectBackups(histories);
   const backup = backupAt(backups, atMs);
   if (backup === undefined) {
@@ -227,7 +235,10 @@ async function backupsWithCode(ctx: OperationContext, target: Release): Promise<
   const former = target.services
     .flatMap(keptVolumesOf)
     .filter(name => usersOf(view, name).length === 0);
-  const names = [...new Set([...volumesOfProject(view, target.stack), ...former])];
+  const directories = target.services
+    .flatMap(directoriesWrittenBy)
+    .filter(name => backupOf(view, name)?.last && isBackedUp(view, name));
+  const names = [...new Set([...restorableOf(view, target.stack), ...former, ...directories])];
   if (names.length > PROJECT_VOLUMES_MAX) return [];
   const code = releaseCode(releases, target);
   return projectBackups(await historiesOf(ctx, names)).filter(

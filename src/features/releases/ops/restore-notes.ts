@@ -3,6 +3,7 @@ import type { Moment } from "../../../control/core/services/service-rows.ts";
 import type { ProjectRestoreView } from "../../../model/answers/project-data.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { serviceCode } from "../../../model/service/code.ts";
+import { hostPathOf, isInside, writtenPaths } from "../../../model/service/host-paths.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { roleOf } from "../../../model/service/role.ts";
 import type { DataHistory } from "../../../model/state/data-history.ts";
@@ -11,8 +12,10 @@ import { releasesOf } from "../../../model/state/releases.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { backupOf } from "../../../model/volumes/backups.ts";
+import { directoryName, isDirectory, readDirectory } from "../../../model/volumes/directories.ts";
 import { homesOf, hostOfVolume } from "../../../model/volumes/homes.ts";
 import { keepsData, mountedNames } from "../../../model/volumes/users.ts";
+import { hasNoData } from "../../backups/core/coverage.ts";
 import { recordOf } from "../../backups/core/project-backups.ts";
 import { unseenText } from "../../backups/core/undone-jobs.ts";
 import type { Step } from "../core/steps.ts";
@@ -25,21 +28,28 @@ import type { Choice } from "./restore-choice.ts";
  * the history does not show its work.
  */
 
-/** Sockets and devices have no data. */
-const WITHOUT_DATA = /\.sock$|^\/(dev|proc|sys)(\/|$)/;
 const PASSWORD_VARIABLE = /^\w*PASS\w*=/i;
 
 /** The volumes and the paths of hosts that these services can write. */
-function writablePlaces(specs: readonly NamedSpec[]): ReadonlySet<string> {
+function writablePlaces(
+  view: StateView,
+  stack: string,
+  specs: readonly NamedSpec[],
+): ReadonlySet<string> {
+  const paths = specs
+    .flatMap(writtenPaths)
+    .map(({ path }) => path)
+    .filter(path => !hasNoData(view, directoryName(stack, path)));
   const places = specs.flatMap(spec =>
-    readService(spec).mounts.flatMap(({ Type = "volume", Source = "", ReadOnly }) => {
-      if (ReadOnly || Source === "" || Type === "image" || WITHOUT_DATA.test(Source)) return [];
+    readService(spec).mounts.flatMap(mount => {
+      const { Type = "volume", Source = "", ReadOnly } = mount;
+      if (ReadOnly || Source === "" || Type === "image" || hostPathOf(mount) !== null) return [];
       // A templated name stands for one volume for each replica.
       const ofSlots = Source.includes("{{") ? [...mountedNames({ id: "", spec }).keys()] : [];
       return ofSlots.length > 0 ? ofSlots : Source;
     }),
   );
-  return new Set(places.sort());
+  return new Set([...paths, ...places].sort());
 }
 
 export function describeRestore(
@@ -54,12 +64,15 @@ export function describeRestore(
   const present = services.map(({ spec }) => spec);
   const specs = target?.services ?? present;
   const later = releasesOf(view, stack).filter(({ number }) => target && number > target.number);
-  const isNotRestored = (place: string): boolean => sources.every(({ name }) => name !== place);
+  const isNotRestored = (place: string): boolean =>
+    sources.every(({ name }) =>
+      isDirectory(name) ? !isInside(readDirectory(name).path, place) : name !== place,
+    );
   // Places that the restore does not change: `staying` are those of the restored services, and `added`
   // those that only later releases have.
-  const staying = [...writablePlaces(specs)].filter(isNotRestored);
+  const staying = [...writablePlaces(view, stack, specs)].filter(isNotRestored);
   const added = [
-    ...writablePlaces([...present, ...later.flatMap(release => release.services)]),
+    ...writablePlaces(view, stack, [...present, ...later.flatMap(release => release.services)]),
   ].filter(place => isNotRestored(place) && !staying.includes(place));
   // If data that was saved for a release has no history, it dates from the end of that release. All its
   // jobs had run by then, so none is unseen.

@@ -1,14 +1,23 @@
 import type { OperationContext } from "../../../control/context.ts";
 import { refusePlainly } from "../../../control/core/errors.ts";
 import { nodeHostname } from "../../../control/core/lookup.ts";
+import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { runsOlder } from "../../../model/state/abilities.ts";
 import type { Node } from "../../../model/state/rows.ts";
+import type { StateView } from "../../../model/state/view.ts";
 import { composeCommand } from "../../../model/text/compose-commands.ts";
 import { backupOf } from "../../../model/volumes/backups.ts";
+import {
+  hostOfWriters,
+  isDirectory,
+  nodeOfHost,
+  readDirectory,
+  writesTo,
+} from "../../../model/volumes/directories.ts";
 import { whyMoving } from "../../../model/volumes/moves.ts";
 import { groupOf, isKept, usersOf } from "../../../model/volumes/users.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
-import { projectOf } from "../../backups/core/projects.ts";
+import { projectOf } from "../../backups/core/coverage.ts";
 import { checkTarget, nodeToRestoreOn } from "../../backups/ops/volume-restore.ts";
 import type { Permit } from "../../volumes/core/guard.ts";
 import { permitOf } from "../../volumes/ops/permits.ts";
@@ -47,11 +56,14 @@ export function volumesOf(source: Source): readonly string[] {
 /**
  * Assigns the sources to nodes. A backup goes to its volume's home, and local data to the node that has
  * it.
+ *
+ * @param specs - the services with which the project starts again.
  */
 export async function partsFor(
   ctx: OperationContext,
   stack: string,
   sources: readonly Source[],
+  specs: readonly NamedSpec[],
 ): Promise<readonly Part[]> {
   const { view } = ctx;
   const nodes = new Map<string, Node>();
@@ -59,6 +71,10 @@ export async function partsFor(
     const { name } = source;
     if (usersOf(view, name).length > 0 && projectOf(view, name) !== stack)
       refusePlainly(`a service outside ${stack} uses volume ${name} now`);
+    if (isDirectory(name)) {
+      nodes.set(name, nodeForDirectory(view, source, specs));
+      continue;
+    }
     if ("nodeId" in source) {
       const node = nodeOf(view, source.nodeId);
       if (node === undefined || isGone(node))
@@ -86,6 +102,29 @@ export async function partsFor(
       return node === undefined ? [] : partFor(ctx, node, own);
     }),
   );
+}
+
+/** The node on which the services are going to use the directory. */
+function nodeForDirectory(view: StateView, source: Source, specs: readonly NamedSpec[]): Node {
+  const { stack, path } = readDirectory(source.name);
+  const host = hostOfWriters(
+    view,
+    specs.filter(spec => writesTo(spec, source.name)),
+  );
+  if (host === null) refusePlainly(`the services that write to ${path} are not tied to one host`);
+  const node = nodeOfHost(view, host);
+  if (node === undefined || isGone(node))
+    refusePlainly(
+      `${host} has ${path}, and is down or removed. Start it, or deploy ${stack} on another host`,
+    );
+  if ("nodeId" in source && source.nodeId !== node.id)
+    refusePlainly(
+      `node ${nodeHostname(view, source.nodeId)} has the earlier data of ${path}, but ${stack} ` +
+        `runs on ${host}. Take a backup: ${composeCommand(stack, "backup --list")}`,
+    );
+  // COMPAT(0.8): its nodes would create a volume of that name.
+  if (!node.description?.safeDefaults) refusePlainly(runsOlder(`node ${host}`));
+  return node;
 }
 
 async function partFor(ctx: OperationContext, node: Node, own: readonly Source[]): Promise<Part> {

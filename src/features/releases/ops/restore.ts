@@ -1,3 +1,4 @@
+import { needsAdmin } from "../../../control/access/refusals.ts";
 import { checkReturn } from "../../../control/access/services.ts";
 import { againIfStale, type OperationContext } from "../../../control/context.ts";
 import { refusePlainly } from "../../../control/core/errors.ts";
@@ -19,6 +20,7 @@ import { type MoveFields, PROJECT_RESTORE_FEATURE } from "../../../model/state/v
 import { composeCommand } from "../../../model/text/compose-commands.ts";
 import { managerWithout } from "../../../model/validation/state-features.ts";
 import { backupOf } from "../../../model/volumes/backups.ts";
+import { isDirectory, readDirectory } from "../../../model/volumes/directories.ts";
 import { isUnderWay } from "../../../model/volumes/moves.ts";
 import {
   acceptPartialRestore,
@@ -29,6 +31,8 @@ import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { isNamedBy } from "../../backups/core/choice.ts";
 import { dataHistory } from "../../backups/core/project-record.ts";
 import { volumesOfProject } from "../../backups/core/projects.ts";
+import { theBucket } from "../../backups/ops/bucket.ts";
+import { lostDirectories } from "../../backups/ops/lost-directories.ts";
 import { fenced } from "../../volumes/core/guard.ts";
 import { checkHostsAreOff } from "../../volumes/ops/silent-hosts.ts";
 import { switchChanges } from "../../volumes/ops/volume-data.ts";
@@ -62,6 +66,8 @@ export interface ProjectRestoreArgs extends Pick<Provenance, "user"> {
   readonly ifOff?: boolean;
   readonly interruptsJobs: boolean;
   readonly isPlan: boolean;
+  /** For `bucket restore`: restores only the directories that a restored cluster lacks. */
+  readonly isForLostDirectories?: boolean;
 }
 
 /** Plans or starts `compose restore` (`to` is null), or an undo, which also returns to an earlier release. */
@@ -85,11 +91,13 @@ export async function restoreProject(
   if (lastUndo?.returnsTo === to && isSameData) return repeatedUndo(lastUndo, lastRelease);
   const isLastMeant = args.lastRelease > 0;
   const choice = await (to === null
-    ? chooseByTime(ctx, stack, args.atMs)
+    ? chooseByTime(ctx, stack, args.atMs, await chosenNames(ctx, args))
     : chooseByRelease(ctx, stack, to, args.atMs, isLastMeant));
   if (to !== null && lastUndo?.restored?.atMs === choice.atMs)
     return repeatedUndo(lastUndo, lastRelease);
-  if (choice.question !== undefined && !isPlan) refusePlainly(choice.question);
+  checkRightToDirectories(ctx, stack, choice);
+  if (choice.question !== undefined && !args.isForLostDirectories && !isPlan)
+    refusePlainly(choice.question);
   if (choice.target) await reserveImages(ctx, choice.target);
   const steps = await checkedSteps(ctx, args, choice);
   const present = servicesOfStack(view, stack).map(({ spec }) => spec);
@@ -98,7 +106,7 @@ export async function restoreProject(
   const description = describeRestore(ctx, stack, choice, steps);
   const locks = choice.sources.flatMap(volumesOf).map(name => `volume/${name}` as const);
   return ctx.exclusive([`stack/${stack}`, "volumes", ...locks], async () => {
-    const parts = await partsFor(ctx, stack, choice.sources);
+    const parts = await partsFor(ctx, stack, choice.sources, specs);
     const silentHosts = silentHostsOf(view, stack);
     const acceptsSilentHosts = args.force || args.ifOff || isPlan;
     if (silentHosts.length > 0 && !acceptsSilentHosts)
@@ -134,6 +142,31 @@ export async function restoreProject(
       silentHosts,
     };
   });
+}
+
+async function chosenNames(
+  ctx: OperationContext,
+  { name: stack, isForLostDirectories }: ProjectRestoreArgs,
+): Promise<readonly string[] | undefined> {
+  if (!isForLostDirectories) return undefined;
+  if (!theBucket(ctx.view).isPaused)
+    refusePlainly("this cluster was not restored, or was resumed since");
+  return (await lostDirectories(ctx))
+    .filter(({ name, obstacle }) => readDirectory(name).stack === stack && obstacle === "")
+    .map(({ name }) => name);
+}
+
+/** Only those who may mount a path of a host may replace its content. */
+function checkRightToDirectories(
+  { person }: OperationContext,
+  stack: string,
+  { sources }: Choice,
+): void {
+  const powers = sources
+    .filter(({ name }) => isDirectory(name))
+    .map(({ name }) => `mount of ${readDirectory(name).path}`);
+  if (powers.length > 0 && isLimited(person))
+    throw needsAdmin(`the restore of ${stack} needs`, powers);
 }
 
 /** The time of the oldest restored data. A volume that the backup lacks comes from an earlier backup. */

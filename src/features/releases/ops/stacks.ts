@@ -24,9 +24,10 @@ import { currentOf, releasesOf } from "../../../model/state/releases.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { managerWithout, STOP_ORDER_FEATURE } from "../../../model/validation/state-features.ts";
+import { isDirectory } from "../../../model/volumes/directories.ts";
 import { DirtyCheck } from "../../../orchestrator/core/dirty.ts";
 import { oldDumpsOf } from "../../backups/core/project-record.ts";
-import { volumesOfProject } from "../../backups/core/projects.ts";
+import { unsavedOfProject, volumesOfProject } from "../../backups/core/projects.ts";
 import { ofVolume } from "../../volumes/ops/access.ts";
 import { removedSpecs } from "../core/down.ts";
 import { appendRelease, changesBetween, outsideChanges } from "../core/history.ts";
@@ -60,7 +61,9 @@ function ofStack(_asked: Asked, { name }: Named): readonly Subject[] {
 }
 
 function ofStackData(asked: Asked, args: Named): readonly Subject[] {
-  const names = volumesOfProject(asked.view, args.name);
+  // A backup reveals nothing of a directory, and precedes the releases of the role `deploy` too. The restore
+  // checks the right to its directories itself.
+  const names = volumesOfProject(asked.view, args.name).filter(name => !isDirectory(name));
   return [...ofStack(asked, args), ...names.flatMap(name => ofVolume(asked, { name }))];
 }
 
@@ -69,6 +72,7 @@ function dataOf({ view }: OperationContext, { name }: Named): ProjectData {
     volumes: projectVolumes(view, name),
     restores: restoresOf(view, name),
     oldDumps: oldDumpsOf(view, name),
+    unsaved: unsavedOfProject(view, name),
   };
 }
 
@@ -317,7 +321,10 @@ export const STACK_OPERATIONS = {
     access: {
       role: "view",
       on: ofStackData,
-      show: (asked, { volumes, restores, oldDumps = [] }) => ({
+      show: (asked, { volumes, restores, oldDumps = [], unsaved = [] }) => ({
+        unsaved: unsaved
+          .filter(({ service }) => sees(asked, service))
+          .map(data => ({ ...data, reason: shownText(asked, data.reason) })),
         oldDumps: oldDumps.filter(name => sees(asked, name)),
         volumes: volumes.map(volume => ({ ...volume, failure: shownText(asked, volume.failure) })),
         restores: restores.map(restore => ({ ...restore, text: shownText(asked, restore.text) })),

@@ -3,6 +3,7 @@ import { occupiesNode } from "../../../model/state/serving.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import type { LostWrites, VolumeFields, VolumeMove } from "../../../model/state/volume-rows.ts";
 import { newGeneration } from "../../../model/volumes/backups.ts";
+import { isDirectory } from "../../../model/volumes/directories.ts";
 import {
   forgetRuns,
   homesOf,
@@ -152,14 +153,16 @@ export function commitChanges(view: StateView, move: VolumeMove): readonly Chang
     };
     return leaveChanges(view, home, { lostWrites });
   });
-  const homes = move.names.map(name => {
-    const lineage = wasCopied ? { lineage: lineageOf(view, move, name) } : {};
-    const isSameData = wasCopied || move.kind === "failover";
-    const hasFailedInit =
-      isSameData && former.some(home => home.name === name && home.hasFailedInit);
-    const known = { ...lineage, ...(hasFailedInit && { hasFailedInit }) };
-    return putVolume(view, { ...targetRecord(view, move, name), ...known });
-  });
+  const homes = move.names
+    .filter(name => !isDirectory(name))
+    .map(name => {
+      const lineage = wasCopied ? { lineage: lineageOf(view, move, name) } : {};
+      const isSameData = wasCopied || move.kind === "failover";
+      const hasFailedInit =
+        isSameData && former.some(home => home.name === name && home.hasFailedInit);
+      const known = { ...lineage, ...(hasFailedInit && { hasFailedInit }) };
+      return putVolume(view, { ...targetRecord(view, move, name), ...known });
+    });
   const backups = wasCopied ? [] : newGeneration(view, move.names, move.updatedAtMs);
   const ends = wasCopied ? [] : endSilentTasks(view, move, former);
   return [...ends, ...left, ...homes, ...backups, ...done];

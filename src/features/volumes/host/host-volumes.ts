@@ -21,11 +21,13 @@ import type {
 } from "../../../model/node/standby-work.ts";
 import type { TunnelTarget } from "../../../model/node/tunnel.ts";
 import type { CopyJob, JobOnNode, LocalJob, StreamJob } from "../../../model/node/volume-work.ts";
+import { isDirectory } from "../../../model/volumes/directories.ts";
 import type { TunnelEnd } from "../../../rpc/tunnel/dialer.ts";
 import { joinStreams } from "../../../rpc/tunnel/stream.ts";
 import { flush } from "../../../system/files/durable.ts";
 import { packManifest } from "../../project-files/host/manifest-place.ts";
 import { copyDirectory, draftStageIdOf } from "./directory-copy.ts";
+import { type DirectoryOptions, DirectoryRestore } from "./directory-restore.ts";
 import { findVolumes } from "./find.ts";
 import { checkUnused, type Engine, folderOf } from "./folders.ts";
 import { type JobOrder, Jobs } from "./jobs.ts";
@@ -103,16 +105,15 @@ export class HostVolumes {
   readonly #deps: HostVolumesDeps;
   readonly #jobs: Jobs;
   readonly #stages: Stages;
+  readonly #directories: DirectoryRestore;
   readonly #stopped = new AbortController();
 
-  constructor(
-    options: { readonly nodeId: string; readonly runDir: string },
-    deps: HostVolumesDeps,
-  ) {
+  constructor(options: DirectoryOptions & { readonly nodeId: string }, deps: HostVolumesDeps) {
     this.#options = options;
     this.#deps = deps;
     this.#jobs = new Jobs(deps.clock);
     this.#stages = new Stages(deps.engine);
+    this.#directories = new DirectoryRestore(options, deps);
     const meter = new VolumeMeter({ ...deps, signal: this.#stopped.signal });
     const stamp = new DiskStamp(deps);
     this.answers = {
@@ -127,7 +128,13 @@ export class HostVolumes {
         return {};
       },
       "mark-volumes": (question, signal) => writeMarks(question, deps, signal),
-      "measure-volumes": (question, signal) => meter.report(question, signal),
+      "measure-volumes": async (question, signal) => {
+        const { volumes, ...report } = await meter.report(question, signal);
+        const directories = question.names
+          .filter(isDirectory)
+          .map(name => this.#directories.describe(name, signal));
+        return { ...report, volumes: [...volumes, ...(await Promise.all(directories))] };
+      },
       "remove-volume": ({ name }, signal) => this.#remove(name, signal),
       "relay-volume": (question, signal) => this.#relay(question, signal),
       "stamp-disk": (question, signal) => stamp.answer(question, signal),
@@ -342,7 +349,11 @@ export class HostVolumes {
       for (const name of job.names)
         await flush(await folderOf(this.#deps.engine, name, signal), signal);
     } else if (job.action === "install") {
-      await this.#stages.installComplete(job.stageId, job.volumes, signal);
+      const { volumes = [], directories } = Object.groupBy(job.volumes, ({ name }) =>
+        isDirectory(name) ? "directories" : "volumes",
+      );
+      if (directories) await this.#directories.install(job.stageId, directories, signal);
+      await this.#stages.installComplete(job.stageId, volumes, signal);
     } else if (job.action === "promote") {
       await this.#promote(job, signal);
     } else if (job.action === "restore") {
@@ -381,7 +392,11 @@ export class HostVolumes {
       await this.#stages.discard(id => id === stageId, signal);
       await bucket.restore(job, signal);
     }
-    for (const { name } of volumes) await this.#stages.complete(stageId, name, signal);
+    for (const { name, copyOf } of volumes) {
+      if (isDirectory(name))
+        await this.#directories.prepare(stageId, { name, staysEmpty: copyOf === "" }, signal);
+      await this.#stages.complete(stageId, name, signal);
+    }
   }
 
   #warnOfPool(error: unknown, signal: AbortSignal): void {

@@ -3,7 +3,7 @@ import type { Clock } from "../../../base/clock.ts";
 import { errorMessage, SwarmError } from "../../../base/errors.ts";
 import { firstOf } from "../../../base/first-of.ts";
 import type { BackupResult } from "../../../model/node/backup-work.ts";
-import { isDisturbance, type JobReport } from "../../../model/node/volume-work.ts";
+import { isDisturbance, type JobReport, leftOutBy } from "../../../model/node/volume-work.ts";
 
 /** A request for the report of a running job waits at most this long for the job's end. */
 const REPORT_AFTER_MS = 1_000;
@@ -29,10 +29,15 @@ export interface JobOrder {
   readonly run: (signal: AbortSignal, startedAtMs: number) => Promise<void>;
 }
 
-type Failure = Pick<JobReport, "error" | "isDisturbed">;
+type Failure = Pick<JobReport, "error" | "isDisturbed" | "leftOut">;
 
 function failureOf(error: unknown): Failure {
-  return { error: errorMessage(error), isDisturbed: isDisturbance(error) };
+  const leftOut = leftOutBy(error);
+  return {
+    error: errorMessage(error),
+    isDisturbed: isDisturbance(error),
+    ...(leftOut && { leftOut }),
+  };
 }
 
 interface Job {

@@ -1,11 +1,12 @@
 import { statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { type Clock, sleep } from "../../../base/clock.ts";
-import { errorMessage } from "../../../base/errors.ts";
+import { errorMessage, SwarmError } from "../../../base/errors.ts";
 import { firstOf } from "../../../base/first-of.ts";
 import type { Logger } from "../../../base/logger.ts";
 import { remembered } from "../../../base/lookups.ts";
 import { Semaphore } from "../../../base/semaphore.ts";
+import { MIB } from "../../../base/units.ts";
 import { dataFolderOf } from "../../../engine/pool-links.ts";
 import { type EngineVolume, listVolumes, whyNotPlainFolder } from "../../../engine/volumes.ts";
 import type { Question } from "../../../model/node/questions.ts";
@@ -15,6 +16,7 @@ import type {
   VolumeReport,
   VolumeSize,
 } from "../../../model/node/volume-work.ts";
+import { formatBytes } from "../../../model/service/resources.ts";
 import { CLUSTER_LABEL } from "../../../worker/core/container-config.ts";
 import { type Engine, isEmptyFolder, onlyFilesVanished, runningContainers } from "./folders.ts";
 import { lastWriteMs } from "./last-write.ts";
@@ -22,6 +24,8 @@ import { failureOf, runProgram } from "./programs.ts";
 import { hasRsync } from "./rsync.ts";
 
 const AT_ONCE = 2;
+/** The disk space that a copy leaves free for the services. */
+const SPARE_BYTES = 256 * MIB;
 /** A size that took this long to measure is cached for `KEPT_MS`. */
 const SLOW_MS = 2_000;
 const KEPT_MS = 60_000;
@@ -148,6 +152,17 @@ async function measureFolder(dir: string, signal: AbortSignal): Promise<VolumeSi
     lastWriteMs(dir, signal),
   ]);
   return { bytes, files, changedAtMs };
+}
+
+/** Throws unless the file system of `dir` has room for `bytes`, and some to spare. */
+export async function needRoom(dir: string, bytes: number, what: string): Promise<void> {
+  const { bavail, bsize } = await statfs(dir);
+  const [needed, free] = [bytes + SPARE_BYTES, bavail * bsize];
+  if (bytes <= 0 || free >= needed) return;
+  throw new SwarmError(
+    "resource_exhausted",
+    `not enough disk space for ${what}: ${formatBytes(needed)} needed, ${formatBytes(free)} free`,
+  );
 }
 
 /** The disk space of the folder. */

@@ -177,6 +177,19 @@ export async function finishCopy(
   await lists.accept();
 }
 
+/**
+ * Makes a directory of the host equal to `from`, which nothing writes to, and flushes it. No file is written
+ * in place, because it may have a hard link outside the directory.
+ */
+export async function overwriteFolder(
+  { from, to }: Omit<LocalCopy, "runDir">,
+  signal: AbortSignal,
+): Promise<void> {
+  const flags = ["-aHAX", "--numeric-ids", "--delete-before", "--checksum", "--sparse"];
+  await outputOf([...WITH_DAEMON, "rsync", ...flags, `${from}/`, `${to}/`], signal);
+  await flush(to, signal);
+}
+
 async function localSender({ from, runDir }: LocalCopy): Promise<Record<string, string>> {
   return {
     RSYNC_CONNECT_PROG: 'exec rsync --daemon --config="$SWARMD_CONFIG"',

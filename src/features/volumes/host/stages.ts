@@ -76,6 +76,26 @@ export class Stages {
     await replaceFile(notePath(stage), await completeNote(stage));
   }
 
+  /** The directory of a complete stage. Throws if its data is gone. */
+  async folderOfComplete(stageId: string, name: string, signal: AbortSignal): Promise<string> {
+    const stage = await inspectVolume(this.#engine, stageName(stageId, name), signal);
+    if (stage === null || (await readNote(stage)) !== (await completeNote(stage)))
+      throw goneError(name);
+    return dataFolderOf(stage);
+  }
+
+  /** Whether the stage was completed, even if its data has left it since. */
+  async wasCompleted(stageId: string, name: string, signal: AbortSignal): Promise<boolean> {
+    const stage = await inspectVolume(this.#engine, stageName(stageId, name), signal);
+    return stage !== null && (await readNote(stage)).startsWith("complete");
+  }
+
+  /** Moves the data of a complete stage, if it has any, into the new volume `keptAs`. Safe to repeat. */
+  async keep(stageId: string, name: string, keptAs: string, signal: AbortSignal): Promise<void> {
+    const { Name, Mountpoint } = await plainVolume(this.#engine, stageName(stageId, name), signal);
+    if (await mayHaveData(Mountpoint)) await this.setAside(Name, keptAs, signal);
+  }
+
   async exists(stageId: string, name: string, signal: AbortSignal): Promise<boolean> {
     return (await inspectVolume(this.#engine, stageName(stageId, name), signal)) !== null;
   }

@@ -5,6 +5,8 @@ import { LinkedController } from "../../../base/linked-controller.ts";
 import { MS_PER_S, NS_PER_MS } from "../../../base/units.ts";
 import { isVolumeHold } from "../../../engine/volume-hold.ts";
 import { disturbance } from "../../../model/node/volume-work.ts";
+import { isDirectory } from "../../../model/volumes/directories.ts";
+import { containersWriting } from "./directories.ts";
 import type { Engine } from "./folders.ts";
 
 /**
@@ -104,6 +106,14 @@ export async function watchUsers<T>(
         throw new SwarmError("unavailable", `cannot tell what ran during the copy: ${watchError}`);
       }
       for (const event of events) checkEvent(event, users, endMs);
+      // A bind mount causes no event, so look for other writers of the directories that have started.
+      for (const { id, name } of await containersWriting(engine, names, signal)) {
+        if (users.some(user => user.id === id)) continue;
+        const found = await orNull(engine.docker(signal).getContainer(id).inspect());
+        const startedAtMs = Date.parse(found?.State.StartedAt ?? "");
+        if (startedAtMs >= since * MS_PER_S && startedAtMs <= endMs)
+          throw disturbance(`container ${name} was started during the copy`);
+      }
     };
     return await use({ users, check });
   } finally {
@@ -136,10 +146,17 @@ async function usersOf(
   names: readonly string[],
   signal: AbortSignal,
 ): Promise<readonly VolumeUser[]> {
-  const filters = { volume: [...names] };
+  const filters = { volume: names.filter(name => !isDirectory(name)) };
+  // The Engine ignores an empty filter.
+  const mounting =
+    filters.volume.length === 0
+      ? []
+      : await engine.docker(signal).listContainers({ all: true, filters });
+  const writing = await containersWriting(engine, names, signal);
   const users: VolumeUser[] = [];
-  for (const container of await engine.docker(signal).listContainers({ all: true, filters })) {
-    const user = isVolumeHold(container) ? null : await inspect(engine, container.Id, signal);
+  const ids = mounting.filter(container => !isVolumeHold(container)).map(({ Id }) => Id);
+  for (const id of new Set([...ids, ...writing.map(({ id }) => id)])) {
+    const user = await inspect(engine, id, signal);
     if (user !== null) users.push(user);
   }
   return users;

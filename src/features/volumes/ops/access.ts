@@ -4,12 +4,20 @@ import type { Subject } from "../../../control/access/subjects.ts";
 import { ofService } from "../../../control/access/subjects.ts";
 import type { Ref } from "../../../control/views.ts";
 import type { MoveOffer, VolumeDetails } from "../../../model/answers/slot-views.ts";
+import { COPY_PREFIXES, isDirectory, readDirectory } from "../../../model/volumes/directories.ts";
 import { groupOf, usersOf } from "../../../model/volumes/users.ts";
 
 /** Who may see and change volumes. A *subject* is a name that a user's access key must cover. */
 
 /** The subjects of a volume: the services that mount it or last did so, or else the volume's own name. */
 export function ofVolume({ view }: Asked, { name }: { readonly name: string }): readonly Subject[] {
+  // Whoever can read or change a directory of a host, or a copy of one, has a host privilege.
+  if (isDirectory(name)) {
+    const { stack, path } = readDirectory(name);
+    return [{ noun: "volume", ref: name, name: stack, powers: [`mount of ${path}`] }];
+  }
+  if (COPY_PREFIXES.some(prefix => name.startsWith(prefix)))
+    return [{ noun: "volume", ref: name, name, powers: ["a copy of other data"] }];
   const users = usersOf(view, name).map(({ service: { spec } }) => {
     return { noun: "volume", ref: name, name: spec.Name, powers: powersIn(view, spec) };
   });

@@ -16,7 +16,7 @@ export const BACKUP_LABEL = "swarmd.backup";
 const KEEP_LABEL = "swarmd.backup.keep";
 export const PAUSE_LABEL = "swarmd.backup.pause";
 export const BEFORE_LABEL = "swarmd.backup.before";
-const SKIP_LABEL = "swarmd.backup.skip";
+export const SKIP_LABEL = "swarmd.backup.skip";
 
 /** What the labels of one service say. Null: the label is absent. */
 export interface BackupLabels {
@@ -78,7 +78,8 @@ export const BACKUP: ServiceOption<BackupLabels> = {
     {
       key: BACKUP_LABEL,
       allowed: "off, or a cron expression in UTC such as @daily or 0 3 * * *",
-      effect: "When the service's kept volumes are backed up to the bucket. Default: @hourly.",
+      effect:
+        "When the service's kept volumes and host directories are backed up. Default: @hourly.",
       accepts: value => value.trim() !== "" && value.length <= SCHEDULE_LENGTH_MAX,
     },
     {
@@ -105,7 +106,7 @@ export const BACKUP: ServiceOption<BackupLabels> = {
     {
       key: SKIP_LABEL,
       allowed: "targets of the service's mounts, separated by commas",
-      effect: "The volumes at these paths are not backed up.",
+      effect: "The volumes and directories at these paths are not backed up.",
       accepts: value => value.split(",").every(path => path.startsWith("/")),
     },
   ],

@@ -6,8 +6,8 @@ import { clusterOf } from "../../../../src/control/core/lookup.ts";
 import type { BackupRunDeps } from "../../../../src/features/backups/backup-run.ts";
 import { Backups } from "../../../../src/features/backups/backups.ts";
 import { bucketView, newBackup } from "../../../../src/features/backups/core/bucket-view.ts";
+import { sampleBytes } from "../../../../src/features/backups/core/coverage.ts";
 import { bucketFamilies } from "../../../../src/features/backups/core/metric-families.ts";
-import { sampleBytes } from "../../../../src/features/backups/core/policy.ts";
 import { backupProblems } from "../../../../src/features/backups/core/problems.ts";
 import { lastOrderOf } from "../../../../src/features/backups/core/receipts.ts";
 import { dueWorkItems } from "../../../../src/features/backups/core/schedule.ts";
@@ -526,7 +526,7 @@ t.test("backups do not end silently when an update drops the label", async t => 
   t.match(warnings("keep"), "db no longer keeps or backs up volume data");
   t.match(
     backupProblems(view, []),
-    exactly([{ level: "warning", text: "The backups of data have ended" }]),
+    exactly([{ level: "warning", text: "data of db has no backup" }]),
   );
   for (const Labels of [{ "swarmd.backup": "off" }, { "swarmd.data": "disposable" }]) {
     sim.updateService("db", { ...spec, Labels });

@@ -235,6 +235,7 @@ t.test("a restored cluster removes its old nodes without giving up their data", 
     t.same(await rig.client.call("bucket.recover", { isPlan: false }, never), {
       removed,
       lost,
+      directories: [],
       unmet,
     });
   }

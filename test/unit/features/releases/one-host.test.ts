@@ -58,7 +58,7 @@ t.test("only a deployment that works moves a service with a path of its host", a
 t.test("a service waits for its removed host until the file names another one", async t => {
   const { cluster, hosts, service, up } = project();
   const [first = "", second] = hosts;
-  t.match((await up("db:1", first)).warnings.join(), "/srv/db gets no backup");
+  t.notMatch((await up("db:1", first)).warnings.join(), "/srv/db");
   cluster.store.put({ op: "delete", table: "nodes", id: first });
   t.equal((await up("db:1")).host, first);
   t.match((await up("db:bad", second)).warnings.join(), `/srv/db starts EMPTY on ${second}`);
