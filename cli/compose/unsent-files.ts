@@ -13,6 +13,7 @@ import { pathMemory } from "./core/path-memory.ts";
 import type { Project } from "./core/project.ts";
 import { fullName } from "./core/project.ts";
 import { sourcesOf, type Translation, translate } from "./core/translate.ts";
+import { unsentDirectoryEdits } from "./directory-edits.ts";
 import { openOutline, openProject, type ProjectFlags } from "./open.ts";
 import { cachedInspector } from "./path-content.ts";
 import { type PreparedProject, prepare } from "./prepare.ts";
@@ -83,15 +84,19 @@ export async function unsentEdits(
 ): Promise<string | null> {
   const project = await likelyProject(context, flags, deployed);
   const unsent = await findUnsentFiles(context, flags, { ...deployed, project });
+  const { stack, chosen: specs } = deployed;
+  const onHosts = await unsentDirectoryEdits(context, {
+    stack,
+    specs,
+    directory: project?.directory,
+  });
   if (!unsent.some(({ hasEdit }) => hasEdit)) {
     warnOf(context, unsent);
-    return null;
+    return onHosts.length === 0 ? null : onHosts.join("\n");
   }
-  const up = composeCommand(
-    deployed.stack,
-    ["up", ...unsent.map(({ service }) => service)].join(" "),
-  );
+  const up = composeCommand(stack, ["up", ...unsent.map(({ service }) => service)].join(" "));
   return [
+    ...onHosts,
     ...unsent.map(unsentText),
     `${action} does not send your edits. To send them: ${up}`,
   ].join("\n");

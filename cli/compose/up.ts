@@ -33,6 +33,7 @@ import { fullName } from "./core/project.ts";
 import { isGlobal, servicesOf, withServices } from "./core/services.ts";
 import type { Shares } from "./core/shares.ts";
 import { withheldText } from "./core/withheld-files.ts";
+import { directoryEditLines } from "./directory-edits.ts";
 import { fetchImages, spreadSentImages, withNewRegistryImage } from "./fetch-images.ts";
 import { giveGrace, type StopFlags } from "./grace.ts";
 import { type ConsentFlags, compareFiles, consentTo, refuseHarms } from "./harms.ts";
@@ -245,6 +246,8 @@ async function check(context: CliContext, draft: Draft, flags: UpFlags): Promise
   if (flags.start === false && !dryRun) return plan;
   const { name: stack } = project;
   const replaced = deployed.filter(({ Name }) => wanted.some(spec => spec.Name === Name));
+  const mounting = { stack, specs: wanted, directory: project.directory };
+  const onHosts = await directoryEditLines(context, mounting, outcome.directoryEdits);
   const ofCheckout = harmsOfCheckout({
     ...specs,
     reading: project,
@@ -252,7 +255,10 @@ async function check(context: CliContext, draft: Draft, flags: UpFlags): Promise
     missingPaths: planned.paths
       .filter(({ is }) => is === "missing")
       .map(({ shown, services, source }) => ({ shown, services, image: source?.name ?? "" })),
-    withheldEdits: withheld.length > 0 ? [withheldText(withheld, { stack, specs: deployed })] : [],
+    withheldEdits: [
+      ...onHosts,
+      ...(withheld.length > 0 ? [withheldText(withheld, { stack, specs: deployed })] : []),
+    ],
     unsentData: imports,
     anonymousData: await unkeptVolumes(context, stack, replaced, outcome.directories),
   });

@@ -20,7 +20,7 @@ import type { SiteAnswers } from "../model/state/site-check.ts";
 import { compareTaskStates } from "../model/state/task-state.ts";
 import { ContainerAudit } from "./container-audit.ts";
 import { ContainerNamer } from "./container-namer.ts";
-import { ABSENT_CONTAINER } from "./core/container-view.ts";
+import { ABSENT_CONTAINER, type FoundContainer } from "./core/container-view.ts";
 import { registryAuthOf } from "./core/credentials.ts";
 import { planAssignments, type TaskAction } from "./core/reconcile.ts";
 import type { TaskWork } from "./core/task-work.ts";
@@ -36,6 +36,7 @@ import { SharedContainers } from "./shared-containers.ts";
 import { askSites } from "./site-gate.ts";
 import { newStepSlots, START_SLOTS, type StepSlots, slotsOfCompanions } from "./step-slots.ts";
 import { type RunnerDeps, TaskRunner } from "./task-runner.ts";
+import { VolumeGuard } from "./volume-guard.ts";
 
 /** `leave` waits this long for the first answer of the Engine. */
 const FIRST_LISTING_WAIT_MS = 5_000;
@@ -92,6 +93,7 @@ export class Agent implements AgentPort {
   /** Tracks which tasks use each container, and which of them is in charge of it. */
   readonly #shared = new SharedContainers<TaskRunner>();
   readonly #namer: ContainerNamer;
+  readonly #guard: VolumeGuard;
   readonly #runnerDeps: RunnerDeps;
   readonly #companionSlots: StepSlots;
   #group: TaskGroup | null = null;
@@ -109,11 +111,18 @@ export class Agent implements AgentPort {
     this.#deps = deps;
     this.#description = new DescriptionCache(deps);
     const slots = newStepSlots(options.startSlots ?? START_SLOTS);
+    this.#guard = new VolumeGuard(options.clusterId, {
+      ...deps,
+      tasks: () => this.tasks(),
+      shared: this.#shared,
+      isConfirmed: () => this.#audit.isConfirmed,
+    });
     this.#runnerDeps = {
       ...deps,
       slots,
       pairs: this.#pairs,
       formerWriters: new FormerWriters(),
+      guard: this.#guard,
       shared: this.#shared,
       onStateChange: record => this.#updateNames([record]),
       workOf: assigned => this.#workOf(assigned),
@@ -133,7 +142,7 @@ export class Agent implements AgentPort {
       slots,
       runners,
       shared: this.#shared,
-      onCompared: () => this.#updateNames(this.tasks()),
+      onCompared: found => this.#afterAudit(found),
       group: () => this.#group,
     });
     this.#engine = new EngineWatch(options, {
@@ -190,7 +199,9 @@ export class Agent implements AgentPort {
     const known = await this.#description.get(signal);
     const missing = await this.#deps.executor.missing();
     const outage = this.#engineLost && ({ isEngineLost: true } as const);
-    const description = { ...known, ...OWN_ABILITIES, missing, ...outage };
+    const { rivals } = this.#guard;
+    const strays = rivals.length > 0 && { rivals };
+    const description = { ...known, ...OWN_ABILITIES, missing, ...outage, ...strays };
     const overlay = await this.#deps.networks.capability();
     return overlay === undefined ? description : { ...description, overlay };
   }
@@ -324,6 +335,14 @@ export class Agent implements AgentPort {
     const mayNeedName = ({ assigned: { task, containerName } }: TaskRecord): boolean =>
       task.adopts !== undefined || containerName !== undefined;
     if (records.some(mayNeedName)) this.#namer.poke();
+  }
+
+  /** The guard works in the background, because the first starts wait for the first audit. */
+  #afterAudit(found: readonly FoundContainer[]): void {
+    this.#group?.start("volume guard", async signal => {
+      await this.#guard.audit(found, signal);
+      this.#updateNames(this.tasks());
+    });
   }
 
   async *readLogs(

@@ -25,8 +25,8 @@ export interface ContainerAuditDeps {
    * because a task may take over the stopped container of its predecessor.
    */
   readonly shared: SharedContainers;
-  /** Called after each comparison. */
-  readonly onCompared: () => void;
+  /** Called after each comparison, with all containers that have this cluster's labels. */
+  readonly onCompared: (found: readonly FoundContainer[]) => void;
   /** The group in which containers are removed; null before the agent runs. */
   readonly group: () => TaskGroup | null;
   readonly clock: Clock;
@@ -84,7 +84,7 @@ export class ContainerAudit {
       shared.usersOf(creatorId).map(({ record }) => record.status.containerId);
     const { containers, orphans } = planOwnership(idsOf, found);
     for (const runner of runners.values()) runner.observe(containers.get(runner.creatorId));
-    onCompared();
+    onCompared(found);
     if (!this.#confirmed) return;
     for (const orphan of orphans.slice(0, ORPHANS_PER_PASS)) {
       group()?.start(`orphan ${orphan.name}`, inner => this.#remove(orphan, inner));

@@ -6,6 +6,7 @@ import type { NodeDescription } from "../model/state/rows.ts";
 import type { SiteAnswer, SiteCheck } from "../model/state/site-check.ts";
 import type { ContainerView, FoundContainer } from "./core/container-view.ts";
 import type { LogRecord } from "./core/log-frames.ts";
+import type { Stranger } from "./core/rivals.ts";
 import type { TaskWork } from "./core/task-work.ts";
 
 /**
@@ -70,6 +71,10 @@ export interface Executor {
   missing(): Promise<readonly string[]>;
   /** All containers of this cluster, running or not. */
   list(signal: AbortSignal): Promise<readonly FoundContainer[]>;
+  /** The ids of the running containers of any owner that can write to one of the volumes. */
+  volumeWriters(names: readonly string[], signal: AbortSignal): Promise<readonly string[]>;
+  /** Describes a container of any owner, and its image. Null if it is gone. */
+  examine(containerId: string, signal: AbortSignal): Promise<Stranger | null>;
   /** A container of that name that belongs to somebody else counts as absent. */
   inspect(ref: ContainerRef, signal: AbortSignal): Promise<ContainerView>;
   /**

@@ -48,6 +48,7 @@ import { SiteGate } from "./site-gate.ts";
 import type { StepSlots } from "./step-slots.ts";
 import { TaskChecks } from "./task-checks.ts";
 import { TaskHooks } from "./task-hooks.ts";
+import type { VolumeGuard } from "./volume-guard.ts";
 
 /** Shorter failures are not mentioned in the status. */
 const REPORT_ERROR_AFTER_MS = 10_000;
@@ -67,6 +68,7 @@ export interface RunnerDeps {
   readonly pairs: TaskPairs;
   /** Tasks that the managers have dropped, but whose containers may still write to their volumes. */
   readonly formerWriters: FormerWriters;
+  readonly guard: Pick<VolumeGuard, "admit">;
   readonly shared: SharedContainers;
   /** Called after each change of status, because the container may need another name. */
   readonly onStateChange: (record: TaskRecord) => void;
@@ -646,8 +648,9 @@ export class TaskRunner implements Partner {
   };
 
   async #startContainer(signal: AbortSignal): Promise<void> {
-    const { executor, networks } = this.#deps;
+    const { executor, networks, guard } = this.#deps;
     const { assigned } = this.#record;
+    await guard.admit(assigned, signal);
     if (await createsDatabase(this.#record, this.#deps, signal))
       await this.#save({ ...this.#record, firstStartAtMs: this.#deps.clock.nowMs() });
     // False if the daemon was killed before it saved the task's addresses. The start is then likely to

@@ -33,6 +33,12 @@ export class GatedExecutor implements Executor {
   list(signal: AbortSignal): Promise<readonly FoundContainer[]> {
     return this.#gate(this.#engine.list(signal));
   }
+  volumeWriters(...args: Parameters<Executor["volumeWriters"]>): Promise<readonly string[]> {
+    return this.#gate(this.#engine.volumeWriters(...args));
+  }
+  examine(...args: Parameters<Executor["examine"]>): ReturnType<Executor["examine"]> {
+    return this.#gate(this.#engine.examine(...args));
+  }
   inspect(ref: ContainerRef, signal: AbortSignal): Promise<ContainerView> {
     return this.#gate(this.#engine.inspect(ref, signal));
   }

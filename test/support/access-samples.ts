@@ -192,6 +192,7 @@ const SAMPLES: { readonly [K in RequestName]?: (p: string, view: Rows) => Sample
     json: { Services: [aSpec(`${p}_new`, { Labels: { "com.docker.stack.namespace": p } })] },
   }),
   "GET /swarmd/v1/stacks/{name}/paths": stack,
+  "GET /swarmd/v1/stacks/{name}/directory-edits": stack,
   "GET /swarmd/v1/stacks/{name}/data": stack,
   "GET /swarmd/v1/stacks/{name}/backups": stack,
   "POST /swarmd/v1/stacks/{name}/backups": stack,

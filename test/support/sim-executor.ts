@@ -9,6 +9,7 @@ import { taskName } from "../../src/model/service/task-context.ts";
 import { byFamily } from "../../src/model/state/overlay.ts";
 import type { NodeDescription } from "../../src/model/state/rows.ts";
 import type { SiteAnswer, SiteCheck } from "../../src/model/state/site-check.ts";
+import { containerConfig, TASK_LABEL } from "../../src/worker/core/container-config.ts";
 import {
   ABSENT_CONTAINER,
   type ContainerHealth,
@@ -16,6 +17,7 @@ import {
   type FoundContainer,
 } from "../../src/worker/core/container-view.ts";
 import type { LogRecord } from "../../src/worker/core/log-frames.ts";
+import { type Stranger, writtenVolumes } from "../../src/worker/core/rivals.ts";
 import type { TaskWork } from "../../src/worker/core/task-work.ts";
 import type {
   ContainerEvent,
@@ -119,6 +121,8 @@ export class SimExecutor implements Executor {
   /** The containers that pass a health check which the Engine does not make. */
   readonly passing = new Set<string>();
   earlyChecks = 0;
+  /** The containers of users, by id. */
+  readonly strangers = new Map<string, Stranger>();
   /** The commands of the hooks that have begun. */
   readonly hooks: string[] = [];
   readonly #options: SimExecutorOptions;
@@ -228,6 +232,41 @@ export class SimExecutor implements Executor {
       const hasOtherName = !name.includes(".") && ({ hasOtherName: true } as const);
       return { id, name, taskId: creatorId, phase: view.phase, ...hasOtherName };
     });
+  }
+
+  async volumeWriters(names: readonly string[]): Promise<readonly string[]> {
+    this.calls.set("volumeWriters", (this.calls.get("volumeWriters") ?? 0) + 1);
+    if (!this.#reachable) throw unreachable();
+    const own = [...this.#containers.values()]
+      .filter(({ view }) => view.phase === "running")
+      .filter(({ work }) => names.some(name => writtenVolumes(work.assigned).has(name)));
+    const others = [...this.strangers.values()].filter(
+      ({ isRunning, writes }) => isRunning && writes.some(({ volume }) => names.includes(volume)),
+    );
+    return [...own.map(({ view }) => view.id), ...others.map(({ id }) => id)];
+  }
+
+  async examine(id: string): Promise<Stranger | null> {
+    const container = this.#get(id);
+    if (container === undefined) return this.strangers.get(id) ?? null;
+    const { work, creatorId, name, view } = container;
+    const { Labels, Image } = containerConfig(work, []);
+    const program = { Entrypoint: [], Cmd: [], Labels: {} };
+    return {
+      ...program,
+      Labels: { ...Labels, [TASK_LABEL]: creatorId },
+      id,
+      name,
+      isRunning: view.phase === "running",
+      stopGraceMs: null,
+      imageName: Image,
+      image: { ...program, Volumes: {} },
+      env: [],
+      writes: [...writtenVolumes(work.assigned)].map(([volume, { Target = "" }]) => ({
+        volume,
+        target: Target,
+      })),
+    };
   }
 
   async inspect(ref: ContainerRef, signal: AbortSignal): Promise<ContainerView> {

@@ -132,8 +132,9 @@ function sectionsOf(facts: PlanFacts): readonly Section[] {
       ],
     ],
     ["No longer served", lostHosts],
-    ["Must stop first, for example with docker compose down", outcome.obstacles ?? []],
+    ["Must stop first", outcome.obstacles ?? []],
     ["To move in from docker compose", moveInLines(name, outcome)],
+    ["Containers of docker compose", retiredLines(name, outcome)],
     [
       outcome.takesOver ? "Changes of the stack, which another command has made" : "Changes",
       [...outcome.objects, ...outcome.changes],
@@ -194,14 +195,36 @@ function headline({ name, files, envFiles }: PlanFacts["project"]): string {
 
 function moveInLines(
   stack: string,
-  { directories = [], obstacles = [] }: DeployOutcome,
+  { directories = [], retired = [], obstacles = [] }: DeployOutcome,
 ): readonly string[] {
-  const hosts = [...new Set(directories.map(({ host }) => host))];
+  const hosts = [...new Set([...directories, ...retired].map(({ host }) => host))];
   if (hosts.length === 0 || obstacles.length === 0) return [];
   return [
     "1. While the site runs, send the images and copy the data: swarmd compose up --no-start",
     `2. On ${hosts.join(" and ")}, stop the site: docker compose -p ${stack} stop`,
     "3. Copy the last changes, and start: swarmd compose up",
+  ];
+}
+
+/** Only a new container gets the name and the restart policy of the file back. */
+function retiredLines(
+  stack: string,
+  { retired = [], directories = [] }: DeployOutcome,
+): readonly string[] {
+  if (retired.length === 0) return [];
+  const places = retired.map(
+    ({ host, directory }) => `on ${host}${directory && ` in ${directory}`}`,
+  );
+  const loss =
+    "To keep later writes to copied directories, copy them back first: swarmd volume export";
+  return [
+    ...retired.map(
+      ({ name, host, newName }) =>
+        `${name} on ${host} stays as ${newName}, without a restart policy`,
+    ),
+    `The way back: ${composeCommand(stack, "down")}, and then ${[...new Set(places)].join(" and ")}: ` +
+      `docker compose -p ${stack} up -d --force-recreate`,
+    ...(directories.length > 0 ? [loss] : []),
   ];
 }
 

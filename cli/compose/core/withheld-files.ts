@@ -80,7 +80,7 @@ function conflictLines(withheld: WithheldFiles, deployed: Deployed): readonly st
 }
 
 /** Such as `web:/app/config.ini`. Null if no deployed service can write to the file. */
-function placeOf(volume: string, file: string, { stack, specs }: Deployed): string | null {
+export function placeOf(volume: string, file: string, { stack, specs }: Deployed): string | null {
   const places = specs
     .map(spec => readService(spec))
     .filter(({ isJob }) => !isJob)

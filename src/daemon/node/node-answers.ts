@@ -8,7 +8,6 @@ import type { EdgeProxy } from "../../features/edge/host/proxy.ts";
 import type { ProjectFiles } from "../../features/project-files/host/project-files.ts";
 import type { NodeStandbys } from "../../features/standby/host/node-standbys.ts";
 import type { NodeHistory } from "../../features/status/history/node-history.ts";
-import type { ComposeMounts } from "../../features/volumes/host/compose-mounts.ts";
 import { inspectHostPaths } from "../../features/volumes/host/host-paths.ts";
 import type { HostVolumes } from "../../features/volumes/host/host-volumes.ts";
 import type { NodeImages } from "../../images/node-images.ts";
@@ -25,6 +24,7 @@ import { type AnswerSource, answerBy } from "../../worker/session/answers.ts";
 import type { SessionClient } from "../../worker/session/client.ts";
 import { reaches } from "../../worker/session/reach.ts";
 import type { UsageMeter } from "../../worker/usage-meter.ts";
+import type { ComposeLeftovers } from "./compose-leftovers.ts";
 
 /** The parts of a node that answer the managers' requests. */
 export interface NodeAnswersDeps {
@@ -39,7 +39,7 @@ export interface NodeAnswersDeps {
   readonly remover: Pick<ImageRemover, "answers">;
   readonly keptLogs: Pick<KeptLogs, "answers">;
   readonly projectFiles: Pick<ProjectFiles, "answers">;
-  readonly composeMounts: Pick<ComposeMounts, "answer">;
+  readonly leftovers: Pick<ComposeLeftovers, "answers">;
   readonly history: Pick<NodeHistory, "answers">;
   readonly tunnels: Pick<TunnelDialer, "connect">;
   readonly images: Pick<NodeImages, "store" | "puller">;
@@ -62,10 +62,10 @@ export function nodeAnswers(deps: NodeAnswersDeps): AnswerSource {
     ...deps.bucket.answers,
     ...deps.projectFiles.answers,
     ...deps.history.answers,
+    ...deps.leftovers.answers,
     connect: (question, signal) => deps.tunnels.connect(question, signal),
     "named-containers": (question, signal) => namedContainers(deps.engine, question, signal),
     "container-names": (question, signal) => containerNames(deps.engine, question, signal),
-    "compose-mounts": (question, signal) => deps.composeMounts.answer(question, signal),
     "protect-volumes": async ({ names }, signal) => {
       await deps.volumeHold.keepOnly(names, signal);
       return {};

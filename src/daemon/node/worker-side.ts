@@ -19,7 +19,6 @@ import { ProjectFiles } from "../../features/project-files/host/project-files.ts
 import { NodeStandbys } from "../../features/standby/host/node-standbys.ts";
 import { hostSource, serviceFigures } from "../../features/status/history/load-sources.ts";
 import { NodeHistory } from "../../features/status/history/node-history.ts";
-import { ComposeMounts } from "../../features/volumes/host/compose-mounts.ts";
 import { HostVolumes, type HostVolumesDeps } from "../../features/volumes/host/host-volumes.ts";
 import type { NodeImages } from "../../images/node-images.ts";
 import { reachImage } from "../../images/rescue.ts";
@@ -64,6 +63,7 @@ import {
   type UsageMeterDeps,
 } from "../../worker/usage-meter.ts";
 import { bucketCacheOf, workerDirOf } from "../disk/folders.ts";
+import { ComposeLeftovers } from "./compose-leftovers.ts";
 import { hostProbes } from "./host-probes.ts";
 import { nodeAnswers } from "./node-answers.ts";
 import { NodeDisk } from "./node-disk.ts";
@@ -126,6 +126,7 @@ export class WorkerSide {
   readonly #volumes: HostVolumes;
   readonly #standbys: NodeStandbys;
   readonly #projectFiles: ProjectFiles;
+  readonly #leftovers: ComposeLeftovers;
   readonly #disk: NodeDisk;
   readonly #monitor: HostMonitor;
   readonly #history: NodeHistory;
@@ -224,7 +225,13 @@ export class WorkerSide {
       dataPath,
     });
     this.#monitor = new HostMonitor({ probes, onChange, clock, logger });
-    const described = withSettings(this.#disk.describing(this.#agent, standbys), deps, options);
+    this.#leftovers = new ComposeLeftovers(workerDirOf(options.dataDir), {
+      ...deps,
+      tasks: () => this.#agent.tasks().map(({ assigned }) => assigned),
+      onChange,
+    });
+    const withDisk = this.#disk.describing(this.#agent, standbys);
+    const described = withSettings(this.#leftovers.describing(withDisk), deps, options);
     this.#containers = new ContainerReach({ clusterId }, { engine, files, logger });
     const cacheDir = bucketCacheOf(options.dataDir);
     const dirs = { runDir, ownDirs: [options.dataDir] };
@@ -236,7 +243,7 @@ export class WorkerSide {
     this.volumeHold = volumeHold;
     this.#volumes = new HostVolumes(
       { ...dirs, nodeId },
-      { ...deps, bucket, pool: standbys, volumeHold },
+      { ...deps, bucket, pool: standbys, volumeHold, copied: this.#leftovers.directories },
     );
     this.#tunnels = new TunnelDialer({
       dial: ({ addr, nodeId: manager }) => deps.clients.tunnel(addr, { nodeId: manager }),
@@ -259,10 +266,7 @@ export class WorkerSide {
           engine: deps.engine,
           volumes: this.#volumes,
           volumeHold,
-          composeMounts: new ComposeMounts(
-            join(workerDirOf(options.dataDir), "compose-mounts.json"),
-            deps,
-          ),
+          leftovers: this.#leftovers,
           standbys,
           bucket,
           executor,
@@ -423,6 +427,10 @@ export class WorkerSide {
     group.start("volumes", async inner => {
       await this.#session.whenOpen(inner);
       await this.#volumes.run(inner);
+    });
+    group.start("old containers", async inner => {
+      await this.#session.whenOpen(inner);
+      await this.#leftovers.containers.run(inner);
     });
     group.start("pool", inner => this.#standbys.run(inner));
     group.start("project files", inner => this.#projectFiles.run(inner));

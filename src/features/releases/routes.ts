@@ -33,6 +33,12 @@ export const STACK_ROUTES = [
   }),
   operationRoute({
     method: "GET",
+    pattern: "/swarmd/v1/stacks/{name}/directory-edits",
+    operation: "stack.directoryEdits",
+    help: "Returns the files that have changed in the directories of docker compose since they were copied.",
+  }),
+  operationRoute({
+    method: "GET",
     pattern: "/swarmd/v1/tasks/{ref}/writes",
     operation: "task.writes",
     query: { withinMs: countParam(0) },

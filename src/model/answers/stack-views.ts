@@ -1,5 +1,6 @@
 import type { NamedSpec } from "../api/service-spec.ts";
 import type { Harm } from "../harms/harm.ts";
+import type { DirectoryEdit } from "../node/directory-edits.ts";
 import type { Release, ReleaseFiles } from "../state/release-rows.ts";
 import type { Blame } from "../state/site-check.ts";
 
@@ -117,10 +118,31 @@ export interface OldDirectory {
   readonly service?: string;
 }
 
+/** The edits in the directory of `docker compose` from which a volume was copied. */
+export interface DirectoryEdits {
+  readonly host: string;
+  readonly volume: string;
+  /** Or why the host has not answered. */
+  readonly edits: readonly DirectoryEdit[] | string;
+}
+
+/** A container of `docker compose` that loses its name and its restart policy. */
+export interface RetiredContainer {
+  readonly host: string;
+  readonly name: string;
+  readonly newName: string;
+  /** Its project's directory. Empty if it is unknown. */
+  readonly directory: string;
+}
+
 /** The result of a deployment, or of its *plan*: a dry run that says what the deployment would do. */
 export interface DeployOutcome extends StackOutcome {
   /** What must be copied before the deployment. COMPAT(0.5): absent. */
   readonly directories?: readonly OldDirectory[];
+  /** In a plan: the old containers of the services that are added. */
+  readonly retired?: readonly RetiredContainer[];
+  /** In a plan: what the volumes lack of the directories that were copied earlier. */
+  readonly directoryEdits?: readonly DirectoryEdits[];
   /** The env files, and the names of the variables from them, of the last release that has recorded any. */
   readonly inputs?: readonly string[] | undefined;
   /**

@@ -10,6 +10,7 @@ export type HarmKind =
   | "newer-directory"
   | "foreign-stack"
   | "volume-in-use"
+  | "returning-container"
   | "uncopied-directory"
   | "second-writer"
   | "left-data"

@@ -85,6 +85,8 @@ export interface ProjectFacts extends Specs {
   readonly orphans: readonly string[];
   /** Descriptions of other programs' containers that use the project's data. */
   readonly blockers: readonly string[];
+  /** Containers of docker compose that start by themselves, and that the user may not change. */
+  readonly returning: readonly Record<"name" | "host", string>[];
   /** The data of docker compose that the client has not copied into its volumes. */
   readonly uncopied: readonly OldDirectory[];
 }
@@ -93,9 +95,16 @@ export interface ProjectFacts extends Specs {
 export const harmsOfProject = table<ProjectFacts>(
   row("volume-in-use", {
     test: ({ blockers }) => blockers.slice(0, 1),
-    message: blocker =>
-      `${blocker}. Stop it first, for example with docker compose down, which keeps the volume.`,
+    message: (blocker, { stack }) =>
+      `${blocker}. Stop it first, for example with docker compose -p ${stack} stop`,
     consent: () => "To send images and files while it still runs: swarmd compose up --no-start",
+  }),
+  row("returning-container", {
+    test: ({ returning }) => returning,
+    message: ({ name, host }) =>
+      `container ${name} on ${host} has this project's data, and a reboot would start it again`,
+    consent: ({ name, host }) =>
+      `Let an admin deploy, or run on ${host}: docker update --restart=no ${name}`,
   }),
   row("uncopied-directory", {
     test: ({ uncopied }) => uncopied,

@@ -25,6 +25,7 @@ import {
 } from "../state/rows.ts";
 import type { TaskState } from "../state/task-state.ts";
 import { canonicalIp, parseCidr, parseIp } from "../text/ip.ts";
+import { decodeStrayContainers } from "./stray-containers.ts";
 
 /**
  * Decodes a node's report about itself and its tasks; state/rows.ts explains the fields. A node may be
@@ -141,6 +142,7 @@ export function readNodeDescription(value: unknown): NodeDescription {
     ...decodeDiskHolders(fields["diskHolders"]),
     ...(countOf(fields["roomRequest"]) > 0 && { roomRequest: countOf(fields["roomRequest"]) }),
     ...decodePoolUse(fields["pool"]),
+    ...decodeStrayContainers(fields),
   };
 }
 

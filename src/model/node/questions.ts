@@ -10,8 +10,10 @@ import type { VolumeMark } from "../state/volume-rows.ts";
 import { type Cue, decodeJointReport, type JointReport, type JointStage } from "./backup-work.ts";
 import {
   COMPOSE_MOUNTS_MAX,
+  type ComposeContainer,
   type ComposeMount,
   type DirectoryCopy,
+  decodeComposeContainer,
   decodeComposeMount,
   PATH_CHARS_MAX,
 } from "./compose-mounts.ts";
@@ -30,6 +32,7 @@ import {
   decodeNetworkReport,
   decodeProbeReport,
 } from "./data-path-answers.ts";
+import { DIRECTORY_EDITS_MAX, type DirectoryEdit, decodeDirectoryEdit } from "./directory-edits.ts";
 import {
   decodeEdgeRequests,
   type EdgeRequest,
@@ -291,8 +294,37 @@ const KINDS = {
       mounts: itemsOf(fieldsOf(value)["mounts"], COMPOSE_MOUNTS_MAX, decodeComposeMount),
     }),
   }),
+  /** The containers of the services of this docker compose project. */
+  "compose-containers": kind<
+    { readonly project: string },
+    { readonly containers: readonly ComposeContainer[] }
+  >({
+    timeoutMs: 10_000,
+    decode: value => ({
+      containers: itemsOf(
+        fieldsOf(value)["containers"],
+        COMPOSE_MOUNTS_MAX,
+        decodeComposeContainer,
+      ),
+    }),
+  }),
+  /** The node takes the restart policy and the name from these containers of docker compose. */
+  "retire-containers": kind<{ readonly ids: readonly string[] }, Nothing>({
+    timeoutMs: 20_000,
+    decode: nothing,
+  }),
   /** Starts the copy unless the node knows its id, and reports its progress within a second. */
   "copy-directory": kind<DirectoryCopy, JobReport>({ timeoutMs: 10_000, decode: decodeJobReport }),
+  /** What has been edited in the directory from which the node has copied this volume. */
+  "directory-edits": kind<
+    { readonly volume: string },
+    { readonly edits: readonly DirectoryEdit[] }
+  >({
+    timeoutMs: 20_000,
+    decode: value => ({
+      edits: itemsOf(fieldsOf(value)["edits"], DIRECTORY_EDITS_MAX, decodeDirectoryEdit),
+    }),
+  }),
   /**
    * Whether deployments update the volume that holds a project's path such as `./conf`, and what is in it.
    */

@@ -26,7 +26,7 @@ function withTask<S extends ServiceSpec>(spec: S, fields: TaskSpec): S {
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ...fields } };
 }
 
-function withContainer<S extends ServiceSpec>(spec: S, fields: ContainerSpec): S {
+export function withContainer<S extends ServiceSpec>(spec: S, fields: ContainerSpec): S {
   return withTask(spec, { ContainerSpec: { ...spec.TaskTemplate?.ContainerSpec, ...fields } });
 }
 

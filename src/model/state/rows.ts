@@ -12,6 +12,7 @@ import type {
   PortConfig,
 } from "../api/service-spec.ts";
 import type { TypeOf } from "../api/shape.ts";
+import type { StrayContainers } from "../node/stray-containers.ts";
 import type { IpFamily } from "../text/ip.ts";
 import type { Abilities } from "./abilities.ts";
 import type { Backup, Bucket } from "./bucket-rows.ts";
@@ -63,7 +64,7 @@ export const SITE_FAULTS = ["certificate", "port"] as const;
 export type SiteFault = (typeof SITE_FAULTS)[number];
 
 /** The node's report about itself. It comes with each session, and again when it changes. */
-export interface NodeDescription extends Abilities {
+export interface NodeDescription extends Abilities, StrayContainers {
   readonly hostname: string;
   readonly architecture: string;
   readonly os: string;

@@ -164,6 +164,16 @@ const WAIT_REASONS = {
     meaning: "The volume has passed from that service to this one, as by a rename.",
     remedy: "None, unless the update of that service is paused: then fix or remove it.",
   },
+  rival: {
+    text: "waits for the stop of container {container}, which writes to volume {volume}",
+    meaning: "It is an old container of this service, or a second database server.",
+    remedy: "Stop it with the command that `swarmd status` shows.",
+  },
+  writersUnknown: {
+    text: "cannot tell who else writes to its volumes: {error}",
+    meaning: "The Docker Engine fails to list, inspect or stop a container.",
+    remedy: "`journalctl -u docker` on that node shows why.",
+  },
   engineLost: {
     text: "the Docker Engine of this node does not answer",
     meaning: "The node cannot start or watch containers.",

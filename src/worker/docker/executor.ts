@@ -45,6 +45,7 @@ import {
 import { HOSTS_FILE, hostsFile } from "../core/hosts-file.ts";
 import type { LogRecord } from "../core/log-frames.ts";
 import { dropsDnsOnInternal, RESOLVER_FILE, resolverFile } from "../core/resolver-file.ts";
+import type { Stranger } from "../core/rivals.ts";
 import type { TaskFile, TaskWork } from "../core/task-work.ts";
 import { goneNote, volumeMissing, volumeNote } from "../core/volume-check.ts";
 import type {
@@ -90,6 +91,7 @@ import { LogLimits } from "./log-limits.ts";
 import { hasEnded, listeningPorts, sharesNetwork } from "./processes.ts";
 import type { ContainerWithFiles, TaskProjectFiles } from "./project-files.ts";
 import { requestSite } from "./site-request.ts";
+import { examine, volumeWriters } from "./strangers.ts";
 import type { TaskFileStore } from "./task-files.ts";
 import { VolumeDrivers } from "./volume-drivers.ts";
 
@@ -251,6 +253,14 @@ export class DockerExecutor implements Executor {
     const filters = { label: [`${CLUSTER_LABEL}=${this.#clusterId}`] };
     const items = await this.#engine.docker(signal).listContainers({ all: true, filters });
     return items.map(foundContainer).filter(found => found !== null);
+  }
+
+  volumeWriters(names: readonly string[], signal: AbortSignal): Promise<readonly string[]> {
+    return volumeWriters(this.#engine.docker(signal, INSPECT_TIMEOUT_MS), names);
+  }
+
+  examine(containerId: string, signal: AbortSignal): Promise<Stranger | null> {
+    return examine(this.#engine.docker(signal, INSPECT_TIMEOUT_MS), containerId);
   }
 
   async inspect(ref: ContainerRef, signal: AbortSignal): Promise<ContainerView> {

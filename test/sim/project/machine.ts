@@ -146,6 +146,7 @@ export class Machine implements DaemonParts {
       ...work.answers,
       "protect-volumes": async () => ({}),
       ...bucket.answers,
+      "compose-containers": async () => ({ containers: [] }),
       "get-image": async ({ image }) => ({ lack: this.lacksImage(image) ? "not found" : "" }),
       "site-answers": (question, signal) => agent.siteAnswers(question, signal),
       "edge-traffic": async () => ({ sites: [] }),

@@ -127,6 +127,7 @@ export class Server implements DaemonParts {
     );
     const answerers: Partial<Answerers> = {
       ...this.disk.answers(daemon),
+      "compose-containers": async () => ({ containers: [] }),
       "get-image": async () => {
         this.hasImage ||= this.reachesRegistry;
         return { lack: this.hasImage ? "" : "the registry does not answer" };

@@ -32,10 +32,15 @@ export interface ContainerNames {
   readonly notes: readonly string[];
 }
 
-/** Finds the standalone containers that have one of the requested names. Silent hosts are ignored. */
+/**
+ * Finds the standalone containers that have one of the requested names. Silent hosts are ignored.
+ *
+ * @param retired - the containers that give up their names in this deployment.
+ */
 export async function findForeignContainers(
   ctx: OperationContext,
   { ContainerNames = {} }: NamedRequest,
+  retired: readonly { readonly nodeId: string; readonly name: string }[],
 ): Promise<readonly ForeignContainer[]> {
   const names = Object.values(ContainerNames).filter(name => name !== "");
   // Throws for the first invalid name.
@@ -48,7 +53,9 @@ export async function findForeignContainers(
   const question = { kind: "named-containers", names } as const;
   const { answers } = await askAll(askerOf(ctx), nodeIds, question, ctx.signal);
   return [...answers].flatMap(([nodeId, { containers }]) =>
-    containers.map(found => ({ ...found, host: nodeHostname(ctx.view, nodeId) })),
+    containers
+      .filter(({ name }) => !retired.some(old => old.nodeId === nodeId && old.name === name))
+      .map(found => ({ ...found, host: nodeHostname(ctx.view, nodeId) })),
   );
 }
 

@@ -77,6 +77,7 @@ import { backupNotes, checkOwners } from "./data-places.ts";
 import { watcherNotes } from "./engine-watchers.ts";
 import { harmsOf } from "./harms.ts";
 import { putObjects, withNewestObjects } from "./objects.ts";
+import { findPredecessors, leftoversOf, retirePredecessors } from "./old-containers.ts";
 import { locateData } from "./old-directories.ts";
 import { chooseHost, createPaths, onHost, pathNotes } from "./one-host.ts";
 import { openPortsOf, portNotes } from "./ports.ts";
@@ -114,8 +115,8 @@ export async function deployProject(
   args: DeployArgs,
 ): Promise<DeployOutcome> {
   const { name: stack, id, isPlan } = args;
-  const old = managerWithout(ctx.view, COMPOSE_FEATURE);
-  if (old !== null) refusePlainly(runsOlder(`manager ${old}`));
+  const older = managerWithout(ctx.view, COMPOSE_FEATURE);
+  if (older !== null) refusePlainly(runsOlder(`manager ${older}`));
   const sent = {
     ...args.request,
     Services: (args.request.Services ?? []).map(normalizeServiceSpec),
@@ -133,14 +134,15 @@ export async function deployProject(
     ...sent,
     Services: [...sent.Services, ...remounted],
   });
-  const { volumes, blockers, directories } = found;
+  const { volumes, directories } = found;
+  const old = await findPredecessors(ctx, stack, sent, found);
   const place = await chooseHost(ctx, sent, volumes);
   const Services = sent.Services.map(spec =>
     sent.OnOneHost?.includes(spec.Name) ? onHost(spec, place.host) : spec,
   );
   const request = { ...sent, Services };
   const ids = idsFrom(id);
-  const foreignContainers = await findForeignContainers(ctx, request);
+  const foreignContainers = await findForeignContainers(ctx, request, old.containers);
   const deployment = {
     foreignContainers,
     stack,
@@ -155,7 +157,7 @@ export async function deployProject(
   const { objects, warnings } = await putObjects(dryRun, request, ids);
   const { writes, steps, outcome: plan } = await planRelease(dryRun, deployment);
   const isForeign = needsTakeOver && !args.takesOver && !isRun;
-  const judged = { stack, request, found, isForeign, isPlan };
+  const judged = { stack, request, found, old, isForeign, isPlan };
   const harms = await harmsOf(ctx, judged);
   if (!isPlan) refuseHarms(harms);
   await dryRun.submit(writes);
@@ -184,6 +186,7 @@ export async function deployProject(
     warnings: [
       ...warnings,
       ...found.notes,
+      ...old.notes,
       ...grantContainerNames(ctx.view, stack, request, foreignContainers).notes,
       ...ofServices,
       ...(await roomWarnings(ctx, dryRun.view, servicesOfStack(dryRun.view, stack))),
@@ -197,7 +200,8 @@ export async function deployProject(
     const shown = args.withSpecs === true ? steps.map(step => shownStep(dryRun, step)) : [];
     const { notes, ...backup } = backupPlan(ctx.view, stack, steps);
     const warnings = [...facts.warnings, ...notes];
-    return { ...facts, ...plan, warnings, harms, obstacles: blockers, steps: shown, ...backup };
+    const left = await leftoversOf(ctx, old, found);
+    return { ...facts, ...plan, ...left, warnings, harms, steps: shown, ...backup };
   }
   const guardJobs = ({ changes }: StackOutcome, writes: readonly Change[]): readonly Change[] =>
     changes.length > 0 && !isRun && args.interruptsJobs !== true
@@ -208,6 +212,7 @@ export async function deployProject(
   await putObjects(ctx, request, ids);
   await createPaths(ctx, place);
   for (const spec of Services) await probeRequirements(ctx, spec);
+  await retirePredecessors(ctx, old);
   const attempt = async (): Promise<StackOutcome> => {
     // Another user may have deployed since the first look, which held no lock.
     refuseHarms(await harmsOf(ctx, judged));

@@ -6,12 +6,14 @@ import type { Harm } from "../../../model/harms/harm.ts";
 import { specsOf } from "../../../model/harms/specs.ts";
 import { harmsOfProject } from "../../../model/harms/table.ts";
 import { removedByDown } from "../../../model/state/releases.ts";
+import type { Predecessors } from "./old-containers.ts";
 import type { FoundData } from "./old-directories.ts";
 
 interface Judged {
   readonly stack: string;
   readonly request: NamedRequest;
   readonly found: FoundData;
+  readonly old: Predecessors;
   readonly isForeign: boolean;
   readonly isPlan: boolean;
 }
@@ -19,15 +21,16 @@ interface Judged {
 /** The harmful changes of a deployment to which its request has not consented. */
 export async function harmsOf(
   ctx: OperationContext,
-  { stack, request, found, isForeign, isPlan }: Judged,
+  { stack, request, found, old, isForeign, isPlan }: Judged,
 ): Promise<readonly Harm[]> {
   const { Services, Remove = [], Known, Consents = [] } = request;
-  const { blockers, directories, volumes } = found;
+  const { directories, volumes } = found;
+  const { blockers, returning } = old;
   const present = servicesOfStack(ctx.view, stack).map(({ spec }) => spec);
   const orphans = present.map(({ Name }) => Name).filter(name => Known?.includes(name) === false);
   // After its plan, `compose up` copies the directories. `compose run` and older clients do not.
   const uncopied = isPlan ? [] : directories.filter(({ volume }) => volumes[volume] === "");
-  const facts = { stack, isForeign, orphans, blockers, uncopied };
+  const facts = { stack, isForeign, orphans, blockers, returning, uncopied };
   // The data of a service outlives `compose down`, so its next version must not lose it either.
   const removed = removedByDown(ctx.view, stack);
   const gone = removed.map(({ Name }) => Name).filter(name => Known?.includes(name) === false);

@@ -6,15 +6,13 @@ import type { NamedRequest } from "../../../model/answers/stack-request.ts";
 import type { OldDirectory } from "../../../model/answers/stack-views.ts";
 import type { Mount, NamedSpec, ServiceSpec } from "../../../model/api/service-spec.ts";
 import { askAll } from "../../../model/node/ask.ts";
-import type { ComposeMount } from "../../../model/node/compose-mounts.ts";
-import { isSeed, PATH_LABEL } from "../../../model/project-files/file-traits.ts";
+import { isSeed } from "../../../model/project-files/file-traits.ts";
 import { databaseDirectories } from "../../../model/service/database-servers.ts";
 import { mayHaveUnkeptVolumes } from "../../../model/service/image-volumes.ts";
 import { creatorOf } from "../../../model/service/kept-containers.ts";
 import { filesOf } from "../../../model/service/options/project-files.ts";
-import { readService } from "../../../model/service/read-service.ts";
+import { successorOf } from "../../../model/service/predecessors.ts";
 import { taskName } from "../../../model/service/task-context.ts";
-import { scoped } from "../../../model/state/stack-names.ts";
 import { type StateView, specOfTask } from "../../../model/state/view.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
 import { readyNodes } from "../../volumes/ops/volume-reports.ts";
@@ -80,7 +78,7 @@ export async function locateData(
   for (const [id, { mounts }] of answers) {
     const host = nodeHostname(view, id);
     for (const old of mounts) {
-      const mount = successorOf(old, stack, request.Services) ?? {};
+      const mount: Mount = (old.project === stack && successorOf(old, request.Services)) || {};
       const volume = mount.Source?.replace("{{.Task.Slot}}", old.number) ?? "";
       // The volume is new, or an earlier attempt to move in has filled it and the old container has run
       // since. In the second case, the volume lacks that container's last writes.
@@ -131,34 +129,6 @@ function newDatabasePaths(view: StateView, spec: NamedSpec): readonly string[] {
     );
   const present = pathsOf(view.serviceByName(spec.Name)?.spec ?? {});
   return pathsOf(spec).filter(path => !present.includes(path));
-}
-
-/**
- * The mount that takes over an old mount's data: the volume of the same project path, or else the
- * volume at the same target of the same service.
- */
-function successorOf(
-  old: ComposeMount,
-  stack: string,
-  specs: readonly NamedSpec[],
-): Mount | undefined {
-  if (old.project !== stack) return undefined;
-  const volumesOf = (spec: NamedSpec): readonly Mount[] =>
-    readService(spec).mounts.filter(
-      ({ Type, VolumeOptions }) => Type === "volume" && !VolumeOptions?.Subpath,
-    );
-  // The label has a path of the project, such as `./data`, in which `.` is the project's directory.
-  const isOfPath = ({ VolumeOptions }: Mount): boolean =>
-    VolumeOptions?.Labels?.[PATH_LABEL]?.replace(/^\./, () => old.directory) === old.source;
-  const same = specs.filter(
-    spec =>
-      spec.Name === scoped(stack, old.service) ||
-      readService(spec).networks.some(({ Aliases }) => Aliases.includes(old.service)),
-  );
-  return (
-    specs.flatMap(volumesOf).find(isOfPath) ??
-    same.flatMap(volumesOf).find(({ Target = "" }) => Target.replace(/\/$/, "") === old.target)
-  );
 }
 
 function onePerVolume(directories: readonly OldDirectory[]): readonly OldDirectory[] {

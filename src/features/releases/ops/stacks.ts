@@ -36,6 +36,7 @@ import { restoresOf } from "../core/restore-progress.ts";
 import { runningJobs } from "../core/running-jobs.ts";
 import { listProjectBackups, projectVolumes, requestProjectBackup } from "./backups.ts";
 import { deployProject } from "./deploy.ts";
+import { directoryEditsOfStack } from "./directory-edits.ts";
 import { forgetReleases, recordPull, takeDown } from "./down.ts";
 import { giveGrace } from "./grace.ts";
 import { lostImages } from "./lost-images.ts";
@@ -252,6 +253,12 @@ export const STACK_OPERATIONS = {
     timeoutMs: DEPLOY_TIMEOUT_MS,
     access: { role: "deploy", on: ofStack },
     run: pathVolumesOf,
+  }),
+  "stack.directoryEdits": operation({
+    kind: "leader",
+    timeoutMs: DEPLOY_TIMEOUT_MS,
+    access: { role: "deploy", on: ofStackData },
+    run: directoryEditsOfStack,
   }),
   "task.writes": operation({
     kind: "leader",

@@ -5,6 +5,8 @@ import type { Logger } from "../../../base/logger.ts";
 import {
   COMPOSE_MOUNTS_MAX,
   type ComposeMount,
+  composeServiceOf,
+  DOCKER_COMPOSE_LABEL,
   decodeComposeMount,
 } from "../../../model/node/compose-mounts.ts";
 import type { AnswerTo, Question } from "../../../model/node/questions.ts";
@@ -18,8 +20,6 @@ import {
 } from "../../../worker/core/container-config.ts";
 import type { Engine } from "./folders.ts";
 import { inspectHostPaths } from "./host-paths.ts";
-
-const LABEL = "com.docker.compose";
 
 interface ComposeMountsDeps {
   readonly engine: Engine;
@@ -60,8 +60,7 @@ export class ComposeMounts {
         ofTasks.push(...(await this.#anonymousOf(container, project, signal)));
       // Skip the containers of swarmd.
       if (CLUSTER_LABEL in Labels) continue;
-      // Check `oneoff` too: an image built by docker compose passes the project label to every container.
-      const isOwn = Labels[`${LABEL}.project`] === project && Labels[`${LABEL}.oneoff`] === "False";
+      const isOwn = composeServiceOf(Labels)?.project === project;
       if (isOwn || Mounts.some(({ Source }) => paths.includes(Source)))
         present.push(...(await this.#mountsOf(container, { isOwn }, signal)));
     }
@@ -115,7 +114,8 @@ export class ComposeMounts {
     const found = await orNull(engine.docker(signal).getContainer(Id).inspect());
     if (found === null) return [];
     const { Running: isRunning, FinishedAt } = found.State;
-    const label = (key: string): string => (isOwn ? (Labels[`${LABEL}.${key}`] ?? "") : "");
+    const label = (key: string): string =>
+      isOwn ? (Labels[`${DOCKER_COMPOSE_LABEL}.${key}`] ?? "") : "";
     return found.Mounts.filter(({ RW, Source }) => RW && Source !== "").map(
       ({ Source, Name = "", Destination }) => ({
         container: found.Name.slice(1),

@@ -26,6 +26,7 @@ import type { TunnelEnd } from "../../../rpc/tunnel/dialer.ts";
 import { joinStreams } from "../../../rpc/tunnel/stream.ts";
 import { flush } from "../../../system/files/durable.ts";
 import { packManifest } from "../../project-files/host/manifest-place.ts";
+import type { CopiedDirectories } from "./copied-directories.ts";
 import { copyDirectory, draftStageIdOf } from "./directory-copy.ts";
 import { type DirectoryOptions, DirectoryRestore } from "./directory-restore.ts";
 import { findVolumes } from "./find.ts";
@@ -73,6 +74,8 @@ export interface PoolWorker {
 }
 
 export interface HostVolumesDeps {
+  /** Absent: copied directories are not remembered. */
+  readonly copied?: Pick<CopiedDirectories, "remember">;
   readonly bucket: BucketWorker;
   readonly pool: PoolWorker;
   readonly engine: Engine;
@@ -118,7 +121,11 @@ export class HostVolumes {
     const stamp = new DiskStamp(deps);
     this.answers = {
       "copy-directory": (job, signal) => {
-        const run: JobOrder["run"] = inner => copyDirectory(job, { ...deps, ...options }, inner);
+        const run: JobOrder["run"] = async inner => {
+          const atMs = deps.clock.nowMs();
+          await copyDirectory(job, { ...deps, ...options }, inner);
+          if (job.isLast) await deps.copied?.remember({ volume: job.name, path: job.path, atMs });
+        };
         this.#jobs.start({ id: job.id, stageId: draftStageIdOf(job), isInterruptible: false, run });
         return this.#jobs.report(job.id, signal);
       },

@@ -26,6 +26,7 @@ import {
   sharedDataProblems,
   unmountedDataProblems,
 } from "../../../volumes/core/problems.ts";
+import { strayProblems } from "../../../volumes/core/stray-problems.ts";
 import { cloneProblems } from "./conditions.ts";
 import { type CertificateSpan, expiryProblems } from "./expiry.ts";
 import { hostProblems, type ManagerHealth } from "./hosts.ts";
@@ -79,6 +80,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
     ...oldCopyProblems(view),
     ...olderDiskProblems(view),
     ...sharedDataProblems(view),
+    ...strayProblems(view),
     ...unmountedDataProblems(view),
     ...standbyProblems(view, nowMs, hasLeader),
     ...failoverProblems(view, nowMs),
