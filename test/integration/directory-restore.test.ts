@@ -1,6 +1,7 @@
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
+import { checkBound } from "../../src/features/volumes/host/directories.ts";
 import { DirectoryRestore } from "../../src/features/volumes/host/directory-restore.ts";
 import { Stages } from "../../src/features/volumes/host/stages.ts";
 import { realClock } from "../../src/system/real.ts";
@@ -85,3 +86,18 @@ t.test("what Docker, swarmd or the system needs is never replaced", { skip }, as
   t.match(await obstacle("link"), "leads to /etc");
   t.strictSame([await obstacle("data"), await obstacle("docker2")], ["", ""]);
 });
+
+t.test(
+  "a directory is not taken for the data of a volume that leads elsewhere",
+  { skip },
+  async t => {
+    const { disk, dir } = await world(t);
+    const check = (device: string): Promise<void> => {
+      const Options = { type: "none", o: "bind", device };
+      disk.volumes.set("up", { Name: "up", Driver: "local", Mountpoint: "", Options });
+      return checkBound(disk.engine, `shop:${dir}`, ["up", "new"], never);
+    };
+    await t.resolves(check(`${dir}/sub/`));
+    await t.rejects(check(`${dir}2`), /volume up was created with other options/);
+  },
+);

@@ -15,6 +15,7 @@ import {
 import { type Change, isStale } from "../../model/state/change.ts";
 import { currentNumber } from "../../model/state/releases.ts";
 import { backupOf, bucketOf, isCopyInUse } from "../../model/volumes/backups.ts";
+import { isDirectory } from "../../model/volumes/directories.ts";
 import { whyHeld } from "../../model/volumes/holds.ts";
 import { hostOf } from "../../model/volumes/standbys.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
@@ -24,7 +25,7 @@ import { NodeJobs } from "../volumes/node-jobs.ts";
 import type { MoverDeps } from "../volumes/open-move.ts";
 import type { Catalog } from "./catalog.ts";
 import type { ClusterBackup } from "./cluster-backup.ts";
-import { PROJECT_VOLUMES_MAX, projectOf, sampleBytes } from "./core/coverage.ts";
+import { PROJECT_VOLUMES_MAX, projectOf, sampleBytes, volumesBinding } from "./core/coverage.ts";
 import { leftOutAfter } from "./core/left-out.ts";
 import { neededCopy } from "./core/needed-copies.ts";
 import { backupPolicyOf, commandsBefore } from "./core/policy.ts";
@@ -232,7 +233,8 @@ export class BackupRun {
       return { pauseMs: 0, bytes: [bytes], order };
     }
     const volumes = this.#rows.map(({ id: name, generation }) => {
-      return { name, generation, repository: resticRepository(bucket, name) };
+      const bound = isDirectory(name) && { boundBy: volumesBinding(store.view, name) };
+      return { name, generation, repository: resticRepository(bucket, name), ...bound };
     });
     const pauseLimitMs = Math.max(
       ...names.map(name => backupPolicyOf(store.view, name).pauseLimitMs),

@@ -31,7 +31,11 @@ export interface VolumeInBucket {
 export interface BackupJob {
   readonly action: "backup";
   /** The volumes, which are all copied at the same instant. For `generation`, see `Snapshot`. */
-  readonly volumes: readonly (VolumeInBucket & { readonly generation: number })[];
+  readonly volumes: readonly (VolumeInBucket & {
+    readonly generation: number;
+    /** For a directory: the volumes through which services mount it, according to their specs. */
+    readonly boundBy?: readonly string[];
+  })[];
   /** The commands to run in containers before the copy, such as a database dump. */
   readonly before: readonly {
     readonly service: string;

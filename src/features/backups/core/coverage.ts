@@ -3,6 +3,7 @@ import { MIB } from "../../../base/units.ts";
 import type { UnsavedData } from "../../../model/answers/bucket-views.ts";
 import type { Mount } from "../../../model/api/service-spec.ts";
 import {
+  cleanHostPath,
   hostPathOf,
   isInside,
   isOfTheSystem,
@@ -87,6 +88,18 @@ export function isCopyable(view: StateView, name: string): boolean {
 /** Whether the volume has no data of its own, because it only mounts a path of the host. */
 export function isBound(view: StateView, name: string): boolean {
   return !isCopyable(view, name) && mountsOf(view, name).some(mount => hostPathOf(mount) !== null);
+}
+
+/** The volumes through which services mount the directory, or a part of it. */
+export function volumesBinding(view: StateView, name: string): readonly string[] {
+  const { path } = readDirectory(name);
+  const volumes = writersOf(view, name)
+    .flatMap(({ spec }) => readService(spec).mounts)
+    .filter(
+      mount => mount.Type !== "bind" && isInside(path, cleanHostPath(hostPathOf(mount) ?? "/")),
+    )
+    .map(({ Source = "" }) => Source);
+  return [...new Set(volumes)].filter(volume => isBound(view, volume));
 }
 
 function mountsOf(view: StateView, name: string): readonly Mount[] {

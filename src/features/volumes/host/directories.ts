@@ -1,6 +1,6 @@
 import { readFile, realpath, stat } from "node:fs/promises";
 import { orMissing } from "../../../base/errors.ts";
-import type { EngineVolume } from "../../../engine/volumes.ts";
+import { type EngineVolume, inspectVolume } from "../../../engine/volumes.ts";
 import { LeftOutError } from "../../../model/node/volume-work.ts";
 import {
   boundDevice,
@@ -48,6 +48,26 @@ export async function findDirectory(
   if (inner !== undefined)
     throw unfit(`has another file system at ${inner}: mount them separately`);
   return dir;
+}
+
+/** Throws if one of the volumes leads elsewhere. The Engine ignores new options of an existing volume. */
+export async function checkBound(
+  engine: Engine,
+  name: string,
+  volumes: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  const { path } = readDirectory(name);
+  for (const other of volumes) {
+    const volume = await inspectVolume(engine, other, signal);
+    if (volume === null) continue;
+    const actual = boundDevice(volume.Options ?? {}) ?? volume.Mountpoint;
+    if (isInside(path, cleanHostPath(actual))) continue;
+    throw new LeftOutError(
+      [name],
+      `volume ${other} was created with other options, so its data is in ${actual} and not in ${path}`,
+    );
+  }
 }
 
 async function mountPoints(): Promise<readonly string[]> {

@@ -5,7 +5,11 @@ import { MS_PER_MINUTE } from "../../../../src/base/units.ts";
 import type { OperationContext } from "../../../../src/control/context.ts";
 import { Backups } from "../../../../src/features/backups/backups.ts";
 import { bucketView } from "../../../../src/features/backups/core/bucket-view.ts";
-import { sourceNames, unsavedData } from "../../../../src/features/backups/core/coverage.ts";
+import {
+  sourceNames,
+  unsavedData,
+  volumesBinding,
+} from "../../../../src/features/backups/core/coverage.ts";
 import { backupProblems } from "../../../../src/features/backups/core/problems.ts";
 import { snapshotsIn, tagsOf } from "../../../../src/features/backups/core/snapshots.ts";
 import { lostDirectories } from "../../../../src/features/backups/ops/lost-directories.ts";
@@ -17,6 +21,7 @@ import { BUCKET_ID } from "../../../../src/model/state/bucket-rows.ts";
 import { storedName } from "../../../../src/model/volumes/directories.ts";
 import { newDueTimesReader } from "../../../../src/orchestrator/due-times.ts";
 import { never } from "../../../support/control-calls.ts";
+import { exactly } from "../../../support/exactly.ts";
 import { ProjectCluster, projectSpec } from "../../../support/project-cluster.ts";
 import { elapse } from "../../../support/virtual-run.ts";
 
@@ -112,6 +117,10 @@ t.test("each written directory is one source, however it is mounted", async t =>
     "shop_db",
   ]);
   t.strictSame(problems(), []);
+  t.strictSame(
+    [DATA, "shop:/srv/up"].map(name => volumesBinding(view, name)),
+    [[], ["shop_up"]],
+  );
 });
 
 t.test("mounts without data are neither backed up nor a problem", async t => {
@@ -210,7 +219,7 @@ for (const [what, fault] of [
     t.strictSame(await cluster.call("stack.backUp", { name: "shop" }), ["shop_db"]);
     t.strictSame(await pass(1), ["shop_db"]);
     t.match(await cluster.call("stack.data", { name: "shop" }), {
-      unsaved: [{ place: "/srv/data" }],
+      unsaved: exactly([{ place: "/srv/data" }]),
     });
     faults.clear();
     t.strictSame(await pass(5), [DATA]);
@@ -244,7 +253,10 @@ t.test("only an admin reaches the content of a directory", async t => {
       lastRelease: 0,
       interruptsJobs: false,
     });
-  t.match(await restore(), { volumes: [{ name: DATA, host: "n1" }], staying: { length: 0 } });
+  t.match(await restore(), {
+    volumes: exactly([{ name: DATA, host: "n1" }]),
+    staying: exactly([]),
+  });
   await t.rejects(
     cluster.call("volume.restore", { ...flags, name: DATA, to: "" }),
     /with its project/,
@@ -289,10 +301,10 @@ t.test("a restored cluster fills only the empty directories of new hosts", async
   };
   t.strictSame(await obstacles(joinedAtMs + 1, report(true)), [], "its host has survived");
   t.strictSame(await obstacles(joinedAtMs, report(true)), [""]);
-  t.match(await obstacles(joinedAtMs, report(false)), ["it is not empty on n1"]);
-  t.match(await obstacles(joinedAtMs, silence), ["no answer from node n1"]);
+  t.match((await obstacles(joinedAtMs, report(false))).join(), "it is not empty on n1");
+  t.match((await obstacles(joinedAtMs, silence)).join(), "no answer from node n1");
   cluster.store.put({ op: "delete", table: "nodes", id: "n1" });
-  t.match(await obstacles(joinedAtMs, silence), ["no node has the name of its host"]);
+  t.match((await obstacles(joinedAtMs, silence)).join(), "no node has the name of its host");
 });
 
 t.test("any path survives the tags of a snapshot, and has a repository of its own", async t => {
