@@ -15,9 +15,11 @@ export interface MeshKeyPair {
 
 /** COMPAT(0.1): the file of release 0.1 has one key pair. */
 type OldFile = Omit<MeshKeyPair, "generation">;
-type Stored = { readonly keys: readonly MeshKeyPair[] } | OldFile;
+/** COMPAT(0.8): its file has no `nodeId`. */
+type Stored = { readonly nodeId?: string; readonly keys: readonly MeshKeyPair[] } | OldFile;
 
 export interface MeshKeysOptions {
+  readonly nodeId: string;
   /** COMPAT(0.1): release 0.1 kept the keys here. */
   readonly dir: string;
   /** On a tmpfs. Null if there is none: then a restart of the daemon makes new keys. */
@@ -31,9 +33,11 @@ export interface MeshKeysOptions {
 export class MeshKeys {
   readonly #file: StateFile<Stored> | null;
   readonly #oldPath: string;
+  readonly #nodeId: string;
   #keys: readonly MeshKeyPair[] = [];
 
-  constructor({ dir, memoryDir }: MeshKeysOptions) {
+  constructor({ nodeId, dir, memoryDir }: MeshKeysOptions) {
+    this.#nodeId = nodeId;
     this.#file = memoryDir === null ? null : new StateFile(join(memoryDir, KEY_FILE));
     this.#oldPath = join(dir, KEY_FILE);
   }
@@ -43,11 +47,13 @@ export class MeshKeys {
     const old = await new StateFile<Stored>(this.#oldPath).load();
     const stored = (await this.#file?.load()) ?? old;
     if (stored === null) return;
+    // A host that joins again needs new keys: WireGuard would take it and its old entry for one peer.
+    if ("nodeId" in stored && stored.nodeId !== this.#nodeId) return;
     // A file without `keys` is an `OldFile`, whose pair counts as the first generation.
     this.#keys = "keys" in stored ? stored.keys : [{ generation: 1, ...stored }];
     if (old === null) return;
     // Move the keys from the disk to the tmpfs.
-    await this.#file?.save(() => ({ keys: this.#keys }));
+    await this.#file?.save(() => ({ nodeId: this.#nodeId, keys: this.#keys }));
     await rm(this.#oldPath);
     await syncDir(dirname(this.#oldPath));
   }
@@ -66,7 +72,7 @@ export class MeshKeys {
     const keys = wanted.map(generation => this.of(generation) ?? newPair(generation));
     const isSame = keys.length === this.#keys.length && keys.every(key => this.#keys.includes(key));
     if (isSame) return;
-    await this.#file?.save(() => ({ keys }));
+    await this.#file?.save(() => ({ nodeId: this.#nodeId, keys }));
     this.#keys = keys;
   }
 }

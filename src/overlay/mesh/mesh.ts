@@ -21,10 +21,6 @@ import { meshAddr, meshDevice, meshPort } from "../core/names.ts";
 import type { MeshFacts } from "../core/plan.ts";
 import { MeshKeys, type MeshKeysOptions } from "./mesh-keys.ts";
 
-export interface MeshOptions extends MeshKeysOptions {
-  readonly nodeId: string;
-}
-
 export interface MeshDeps {
   readonly commands: Commands;
   readonly clock: Clock;
@@ -51,7 +47,7 @@ interface DeviceState {
  * each host through one of them.
  */
 export class Mesh {
-  readonly #options: MeshOptions;
+  readonly #options: MeshKeysOptions;
   readonly #deps: MeshDeps;
   readonly #keys: MeshKeys;
   /** Devices that are up, by generation. */
@@ -71,7 +67,7 @@ export class Mesh {
   /** The `publicKeys`, `lagging` and MTU that were last announced with `onChanged`, as JSON. */
   #reported = "";
 
-  constructor(options: MeshOptions, deps: MeshDeps) {
+  constructor(options: MeshKeysOptions, deps: MeshDeps) {
     this.#options = options;
     this.#deps = deps;
     this.#keys = new MeshKeys(options);
@@ -304,9 +300,19 @@ export class Mesh {
 
   async #setAddress(generation: number, addr: string, mtu: number): Promise<void> {
     const device = meshDevice(generation);
-    const before = this.#devices.get(generation)?.addr ?? addr;
+    // The device may be that of an earlier node on this host, whose address another host gets later.
+    const present = await this.#deps.commands.run([
+      "ip",
+      "-o",
+      "-4",
+      "addr",
+      "show",
+      "dev",
+      device,
+    ]);
+    const hasOther = present.matchAll(/ inet ([\d.]+)/g).some(([, one]) => one !== addr);
     const lines = [
-      ...(before === addr ? [] : [`addr flush dev ${device}`]),
+      ...(hasOther ? [`addr flush dev ${device}`] : []),
       `addr replace ${addr}/32 dev ${device}`,
       `link set ${device} mtu ${mtu} up`,
     ];

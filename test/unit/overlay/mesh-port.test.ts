@@ -19,6 +19,19 @@ const OTHER = {
   publicKey: Buffer.alloc(32, 1).toString("base64"),
 };
 
+/** The tables of a host with one other host and one encrypted network. */
+function tablesWith(other: typeof OTHER, ingress = false): OverlayChange[] {
+  const flags = { internal: false, attachable: false, ingress, encrypted: true };
+  const subnets = [{ subnet: "10.0.1.0/24", gateway: "10.0.1.1" }];
+  const network = { id: "net", name: "db", vni: 4_097, subnets, ...flags, dataPathPort: 4_789 };
+  return [
+    { action: "update", kind: "host", item: { ...SELF, index: 1, publicKey: "" } },
+    { action: "update", kind: "host", item: other },
+    { action: "update", kind: "mesh", item: { id: MESH_ID, ...FIRST_MESH } },
+    { action: "update", kind: "network", item: network },
+  ];
+}
+
 /** A host whose own tunnel uses the port of encrypted networks. */
 class WithTunnel extends HostTables {
   override async run(command: readonly string[], input = ""): Promise<string> {
@@ -33,16 +46,7 @@ class WithTunnel extends HostTables {
 
 t.test("a tunnel of the host on the port of encrypted networks is named", async t => {
   const { overlay, clock } = await overlayNode(t, { commands: new WithTunnel(), wireguard: null });
-  const flags = { internal: false, attachable: false, ingress: false, encrypted: true };
-  const subnets = [{ subnet: "10.0.1.0/24", gateway: "10.0.1.1" }];
-  const network = { id: "net", name: "db", vni: 4_097, subnets, ...flags, dataPathPort: 4_789 };
-  const changes: OverlayChange[] = [
-    { action: "update", kind: "host", item: { ...SELF, index: 1, publicKey: "" } },
-    { action: "update", kind: "host", item: OTHER },
-    { action: "update", kind: "mesh", item: { id: MESH_ID, ...FIRST_MESH } },
-    { action: "update", kind: "network", item: network },
-  ];
-  overlay.apply({ changes, isComplete: true });
+  overlay.apply({ changes: tablesWith(OTHER), isComplete: true });
   const networks = [{ networkId: "net", addresses: ["10.0.1.2/24"], aliases: [] }];
   const preparing = overlay.prepare(aTask({ task: { networks } }), new AbortController().signal);
   let said = "";
@@ -71,17 +75,8 @@ t.test("a tunnel of the host on the port of encrypted networks is named", async 
 t.test("a single server needs neither the port nor WireGuard", async t => {
   for (const wireguard of [null, "missing program: wg"]) {
     const { overlay } = await overlayNode(t, { commands: new WithTunnel(), wireguard });
-    const flags = { internal: false, attachable: false, ingress: false, encrypted: true };
-    const subnets = [{ subnet: "10.0.1.0/24", gateway: "10.0.1.1" }];
-    const network = { id: "net", name: "db", vni: 4_097, subnets, ...flags, dataPathPort: 4_789 };
-    const changes: OverlayChange[] = [
-      { action: "update", kind: "host", item: { ...SELF, index: 1, publicKey: "" } },
-      // The entry of the server whose backup this one has restored.
-      { action: "update", kind: "host", item: { ...OTHER, publicKey: "" } },
-      { action: "update", kind: "mesh", item: { id: MESH_ID, ...FIRST_MESH } },
-      { action: "update", kind: "network", item: network },
-    ];
-    overlay.apply({ changes, isComplete: true });
+    // The other entry is that of the server whose backup this one has restored.
+    overlay.apply({ changes: tablesWith({ ...OTHER, publicKey: "" }), isComplete: true });
     await overlay.programmed();
     const { wanted } = await overlay.answers.network(
       { kind: "network", networkId: "net" },
@@ -112,16 +107,7 @@ class WithMesh extends HostTables {
 t.test("addresses and routes of the mesh come back after somebody deleted them", async t => {
   const commands = new WithMesh();
   const { overlay, clock } = await overlayNode(t, { commands, wireguard: null });
-  const flags = { internal: false, attachable: false, ingress: true, encrypted: true };
-  const subnets = [{ subnet: "10.0.1.0/24", gateway: "10.0.1.1" }];
-  const network = { id: "net", name: "db", vni: 4_097, subnets, ...flags, dataPathPort: 4_789 };
-  const changes: OverlayChange[] = [
-    { action: "update", kind: "host", item: { ...SELF, index: 1, publicKey: "" } },
-    { action: "update", kind: "host", item: OTHER },
-    { action: "update", kind: "mesh", item: { id: MESH_ID, ...FIRST_MESH } },
-    { action: "update", kind: "network", item: network },
-  ];
-  overlay.apply({ changes, isComplete: true });
+  overlay.apply({ changes: tablesWith(OTHER, true), isComplete: true });
   await overlay.programmed();
   const whole = [...commands.lines].sort();
   t.match(whole, exactly([/^addr replace 169.254.192.1/, /^route replace 169.254.192.2/]));
@@ -138,4 +124,32 @@ t.test("addresses and routes of the mesh come back after somebody deleted them",
   }
   stop.abort();
   await running;
+});
+
+/** A host whose WireGuard device is up already, with this address. */
+class WithDevice extends WithMesh {
+  isFlushed = false;
+  addr = "";
+
+  override async run(command: readonly string[], input = ""): Promise<string> {
+    this.isFlushed ||= input.includes("addr flush dev swg0");
+    const isAsked = command.join(" ").endsWith("addr show dev swg0");
+    return isAsked
+      ? `7: swg0    inet ${this.addr}/32 scope global swg0`
+      : super.run(command, input);
+  }
+}
+
+t.test("the address of an earlier node goes, and a restart keeps the own one", async t => {
+  for (const [addr, isFlushed] of [
+    ["169.254.192.7", true],
+    ["169.254.192.1", false],
+  ] as const) {
+    const commands = Object.assign(new WithDevice(), { addr });
+    const { overlay } = await overlayNode(t, { commands, wireguard: null });
+    overlay.apply({ changes: tablesWith(OTHER, true), isComplete: true });
+    await overlay.programmed();
+    t.equal(commands.isFlushed, isFlushed, addr);
+    await endOverlay(overlay);
+  }
 });

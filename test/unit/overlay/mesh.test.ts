@@ -106,7 +106,7 @@ t.test("only differences are written to a device, because others lose packets", 
 
 t.test("private keys of this node are not on its disk", async t => {
   const folder = t.testdir({ disk: {}, memory: {} });
-  const places = { dir: join(folder, "disk"), memoryDir: join(folder, "memory") };
+  const places = { nodeId: "n1", dir: join(folder, "disk"), memoryDir: join(folder, "memory") };
   const onDisk = join(places.dir, "wireguard.json");
   const old = { privateKey: "old", publicKey: key("old") };
   await writeFile(onDisk, JSON.stringify(old));
@@ -125,6 +125,10 @@ t.test("private keys of this node are not on its disk", async t => {
   t.same(restarted.newest, upgraded.newest, "a restart of the daemon changes no key");
   t.same(restarted.of(1), { generation: 1, ...old });
 
+  const joinedAgain = new MeshKeys({ ...places, nodeId: "n9" });
+  await joinedAgain.load();
+  t.equal(joinedAgain.newest, null, "a new node does not share the keys of its host's old entry");
+
   const rebooted = new MeshKeys({ ...places, memoryDir: null });
   await rebooted.load();
   t.equal(rebooted.newest, null);
@@ -137,7 +141,7 @@ t.test("private keys of this node are not on its disk", async t => {
 const PKCS8_OF_X25519 = Buffer.from("302e020100300506032b656e04220420", "hex");
 
 t.test("a new pair of keys is in the form of WireGuard", async t => {
-  const keys = new MeshKeys({ dir: t.testdir(), memoryDir: null });
+  const keys = new MeshKeys({ nodeId: "n1", dir: t.testdir(), memoryDir: null });
   await keys.keep([1]);
   const { privateKey = "", publicKey = "" } = keys.newest ?? {};
   const der = Buffer.concat([PKCS8_OF_X25519, Buffer.from(privateKey, "base64")]);
