@@ -22,7 +22,7 @@ export const CODE_LABEL = "swarmd.files.code";
 export const KIND_LABEL = "swarmd.files.kind";
 /** Whether git tracks each entry of the image, in the order of their paths, as `encodeRuns` writes it. */
 export const TRACKED_LABEL = "swarmd.files.tracked";
-/** Identifies the git checkout from which the image comes. It may remove the untracked files that it has sent. */
+/** Identifies the git checkout of the image, which may remove the untracked files that it has sent. */
 export const CHECKOUT_LABEL = "swarmd.files.checkout";
 /** The key files that the image leaves out, one on each line. The volume loses any that it has got. */
 export const KEYS_LABEL = "swarmd.files.keys";
