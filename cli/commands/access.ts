@@ -17,6 +17,7 @@ import { checkKeyOutput } from "../keys/key-place.ts";
 interface AddFlags {
   readonly role: Role;
   readonly project: string;
+  readonly subprojects?: boolean;
   readonly address: string;
 }
 
@@ -39,6 +40,7 @@ async function add(context: CliContext, name: string, flags: AddFlags): Promise<
       Name: name,
       Role: flags.role,
       Project: flags.project,
+      ...(flags.subprojects && { Subprojects: true }),
       Address: flags.address,
       PublicKey: publicKey.export({ type: "spki", format: "pem" }).toString(),
     },
@@ -102,6 +104,7 @@ export function addAccessCommands(program: Command, context: CliContext): void {
       "limit the role to this project or stack (default: the whole cluster)",
       "",
     )
+    .option("--subprojects", "include the projects whose names begin with PROJECT_")
     .option("--address <host>", "HOST or HOST:PORT of the managers for this user", "")
     .action((name: string, flags: AddFlags) => add(context, name, flags));
   group

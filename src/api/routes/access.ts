@@ -1,6 +1,6 @@
 import { SwarmError } from "../../base/errors.ts";
 import { ROLES, type Role } from "../../model/access/person.ts";
-import { STRING, struct } from "../../model/api/shape.ts";
+import { BOOL, STRING, struct } from "../../model/api/shape.ts";
 import { type ApiRoute, operationRoute } from "../route.ts";
 
 function roleOf(text: string): Role {
@@ -26,19 +26,30 @@ export const ACCESS_ROUTES = [
       Name: STRING,
       Role: STRING,
       Project: STRING,
+      Subprojects: BOOL,
       Address: STRING,
       PublicKey: STRING,
     }),
-    args: ({ body: { Name = "", Role = "", Project = "", Address = "", PublicKey = "" } }) => ({
+    args: ({
+      body: {
+        Name = "",
+        Role = "",
+        Project = "",
+        Subprojects = false,
+        Address = "",
+        PublicKey = "",
+      },
+    }) => ({
       name: Name,
       role: roleOf(Role),
       project: Project,
+      subprojects: Subprojects,
       address: Address,
       publicKeyPem: PublicKey,
     }),
     help:
-      "Gives a user access: `Name`, `Role`, `Project` (optional), `Address` of the managers " +
-      "(optional), and `PublicKey` (P-256, PEM). Returns the certificate.",
+      "Gives a user access: `Name`, `Role`, `PublicKey` (P-256, PEM), and optionally `Project`, " +
+      "`Subprojects` and the `Address` of the managers. Returns the certificate.",
   }),
   operationRoute({
     method: "DELETE",

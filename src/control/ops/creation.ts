@@ -1,4 +1,6 @@
 import { isSwarmError, SwarmError } from "../../base/errors.ts";
+import { checkNewStack } from "../../model/access/subprojects.ts";
+import type { Labels } from "../../model/api/service-spec.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { OperationContext } from "../context.ts";
 
@@ -6,7 +8,7 @@ import type { OperationContext } from "../context.ts";
 export interface NewObject {
   readonly table: "services" | "secrets" | "configs" | "networks";
   readonly id: string;
-  readonly name: string;
+  readonly spec: { readonly Name: string; readonly Labels?: Labels };
 }
 
 /**
@@ -19,6 +21,7 @@ export async function createOnce(
   changes: () => readonly Change[],
 ): Promise<void> {
   if (exists(ctx, object)) return;
+  checkNewStack(ctx.view, object.spec.Labels);
   try {
     await ctx.submit(changes());
   } catch (error) {
@@ -27,9 +30,9 @@ export async function createOnce(
 }
 
 /** Whether the object exists. Throws already_exists if another object has its id. */
-function exists({ view }: OperationContext, { table, id, name }: NewObject): boolean {
+function exists({ view }: OperationContext, { table, id, spec }: NewObject): boolean {
   const existing = view.table(table).get(id);
   if (existing === undefined) return false;
-  if (existing.spec.Name === name) return true;
+  if (existing.spec.Name === spec.Name) return true;
   throw new SwarmError("already_exists", `an object with id ${id} already exists`);
 }

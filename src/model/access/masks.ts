@@ -57,7 +57,7 @@ export function unmasked(
       unmasked(partOf(mask, name), field, fieldsOf(stored)[name], name),
     );
   }
-  // Clients reorder lists. So a string is found by what was shown of it, and a mount or network by its target.
+  // Clients reorder lists. So a string is found by what was shown of it, and an object by its target.
   const identity = (item: unknown): unknown => fieldsOf(item)["Target"] ?? item;
   const items = Map.groupBy(Array.isArray(stored) ? stored : [], (item: unknown, index) =>
     identity(hide(mask, item, `${index}`)),

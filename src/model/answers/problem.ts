@@ -42,6 +42,7 @@ export type ProblemKind =
   | "standby"
   | "port"
   | "socket"
+  | "key"
   | "site"
   | "errors"
   | "replica"

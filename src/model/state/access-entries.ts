@@ -29,10 +29,11 @@ export function replaces(later: Right & { readonly name: string }, earlier: Acce
 }
 
 /** The command for a new key with the same right and address. */
-export function renewalCommand({ name, role, project, address }: AccessEntry): string {
+export function renewalCommand({ name, role, project, subprojects, address }: AccessEntry): string {
   // Quotes the address if needed: a shell would read the brackets of an IPv6 address as a pattern.
   const word = /^[\w.:-]*$/.test(address) ? address : `'${address.replaceAll("'", "'\\''")}'`;
-  const projectFlag = project === "" ? "" : ` --project ${project}`;
+  const projectFlag =
+    project === "" ? "" : ` --project ${project}${subprojects ? " --subprojects" : ""}`;
   const addressFlag = address === "" ? "" : ` --address ${word}`;
   return `swarmd access add ${name} --role ${role}${projectFlag}${addressFlag} > ~/${name}.tar`;
 }

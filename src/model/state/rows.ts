@@ -865,6 +865,8 @@ export interface AccessEntry extends RowMeta {
   readonly role: Role;
   /** Where the role holds. Empty: the whole cluster. */
   readonly project: string;
+  /** An admin has said that the right includes stacks such as `PROJECT_staging`. */
+  readonly subprojects?: true;
   /** HOST:PORT that the user connects to. Empty: the addresses of the managers. */
   readonly address: string;
   /** When the key's certificate expires. */

@@ -1,4 +1,5 @@
 import { deepEqual } from "../../../base/deep-equal.ts";
+import { checkNewStack } from "../../../model/access/subprojects.ts";
 import type { NamedSpec, ServiceSpec } from "../../../model/api/service-spec.ts";
 import type { ConflictKind } from "../../../model/service/conflicts.ts";
 import { databaseDirectories } from "../../../model/service/database-servers.ts";
@@ -84,6 +85,7 @@ export function locksOf(spec: ServiceSpec): readonly Lock[] {
 /** Refuses a spec that conflicts with other objects of the cluster. */
 export function checkConflicts(view: StateView, proposal: Proposal): void {
   const { spec, present } = proposal;
+  checkNewStack(view, spec.Labels);
   checkReferences(view, spec);
   checkTaskToJoin(view, spec);
   const kinds = new Set<string>(conflictKindsOf(spec));

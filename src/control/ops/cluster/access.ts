@@ -2,6 +2,7 @@ import { SwarmError } from "../../../base/errors.ts";
 import { MS_PER_DAY } from "../../../base/units.ts";
 import type { Person, Role } from "../../../model/access/person.ts";
 import { checkProjectName } from "../../../model/access/projects.ts";
+import { checkNewKey, includesSubprojects } from "../../../model/access/subprojects.ts";
 import type { AccessGrant, AccessView } from "../../../model/answers/access-view.ts";
 import { replaces, rightsOf, USE_STEP_MS } from "../../../model/state/access-entries.ts";
 import { apiAddresses, DEFAULT_API_PORT } from "../../../model/state/api-port.ts";
@@ -23,6 +24,7 @@ interface AddAccessArgs {
   readonly name: string;
   readonly role: Role;
   readonly project: string;
+  readonly subprojects?: boolean;
   /** HOST or HOST:PORT to which the user's clients connect. Empty: the managers' own addresses. */
   readonly address: string;
   readonly publicKeyPem: string;
@@ -44,6 +46,8 @@ async function addAccess(ctx: OperationContext, args: AddAccessArgs): Promise<Ac
     );
   }
   return ctx.exclusive([LOCK], async () => {
+    const subprojects = args.subprojects === true || includesSubprojects(view, args);
+    if (!subprojects) checkNewKey(view, args);
     const cluster = clusterOf(view);
     const root = cluster.accessRoot ?? (await tokens.newAccessRoot());
     const expiresAtMs = nowMs + KEY_LIFETIME_MS;
@@ -60,7 +64,7 @@ async function addAccess(ctx: OperationContext, args: AddAccessArgs): Promise<Ac
       await ctx.submit([
         { op: "patch", table: "cluster", id: cluster.id, fields: { accessRoot: root } },
         ...superseded.map(({ id }) => ({ op: "delete" as const, table: "access" as const, id })),
-        { op: "create", table: "access", row },
+        { op: "create", table: "access", row: subprojects ? { ...row, subprojects } : row },
       ]);
     }
     const hosts = (address === "" ? listening : [address]).map(host => `tcp://${host}`);
@@ -71,7 +75,7 @@ async function addAccess(ctx: OperationContext, args: AddAccessArgs): Promise<Ac
 }
 
 /** Throws invalid_argument for a wrong argument. Returns the address with its port. */
-function validatedAddress({ name, role, project, address }: AddAccessArgs): string {
+function validatedAddress({ name, role, project, subprojects, address }: AddAccessArgs): string {
   const refuse = (text: string): SwarmError => new SwarmError("invalid_argument", text);
   if (!NAME.test(name)) {
     throw refuse(
@@ -83,6 +87,7 @@ function validatedAddress({ name, role, project, address }: AddAccessArgs): stri
   if (role === "admin" && project !== "") {
     throw refuse("an admin may do everything in the whole cluster: omit the project");
   }
+  if (subprojects === true && project === "") throw refuse("--subprojects needs --project");
   return address === "" ? "" : formatHostPort(parseHostPort(address, DEFAULT_API_PORT));
 }
 

@@ -86,7 +86,7 @@ async function createNetwork(
   const submit = (changes: readonly Change[]): Promise<void> =>
     ctx.submit(changes).catch(withoutRpcPrefix);
   await ctx.exclusive(["networks", "ports"], () =>
-    createOnce({ ...ctx, submit }, { table: "networks", id, name: spec.Name }, () => {
+    createOnce({ ...ctx, submit }, { table: "networks", id, spec }, () => {
       if (spec.Ingress === true) checkOnlyIngress(ctx.view);
       if (isEncrypted({ spec })) checkEncryptionPorts(ctx.view);
       return createNetworkChanges(ctx.view, clusterOf(ctx.view), { id, spec });

@@ -86,9 +86,7 @@ function creation(table: ObjectTable) {
     access: { role: "deploy", on: (_asked, { spec }) => created(noun, normalize(spec)) },
     run: async (ctx, { id, spec: sent }) => {
       const row = { id, spec: readObject(table, sent) };
-      await createOnce(ctx, { table, id, name: row.spec.Name }, () => [
-        { op: "create", table, row },
-      ]);
+      await createOnce(ctx, { table, ...row }, () => [{ op: "create", table, row }]);
       return { id };
     },
   });

@@ -119,7 +119,7 @@ async function createService(
     );
   }
   await ctx.exclusive(locksOf(spec), () =>
-    createOnce(ctx, { table: "services", id, name }, () => {
+    createOnce(ctx, { table: "services", id, spec }, () => {
       checkConflicts(ctx.view, { id, spec });
       return past ? createWithPast(id, spec, past, ctx) : createServiceChanges(id, spec, ctx);
     }),

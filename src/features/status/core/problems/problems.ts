@@ -30,6 +30,7 @@ import { strayProblems } from "../../../volumes/core/stray-problems.ts";
 import { cloneProblems } from "./conditions.ts";
 import { type CertificateSpan, expiryProblems } from "./expiry.ts";
 import { hostProblems, type ManagerHealth } from "./hosts.ts";
+import { subprojectProblems } from "./keys.ts";
 import { encryptionProblems, linkProblems, networkProblems, setupProblems } from "./network.ts";
 import { oldSwarmProblems } from "./old-swarm.ts";
 import { receiverProblems } from "./receivers.ts";
@@ -92,6 +93,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
       view,
       backups.filter(({ name, isLost }) => !(isLost && withStandby.has(name))),
     ),
+    ...subprojectProblems(view, nowMs),
     ...receiverProblems(view),
     ...oldSwarmProblems(view),
     ...expiryProblems(view, certificates, nowMs),
