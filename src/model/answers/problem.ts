@@ -42,6 +42,7 @@ export type ProblemKind =
   | "standby"
   | "port"
   | "socket"
+  | "http2"
   | "key"
   | "site"
   | "errors"

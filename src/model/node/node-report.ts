@@ -127,6 +127,7 @@ export function readNodeDescription(value: unknown): NodeDescription {
     }),
     ...(fields["isEngineLost"] === true && { isEngineLost: true }),
     ...(fields["isStopping"] === true && { isStopping: true }),
+    ...(fields["lacksHttp2"] === true && { lacksHttp2: true }),
     ...(fields["needsReboot"] === true && { needsReboot: true }),
     ...(fields["usesNftables"] === true && { usesNftables: true }),
     ...(typeof fields["standbyLack"] === "string" && {

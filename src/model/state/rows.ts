@@ -100,6 +100,8 @@ export interface NodeDescription extends Abilities, StrayContainers {
    * Sites that do not work on this node, by host name, with a path for the fault "port". Absent: none.
    */
   readonly siteFaults?: Readonly<Record<string, SiteFault>>;
+  /** The node's HAProxy is so old that it offers HTTP/2 only for gRPC. */
+  readonly lacksHttp2?: true;
   /** The Engine has not answered for some time, so the node takes no tasks. */
   readonly isEngineLost?: true;
   /** Set when the daemon of this manager is about to stop. */

@@ -163,6 +163,7 @@ t.test("a HAProxy that hides a cut response offers HTTP/2 only for gRPC", async 
   await answers("https://new.example.com/", "shop");
   t.equal(await protocolOf("new.example.com"), "h2");
   t.equal(await protocolOf(SHOP), usualProtocol);
+  t.equal(rig.proxy.lacksHttp2, isOld);
   for (const method of ["GET", "POST"]) {
     t.match(await visit(`https://${SHOP}/cut`, { method }), { status: 0, text: /aborted/ });
   }

@@ -5,7 +5,13 @@ import { deepEqual } from "../../../base/deep-equal.ts";
 import { errnoOf, errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/logger.ts";
 import type { Destination, EdgeSettings, Site } from "../../../model/state/edge.ts";
-import { ADMIN_SOCKET, CONFIG_FILE, configText, type ProxyHost } from "../core/haproxy.ts";
+import {
+  ADMIN_SOCKET,
+  CONFIG_FILE,
+  configText,
+  HTTP2_SINCE,
+  type ProxyHost,
+} from "../core/haproxy.ts";
 import { refusedCertificate } from "../core/haproxy-errors.ts";
 import { HEALTH_MAP, healthLines, VOUCHED_UNTIL } from "../core/health-path.ts";
 import { replaceMap } from "../core/map-commands.ts";
@@ -60,6 +66,7 @@ export class Haproxy {
   #ring: { readonly pid: number; readonly destinations: readonly Destination[] } | null = null;
   /** By host name: the PEM text of a certificate that HAProxy has refused. */
   readonly #refused = new Map<string, string>();
+  #lacksHttp2 = false;
 
   constructor(
     host: ProxyHost,
@@ -95,6 +102,11 @@ export class Haproxy {
       loaded.pid === (await this.#socket.workerPid()) &&
       loaded.installedMs === (await this.#process.installedMs())
     );
+  }
+
+  /** Whether the running proxy offers HTTP/2 only for gRPC. */
+  get lacksHttp2(): boolean {
+    return this.#lacksHttp2;
   }
 
   /** Changes the running proxy by commands. It is reloaded or started only if that is not enough. */
@@ -139,6 +151,7 @@ export class Haproxy {
 
   async stop(): Promise<void> {
     this.#loaded = null;
+    this.#lacksHttp2 = false;
     await this.#process.stop();
     await this.#files.clear();
   }
@@ -208,6 +221,8 @@ export class Haproxy {
       }
       const pid = await this.#process.load(this.#followLoad);
       this.#loaded = { pid, installedMs, config, plan };
+      const [, major] = /^Version: (\d+)\./m.exec(await this.#show("info")) ?? [];
+      this.#lacksHttp2 = Number(major) < HTTP2_SINCE;
       this.#logger.info("the edge serves host names", { names: sites.length });
       return;
     }

@@ -41,7 +41,7 @@ const VOUCH_DELAY_MS = 500;
 const HUNG_MS = 9_000;
 
 export interface EdgeProxyDeps extends HaproxyDeps {
-  /** Called when `problem` or `siteFaults` has changed. */
+  /** Called when `problem`, `siteFaults` or `lacksHttp2` has changed. */
   readonly onProblem: () => void;
   /** Whether this node has a session with a leader, which keeps its sites and tasks up to date. */
   readonly isConnected: () => boolean;
@@ -118,6 +118,10 @@ export class EdgeProxy {
   /** The sites that do not work, as in `NodeDescription`. */
   get siteFaults(): Readonly<Record<string, SiteFault>> {
     return this.#siteFaults;
+  }
+
+  get lacksHttp2(): boolean {
+    return this.#haproxy.lacksHttp2;
   }
 
   /** Applies assignment changes. With `isComplete`, they replace all that this host serves. */
@@ -217,6 +221,7 @@ export class EdgeProxy {
     this.#syncing = this.#syncing.then(async () => {
       this.#isQueued = false;
       this.#isBehind = false;
+      const { lacksHttp2 } = this;
       try {
         if (this.#isHung) await this.#killHung();
         if (this.#settings === null) await this.#haproxy.stop();
@@ -229,6 +234,7 @@ export class EdgeProxy {
         }
         this.#silentSinceMs = null;
         this.#setProblem("");
+        if (this.lacksHttp2 !== lacksHttp2) this.#deps.onProblem();
       } catch (error) {
         this.#noteSilence(error);
         this.#isBehind = true;

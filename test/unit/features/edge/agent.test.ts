@@ -10,7 +10,7 @@ t.test("host names are served while the agent of tasks fails", async t => {
   const applied: EdgeChange[] = [];
   const apply = (changes: readonly EdgeChange[]): void => void applied.push(...changes);
   const change: EdgeChange = { action: "remove", kind: "edge", id: EDGE_ID };
-  const both = withEdge(agent, { apply, problem: "", siteFaults: {} });
+  const both = withEdge(agent, { apply, problem: "", siteFaults: {}, lacksHttp2: false });
   await t.rejects(both.applyAssignments([change], false), full);
   t.same(applied, [change]);
 });

@@ -496,6 +496,19 @@ t.test("a host that reports the need for a reboot has a note", async t => {
   t.match(cluster.lines(), exactly([/^note: Host w1 needs a reboot/]));
 });
 
+t.test("hosts with an old HAProxy have one note, once a site has HTTPS", async t => {
+  const cluster = new Cluster().add();
+  for (const id of ["m1", "w1"]) {
+    const description = readNodeDescription({ ...aNode({ id }).description, lacksHttp2: true });
+    cluster.setNode(id, { description });
+  }
+  t.strictSame(cluster.lines(), []);
+  const certificate = { certificatePem: "", keyPem: "", expiresAtMs: 0, problem: "" };
+  const row = { id: "shop.example.com", ...certificate, orderAtMs: 0, order: null, failures: 0 };
+  cluster.store.put({ op: "create", table: "certificates", row });
+  t.match(cluster.lines(), exactly([/^note: .* only HTTP\/1.1 on m1.* w1: .* Debian 13/]));
+});
+
 t.test("a receiver that fails is a problem", async t => {
   const cluster = new Cluster().add();
   const row = {

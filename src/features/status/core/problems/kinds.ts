@@ -100,6 +100,7 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemKind, KindRules>> = {
   port: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
   firewall: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
   socket: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+  http2: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
   key: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
   // Gives a new site time to get its certificate.
   site: {

@@ -30,6 +30,7 @@ import { strayProblems } from "../../../volumes/core/stray-problems.ts";
 import { cloneProblems } from "./conditions.ts";
 import { type CertificateSpan, expiryProblems } from "./expiry.ts";
 import { hostProblems, type ManagerHealth } from "./hosts.ts";
+import { http2Notes } from "./http2.ts";
 import { subprojectProblems } from "./keys.ts";
 import { encryptionProblems, linkProblems, networkProblems, setupProblems } from "./network.ts";
 import { oldSwarmProblems } from "./old-swarm.ts";
@@ -93,6 +94,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
       view,
       backups.filter(({ name, isLost }) => !(isLost && withStandby.has(name))),
     ),
+    ...http2Notes(view),
     ...subprojectProblems(view, nowMs),
     ...receiverProblems(view),
     ...oldSwarmProblems(view),
