@@ -89,7 +89,8 @@ t.test("local volumes", { skip }, async t => {
     const home = await hostOf("wiki");
     const named = /volume shop_pages stays behind on \S+, and shop_wiki will start elsewhere/;
     t.match((await swarmd(m1, ["plan", "drain", home.name])).stdout, named);
-    t.match(await swarmd(m1, ["node", "drain", home.name]), { code: 0, stderr: named });
+    t.match(await swarmd(m1, ["node", "drain", home.name]), { code: 2, stderr: /add --yes/ });
+    t.match(await swarmd(m1, ["node", "drain", "--yes", home.name]), { code: 0, stderr: named });
     const next = await hostOf("wiki", home);
     t.match(await errors("wiki"), `shop_pages stays behind on node ${home.name} (drained)`);
     const behind = new RegExp(
@@ -139,7 +140,10 @@ t.test("local volumes", { skip }, async t => {
     const home = await hostOf("db");
     const wiki = await hostOf("wiki");
     await must(m1, "volume", "move", "--yes", "shop_pages", wiki.name === "m1" ? first.name : "m1");
-    t.match((await swarmd(m1, ["node", "drain", "--wait", home.name])).stderr, /shop_db will wait/);
+    t.match(
+      (await swarmd(m1, ["node", "drain", "--yes", "--wait", home.name])).stderr,
+      /shop_db will wait/,
+    );
     t.match(
       await errors("db"),
       `waits for node ${home.name} (drained), because it has volume shop_db`,

@@ -47,7 +47,7 @@ function withholdsEdit({ compose, swarmd, output }: Played): boolean {
 const RELEASES: readonly Accepted[] = [
   {
     difference:
-      "`up` and `run` refuse other compose files or env files than those of the current release, unless the command names them.",
+      "`up` and `run` [refuse](../deploy/compose.md#what-up-refuses) other compose files or env files than those of the current release, unless the command names them.",
     reason: "An override file or a `.env` for development would reconfigure production.",
     endsHistory: true,
     covers: e => isRefusal(e, /was deployed with[\s\S]*To change them/),
