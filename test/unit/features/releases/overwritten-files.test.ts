@@ -13,7 +13,9 @@ const files = (version: number) => `shop_files/dist:swarmd-files@sha384:${`${ver
 
 function service(name: string, version: number, form: ServiceForm = {}): ServiceSpec {
   const VolumeOptions = { Labels: { "swarmd.files": files(version) } };
-  return withMounts(projectSpec(name, { node: "n1", ...form }), [
+  // On a kept volume, a late task might be migrating, and would not be rolled back.
+  const labels = { "swarmd.data": "disposable", ...form.labels };
+  return withMounts(projectSpec(name, { node: "n1", ...form, labels }), [
     { Type: "volume", Source: "shop_dist", Target: "/dist", VolumeOptions },
   ]);
 }
