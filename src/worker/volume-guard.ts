@@ -2,7 +2,7 @@ import { deepEqual } from "../base/deep-equal.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { AssignedTask } from "../model/node/assignment.ts";
-import { type Rival, retiredName } from "../model/node/stray-containers.ts";
+import { type Rival, retiredName } from "../model/state/stray-containers.ts";
 import { isTerminal } from "../model/state/task-state.ts";
 import { waitReason } from "../model/state/wait-reasons.ts";
 import type { FoundContainer } from "./core/container-view.ts";

@@ -1,6 +1,6 @@
 import type { Labels } from "../api/service-spec.ts";
 import { boundedText, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
-import { engineName } from "./stray-containers.ts";
+import { engineName } from "../state/stray-containers.ts";
 
 /**
  * Finds and copies the data of containers that `docker compose` has run on a node, so that a project keeps

@@ -23,9 +23,9 @@ import {
   SITE_FAULTS,
   type TaskStatus,
 } from "../state/rows.ts";
+import { decodeStrayContainers } from "../state/stray-containers.ts";
 import type { TaskState } from "../state/task-state.ts";
 import { canonicalIp, parseCidr, parseIp } from "../text/ip.ts";
-import { decodeStrayContainers } from "./stray-containers.ts";
 
 /**
  * Decodes a node's report about itself and its tasks; state/rows.ts explains the fields. A node may be

@@ -12,7 +12,6 @@ import type {
   PortConfig,
 } from "../api/service-spec.ts";
 import type { TypeOf } from "../api/shape.ts";
-import type { StrayContainers } from "../node/stray-containers.ts";
 import type { IpFamily } from "../text/ip.ts";
 import type { Abilities } from "./abilities.ts";
 import type { Backup, Bucket } from "./bucket-rows.ts";
@@ -26,6 +25,7 @@ import type { Release } from "./release-rows.ts";
 import type { RowMeta } from "./row-meta.ts";
 import type { Lockout, SiteCheck } from "./site-check.ts";
 import type { Standby } from "./standby-rows.ts";
+import type { StrayContainers } from "./stray-containers.ts";
 import type { DesiredState, TaskState } from "./task-state.ts";
 import type { SlotVolume, VolumeMove } from "./volume-rows.ts";
 

@@ -1,7 +1,6 @@
 import type { Labels, Mount, ServiceSpec } from "../../model/api/service-spec.ts";
 import type { AssignedTask } from "../../model/node/assignment.ts";
 import { composeServiceOf } from "../../model/node/compose-mounts.ts";
-import type { Rival } from "../../model/node/stray-containers.ts";
 import {
   type DatabaseDirectory,
   databaseDirectories,
@@ -9,8 +8,9 @@ import {
   overlaps,
 } from "../../model/service/database-servers.ts";
 import { withContainer, withMounts } from "../../model/service/edit-spec.ts";
-import { replaces } from "../../model/service/predecessors.ts";
 import { readService } from "../../model/service/read-service.ts";
+import type { Rival } from "../../model/state/stray-containers.ts";
+import { replaces } from "../../model/volumes/predecessors.ts";
 import { volumesOfSlot } from "../../model/volumes/slot-volumes.ts";
 import { CLUSTER_LABEL, SERVICE_NAME_LABEL, TASK_LABEL } from "./container-config.ts";
 

@@ -11,10 +11,10 @@ import { databaseDirectories } from "../../../model/service/database-servers.ts"
 import { mayHaveUnkeptVolumes } from "../../../model/service/image-volumes.ts";
 import { creatorOf } from "../../../model/service/kept-containers.ts";
 import { filesOf } from "../../../model/service/options/project-files.ts";
-import { successorOf } from "../../../model/service/predecessors.ts";
 import { taskName } from "../../../model/service/task-context.ts";
 import { type StateView, specOfTask } from "../../../model/state/view.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
+import { successorOf } from "../../../model/volumes/predecessors.ts";
 import { readyNodes } from "../../volumes/ops/volume-reports.ts";
 import { locateKeptVolumes } from "./data-places.ts";
 

@@ -1,10 +1,10 @@
 import type { Problem } from "../../../model/answers/problem.ts";
+import { readService } from "../../../model/service/read-service.ts";
 import {
   type OldContainer,
   type Rival,
   retiredName,
-} from "../../../model/node/stray-containers.ts";
-import { readService } from "../../../model/service/read-service.ts";
+} from "../../../model/state/stray-containers.ts";
 import type { StateView } from "../../../model/state/view.ts";
 
 /** The problems of containers that belong to no task, as their nodes report them. */

@@ -11,13 +11,13 @@ import {
   DOCKER_COMPOSE_LABEL,
 } from "../../../model/node/compose-mounts.ts";
 import type { Answerers } from "../../../model/node/questions.ts";
+import { scoped } from "../../../model/state/stack-names.ts";
 import {
   type OldContainer,
   retiredName,
   STRAYS_MAX,
-} from "../../../model/node/stray-containers.ts";
-import { movedContainers } from "../../../model/service/predecessors.ts";
-import { scoped } from "../../../model/state/stack-names.ts";
+} from "../../../model/state/stray-containers.ts";
+import { movedContainers } from "../../../model/volumes/predecessors.ts";
 import { CLUSTER_LABEL } from "../../../worker/core/container-config.ts";
 import type { Engine } from "./folders.ts";
 

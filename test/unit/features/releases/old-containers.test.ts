@@ -2,7 +2,7 @@ import t from "tap";
 import { strayProblems } from "../../../../src/features/volumes/core/stray-problems.ts";
 import type { ComposeContainer } from "../../../../src/model/node/compose-mounts.ts";
 import type { NodeQuestion } from "../../../../src/model/node/questions.ts";
-import { decodeStrayContainers } from "../../../../src/model/node/stray-containers.ts";
+import { decodeStrayContainers } from "../../../../src/model/state/stray-containers.ts";
 import { ProjectCluster } from "../../../support/project-cluster.ts";
 
 const SERVICES = { db: { volume: "shop_data" }, web: {} };

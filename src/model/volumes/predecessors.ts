@@ -1,9 +1,9 @@
 import type { Mount, ServiceSpec } from "../api/service-spec.ts";
 import type { ComposeContainer, ComposeMount } from "../node/compose-mounts.ts";
 import { PATH_LABEL } from "../project-files/file-traits.ts";
+import { databaseDirectories } from "../service/database-servers.ts";
+import { readService } from "../service/read-service.ts";
 import { scoped, stackOf } from "../state/stack-names.ts";
-import { databaseDirectories } from "./database-servers.ts";
-import { readService } from "./read-service.ts";
 
 /** Relates the containers of `docker compose` to the services that take their place. */
 
