@@ -15,6 +15,7 @@ export type HarmKind =
   | "second-writer"
   | "left-data"
   | "database-in-container"
+  | "open-network"
   | "lost-sites";
 
 export interface Harm {

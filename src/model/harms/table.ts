@@ -3,6 +3,7 @@ import { DATA_LABEL } from "../service/options/data.ts";
 import { LEAVE_LABEL } from "../service/options/left-data.ts";
 import { secondWriter } from "../service/second-writer.ts";
 import type { ReleaseFiles } from "../state/release-rows.ts";
+import { composeCommand } from "../text/compose-commands.ts";
 import type { Harm, HarmKind } from "./harm.ts";
 import { type FileKind, isFileInput, lostInputs, otherFiles, type Reading } from "./inputs.ts";
 import { databasesInContainers, type Move } from "./left-data.ts";
@@ -89,6 +90,8 @@ export interface ProjectFacts extends Specs {
   readonly returning: readonly Record<"name" | "host", string>[];
   /** The data of docker compose that the client has not copied into its volumes. */
   readonly uncopied: readonly OldDirectory[];
+  /** The deployed networks that the file now calls `internal`. */
+  readonly openNetworks: readonly string[];
 }
 
 /** The leader decides these for the deployment of a whole project. */
@@ -125,6 +128,12 @@ export const harmsOfProject = table<ProjectFacts>(
     consent: () => "Check the changes, and add --take-over",
     flag: "takeOver",
     question: stack => `Take over stack ${stack}?`,
+  }),
+  row("open-network", {
+    test: ({ openNetworks }) => openNetworks,
+    message: name => `network ${name} would keep its way out, although the file now says internal`,
+    consent: (_, { stack }) =>
+      `Give it a new name in the file, or remove it first: ${composeCommand(stack, "down")}`,
   }),
   row("lost-sites", {
     test: facts => (losesAllHosts(facts) ? [lostHosts(facts)] : []),

@@ -52,6 +52,8 @@ export interface Release extends RowMeta {
   readonly commit?: string;
   /** The files of the compose project. A release without its own inherits them. COMPAT(0.8): absent. */
   readonly files?: ReleaseFiles;
+  /** The networks that are not internal, although the files say so. Absent if that is not known. */
+  readonly openNetworks?: readonly string[];
   /** The names of the variables that had values, and the files of `env_file` (src/model/harms/inputs.ts). */
   readonly inputs?: readonly string[];
   /** Fingerprints of the advice that the user saw with this deployment. The next one does not repeat it. */

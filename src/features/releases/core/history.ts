@@ -20,7 +20,6 @@ import type {
   DataBefore,
   Release,
   ReleaseFields,
-  ReleaseFiles,
   ReleaseState,
 } from "../../../model/state/release-rows.ts";
 import { currentOf, fallbackOf, releasesOf } from "../../../model/state/releases.ts";
@@ -225,9 +224,11 @@ export function appendRelease(
   // A rollback returns to the files of its target.
   const source = earlier.find(({ number }) => number === added.returnsTo) ?? currentOf(earlier);
   const files = added.origin === "stack deploy" ? undefined : source?.files;
+  const openNetworks = currentOf(earlier)?.openNetworks;
   const release: NewRelease = {
     ...(containerNames && { containerNames }),
     ...(files && { files }),
+    ...(openNetworks && { openNetworks }),
     ...added,
     ...savedData,
     ...(began && { began }),
@@ -264,15 +265,15 @@ export function appendRelease(
   return { number: rows.at(-1)?.number ?? 0, changes };
 }
 
-/** Writes other files into the current release, because their names alone do not justify a new one. */
+/** Writes what is known of the files into the current release, because that does not justify a new one. */
 export function amendFiles(
   view: StateView,
   stack: string,
-  files: ReleaseFiles | undefined,
+  fields: Pick<Release, "files" | "openNetworks">,
 ): readonly Change[] {
   const current = currentOf(releasesOf(view, stack));
-  if (current === undefined || files === undefined || deepEqual(files, current.files)) return [];
-  return [{ op: "patch", table: "releases", id: current.id, fields: { files } }];
+  if (current === undefined || deepEqual({ ...current, ...fields }, current)) return [];
+  return [{ op: "patch", table: "releases", id: current.id, fields }];
 }
 
 /**

@@ -23,6 +23,7 @@ import {
 } from "../../../model/text/compose-commands.ts";
 import { holdOnProject } from "../../../model/volumes/holds.ts";
 import { readRestores } from "../../../model/volumes/project-restores.ts";
+import { openNetworkProblems } from "./open-networks.ts";
 import { overdueOf, releaseProgressOf } from "./progress.ts";
 import { isWorking } from "./release-planner.ts";
 import { restoreText, whyStalled } from "./restore-progress.ts";
@@ -48,7 +49,8 @@ export function releaseProblems(view: StateView, nowMs: number): readonly Proble
       owner: stack,
     };
   });
-  return [...ofReleases, ...overdueUpdates(view), ...undoneJobs(view)];
+  const ofNetworks = [...stacks].flatMap(stack => openNetworkProblems(view, stack));
+  return [...ofReleases, ...ofNetworks, ...overdueUpdates(view), ...undoneJobs(view)];
 }
 
 /** The problem of a stack's newest release. A failed one is reported until it works or is replaced. */

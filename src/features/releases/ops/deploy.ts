@@ -55,6 +55,7 @@ import { volumeWarnings } from "../../volumes/core/warnings.ts";
 import { concerning } from "../core/concerning.ts";
 import { changesSinceDown } from "../core/down.ts";
 import { amendFiles, appendRelease } from "../core/history.ts";
+import { openNetworksOf } from "../core/open-networks.ts";
 import { releaseProgressOf } from "../core/progress.ts";
 import { guardedAgainstJobs } from "../core/running-jobs.ts";
 import { changeLines, isUpdate, type Step, stepChanges } from "../core/steps.ts";
@@ -267,10 +268,13 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
     deployment.foreignContainers,
   );
   const { Compose: compose = [], Env: env = [], Directory = "" } = deployment.request.Files ?? {};
-  const files = compose.length > 0 ? { compose, env, directory: Directory } : undefined;
+  const ofFiles = {
+    ...(compose.length > 0 && { files: { compose, env, directory: Directory } }),
+    ...(!isRun && { openNetworks: openNetworksOf(live.view, stack, deployment.request) }),
+  };
   const renames = [
     ...amendContainerNames(ctx.view, stack, names),
-    ...amendFiles(ctx.view, stack, files),
+    ...amendFiles(ctx.view, stack, ofFiles),
   ];
   if (steps.length === 0 && !wasRolledBack)
     return { outcome: { release: 0, changes: [] }, steps, writes: renames };
@@ -285,7 +289,7 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
   const inputs = deployment.request.Inputs ?? lastRecorded(live.view, stack, "inputs");
   const advice = deployment.request.Advice;
   const history = appendRelease(live, stack, {
-    ...(files && { files }),
+    ...ofFiles,
     ...(inputs && { inputs }),
     ...(advice && { advice }),
     ...(names && { containerNames: names }),

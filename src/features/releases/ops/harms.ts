@@ -6,6 +6,7 @@ import type { Harm } from "../../../model/harms/harm.ts";
 import { specsOf } from "../../../model/harms/specs.ts";
 import { harmsOfProject } from "../../../model/harms/table.ts";
 import { removedByDown } from "../../../model/state/releases.ts";
+import { newOpenNetworks } from "../core/open-networks.ts";
 import type { Predecessors } from "./old-containers.ts";
 import type { FoundData } from "./old-directories.ts";
 
@@ -30,7 +31,8 @@ export async function harmsOf(
   const orphans = present.map(({ Name }) => Name).filter(name => Known?.includes(name) === false);
   // After its plan, `compose up` copies the directories. `compose run` and older clients do not.
   const uncopied = isPlan ? [] : directories.filter(({ volume }) => volumes[volume] === "");
-  const facts = { stack, isForeign, orphans, blockers, returning, uncopied };
+  const openNetworks = newOpenNetworks(ctx.view, stack, request);
+  const facts = { stack, isForeign, orphans, blockers, returning, uncopied, openNetworks };
   // The data of a service outlives `compose down`, so its next version must not lose it either.
   const removed = removedByDown(ctx.view, stack);
   const gone = removed.map(({ Name }) => Name).filter(name => Known?.includes(name) === false);

@@ -1,4 +1,5 @@
 import t from "tap";
+import { openNetworkProblems } from "../../../../src/features/releases/core/open-networks.ts";
 import type { StackRequest } from "../../../../src/model/answers/stack-request.ts";
 import type { NodeQuestion } from "../../../../src/model/node/questions.ts";
 import { withMounts } from "../../../../src/model/service/edit-spec.ts";
@@ -143,4 +144,35 @@ t.test("the record of the files follows the services", async t => {
   t.strictSame(await recorded(), ["a"], "after a rollback");
   await shop.call("stack.down", { name: "shop", services: null, user: "" });
   t.strictSame(await recorded(), ["a"], "after down");
+});
+
+const network = (Name: string, Internal: boolean): StackRequest => ({
+  Networks: [{ Name, Driver: "overlay", Internal }],
+});
+
+t.test("a deployed network does not stay open when the file calls it internal", async t => {
+  const shop = new Shop();
+  await shop.up({ db: DB }, network("shop_back", false));
+  t.strictSame(await shop.harms({ db: DB }, network("shop_back", true)), ["open-network"]);
+  await t.rejects(shop.up({ db: DB }, network("shop_back", true)), /keep its way out/);
+  await shop.up({ db: DB }, network("shop_closed", true));
+  t.strictSame(await shop.harms({ db: DB }, network("shop_closed", true)), [], "a new network");
+  t.strictSame(await shop.harms({ db: DB }, network("shop_closed", false)), [], "it stays closed");
+  t.strictSame(openNetworkProblems(shop.store.view, "shop"), []);
+});
+
+t.test("such a network keeps deploying, as a problem, if no release has a record", async t => {
+  const shop = new Shop();
+  await shop.up({ db: DB }, network("shop_back", false));
+  for (const { openNetworks: _, version, ...row } of shop.store.view.table("releases").all()) {
+    shop.store.put({ op: "update", table: "releases", ifVersion: version, row });
+  }
+  const problems = () => openNetworkProblems(shop.store.view, "shop").map(({ text }) => text);
+  for (const image of ["db:1", "db:2"]) {
+    await shop.up({ db: { ...DB, image } }, network("shop_back", true));
+    shop.pass();
+    t.strictSame(problems(), ["Network shop_back is not internal, although the file says so"]);
+  }
+  await shop.up({ db: DB }, network("shop_back", false));
+  t.strictSame(problems(), []);
 });
