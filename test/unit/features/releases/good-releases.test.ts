@@ -89,9 +89,11 @@ const EXAMPLES: [Release[]][] = [
 ];
 
 function formsOf({ services }: Release): Record<string, ServiceForm> {
+  // The releases change volumes at random, which needs consent.
+  const labels = { "swarmd.data.leave": "a,b" };
   const forms = Object.entries(services).map(([name, one]) => [
     name,
-    { ...one, image: `${name}:${one.version}`, node: "n1", isJob: name === "job" },
+    { ...one, image: `${name}:${one.version}`, node: "n1", isJob: name === "job", labels },
   ]);
   return Object.fromEntries(forms);
 }
