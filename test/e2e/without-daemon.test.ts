@@ -58,6 +58,7 @@ t.test("a host without its daemon", { skip }, async t => {
       const [v6] = await rig.lookUp(later, "db", "aaaa");
       t.ok(await reaches(later, v4), "it answers a task that it has never heard of");
       t.ok(await reaches(later, `[${v6}]`), "with IPv6 too");
+      await until("the others have the new keys", async () => (await mesh()).waitingFor.length < 2);
       t.match(await mesh(), {
         settled: false,
         waitingFor: exactly(["w1"]),
