@@ -47,6 +47,8 @@ export const CI_E2E = [
   ...e2e("access", "clients", "containers", "dependencies", "disks"),
   ...e2e("overlay-clients", "overlay-encrypted", "recovery", "standby", "stateful", "twin"),
   ...e2e("edge", "judged-releases", "upgrade", "without-daemon"),
+  ...e2e("closed-ports", "encrypted-join", "compose-private-files", "harms"),
+  ...e2e("host-directories", "one-writer", "prunes"),
   ...e2e("core").map(file => withEngine(file, NEWEST_ENGINE)),
 ].sort();
 

@@ -139,6 +139,7 @@ const LABEL_LISTS: Readonly<Record<string, LabelList>> = {
     separator: "\n",
     beside: () => ({ Labels: { "swarmd.compose": "true" } }),
   },
+  "swarmd.data.leave": { entry: text => text },
   "swarmd.device": { entry: text => `/dev/${text}` },
   "swarmd.gpus": { entry: text => `device=${text}`, separator: ";" },
   "swarmd.tmpfs": { entry: text => `/${text}`, separator: ";" },

@@ -25,6 +25,8 @@ services:
   web:
     image: shop/web:${version}
     environment: { KEY: secret-value }
+    labels: { login: secret-value }
+    healthcheck: { test: ["CMD", "true", "secret-value"], interval: 2s }
     secrets: [key]
     configs: [{ source: conf, target: /conf }]
     volumes: ["data:/data"]
@@ -86,6 +88,16 @@ export async function testRoles(t: Test, lab: Lab): Promise<void> {
   await t.test("view: logs, but no values", async t => {
     t.match(await done(guest, "docker service inspect shop_web"), /KEY=\(hidden\)/);
     t.match(await done(guest, "docker inspect shop_web.1"), /KEY=\(hidden\)/);
+    for (const command of [
+      "service inspect shop_web",
+      "inspect shop_web.1",
+      "ps --no-trunc --format '{{.Labels}}'",
+      "events --since 10m --until 0s",
+    ]) {
+      const ofAll = (person: Laptop) => done(person, `docker ${command}`);
+      t.match(await ofAll(dev), /secret-value/, `deploy: ${command}`);
+      t.notMatch(await ofAll(guest), /secret-value/, `view: ${command}`);
+    }
     await done(guest, "docker service logs shop_web");
     t.match(await refusal(guest, "docker service logs blog_web"), /blog_web/);
     t.match(await refusal(guest, "docker service scale shop_web=3"), /needs the role operate/);
