@@ -25,6 +25,8 @@ export function isVolumeHold({ Labels }: { readonly Labels?: Labels | null }): b
 
 interface VolumeHoldDeps {
   readonly engine: Pick<DockerEngine, "docker" | "messages" | "architecture">;
+  /** Called when `fault` has changed. */
+  readonly onChange?: () => void;
   readonly logger: Logger;
 }
 
@@ -38,15 +40,21 @@ export class VolumeHold {
   readonly #turns = new Turns();
   /** Null until the leader has named the volumes. */
   #wanted: readonly string[] | null = null;
+  #fault: string | null = null;
 
   constructor(deps: VolumeHoldDeps) {
     this.#deps = deps;
   }
 
+  /** Why some volumes lack their protection. Null if the last attempt has succeeded. */
+  get fault(): string | null {
+    return this.#fault;
+  }
+
   /** Protects these volumes, and no others. */
   keepOnly(names: readonly string[], signal: AbortSignal): Promise<void> {
     this.#wanted = names;
-    return this.#turns.take(NAME, () => this.#replace(names, signal));
+    return this.#turns.take(NAME, () => this.#protect(names, signal));
   }
 
   /** Also protects the volumes that were named before they existed, such as one for replaced data. */
@@ -77,13 +85,31 @@ export class VolumeHold {
 
   async #tryReplace(names: readonly string[], signal: AbortSignal): Promise<boolean> {
     try {
-      await this.#replace(names, signal);
+      await this.#protect(names, signal);
       return true;
     } catch (error) {
       const fields = { error: errorMessage(error) };
       if (!signal.aborted) this.#deps.logger.warn("cannot protect volumes from prunes", fields);
       return false;
     }
+  }
+
+  async #protect(names: readonly string[], signal: AbortSignal): Promise<void> {
+    try {
+      await this.#replace(names, signal);
+      this.#report(null);
+    } catch (error) {
+      // The first reason stays. Later ones differ in the container's id, and would each change the state.
+      const fault = names.length === 0 ? null : (this.#fault ?? errorMessage(error));
+      if (!signal.aborted) this.#report(fault);
+      throw error;
+    }
+  }
+
+  #report(fault: string | null): void {
+    if (fault === this.#fault) return;
+    this.#fault = fault;
+    this.#deps.onChange?.();
   }
 
   /** The mounts of a container cannot change, so a new one starts before the old one goes. */

@@ -36,6 +36,8 @@ export interface OwnFacts {
   readonly needsReboot: () => boolean;
   /** A digest of the hardware, which tells a server from its clone; empty if unknown. */
   readonly machine?: string;
+  /** Why kept volumes are not protected from prunes, or null. */
+  readonly pruneFault?: () => string | null;
 }
 
 /** Where the daemon listens, as HOST:PORT. */
@@ -53,7 +55,7 @@ export interface OwnAddresses {
  */
 export function withSettings(
   agent: AgentPort,
-  { ownResources, certificatePem, needsReboot, machine }: OwnFacts,
+  { ownResources, certificatePem, needsReboot, machine, pruneFault }: OwnFacts,
   { listenAddr, apiAddr, httpAddr }: OwnAddresses,
 ): AgentPort {
   return {
@@ -63,12 +65,14 @@ export function withSettings(
       const kinds = new Set(own.map(kindOf));
       const others = resources.generic.filter(resource => !kinds.has(kindOf(resource)));
       const all = { ...rest, resources: { ...resources, generic: [...others, ...own] } };
+      const fault = pruneFault?.();
       return {
         ...all,
         listenAddr,
         certificatePem: certificatePem(),
         ...(needsReboot() && { needsReboot: true }),
         ...(machine && { machine }),
+        ...(fault && { pruneFault: fault }),
         ...(apiAddr !== "" && { apiAddr }),
         ...(httpAddr !== "" && { httpAddr }),
       };

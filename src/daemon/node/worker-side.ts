@@ -231,7 +231,10 @@ export class WorkerSide {
       onChange,
     });
     const withDisk = this.#disk.describing(this.#agent, standbys);
-    const described = withSettings(this.#leftovers.describing(withDisk), deps, options);
+    const volumeHold = new VolumeHold({ ...deps, onChange });
+    this.volumeHold = volumeHold;
+    const facts = { ...deps, pruneFault: () => volumeHold.fault };
+    const described = withSettings(this.#leftovers.describing(withDisk), facts, options);
     this.#containers = new ContainerReach({ clusterId }, { engine, files, logger });
     const cacheDir = bucketCacheOf(options.dataDir);
     const dirs = { runDir, ownDirs: [options.dataDir] };
@@ -239,8 +242,6 @@ export class WorkerSide {
       { ...dirs, cacheDir, engineSocket: engine.socketPath },
       { ...deps, pool: standbys },
     );
-    const volumeHold = new VolumeHold(deps);
-    this.volumeHold = volumeHold;
     this.#volumes = new HostVolumes(
       { ...dirs, nodeId },
       { ...deps, bucket, pool: standbys, volumeHold, copied: this.#leftovers.directories },

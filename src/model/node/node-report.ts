@@ -133,6 +133,9 @@ export function readNodeDescription(value: unknown): NodeDescription {
     ...(typeof fields["standbyLack"] === "string" && {
       standbyLack: boundedText(fields["standbyLack"]),
     }),
+    ...(typeof fields["pruneFault"] === "string" && {
+      pruneFault: boundedText(fields["pruneFault"]),
+    }),
     ...(typeof fields["machine"] === "string" && {
       machine: boundedText(fields["machine"], ID_MAX_BYTES),
     }),

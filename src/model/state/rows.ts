@@ -119,6 +119,8 @@ export interface NodeDescription extends Abilities, StrayContainers {
   readonly usesNftables?: true;
   /** What the host lacks for standbys, with the remedy. */
   readonly standbyLack?: string;
+  /** Why the node cannot start the container that protects its kept volumes from prunes. */
+  readonly pruneFault?: string;
   /** The fullest disk. It is reported again when its use has changed by one percent. Absent: unknown. */
   readonly disk?: Disk;
   /** What takes up the space. Present only while the Engine's disk is under pressure. */

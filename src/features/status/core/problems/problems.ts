@@ -26,6 +26,7 @@ import {
   sharedDataProblems,
   unmountedDataProblems,
 } from "../../../volumes/core/problems.ts";
+import { pruneProblems } from "../../../volumes/core/prune-problems.ts";
 import { strayProblems } from "../../../volumes/core/stray-problems.ts";
 import { cloneProblems } from "./conditions.ts";
 import { type CertificateSpan, expiryProblems } from "./expiry.ts";
@@ -83,6 +84,7 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
     ...olderDiskProblems(view),
     ...sharedDataProblems(view),
     ...strayProblems(view),
+    ...pruneProblems(view),
     ...unmountedDataProblems(view),
     ...standbyProblems(view, nowMs, hasLeader),
     ...failoverProblems(view, nowMs),
