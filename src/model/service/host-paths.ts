@@ -29,6 +29,10 @@ const OF_THE_SYSTEM = [
 /** The system's directories for the data of all users and programs. */
 const SHARED_ROOTS = /^\/(?:home|media|mnt|opt|root|srv)$/;
 
+/** Places within the system where users do put data: Docker's volumes, removable disks and sources. */
+const DATA_IN_THE_SYSTEM =
+  /^\/(?:var\/lib\/docker\/volumes|run\/media|usr\/src)\/(?!linux|kernels|.*\.sock(?:et)?$)/;
+
 /** Whether `path` is `directory`, or lies below it. */
 export function isInside(directory: string, path: string): boolean {
   return directory === "/" || `${path}/`.startsWith(`${directory}/`);
@@ -45,11 +49,12 @@ export function isOnAllHosts(path: string): boolean {
 
 /** Whether the path belongs to the system, and not to a project. */
 export function isOfTheSystem(path: string): boolean {
-  return !mayHaveData(path) || SHARED_ROOTS.test(path);
+  return !mayHaveData(path) || SHARED_ROOTS.test(path) || DATA_IN_THE_SYSTEM.test(path);
 }
 
 /** Whether users would miss what a service writes to the path. */
 export function mayHaveData(path: string): boolean {
+  if (DATA_IN_THE_SYSTEM.test(path)) return true;
   return !isOnAllHosts(path) && !OF_THE_SYSTEM.some(pattern => pattern.test(path));
 }
 

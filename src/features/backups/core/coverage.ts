@@ -119,7 +119,8 @@ function lastingServices(view: StateView): readonly Service[] {
 /** Why a project's directory gets no backups, as far as the state shows. Null if it gets them. */
 function whyNoBackups(view: StateView, name: string): string | null {
   const { path } = readDirectory(name);
-  if (isOfTheSystem(path)) return "it is a directory of the system: mount one below it";
+  if (isOfTheSystem(path))
+    return "it belongs to the system: mount a volume, or a directory such as /srv/NAME";
   if (!ORDINARY_PATH.test(path)) return "its path is a template, or is too long";
   const specs = writersOf(view, name).map(({ spec }) => spec);
   if (hostOfWriters(view, specs) === null) return "its services are not tied to one host";

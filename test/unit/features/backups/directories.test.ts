@@ -132,6 +132,9 @@ t.test("mounts without data are neither backed up nor a problem", async t => {
     "/dev/dri",
     "/",
     "/tmp",
+    "/var/lib/docker/volumes",
+    "/var/lib/docker/volumes/php/_data/fpm.sock",
+    "/usr/src/linux-headers-6.12",
   ];
   const { view, problems } = await project(
     service("agent", [
@@ -148,6 +151,9 @@ t.test("mounts without data are neither backed up nor a problem", async t => {
 t.test("data without a backup is a problem until a label says that it needs none", async t => {
   const mounts = [
     bind("/home"),
+    bind("/var/lib/docker/volumes/old/_data"),
+    bind("/run/media/disk"),
+    bind("/usr/src/app/data"),
     volume("shop_nfs", { type: "nfs" }),
     volume("shop_disk", { device: "/dev/sdb" }),
   ];
@@ -163,8 +169,11 @@ t.test("data without a backup is a problem until a label says that it needs none
   t.strictSame(sourceNames(view), []);
   t.strictSame(problems().sort(), [
     "/home of shop_web has no backup",
+    "/run/media/disk of shop_web has no backup",
     "/srv/each of shop_each has no backup",
     "/srv/stack of shop_stack has no backup",
+    "/usr/src/app/data of shop_web has no backup",
+    "/var/lib/docker/volumes/old/_data of shop_web has no backup",
     "shop_disk of shop_web has no backup",
     "shop_each of shop_each has no backup",
     "shop_nfs of shop_web has no backup",
