@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { checkBound } from "../../src/features/volumes/host/directories.ts";
+import { checkBound, checkInner } from "../../src/features/volumes/host/directories.ts";
 import { DirectoryRestore } from "../../src/features/volumes/host/directory-restore.ts";
 import { Stages } from "../../src/features/volumes/host/stages.ts";
 import { realClock } from "../../src/system/real.ts";
@@ -101,3 +101,17 @@ t.test(
     await t.rejects(check(`${dir}2`), /volume up was created with other options/);
   },
 );
+
+t.test("a directory is not taken for the data behind a mounted link", { skip }, async t => {
+  const { root, dir } = await world(t);
+  const check = (...names: readonly string[]): Promise<void> =>
+    checkInner(
+      `shop:${dir}`,
+      names.map(name => join(dir, name)),
+    );
+  symlinkSync("rows", join(dir, "near"));
+  symlinkSync("/dev/null", join(dir, "device"));
+  symlinkSync(join(root, "outside"), join(dir, "far"));
+  await t.resolves(check("rows", "near", "device", "missing"));
+  await t.rejects(check("far"), /far leads out of/);
+});

@@ -25,7 +25,13 @@ import { NodeJobs } from "../volumes/node-jobs.ts";
 import type { MoverDeps } from "../volumes/open-move.ts";
 import type { Catalog } from "./catalog.ts";
 import type { ClusterBackup } from "./cluster-backup.ts";
-import { PROJECT_VOLUMES_MAX, projectOf, sampleBytes, volumesBinding } from "./core/coverage.ts";
+import {
+  PROJECT_VOLUMES_MAX,
+  pathsInside,
+  projectOf,
+  sampleBytes,
+  volumesBinding,
+} from "./core/coverage.ts";
 import { leftOutAfter } from "./core/left-out.ts";
 import { neededCopy } from "./core/needed-copies.ts";
 import { backupPolicyOf, commandsBefore } from "./core/policy.ts";
@@ -233,7 +239,10 @@ export class BackupRun {
       return { pauseMs: 0, bytes: [bytes], order };
     }
     const volumes = this.#rows.map(({ id: name, generation }) => {
-      const bound = isDirectory(name) && { boundBy: volumesBinding(store.view, name) };
+      const bound = isDirectory(name) && {
+        boundBy: volumesBinding(store.view, name),
+        inner: pathsInside(store.view, name),
+      };
       return { name, generation, repository: resticRepository(bucket, name), ...bound };
     });
     const pauseLimitMs = Math.max(

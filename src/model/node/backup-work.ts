@@ -35,6 +35,8 @@ export interface BackupJob {
     readonly generation: number;
     /** For a directory: the volumes through which services mount it, according to their specs. */
     readonly boundBy?: readonly string[];
+    /** For a directory: the mounted paths below it, whose data its backup must have. */
+    readonly inner?: readonly string[];
   })[];
   /** The commands to run in containers before the copy, such as a database dump. */
   readonly before: readonly {

@@ -102,6 +102,14 @@ export function volumesBinding(view: StateView, name: string): readonly string[]
   return [...new Set(volumes)].filter(volume => isBound(view, volume));
 }
 
+/** The paths below the directory that services mount too, and that rely on its backups. */
+export function pathsInside(view: StateView, name: string): readonly string[] {
+  const names = writersOf(view, name).flatMap(({ spec }) => directoriesWrittenBy(spec));
+  return [...new Set(names)]
+    .filter(other => other !== name && isInside(name, other) && isBackedUp(view, other))
+    .map(other => readDirectory(other).path);
+}
+
 function mountsOf(view: StateView, name: string): readonly Mount[] {
   return usersOf(view, name)
     .flatMap(({ service }) => readService(service.spec).mounts)
@@ -145,7 +153,9 @@ function directoriesOf(view: StateView, volumes: readonly string[]): Map<string,
   for (const name of [...new Set(names)].sort()) {
     const { stack } = readDirectory(name);
     const others = byProject.get(stack) ?? [];
-    if (others.some(other => isDirectory(other) && isInside(other, name))) continue;
+    const hasIt = (other: string): boolean =>
+      isDirectory(other) && isInside(other, name) && !isLeftOut(view, other);
+    if (others.some(hasIt)) continue;
     const isWanted = isBackedUp(view, name);
     const tooMany = `a project's backup has at most ${PROJECT_VOLUMES_MAX} volumes and directories`;
     const hasRoom = !isWanted || others.length < PROJECT_VOLUMES_MAX;

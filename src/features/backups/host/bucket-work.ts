@@ -21,7 +21,7 @@ import { isDirectory } from "../../../model/volumes/directories.ts";
 import { CLUSTER_PATH } from "../../../recovery/repositories.ts";
 import { flush } from "../../../system/files/durable.ts";
 import { copyManifest } from "../../project-files/host/manifest-place.ts";
-import { checkBound } from "../../volumes/host/directories.ts";
+import { checkBound, checkInner } from "../../volumes/host/directories.ts";
 import type { DirectoryOptions } from "../../volumes/host/directory-restore.ts";
 import { type Engine, folderOf, isEmptyFolder } from "../../volumes/host/folders.ts";
 import type { BucketWorker } from "../../volumes/host/host-volumes.ts";
@@ -165,9 +165,10 @@ export class BucketWork implements BucketWorker {
       for (const { repository } of volumes)
         await new BackupRepository(repository, this.#cacheDir, this.#deps.clock, signal).create();
     }
-    for (const { name, repository, boundBy = [] } of volumes) {
+    for (const { name, repository, boundBy = [], inner = [] } of volumes) {
       if (!isDirectory(name)) continue;
       await checkBound(this.#deps.engine, name, boundBy, signal);
+      await checkInner(name, inner);
       await this.#shadowCopies.checkDirectory(name, repository.bucket, signal);
     }
     for (const command of before) {

@@ -70,6 +70,16 @@ export async function checkBound(
   }
 }
 
+/** Throws if one of the paths leads out of the directory. A backup would have the link, and not the data. */
+export async function checkInner(name: string, paths: readonly string[]): Promise<void> {
+  const { path } = readDirectory(name);
+  for (const inner of paths) {
+    const real = await orMissing(realpath(inner), MISSING);
+    if (real === null || !mayHaveData(real) || isInside(await realpath(path), real)) continue;
+    throw new LeftOutError([name], `${inner} leads out of ${path}: mount ${real} in its place`);
+  }
+}
+
 async function mountPoints(): Promise<readonly string[]> {
   const lines = (await readFile("/proc/self/mounts", "utf8")).trim().split("\n");
   const unescaped = (_: string, octal: string): string =>

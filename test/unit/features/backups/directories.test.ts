@@ -6,6 +6,7 @@ import type { OperationContext } from "../../../../src/control/context.ts";
 import { Backups } from "../../../../src/features/backups/backups.ts";
 import { bucketView } from "../../../../src/features/backups/core/bucket-view.ts";
 import {
+  pathsInside,
   sourceNames,
   unsavedData,
   volumesBinding,
@@ -247,6 +248,20 @@ t.test("a socket with any name is no problem, and does not stop a release", asyn
   await pass(130);
   t.strictSame([backups().map(({ name }) => name), problems()], [["(cluster)"], []]);
   t.strictSame(await cluster.call("stack.backUp", { name: "shop", claim: true }), []);
+});
+
+t.test("a directory gets its own backups while the one around it is left out", async t => {
+  const mounts = [bind("/srv/data"), bind("/srv/data/db"), bind("/srv/data/tmp")];
+  const { cluster, view } = await project(
+    service("db", mounts, { "swarmd.backup.skip": "/srv/data/tmp" }),
+  );
+  t.strictSame([sourceNames(view), pathsInside(view, DATA)], [[DATA], ["/srv/data/db"]]);
+  const { faults, pass } = lead(t, cluster);
+  faults.set(DATA, { names: [DATA], hasData: true });
+  t.strictSame(await pass(2), [`${DATA}/db`]);
+  faults.clear();
+  t.strictSame(await pass(10), [DATA]);
+  t.equal(sourceNames(view).includes(`${DATA}/db`), false);
 });
 
 t.test("only an admin reaches the content of a directory", async t => {
