@@ -15,9 +15,9 @@ import { tmpdir } from "node:os";
 import { isAbsolute, join, posix, relative } from "node:path";
 import dockerignore from "@balena/dockerignore";
 import { errnoOf } from "../../src/base/errors.ts";
-import { isKeyFile } from "../keys/key-files.ts";
 import { dockerfileFlag } from "./core/build-order.ts";
 import type { Build } from "./core/sources.ts";
+import { isKeyFile } from "./key-files.ts";
 
 /** `docker build` has no flag that leaves out a file. So a context with key files is built from a copy. */
 

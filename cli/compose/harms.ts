@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { type Harm, type HarmKind, harmsText } from "../../src/model/harms/harm.ts";
+import { type Harm, type HarmKind, harmsText } from "../../src/model/answers/harm.ts";
 import { type FileKind, filesToRecord } from "../../src/model/harms/inputs.ts";
 import { harmsOfFiles } from "../../src/model/harms/table.ts";
 import type { ReleaseFiles } from "../../src/model/state/release-rows.ts";

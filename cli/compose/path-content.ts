@@ -16,11 +16,11 @@ import { accessText } from "../../src/model/project-files/file-traits.ts";
 import { isClutter } from "../../src/model/project-files/fill-plan.ts";
 import { FILES_MAX, FILES_MAX_BYTES } from "../../src/model/service/options/project-files.ts";
 import { CliError } from "../errors.ts";
-import { isKeyFile } from "../keys/key-files.ts";
 import type { InspectPath } from "./core/project-paths.ts";
 import type { PathFacts, Purpose } from "./core/sources.ts";
 import { hasDatabaseName, isDatabaseFile, isStore, journalsOf, serverOf } from "./databases.ts";
 import { gitFactsOf, PLACEHOLDERS } from "./git-facts.ts";
+import { isKeyFile } from "./key-files.ts";
 import { checkoutOf, GitError, isTrackedFile, trackedIn } from "./tracked-files.ts";
 
 /** What is sent of a mounted path. */

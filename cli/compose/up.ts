@@ -1,7 +1,7 @@
+import type { Harm } from "../../src/model/answers/harm.ts";
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
-import type { Harm } from "../../src/model/harms/harm.ts";
 import { inputsToRecord } from "../../src/model/harms/inputs.ts";
 import { lostHosts } from "../../src/model/harms/lost-hosts.ts";
 import { specsOf } from "../../src/model/harms/specs.ts";

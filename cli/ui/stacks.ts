@@ -1,5 +1,5 @@
+import { harmsText } from "../../src/model/answers/harm.ts";
 import type { StackReport } from "../../src/model/answers/stack-report.ts";
-import { harmsText } from "../../src/model/harms/harm.ts";
 import type { ApiClient } from "../client.ts";
 import { composeError } from "../compose-file/core/errors.ts";
 import { checkStackName } from "../compose-file/core/names.ts";

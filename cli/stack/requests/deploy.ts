@@ -1,10 +1,10 @@
 import { deepEqual } from "../../../src/base/deep-equal.ts";
 import { errorMessage } from "../../../src/base/errors.ts";
+import { harmsText } from "../../../src/model/answers/harm.ts";
 import type { DeployOutcome, StackStatus } from "../../../src/model/answers/stack-views.ts";
 import { isRefusal } from "../../../src/model/api/answer-notes.ts";
 import { rawImage, withRawImage, withRawTask } from "../../../src/model/api/raw-spec.ts";
 import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
-import { harmsText } from "../../../src/model/harms/harm.ts";
 import { mayHarmData } from "../../../src/model/harms/left-data.ts";
 import { specsOf } from "../../../src/model/harms/specs.ts";
 import { SERVICE_HARMS } from "../../../src/model/harms/table.ts";

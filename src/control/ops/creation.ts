@@ -1,7 +1,7 @@
 import { isSwarmError, SwarmError } from "../../base/errors.ts";
-import { checkNewStack } from "../../model/access/subprojects.ts";
 import type { Labels } from "../../model/api/service-spec.ts";
 import type { Change } from "../../model/state/change.ts";
+import { checkNewStack } from "../../model/state/subprojects.ts";
 import type { OperationContext } from "../context.ts";
 
 /** An object with an id that the caller chose, so that the request can be sent again. */

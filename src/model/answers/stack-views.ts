@@ -1,8 +1,8 @@
 import type { NamedSpec } from "../api/service-spec.ts";
-import type { Harm } from "../harms/harm.ts";
 import type { DirectoryEdit } from "../node/directory-edits.ts";
 import type { Release, ReleaseFiles } from "../state/release-rows.ts";
 import type { Blame } from "../state/site-check.ts";
+import type { Harm } from "./harm.ts";
 
 /**
  * The API's answers about stacks: their releases, and the results of deployments and rollbacks

@@ -1,10 +1,10 @@
+import type { Harm, HarmKind } from "../answers/harm.ts";
 import type { DeployOutcome, OldDirectory } from "../answers/stack-views.ts";
 import { DATA_LABEL } from "../service/options/data.ts";
 import { LEAVE_LABEL } from "../service/options/left-data.ts";
 import { secondWriter } from "../service/second-writer.ts";
 import type { ReleaseFiles } from "../state/release-rows.ts";
 import { composeCommand } from "../text/compose-commands.ts";
-import type { Harm, HarmKind } from "./harm.ts";
 import { type FileKind, isFileInput, lostInputs, otherFiles, type Reading } from "./inputs.ts";
 import { databasesInContainers, type Move } from "./left-data.ts";
 import { losesAllHosts, lostHosts } from "./lost-hosts.ts";

@@ -2,7 +2,7 @@ import { PassThrough } from "node:stream";
 import t from "tap";
 import { type ConsentFlags, consentTo } from "../../../cli/compose/harms.ts";
 import type { CliContext } from "../../../cli/context.ts";
-import type { Harm } from "../../../src/model/harms/harm.ts";
+import type { Harm } from "../../../src/model/answers/harm.ts";
 
 const DATA: Harm = { kind: "left-data", message: "data", consent: "label", question: "Leave?" };
 const WRITER: Harm = { kind: "second-writer", message: "writer", consent: "flag" };

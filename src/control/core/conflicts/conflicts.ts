@@ -1,5 +1,4 @@
 import { deepEqual } from "../../../base/deep-equal.ts";
-import { checkNewStack } from "../../../model/access/subprojects.ts";
 import type { NamedSpec, ServiceSpec } from "../../../model/api/service-spec.ts";
 import type { ConflictKind } from "../../../model/service/conflicts.ts";
 import { databaseDirectories } from "../../../model/service/database-servers.ts";
@@ -8,6 +7,7 @@ import { conflictsOfOptions } from "../../../model/service/options/all-options.t
 import { findPortConflict, portConflictMessage } from "../../../model/service/published-ports.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import type { Service } from "../../../model/state/rows.ts";
+import { checkNewStack } from "../../../model/state/subprojects.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { mayHaveLocalVolumes } from "../../../model/volumes/slot-volumes.ts";
 import { rpcError } from "../errors.ts";

@@ -1,4 +1,4 @@
-import { type Harm, harmsText } from "../../../model/harms/harm.ts";
+import { type Harm, harmsText } from "../../../model/answers/harm.ts";
 import { hasProjectFiles, type Move, movesOf, type Place } from "../../../model/harms/left-data.ts";
 import type { Specs } from "../../../model/harms/specs.ts";
 import { harmsOfServices } from "../../../model/harms/table.ts";

@@ -1,8 +1,8 @@
 import type { OperationContext } from "../../../control/context.ts";
 import { servicesOfStack } from "../../../control/core/lookup.ts";
 import { serviceHarms } from "../../../control/ops/services/harms.ts";
+import type { Harm } from "../../../model/answers/harm.ts";
 import type { NamedRequest } from "../../../model/answers/stack-request.ts";
-import type { Harm } from "../../../model/harms/harm.ts";
 import { specsOf } from "../../../model/harms/specs.ts";
 import { harmsOfProject } from "../../../model/harms/table.ts";
 import { removedByDown } from "../../../model/state/releases.ts";

@@ -1,7 +1,7 @@
 import { listed } from "../../../../base/text.ts";
-import { includesSubprojects, subprojectsOf } from "../../../../model/access/subprojects.ts";
 import type { Problem } from "../../../../model/answers/problem.ts";
 import { renewalCommand } from "../../../../model/state/access-entries.ts";
+import { includesSubprojects, subprojectsOf } from "../../../../model/state/subprojects.ts";
 import type { StateView } from "../../../../model/state/view.ts";
 
 /** Keys that open another project by its name, although no admin has said that they should. */

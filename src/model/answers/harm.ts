@@ -1,4 +1,4 @@
-/** A harmful change that a deployment would make. table.ts finds them (docs/design/releases.md). */
+/** A harmful change that a deployment would make. model/harms/table.ts finds them. */
 
 export type HarmKind =
   | "other-files"

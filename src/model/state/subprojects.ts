@@ -1,9 +1,9 @@
 import { SwarmError } from "../../base/errors.ts";
+import { owns } from "../access/projects.ts";
 import type { Labels } from "../api/service-spec.ts";
-import type { AccessEntry } from "../state/rows.ts";
-import { stackOf } from "../state/stack-names.ts";
-import type { StateView } from "../state/view.ts";
-import { owns } from "./projects.ts";
+import type { AccessEntry } from "./rows.ts";
+import { stackOf } from "./stack-names.ts";
+import type { StateView } from "./view.ts";
 
 /**
  * Rights follow names, so a key for `shop` would also open a stack `shop_billing`: a *subproject*. A key and
