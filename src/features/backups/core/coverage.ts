@@ -1,4 +1,4 @@
-import { isIn } from "../../../base/lookups.ts";
+import { isIn, lookupBy } from "../../../base/lookups.ts";
 import { MIB } from "../../../base/units.ts";
 import type { UnsavedData } from "../../../model/answers/bucket-views.ts";
 import type { Mount } from "../../../model/api/service-spec.ts";
@@ -110,10 +110,12 @@ export function pathsInside(view: StateView, name: string): readonly string[] {
     .map(other => readDirectory(other).path);
 }
 
+const mountsWithSource = lookupBy(({ Source }: Mount) => Source);
+
 function mountsOf(view: StateView, name: string): readonly Mount[] {
-  return usersOf(view, name)
-    .flatMap(({ service }) => readService(service.spec).mounts)
-    .filter(({ Source }) => Source === name);
+  return usersOf(view, name).flatMap(({ service }) =>
+    mountsWithSource(readService(service.spec).mounts, name),
+  );
 }
 
 /** The services that stay, unlike the jobs of `compose run`. */
