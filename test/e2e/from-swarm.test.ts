@@ -95,9 +95,11 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
     await run.kill();
   };
 
+  /** Without the container that protects volumes from prunes, which starts at a moment of its own. */
   const containers = async (host: BareHost, ...filters: string[]): Promise<string[]> => {
     const args = filters.flatMap(filter => ["-f", filter]);
-    return (await host.exec(["docker", "ps", "-q", ...args])).split("\n").filter(Boolean).sort();
+    const lines = await host.exec(["docker", "ps", "--format", "{{.ID}} {{.Names}}", ...args]);
+    return [...(lines.match(/^\w+(?= (?!swarmd-keeps-volumes-))/gm) ?? [])].sort();
   };
   const allContainers = (...filters: string[]) =>
     Promise.all(lab.hosts.map(host => containers(host, ...filters)));

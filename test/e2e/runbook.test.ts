@@ -70,13 +70,13 @@ function placeIn(lab: Lab): AuthorityPlace {
   return { addr: clientAddr(DEFAULT_NETWORK), dir: join(lab.dir, "s3"), command };
 }
 
-/** Serves a copy of the first cluster's bucket, and puts its recovery file into `cwd`. */
-async function serveSavedBucket(t: Test, place: AuthorityPlace, cwd: string): Promise<void> {
+/** Serves a copy of the first cluster's bucket, and puts its recovery file into `home`. */
+async function serveSavedBucket(t: Test, place: AuthorityPlace, home: string): Promise<void> {
   await cp(join(SAVED, "objects"), join(place.dir, "objects/backups"), { recursive: true });
   const s3 = await S3Server.start(place);
   t.teardown(() => s3.stop());
   const text = await readFile(join(SAVED, "shop.recovery"), "utf8");
-  await writeFile(join(cwd, "shop.recovery"), text.replace(/s3:http[^']+/, s3.address));
+  await writeFile(join(home, "shop.recovery"), text.replace(/s3:http[^']+/, s3.address));
 }
 
 async function setAvailability(via: LabHost, value: string, ...names: string[]): Promise<void> {
@@ -214,7 +214,7 @@ async function oneManager(t: Test): Promise<void> {
   const scene = await sceneOf(lab);
   const { cwd, values } = scene;
   const follow = (section: string, last?: string) => reader.follow(t, scene, section, last);
-  await serveSavedBucket(t, placeIn(lab), cwd);
+  await serveSavedBucket(t, placeIn(lab), lab.dir);
 
   await follow("recovery.md: Restore without ssh", "swarmd restore");
   const token = (await must(m1, "join-token", "-q", "worker")).trim();

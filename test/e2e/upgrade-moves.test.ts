@@ -11,6 +11,12 @@ import { buildRelease, RELEASES, releaseUnavailable } from "../support/releases.
 const PRESENT = resolve(import.meta.dirname, "../../dist/swarmd.js");
 t.setTimeout(NO_TIMEOUT);
 
+/** A step of each downgrade: an earlier release takes these containers for users of the volumes. */
+async function removeVolumeHolds(host: LabHost): Promise<void> {
+  const ids = await host.docker(["ps", "-aqf", "label=swarmd.keeps-volumes"]);
+  for (const id of ids.match(/\S+/g) ?? []) await host.docker(["rm", "-f", id]);
+}
+
 for (const release of RELEASES.slice(-1)) {
   const skip = labUnavailable() ?? (await releaseUnavailable(release)) ?? false;
   t.test(`beside release ${release.name}`, { skip }, async t => {
@@ -19,7 +25,11 @@ for (const release of RELEASES.slice(-1)) {
     const [m1, w1, w2] = [lab.host("m1"), lab.host("w1"), lab.host("w2")];
     const restartAs = async (program: string, ...hosts: readonly LabHost[]): Promise<void> => {
       process.env["SWARMD_BIN"] = program;
-      for (const host of hosts) await host.stop().then(() => host.start());
+      for (const host of hosts) {
+        await host.stop();
+        if (program === released) await removeVolumeHolds(host);
+        await host.start();
+      }
       for (const { name } of lab.hosts())
         await until(
           `${name} is ready`,
