@@ -9,6 +9,8 @@
 #   - the secret SWARMD_KEY, with the output of `base64 < ~/ci.tar`;
 #   - the secret ENV_FILE, with the content of production's .env, if the project has one;
 #   - the variable SWARMD_PACKAGE, with a URL of swarmd-VERSION.tgz.
+#
+# This workflow adds a compose file for the cache. So on a laptop, `up` and `run` need `-f compose.yaml`.
 name: Deploy
 
 on:
