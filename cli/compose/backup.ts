@@ -172,10 +172,13 @@ async function copyData(
     afterwards: "",
     claim: true,
   });
-  const { volumes } = data;
-  for (const line of unsavedLines(data.unsaved)) context.warn(line);
+  const { volumes, unsaved = [] } = data;
+  // A directory that has had backups fails like a volume. Data that never had one does not stop releases.
+  const lapsed = unsaved.filter(({ hadBackups }) => hadBackups);
+  const failures = [...failureLines(volumes), ...unsavedLines(lapsed)];
+  if (failures.length > 0) throw new CliError(failures.join("\n"));
+  for (const line of unsavedLines(unsaved)) context.warn(line);
   if (volumes.length === 0) return 0;
-  if (failureLines(volumes).length > 0) throw new CliError(failureLines(volumes).join("\n"));
   const moment = momentOf(volumes);
   if (moment === null) return null;
   context.out(

@@ -45,6 +45,8 @@ export interface UnsavedData {
   /** A volume, or a path of the host. */
   readonly place: string;
   readonly reason: string;
+  /** Its user relies on backups, because it has had some. */
+  readonly hadBackups?: true;
 }
 
 export interface BucketView {

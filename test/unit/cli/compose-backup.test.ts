@@ -64,3 +64,24 @@ t.test("only a backup that is needed stops a release", async t => {
     t.match(ran, expected);
   }
 });
+
+t.test("a directory stops a release only if it has had backups", async t => {
+  const directory = { service: "shop_db", place: "/srv/data", reason: "no room" };
+  for (const [unsaved, expected] of [
+    [directory, { out: "deployed with 0", err: /\/srv\/data.*no room/ }],
+    [
+      { ...directory, hadBackups: true },
+      { out: /^$/, error: { message: /no room.*--no-backup/s } },
+    ],
+  ] as const) {
+    const { socket } = await fakeDaemon(t, {
+      "POST /swarmd/v1/stacks/shop/backups": [],
+      "GET /swarmd/v1/stacks/shop/data": { volumes: [], unsaved: [unsaved] },
+    });
+    const ran = await runProgram(socket, ["up"], (program, context) => {
+      const deploy = async (moment: number) => context.out(`deployed with ${moment}`);
+      program.command("up").action(() => afterBackup(context, "shop", { isNeeded: true }, deploy));
+    });
+    t.match(ran, expected);
+  }
+});

@@ -51,6 +51,7 @@ export function unsavedOfProject(view: StateView, stack: string): readonly Unsav
       service: usersOfSource(view, name)[0]?.service.spec.Name ?? "",
       place: readDirectory(name).path,
       reason: backupOf(view, name)?.failure?.message ?? "",
+      ...(backupOf(view, name)?.last && { hadBackups: true as const }),
     }));
   const isOwn = ({ service }: UnsavedData): boolean =>
     stackOf(view.serviceByName(service)?.spec.Labels) === stack;

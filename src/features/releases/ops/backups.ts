@@ -243,10 +243,11 @@ export function backupPlan(view: StateView, stack: string, steps: readonly Step[
     const note = `the project is down. To return to its last backup afterwards: ${command}`;
     return { needsBackup: false, notes: [note] };
   }
-  if (volumesOfProject(view, stack).length === 0) return none;
+  if (restorableOf(view, stack).length === 0) return none;
   if (bucket.isPaused) return noBackupBecause("backups are paused: see swarmd bucket status");
   const names = volumesOfProject(view, stack);
-  const canPrepareBackup = names.length <= PROJECT_VOLUMES_MAX && canPrepare(view, names);
+  const canPrepareBackup =
+    names.length > 0 && names.length <= PROJECT_VOLUMES_MAX && canPrepare(view, names);
   return { needsBackup, wantsBackup, canPrepareBackup, notes: [] };
 }
 

@@ -241,6 +241,21 @@ for (const [what, fault] of [
   });
 }
 
+t.test("a release needs the backup of a directory that has had some", async t => {
+  const { cluster } = await project(service("db", [bind("/srv/data")]));
+  const { faults, pass } = lead(t, cluster);
+  t.strictSame(await pass(130), [DATA, DATA, DATA]);
+  faults.set(DATA, { names: [DATA], hasData: true });
+  await cluster.call("stack.backUp", { name: "shop" });
+  await pass(1);
+  t.match(await cluster.call("stack.data", { name: "shop" }), {
+    unsaved: exactly([{ place: "/srv/data", hadBackups: true }]),
+  });
+  const job = { ...service("migrate", []), Mode: { ReplicatedJob: {} } };
+  const plan = await cluster.up({}, { Services: [job], isPlan: true });
+  t.match(plan, { needsBackup: true, canPrepareBackup: false });
+});
+
 t.test("a socket with any name is no problem, and does not stop a release", async t => {
   const { cluster, backups, problems } = await project(service("db", [bind("/srv/data")]));
   const { faults, pass } = lead(t, cluster);
