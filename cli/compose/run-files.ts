@@ -168,7 +168,7 @@ export class RunFiles {
       const keep = (place: string): void =>
         warn(
           `What the command has written to ${shown} is in volume ${name}${inner}. ` +
-            `To get it: swarmd volume export ${place} > ${name}.tar && swarmd volume rm ${place}`,
+            `To get it: swarmd volume export ${place} > ~/${name}.tar && swarmd volume rm ${place}`,
         );
       const isKept = this.#unfetched.has(name);
       try {

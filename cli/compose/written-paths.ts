@@ -67,7 +67,7 @@ function fetchCommand(
   written: string,
 ): string {
   const same = pathMountsOf(running).find(({ shown }) => shown === mount.shown);
-  if (same === undefined) return `swarmd volume export ${mount.volume} > ${mount.volume}.tar`;
+  if (same === undefined) return `swarmd volume export ${mount.volume} > ~/${mount.volume}.tar`;
   const placeOf = (path: string): string =>
     resolve(directory, shownBelow(mount.shown, path).replace(/^~(?=\/)/, homedir));
   const path = existsSync(dirname(placeOf(written))) ? written : "";

@@ -67,7 +67,7 @@ t.test("a project with a standby", { skip: labUnavailable() ?? false }, async t 
   /** Follows the advice after a failover. Returns the names of the saved files. */
   const exportAndRemove = async (via: LabHost): Promise<string> => {
     const [, advice = ""] = /Next: (swarmd volume export .*)/.exec(await status(via)) ?? [];
-    const script = `cd "$0" && ${advice} && cat *.tar | tar -it`;
+    const script = `cd "$0" && HOME="$0" && ${advice} && cat *.tar | tar -it`;
     const files = await via.exec(["sh", "-c", script, lab.dir]);
     await must(via, "volume", "rm", ...(advice.match(/\w+\/\S+/g) ?? []));
     return files;

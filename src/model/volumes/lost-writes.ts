@@ -15,7 +15,7 @@ export function lostWritesOf(record: VolumeFields | undefined): LostWrites | und
 }
 
 export function exportCommand(view: StateView, record: VolumeFields): string {
-  return `swarmd volume export ${hostOfVolume(view, record)}/${record.name} > ${record.name}.tar`;
+  return `swarmd volume export ${hostOfVolume(view, record)}/${record.name} > ~/${record.name}.tar`;
 }
 
 /**

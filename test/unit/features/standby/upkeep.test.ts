@@ -325,7 +325,7 @@ t.test("writes that failovers have left stay named, whatever happens next", asyn
   t.match(scene.problems, /stays on node n1.*stays on node n2/s);
   t.match(
     whyIrreplaceable(scene.store.view, "n1", "data"),
-    "swarmd volume export n1/data > data.tar",
+    "swarmd volume export n1/data > ~/data.tar",
   );
   const { description } = scene.store.view.table("nodes").get("n1") ?? {};
   scene.store.put({
