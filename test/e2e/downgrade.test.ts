@@ -29,7 +29,7 @@ function inTasks(via: LabHost, script: string): Promise<string[]> {
   return until("both services run", () => Promise.all(["shop_db.1", "shop_media.1"].map(run)));
 }
 
-for (const release of RELEASES.filter(({ name }) => /^0\.[4-7]\./.test(name))) {
+for (const release of RELEASES.filter(({ name }) => /^0\.[4-8]\./.test(name))) {
   const skip = labUnavailable() ?? (await releaseUnavailable(release)) ?? false;
   t.test(`from release ${release.name}, and back`, { skip }, async t => {
     const released = await buildRelease(release, join(t.testdir(), "release"));
