@@ -41,9 +41,8 @@ interface Loading {
   readonly variables: Variables;
 }
 
-/** Warns once of each variable that is not set. */
-function variablesOf({ lookUp, warn }: LoadDeps): Variables {
-  const told = new Set<string>();
+/** Warns once of each variable that is not set, and adds it to `told`. */
+function variablesOf({ lookUp, warn }: LoadDeps, told: Set<string>): Variables {
   const onUnset = (name: string): void => {
     if (told.has(name)) return;
     told.add(name);
@@ -278,7 +277,8 @@ export function loadFiles(
       );
     }
   }
-  const variables = variablesOf(deps);
+  const unset = new Set<string>();
+  const variables = variablesOf(deps, unset);
   const load = (raw: Dict, i: number): ComposeFile =>
     loadOne(raw, { options, deps, version, variables, faults: new Faults(deps.locate?.[i]) });
   const loaded = load(first, 0);
@@ -292,5 +292,5 @@ export function loadFiles(
   }
   const merged = mergeFiles(loaded, others);
   if (options.verb === "deploy") unusedAddresses(merged).forEach(deps.warn);
-  return merged;
+  return unset.size === 0 ? merged : { ...merged, unset: [...unset] };
 }

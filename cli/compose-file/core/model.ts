@@ -22,6 +22,8 @@ export interface ComposeFile {
   readonly extras: Dict;
   /** The services whose profiles are not active, each with its profiles. */
   readonly inactive?: ReadonlyMap<string, readonly string[]>;
+  /** The variables that are empty because they have neither a value nor a default. */
+  readonly unset?: readonly string[];
   readonly locate?: Locate;
 }
 

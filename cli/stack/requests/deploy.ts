@@ -7,7 +7,7 @@ import { rawImage, withRawImage, withRawTask } from "../../../src/model/api/raw-
 import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { mayHarmData } from "../../../src/model/harms/left-data.ts";
 import { specsOf } from "../../../src/model/harms/specs.ts";
-import { SERVICE_HARMS } from "../../../src/model/harms/table.ts";
+import { harmsOfStackFile, SERVICE_HARMS } from "../../../src/model/harms/table.ts";
 import { changeLine } from "../../../src/model/service/change-words.ts";
 import { openPorts } from "../../../src/model/service/exposure.ts";
 import { saysKeep } from "../../../src/model/service/options/data.ts";
@@ -141,8 +141,11 @@ class Deployment {
     // `#held` refuses the services of a compose project.
     if (before.some(spec => readService(spec).isCompose)) await this.#held(specs);
     const removed = this.#options.prune ? before.map(({ Name }) => Name) : [];
-    if (!mayHarmData(specsOf(before, [...specs.values()] as ServiceSpec[], removed))) return;
-    const { harms = [] } = await this.#askLeader(file, checked);
+    const change = specsOf(before, [...specs.values()] as ServiceSpec[], removed);
+    const { harms: ofLeader = [] } = mayHarmData(change)
+      ? await this.#askLeader(file, checked)
+      : {};
+    const harms = [...harmsOfStackFile({ ...change, unset: file.unset ?? [] }), ...ofLeader];
     if (harms.length > 0) throw composeError(harmsText(harms));
   }
 

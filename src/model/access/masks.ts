@@ -5,7 +5,7 @@ import { type Fields, fieldsOf } from "../api/untrusted.ts";
  * the placeholder in a request stands for the stored string.
  */
 
-const HIDDEN = "(hidden)";
+export const HIDDEN = "(hidden)";
 
 /** Returns what is shown of a string. `key` is its key in a map, or its index in a list. */
 type Hider = (text: string, key: string) => string;

@@ -1,5 +1,6 @@
 import { deepEqual } from "../../base/deep-equal.ts";
 import { keyValue } from "../../base/text.ts";
+import { HIDDEN } from "../access/masks.ts";
 import { readService } from "../service/read-service.ts";
 import type { ReleaseFiles } from "../state/release-rows.ts";
 import type { Specs } from "./specs.ts";
@@ -89,12 +90,19 @@ export function inputsToRecord(
   return [...new Set([...inputs.supplied, ...kept]), ...inputs.filled.map(name => FILLED + name)];
 }
 
-/** COMPAT(0.5): its releases have no record. The deployed variables show what would become empty. */
-function emptied(inputs: Inputs, { before, after }: Specs): readonly string[] {
+/**
+ * The variables without which a deployed value would become empty or shorter. This is for stack files, whose
+ * releases record no variables. COMPAT(0.5): its releases of compose projects have no record either.
+ */
+export function emptied(
+  inputs: Pick<Inputs, "missing" | "unset">,
+  { before, after }: Specs,
+): readonly string[] {
   const names = after.flatMap(spec => {
     const now = new Map(readService(spec).env.map(keyValue));
     const was = readService(before.find(({ Name }) => Name === spec.Name)).env.map(keyValue);
     return was.flatMap(([name, old]) => {
+      if (old === HIDDEN) return [];
       const value = now.get(name);
       if (old !== "" && !value && inputs.missing.includes(name)) return name;
       return value !== undefined && isCutFrom(old, value) ? inputs.unset : [];

@@ -5,7 +5,14 @@ import { LEAVE_LABEL } from "../service/options/left-data.ts";
 import { secondWriter } from "../service/second-writer.ts";
 import type { ReleaseFiles } from "../state/release-rows.ts";
 import { composeCommand } from "../text/compose-commands.ts";
-import { type FileKind, isFileInput, lostInputs, otherFiles, type Reading } from "./inputs.ts";
+import {
+  emptied,
+  type FileKind,
+  isFileInput,
+  lostInputs,
+  otherFiles,
+  type Reading,
+} from "./inputs.ts";
 import { databasesInContainers, type Move } from "./left-data.ts";
 import { losesAllHosts, lostHosts } from "./lost-hosts.ts";
 import { emptiedPaths, type MissingPath } from "./missing-paths.ts";
@@ -169,6 +176,20 @@ export const harmsOfFiles = table<FileFacts>(
     consent: ({ kinds, was }, { reading, show }) =>
       `To keep the files:  ${show(was, kinds).command}\n` +
       `To change them:     ${show(reading.chosen, kinds).command}`,
+  }),
+);
+
+export interface StackFileFacts extends Specs {
+  /** The variables that the file uses without a default, and that the caller has not set. */
+  readonly unset: readonly string[];
+}
+
+/** `stack deploy` decides this, because only the client fills in variables. */
+export const harmsOfStackFile = table<StackFileFacts>(
+  row("lost-variables", {
+    test: facts => together(emptied({ missing: facts.unset, unset: facts.unset }, facts)),
+    message: lost => `a deployed variable would lose its value without ${lost.join(", ")}`,
+    consent: () => "Export it first. If it should be empty, export it as NAME=",
   }),
 );
 

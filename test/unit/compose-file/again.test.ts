@@ -253,3 +253,16 @@ t.test("an update is sent again if only the version of the service has changed",
     "the deployment does not overwrite the change of another client",
   );
 });
+
+t.test("a forgotten variable does not empty a deployed password", async t => {
+  const deploy = await stack(t);
+  const file = (image: string): string =>
+    `services: {db: {image: ${image}, environment: {URL: 'db://ada:$STACK_WORD@db', NOTE: $STACK_NOTE}}}`;
+  process.env["STACK_WORD"] = "k3Jx9";
+  await deploy(file("a"));
+  t.equal((await deploy(file("b"))).error, null, "a variable that was never set");
+  delete process.env["STACK_WORD"];
+  t.match((await deploy(file("c"))).error?.message, /lose its value without .*STACK_WORD/);
+  Object.assign(process.env, { STACK_WORD: "", STACK_NOTE: "" });
+  t.equal((await deploy(file("c"))).error, null);
+});
