@@ -97,7 +97,7 @@ t.test("a compose project runs on the cluster", { skip }, async t => {
   const hosts = [m1, w1];
   await must(ci, "leave");
   await importProgram("postgres", [ci], ["postgres:15"]);
-  const { home } = await arrive(lab, m1, "ci", ["deploy", "--project", "shop"]);
+  const { home } = await arrive(lab, m1, "ci", ["deploy", "--project", "shop", "--subprojects"]);
   const { DOCKER_HOST: _docker, SWARMD_HOST: _swarmd, ...login } = ci.loginEnv();
   const env = { ...login, DOCKER_CONFIG: home };
   await ci.exec(
