@@ -87,7 +87,7 @@ t.test("replicas keep their slots and nodes, also two on one", async t => {
 });
 
 t.test("a node that is away during the switch keeps its replica", async t => {
-  const cluster = new Switch().arrives(dataSpec("files"), [ran(1, "n3")]);
+  const cluster = new Switch().arrives(dataSpec("files", { isReader: true }), [ran(1, "n3")]);
   t.notMatch(cluster.is("n3", "down").starts().where("files"), /^n[12]/);
   t.equal(cluster.is("n3", "ready").where("files"), "n3");
   t.match(
@@ -98,7 +98,7 @@ t.test("a node that is away during the switch keeps its replica", async t => {
 });
 
 t.test("a replica that its node rejects does not start elsewhere, until a drain", async t => {
-  const cluster = new Switch().arrives(dataSpec("files"), [ran(1, "n3")]);
+  const cluster = new Switch().arrives(dataSpec("files", { isReader: true }), [ran(1, "n3")]);
   for (const id of NODES) cluster.becomes(id, "active");
   for (let attempt = 0; attempt < 10; attempt += 1) {
     cluster.clock.advance(600_000);

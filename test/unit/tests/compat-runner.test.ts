@@ -13,7 +13,7 @@ function failureOf(cwd: string, script: string, ...goldens: Golden[]): Promise<s
 t.test("all cases can be read", async t => {
   t.strictSame(
     SUITES.map(suite => readCases(suite).length),
-    [27, 150, 18, 7],
+    [27, 150, 19, 7],
   );
   const parse = (text: string) => () => parseCases(text, "none", () => []);
   t.throws(parse("=== a\n? true"), /not a valid step/);
