@@ -18,9 +18,12 @@ t.test("tools for swarm mode", async t => {
     const quick = ["--update-monitor", "100ms", "--rollback-monitor", "100ms"];
     await service("create", "--name", "app", ...quick, "swarmd/app:1");
     for (const _ of [1, 2]) await service("update", "--image", "swarmd/app:2", "app");
-    const shown = await api<{ Spec: object; PreviousSpec: object }>(m1, "GET", "/services/app");
+    type Shown = { Spec: object; PreviousSpec: object; Version: { Index: number } };
+    const shown = await api<Shown>(m1, "GET", "/services/app");
     t.same(shown.PreviousSpec, shown.Spec);
-    await service("rollback", "app");
+    await t.rejects(service("rollback", "app"), /a rollback would not change app/);
+    const rollback = `/services/app/update?version=${shown.Version.Index}&rollback=previous`;
+    await api(m1, "POST", rollback, shown.Spec);
     t.match((await serviceOf(m1, "app")).Spec.TaskTemplate?.ContainerSpec?.Image, "swarmd/app:2");
   });
 

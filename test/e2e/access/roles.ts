@@ -25,8 +25,6 @@ services:
   web:
     image: shop/web:${version}
     environment: { KEY: secret-value }
-    labels: { login: secret-value }
-    healthcheck: { test: ["CMD", "true", "secret-value"], interval: 2s }
     secrets: [key]
     configs: [{ source: conf, target: /conf }]
     volumes: ["data:/data"]
@@ -88,16 +86,26 @@ export async function testRoles(t: Test, lab: Lab): Promise<void> {
   await t.test("view: logs, but no values", async t => {
     t.match(await done(guest, "docker service inspect shop_web"), /KEY=\(hidden\)/);
     t.match(await done(guest, "docker inspect shop_web.1"), /KEY=\(hidden\)/);
+    // A manager lists only the containers and events of its own Engine.
+    const here = "--constraint node.hostname==m1 --container-label login=secret-value";
+    const check = "--health-cmd 'true secret-value' --health-interval 1s";
+    const program = "shop/web:1 sh -c 'sleep 1d # secret-value'";
+    await done(
+      dev,
+      `docker service create -q --name shop_cache --init ${here} ${check} ${program}`,
+    );
     for (const command of [
-      "service inspect shop_web",
-      "inspect shop_web.1",
-      "ps --no-trunc --format '{{.Labels}}'",
+      "service inspect shop_cache",
+      "inspect shop_cache.1",
+      "ps --no-trunc --format '{{.Command}} {{.Labels}}'",
       "events --since 10m --until 0s",
     ]) {
-      const ofAll = (person: Laptop) => done(person, `docker ${command}`);
-      t.match(await ofAll(dev), /secret-value/, `deploy: ${command}`);
-      t.notMatch(await ofAll(guest), /secret-value/, `view: ${command}`);
+      const seenBy = (person: Laptop) =>
+        done(person, `${person.dockerAt(m1).join(" ")} ${command}`);
+      t.match(await seenBy(dev), /secret-value/, `deploy: ${command}`);
+      t.notMatch(await seenBy(guest), /secret-value/, `view: ${command}`);
     }
+    await done(dev, "docker service rm shop_cache");
     await done(guest, "docker service logs shop_web");
     t.match(await refusal(guest, "docker service logs blog_web"), /blog_web/);
     t.match(await refusal(guest, "docker service scale shop_web=3"), /needs the role operate/);
