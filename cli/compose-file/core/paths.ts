@@ -1,12 +1,4 @@
-/** Handles paths in a compose file like Go's filepath.Join. */
-export function cleanPath(path: string): string {
-  const parts: string[] = [];
-  for (const part of path.split("/")) {
-    if (part === "..") parts.pop();
-    else if (part !== "" && part !== ".") parts.push(part);
-  }
-  return `/${parts.join("/")}`;
-}
+import { cleanPath } from "../../../src/model/text/clean-path.ts";
 
 /** The absolute form of `path`. `workingDir` is absolute. */
 export function absolutePath(workingDir: string, path: string): string {

@@ -1,7 +1,8 @@
 import { hasFeature, VOLUME_SUBPATH } from "../../../src/model/service/engine-features.ts";
+import { cleanPath } from "../../../src/model/text/clean-path.ts";
 import { byText } from "../../compose-file/core/dict.ts";
 import { composeError } from "../../compose-file/core/errors.ts";
-import { cleanPath, isWithin, parentOf, relativePath } from "../../compose-file/core/paths.ts";
+import { isWithin, parentOf, relativePath } from "../../compose-file/core/paths.ts";
 import {
   filesName,
   followsProject,

@@ -6,6 +6,7 @@ import { DATA_LABEL } from "../../../src/model/service/options/data.ts";
 import { CRON_LABEL } from "../../../src/model/service/options/schedule.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { scoped } from "../../../src/model/state/stack-names.ts";
+import { cleanPath } from "../../../src/model/text/clean-path.ts";
 import { isStep } from "../../compose-file/core/depends-on.ts";
 import { type Dict, dictOf, listOf, textOf } from "../../compose-file/core/dict.ts";
 import { composeError, quoted } from "../../compose-file/core/errors.ts";
@@ -16,7 +17,7 @@ import {
   serviceOf,
   volumeOf,
 } from "../../compose-file/core/model.ts";
-import { cleanPath, isWithin, relativePath } from "../../compose-file/core/paths.ts";
+import { isWithin, relativePath } from "../../compose-file/core/paths.ts";
 import { anonymousVolume, isAnonymousVolume } from "./names.ts";
 import type { Differ } from "./notes.ts";
 import { withObjectsOf } from "./objects.ts";

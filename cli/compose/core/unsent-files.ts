@@ -5,8 +5,8 @@ import {
   namedPaths,
 } from "../../../src/model/project-files/fill-plan.ts";
 import { shownBelow } from "../../../src/model/project-files/path-mounts.ts";
+import { cleanPath } from "../../../src/model/text/clean-path.ts";
 import { composeError } from "../../compose-file/core/errors.ts";
-import { cleanPath } from "../../compose-file/core/paths.ts";
 import { differingFiles, type IgnoredContent } from "./ignored-folders.ts";
 import {
   factsOf,

@@ -1,5 +1,6 @@
 import { remembered } from "../../base/lookups.ts";
 import type { Mount, ServiceSpec } from "../api/service-spec.ts";
+import { cleanPath } from "../text/clean-path.ts";
 import { readService } from "./read-service.ts";
 
 /** The paths of its host that a service mounts, and which of them hold users' data. */
@@ -69,16 +70,6 @@ export function hostPathOf({ Type, Source = "", VolumeOptions }: Mount): string 
   return Type === "bind" ? Source : boundDevice(VolumeOptions?.DriverConfig?.Options);
 }
 
-/** The path without `.`, `..` and spare slashes, as the Engine cleans it. */
-export function cleanHostPath(path: string): string {
-  const parts: string[] = [];
-  for (const part of path.split("/")) {
-    if (part === "..") parts.pop();
-    else if (part !== "" && part !== ".") parts.push(part);
-  }
-  return `/${parts.join("/")}`;
-}
-
 export interface WrittenPath {
   readonly path: string;
   /** Where the container has it. */
@@ -93,7 +84,7 @@ export function writtenPaths(spec: ServiceSpec): readonly WrittenPath[] {
     readService(spec).mounts.flatMap(mount => {
       const source = mount.ReadOnly ? null : hostPathOf(mount);
       if (source === null) return [];
-      const path = cleanHostPath(source);
+      const path = cleanPath(source);
       return mayHaveData(path) ? { path, target: mount.Target ?? "" } : [];
     }),
   );

@@ -3,7 +3,6 @@ import { MIB } from "../../../base/units.ts";
 import type { UnsavedData } from "../../../model/answers/bucket-views.ts";
 import type { Mount } from "../../../model/api/service-spec.ts";
 import {
-  cleanHostPath,
   hostPathOf,
   isInside,
   isOfTheSystem,
@@ -18,6 +17,7 @@ import { CLUSTER_BACKUP } from "../../../model/state/bucket-rows.ts";
 import { hostnameOf, type Service } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
+import { cleanPath } from "../../../model/text/clean-path.ts";
 import { managerWithout, SAFE_DEFAULTS_FEATURE } from "../../../model/validation/state-features.ts";
 import { backupOf } from "../../../model/volumes/backups.ts";
 import {
@@ -95,9 +95,7 @@ export function volumesBinding(view: StateView, name: string): readonly string[]
   const { path } = readDirectory(name);
   const volumes = writersOf(view, name)
     .flatMap(({ spec }) => readService(spec).mounts)
-    .filter(
-      mount => mount.Type !== "bind" && isInside(path, cleanHostPath(hostPathOf(mount) ?? "/")),
-    )
+    .filter(mount => mount.Type !== "bind" && isInside(path, cleanPath(hostPathOf(mount) ?? "/")))
     .map(({ Source = "" }) => Source);
   return [...new Set(volumes)].filter(volume => isBound(view, volume));
 }

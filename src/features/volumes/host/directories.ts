@@ -4,12 +4,12 @@ import { type EngineVolume, inspectVolume } from "../../../engine/volumes.ts";
 import { LeftOutError } from "../../../model/node/volume-work.ts";
 import {
   boundDevice,
-  cleanHostPath,
   isInside,
   isOfTheSystem,
   mayHaveData,
   overlap,
 } from "../../../model/service/host-paths.ts";
+import { cleanPath } from "../../../model/text/clean-path.ts";
 import { isDirectory, readDirectory } from "../../../model/volumes/directories.ts";
 import type { Engine } from "./folders.ts";
 
@@ -62,7 +62,7 @@ export async function checkBound(
     const volume = await inspectVolume(engine, other, signal);
     if (volume === null) continue;
     const actual = boundDevice(volume.Options ?? {}) ?? volume.Mountpoint;
-    if (isInside(path, cleanHostPath(actual))) continue;
+    if (isInside(path, cleanPath(actual))) continue;
     throw new LeftOutError(
       [name],
       `volume ${other} was created with other options, so its data is in ${actual} and not in ${path}`,
@@ -117,7 +117,7 @@ export async function containersWriting(
   return (await docker.listContainers({ all: true }))
     .filter(({ Mounts }) =>
       Mounts.some(
-        ({ RW, Name = "", Source }) => RW && reaches(cleanHostPath(devices.get(Name) ?? Source)),
+        ({ RW, Name = "", Source }) => RW && reaches(cleanPath(devices.get(Name) ?? Source)),
       ),
     )
     .map(({ Id, Names: [name = ""], Labels, State }) => ({
