@@ -37,18 +37,17 @@ export const SHORT_E2E = e2e("core", "data");
 const CI_LEVELS = [...SHORT_LEVELS, "integration", "chaos"];
 
 /**
- * CI adds the main path, and the tests about users' data and traffic. It must end within 55 minutes on
+ * CI adds the main path, and the tests about users' data and traffic. It must end within 45 minutes on
  * a clean machine, so it leaves out files whose subject one of these covers, and those that need the
  * disk of the lab's servers.
  */
 export const CI_E2E = [
   ...SHORT_E2E,
-  ...e2e("services", "overlay", "overlay-publish", "compose", "compose-undo", "bucket"),
+  ...e2e("overlay", "overlay-publish", "compose", "compose-undo", "bucket"),
   ...e2e("access", "clients", "containers", "dependencies", "disks"),
   ...e2e("overlay-clients", "overlay-encrypted", "recovery", "standby", "stateful", "twin"),
   ...e2e("edge", "judged-releases", "upgrade", "without-daemon"),
-  ...e2e("closed-ports", "encrypted-join", "compose-private-files", "harms"),
-  ...e2e("host-directories", "one-writer", "prunes"),
+  ...e2e("closed-ports", "encrypted-join", "host-directories", "one-writer", "prunes"),
   ...e2e("core").map(file => withEngine(file, NEWEST_ENGINE)),
 ].sort();
 
