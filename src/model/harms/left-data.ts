@@ -112,7 +112,7 @@ export function movesOf(specs: Specs): readonly Move[] {
   });
 }
 
-/** Whether deployments put files of the project there. Those are no data. */
+/** Whether deployments put files of the project there. Those are not data. */
 export function hasProjectFiles({ mount }: Place): boolean {
   return filesOf(mount) !== null;
 }
