@@ -6,10 +6,10 @@
 # which it then unpacks the package, and deletes the clone.
 set -eu
 
-if [ ! -x node_modules/.bin/tsx ]; then
+if [ ! -x node_modules/.bin/esbuild ]; then
   npm ci --no-global --location=project --include=dev --ignore-scripts --no-audit --no-fund
 fi
-node_modules/.bin/tsx scripts/build.ts
+node scripts/build.ts
 if [ "${npm_config_global:-}" = true ]; then
   installed=$(npm root --global)/swarmd
   if [ -L "$installed" ] && [ "$(readlink -f "$installed")" = "$(pwd -P)" ]; then

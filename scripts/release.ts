@@ -48,7 +48,7 @@ function readOrder(): Order {
 async function release({ architectures, out, fast }: Order): Promise<void> {
   const compression = fast ? "fast" : "best";
   await mkdir(out, { recursive: true });
-  execFileSync(process.execPath, ["--import=tsx", "scripts/build.ts"], { cwd: ROOT });
+  execFileSync(process.execPath, ["scripts/build.ts"], { cwd: ROOT });
   const sums: string[] = [];
   const add = async (name: string, make: (file: string) => Promise<void>): Promise<void> => {
     const file = join(out, name);

@@ -25,7 +25,7 @@ for (const wanted of versions) {
     const PATH = [join(folder, "bin"), process.env["PATH"]].join(delimiter);
     const steps = [["scripts/build.ts"], ["scripts/test.ts", "--only", "unit"]];
     const isGood = steps.every(step => {
-      const run = spawnSync(join(folder, "bin/node"), ["--import=tsx", ...step], {
+      const run = spawnSync(join(folder, "bin/node"), [...step], {
         stdio: "inherit",
         env: { ...process.env, PATH },
       });

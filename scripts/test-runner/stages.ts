@@ -92,10 +92,10 @@ export function preparation(stages: readonly Stage[]): readonly Step[] {
   const files = stages.flatMap(({ steps }) => steps.flatMap(step => step.files));
   const steps = [translation([...new Set(files), FILE_RUNNER])];
   if (stages.some(({ needsBuild }) => needsBuild)) {
-    steps.push(command("build", process.execPath, "--import=tsx", "scripts/build.ts"));
+    steps.push(command("build", process.execPath, "scripts/build.ts"));
   }
   if (IS_CI && stages.some(({ name }) => name === ENGINE_STAGE)) {
-    const lab = [process.execPath, "--import=tsx", "test/lab/main.ts"];
+    const lab = [process.execPath, "test/lab/main.ts"];
     steps.push(command("newest Engine", ...lab, "prepare", NEWEST_RELEASE));
   }
   if (stages.some(({ name }) => name === KERNEL_STAGE)) {
@@ -308,7 +308,7 @@ function chaos(
   missing: () => string | null = () => null,
   settings: Readonly<Record<string, string>> = {},
 ): Step {
-  const script = ["--import=tsx", "test/chaos/main.ts", ...flags];
+  const script = ["test/chaos/main.ts", ...flags];
   const step: Step = {
     name,
     files: [],

@@ -40,11 +40,7 @@ function dateFiles(dir: string, nowMs: number): number {
 /** The CPU time of one minute's record from the real sources. The proxy needs ports of its own. */
 function minuteMs(services: number, dir: string): number {
   const namespaces = ["--net", "--mount-proc", "--pid", "--fork", "--kill-child"];
-  const node = [
-    process.execPath,
-    "--import=tsx",
-    join(import.meta.dirname, "history/minute-main.ts"),
-  ];
+  const node = [process.execPath, join(import.meta.dirname, "history/minute-main.ts")];
   const start = ["sh", "-c", 'ip link set lo up && "$@"', "sh", ...node, dir, `${services}`];
   return Number(execFileSync("unshare", [...namespaces, ...start], { encoding: "utf8" }));
 }

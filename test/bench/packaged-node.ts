@@ -10,7 +10,7 @@ export async function withPackagedNode(name: string, argv: readonly string[]): P
     throw new Error(`swarmd has no packages for ${process.arch}: add --this-node`);
   }
   const node = join(await runtimeFolder(architecture), "bin/node");
-  const args = ["--import=tsx", join(import.meta.dirname, "main.ts"), name, "--this-node"];
+  const args = [join(import.meta.dirname, "main.ts"), name, "--this-node"];
   const [code] = await once(spawn(node, [...args, ...argv], { stdio: "inherit" }), "exit");
   return typeof code === "number" ? code : 1;
 }

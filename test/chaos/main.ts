@@ -86,7 +86,7 @@ async function playProject(
   // Hosts would start it without the wrapper.
   delete process.env["SWARMD_BIN"];
   await lab.up({ swarmdBin, mode: "bare" });
-  const script = [process.execPath, "--import=tsx", join(import.meta.dirname, "project/main.ts")];
+  const script = [process.execPath, join(import.meta.dirname, "project/main.ts")];
   const [program = "", ...args] = lab.clientCommand([
     ...script,
     lab.dir,

@@ -48,7 +48,7 @@ export class Traffic {
     readonly client: string;
   }) {
     this.#board = deps.board;
-    const program = [process.execPath, "--import=tsx", join(import.meta.dirname, deps.client)];
+    const program = [process.execPath, join(import.meta.dirname, deps.client)];
     const [command = "", ...args] = deps.lab.clientCommand(program);
     this.#child = spawn(command, args, { env: plainEnv(), stdio: ["pipe", "pipe", "inherit"] });
     this.#child.stdin?.on("error", () => undefined); // It has ended; `stop` knows.

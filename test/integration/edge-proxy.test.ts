@@ -23,7 +23,7 @@ for (const name of CHECKS) {
     const start = 'ip link set lo up && mount --bind "$0" /usr/sbin/haproxy && "$@"';
     const namespaces = ["--net", "--mount-proc", "--pid", "--fork", "--kill-child"];
     const checks = join(import.meta.dirname, `../support/edge/${name}.ts`);
-    const node = [process.execPath, "--import=tsx", checks, dir];
+    const node = [process.execPath, checks, dir];
     const options = { timeout: NO_TIMEOUT };
     await t.spawn("unshare", [...namespaces, "sh", "-c", start, program, ...node], options, name);
   });

@@ -10,7 +10,7 @@ import { processLabOf } from "./test-lab.ts";
 
 const CHECKOUT = resolve(import.meta.dirname, "../..");
 const WITHOUT_NAMESPACES = ["setpriv", "--bounding-set", "-sys_admin"];
-const DEMO = [process.execPath, "--import=tsx", "test/demo/main.ts", "--once", "--fast"];
+const DEMO = [process.execPath, "test/demo/main.ts", "--once", "--fast"];
 const TIMEOUT_MS = 10 * 60_000;
 t.setTimeout(NO_TIMEOUT);
 

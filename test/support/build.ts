@@ -12,7 +12,7 @@ export async function buildSwarmd(): Promise<string> {
   const given = process.env["SWARMD_BIN"];
   if (given !== undefined && given !== "") return resolve(given);
   const script = join(CHECKOUT, "scripts/build.ts");
-  const program = [process.execPath, "--import=tsx", script];
+  const program = [process.execPath, script];
   await must("build", program, { timeoutMs: BUILD_TIMEOUT_MS });
   return join(CHECKOUT, "dist/swarmd.js");
 }

@@ -17,7 +17,7 @@ export function serversUnavailable(): string | null {
 /** Makes a release for this machine's architecture, and returns its folder. */
 export async function makeRelease(lab: BareHosts): Promise<string> {
   const packages = join(lab.dir, "packages");
-  const make = ["--import=tsx", "scripts/release.ts", "--fast", "--arch", process.arch];
+  const make = ["scripts/release.ts", "--fast", "--arch", process.arch];
   const { NODE_OPTIONS: _, ...env } = process.env;
   const command = [process.execPath, ...make, "--out", packages];
   await must("packages", command, { env, timeoutMs: TIMEOUT_MS });

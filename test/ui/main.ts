@@ -1,7 +1,7 @@
 import { PageCluster } from "../support/page-cluster.ts";
 
 /**
- * Starts a simulated cluster with a socket, to try out `swarmd ui`: `tsx test/ui/main.ts [hosts]
+ * Starts a simulated cluster with a socket, to try out `swarmd ui`: `node test/ui/main.ts [hosts]
  * [tasks]`.
  */
 const [hosts = 5, tasks = 60] = process.argv.slice(2).map(Number);

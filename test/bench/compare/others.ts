@@ -14,7 +14,7 @@ const MB_PER_MIB = 2 ** 20 / 1e6;
 /** Runs a benchmark, and returns what it writes for `--json`. */
 async function figuresOf<T>(args: readonly string[], lab: string): Promise<T> {
   const file = `${lab}-part.json`;
-  const bench = [process.execPath, "--import=tsx", resolve(import.meta.dirname, "../main.ts")];
+  const bench = [process.execPath, resolve(import.meta.dirname, "../main.ts")];
   await must("benchmark", [...bench, ...args, "--json", file], { timeoutMs: BENCH_TIMEOUT_MS });
   const text = await readFile(file, "utf8");
   await rm(file);

@@ -8,7 +8,7 @@ import { PROJECT_CASES } from "./cases.ts";
 /**
  * Records what `docker compose config` prints for each case. It needs no Engine.
  *
- *   COMPOSE=/path/to/docker-compose tsx test/golden/project/record.ts
+ *   COMPOSE=/path/to/docker-compose node test/golden/project/record.ts
  */
 const { COMPOSE = "docker-compose", PATH } = process.env;
 exitWithout("record", [programs([COMPOSE], "set COMPOSE to the path of Docker Compose 2")]);

@@ -14,7 +14,7 @@ import { COMPOSE_ENVIRONMENT, composeText } from "./arbitrary.ts";
 /**
  * Compares `swarmd stack config` with docker's on generated files.
  *
- *   [SWARMD_SEED=N] tsx test/golden/stack/compare.ts [RUNS]
+ *   [SWARMD_SEED=N] node test/golden/stack/compare.ts [RUNS]
  */
 const DOCKER = [
   process.env["DOCKER"] ?? "docker",

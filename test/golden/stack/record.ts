@@ -8,7 +8,7 @@ import { STACK_CASES, type StackCase } from "./cases.ts";
 import { goldenName, outcomeOf, requestsOf, type StackOutcome } from "./outcome.ts";
 
 /**
- * Records the results of docker's own command line for the cases: tsx test/golden/stack/record.ts
+ * Records the results of docker's own command line for the cases: node test/golden/stack/record.ts
  * [WORDS OF A CASE'S NAME] The recorded results are those of docker 28.2.2. DOCKER names another
  * program.
  */

@@ -47,7 +47,7 @@ export async function bySimulator(
 
 /** Runs the data-driven scripts, of etcd/raft and our own. */
 export async function byGolden(dir: string): Promise<Verdict> {
-  const args = ["--import=tsx", "test/golden/main.ts"];
+  const args = ["test/golden/main.ts"];
   const { code, output } = await runNode(args, { cwd: dir, timeoutMs: GOLDEN_TIMEOUT_MS });
   if (code === 0) return null;
   const failed = [...output.matchAll(GOLDEN_TOTALS)].reduce((sum, [, , n]) => sum + Number(n), 0);
@@ -58,7 +58,7 @@ export async function byGolden(dir: string): Promise<Verdict> {
 export async function byUnitTests(dir: string): Promise<Verdict> {
   const files = await readdir(join(dir, "test/unit"), { recursive: true });
   for (const file of files.filter(name => UNIT_TESTS.test(name)).sort()) {
-    const args = ["--import=tsx", join("test/unit", file)];
+    const args = [join("test/unit", file)];
     const { code, timedOut } = await runNode(args, { cwd: dir, timeoutMs: UNIT_TIMEOUT_MS });
     if (timedOut) return `${file} does not end`;
     if (code !== 0) return file.replace(/\.test\.ts$/, "");

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { errorMessage } from "../../../src/base/errors.ts";
 import { UndoStory } from "./story.ts";
 
-/** Plays months of a project: `npx tsx test/sim/undo/seeds.ts FIRST COUNT DAYS`. */
+/** Plays months of a project: `node test/sim/undo/seeds.ts FIRST COUNT DAYS`. */
 
 const SHOWN_STEPS = 8;
 const [first = 1, count = 2, days = 60] = process.argv.slice(2).map(Number);

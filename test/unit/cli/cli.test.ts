@@ -162,7 +162,7 @@ t.test("names of users cannot control a terminal or fake a row", async t => {
 
 t.test("a closed pipe is not a failure", async t => {
   const main = resolve(import.meta.dirname, "../../../cli/main.ts");
-  const child = spawn(process.execPath, ["--import=tsx", main, "completion", "bash"], {
+  const child = spawn(process.execPath, [main, "completion", "bash"], {
     stdio: ["ignore", "pipe", "pipe"],
   });
   child.stdout.destroy();
@@ -174,7 +174,7 @@ t.test("without a reader, a command still does its work and names failures", asy
   const daemon = await fakeDaemon(t, { "DELETE /services/a": {}, "DELETE /services/c": {} });
   const main = resolve(import.meta.dirname, "../../../cli/main.ts");
   const words = ["-H", `unix://${daemon.socket}`, "service", "rm", "a", "b", "c"];
-  const child = spawn(process.execPath, ["--import=tsx", main, ...words], {
+  const child = spawn(process.execPath, [main, ...words], {
     stdio: ["ignore", "pipe", "pipe"],
   });
   child.stdout.destroy();

@@ -78,7 +78,7 @@ t.test("ssh ends with the program that started it, also if that is killed", { sk
   t.teardown(() => rmSync(folder, { recursive: true, force: true }));
   const module = join(import.meta.dirname, "../../../cli/ssh/program.ts");
   const text = `new (await import(${JSON.stringify(module)})).TiedSsh(["-M", "-F", "/dev/null", "-S", "${folder}/s", "--", "m1"], "${folder}");`;
-  const program = spawn(process.execPath, ["--import=tsx", "--input-type=module", "-e", text]);
+  const program = spawn(process.execPath, ["--input-type=module", "-e", text]);
   await eventually(() => existsSync(join(folder, "s")), { what: "ssh runs" });
   program.kill("SIGKILL");
   const isGone = (): boolean => {

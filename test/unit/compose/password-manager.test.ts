@@ -16,7 +16,7 @@ function runRecipe(t: Test, manager: string): Run {
   const cwd = t.testdir({
     production: RECIPE,
     pass: `#!/bin/sh\n${manager}\n`,
-    swarmd: '#!/bin/sh\ntouch ran\nexec "$NODE" --import=tsx "$MAIN" -H "unix://$PWD/none" "$@"\n',
+    swarmd: '#!/bin/sh\ntouch ran\nexec "$NODE" "$MAIN" -H "unix://$PWD/none" "$@"\n',
     "compose.yaml": `name: shop
 services:
   db: {image: a, environment: {PASSWORD: $DB_PASSWORD}}

@@ -12,7 +12,7 @@ t.test("a log on a full disk does not end the process", async t => {
   const script = `const { newLogger } = await import("${LOGGER}");
     const logger = newLogger({ level: () => "info" });
     for (const text of ["one", "two"]) logger.info(text);`;
-  const args = ["--import=tsx", "--input-type=module", "-e", script];
+  const args = ["--input-type=module", "-e", script];
   t.equal(spawnSync(process.execPath, args, { stdio: ["ignore", "ignore", full] }).status, 0);
 });
 
@@ -21,7 +21,7 @@ t.test("a log that nobody reads holds nothing up, and says later what it has los
     const logger = newLogger({ level: () => "info" });
     for (let i = 0; i < 5000; i++) logger.info("x".repeat(1000));
     console.log("done");`;
-  const child = spawn(process.execPath, ["--import=tsx", "--input-type=module", "-e", script]);
+  const child = spawn(process.execPath, ["--input-type=module", "-e", script]);
   await once(child.stdout, "data");
   const lines = (await text(child.stderr)).trim().split("\n");
   t.match(JSON.parse(lines.pop() ?? ""), {

@@ -10,7 +10,7 @@ const skip = process.getuid?.() === 0 ? false : "needs root";
 /** Returns what swarmd and Node.js read in a new network namespace, after these commands of `ip`. */
 async function readAfter(commands: readonly string[]): Promise<{ own: unknown; node: unknown }> {
   const script = [...commands.map(command => `ip ${command}`), 'exec "$@"'].join(" && ");
-  const program = [process.execPath, "--import=tsx", PRINT];
+  const program = [process.execPath, PRINT];
   const args = ["--net", "sh", "-c", script, "sh", ...program];
   return JSON.parse((await promisify(execFile)("unshare", args)).stdout);
 }

@@ -36,7 +36,7 @@ t.test("freed memory below a block in use goes back to the kernel", { skip }, as
 t.test("garbage in a small heap is collected, without a warning in the log", async t => {
   const program = resolve(import.meta.dirname, "../../support/small-heap.ts");
   // V8's memory reducer collects once after the start, whatever the trimmer does.
-  const args = [...DAEMON_FLAGS, "--no-memory-reducer", "--import=tsx", program];
+  const args = [...DAEMON_FLAGS, "--no-memory-reducer", program];
   const ended = spawnSync(process.execPath, args, { encoding: "utf8", env: plainEnv() });
   t.same([ended.stdout, ended.stderr], ["collected", ""]);
 });

@@ -94,7 +94,7 @@ t.test("a socket that cannot be opened is an error with the reason", async t => 
 
 t.test("a process that cannot return to its namespace ends with a message", { skip }, async t => {
   const there = await newNamespace(t);
-  const child = spawn(process.execPath, ["--import=tsx", LOST, there], {
+  const child = spawn(process.execPath, [LOST, there], {
     stdio: ["ignore", "pipe", "pipe"],
   });
   let said = "";

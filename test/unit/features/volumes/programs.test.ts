@@ -39,7 +39,7 @@ t.test("a program and its children end with the daemon", async t => {
       signal: new AbortController().signal,
       read: output => output.forEach(chunk => process.stdout.write(chunk)),
     }))`;
-  const daemon = spawn(process.execPath, ["--import=tsx", "-e", script]);
+  const daemon = spawn(process.execPath, ["-e", script]);
   const pids = String(await once(daemon.stdout, "data")).match(/\d+/g) ?? [];
   const runs = (pid: string): boolean => {
     try {
