@@ -9,7 +9,6 @@ import {
 } from "node:fs";
 import { isAbsolute, join, posix, relative, resolve, sep } from "node:path";
 import { errnoOf } from "../../src/base/errors.ts";
-import { remembered } from "../../src/base/lookups.ts";
 import { MB } from "../../src/base/units.ts";
 import type { FileTraits } from "../../src/model/node/file-entry.ts";
 import { accessText } from "../../src/model/project-files/file-traits.ts";
@@ -106,7 +105,7 @@ export function cachedInspector(directory: string): InspectPath {
   const known = new Map<string, PathFacts>();
   return (path, covered = [], purpose = "read") => {
     const key = JSON.stringify([path, covered, purpose]);
-    return remembered(known, key, () => inspectPath(path, directory, covered, purpose));
+    return known.getOrInsertComputed(key, () => inspectPath(path, directory, covered, purpose));
   };
 }
 

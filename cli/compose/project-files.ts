@@ -1,6 +1,5 @@
 import { statSync } from "node:fs";
 import { resolve } from "node:path";
-import { remembered } from "../../src/base/lookups.ts";
 import { decodeText } from "../../src/base/text.ts";
 import { composeError } from "../compose-file/core/errors.ts";
 import type { Variables } from "../compose-file/core/interpolate.ts";
@@ -55,7 +54,7 @@ export class ProjectFiles implements CombineDeps {
       throw composeError(`extends and include name files more than ${USES_MAX} times`);
     const text = this.composeFiles.get(path) ?? this.readText(path);
     this.composeFiles.set(path, text);
-    return remembered(this.#parsed, path, () => readYamlFile(text, this.#deps));
+    return this.#parsed.getOrInsertComputed(path, () => readYamlFile(text, this.#deps));
   }
 
   withEnvFiles(variables: Variables, paths: readonly string[], directory: string): Variables {

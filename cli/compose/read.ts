@@ -1,6 +1,5 @@
 import { devNull } from "node:os";
 import { basename, dirname, resolve } from "node:path";
-import { remembered } from "../../src/base/lookups.ts";
 import type { FileKind } from "../../src/model/harms/inputs.ts";
 import type { ReleaseFiles } from "../../src/model/state/release-rows.ts";
 import {
@@ -173,7 +172,7 @@ function resolveProject(options: ProjectOptions, files: ProjectFiles, deps: Proj
   /** Whether each exists. */
   const serviceFiles = new Map<string, boolean>();
   const exists = (path: string): boolean =>
-    remembered(serviceFiles, `./${relativePath(directory, path)}`, () => isFile(path));
+    serviceFiles.getOrInsertComputed(`./${relativePath(directory, path)}`, () => isFile(path));
   const variables: Variables = {
     ...start.variables,
     lookUp: key => {

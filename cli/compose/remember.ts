@@ -1,4 +1,3 @@
-import { remembered } from "../../src/base/lookups.ts";
 import type { PathVolumeView } from "../../src/model/answers/path-volumes.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { orNull } from "../client.ts";
@@ -35,7 +34,7 @@ export class PathVolumes {
 
   /** Undefined if there is no such volume. Its host reads all files that it has sent there. */
   withContent(name: string): Promise<PathVolumeView | undefined> {
-    return remembered(this.#read, name, () =>
+    return this.#read.getOrInsertComputed(name, () =>
       readPaths(this.#context, this.#project.name, name).then(views => views?.[0]),
     );
   }

@@ -1,5 +1,3 @@
-import { remembered } from "./lookups.ts";
-
 interface Race {
   resolve(value: unknown): void;
   reject(error: unknown): void;
@@ -37,7 +35,7 @@ export function firstOf<const T extends readonly Promise<unknown>[]>(
 
 /** The races in which the promise takes part. The first call adds the one reaction that settles them all. */
 function racesOf(promise: Promise<unknown>): Set<Race> {
-  return remembered(RACES, promise, () => {
+  return RACES.getOrInsertComputed(promise, () => {
     const races = new Set<Race>();
     const decide = (how: keyof Race) => (outcome: unknown) => {
       RACES.delete(promise);

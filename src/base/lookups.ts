@@ -1,25 +1,11 @@
-/** Like `Map.prototype.getOrInsertComputed`, which some browsers lack. The page of the UI uses it too. */
-export function remembered<K, V>(
-  map: { get(key: K): V | undefined; set(key: K, value: NoInfer<V>): unknown },
-  key: K,
-  make: () => NoInfer<V>,
-): V {
-  const known = map.get(key);
-  if (known !== undefined) return known;
-  const made = make();
-  map.set(key, made);
-  return made;
-}
-
 /** The set of each list that `isIn` has seen. */
-
 const sets = new WeakMap<readonly unknown[], ReadonlySet<unknown>>();
 
 /**
  * Like `list.includes`, but the first call builds a set, so later ones are fast. The list must not change.
  */
 export function isIn<T>(list: readonly T[], item: T): boolean {
-  const set = remembered(sets, list, () => new Set(list));
+  const set = sets.getOrInsertComputed(list, () => new Set(list));
   return set.has(item);
 }
 
@@ -32,7 +18,7 @@ export function lookupBy<T, K>(
 ): (list: readonly T[], key: K) => readonly T[] {
   const indexes = new WeakMap<readonly T[], ReadonlyMap<K, readonly number[]>>();
   return (list, key) => {
-    const index = remembered(indexes, list, () => {
+    const index = indexes.getOrInsertComputed(list, () => {
       const positions = new Map<K, number[]>();
       for (const [at, item] of list.entries()) addTo(positions, keyOf(item), at);
       return positions;

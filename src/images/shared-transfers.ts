@@ -1,6 +1,5 @@
 import { withSignal } from "../base/async.ts";
 import { isDiskFull } from "../base/errors.ts";
-import { remembered } from "../base/lookups.ts";
 import type { Purpose } from "./core/limits.ts";
 
 /** Shares one transfer among all callers that want an image. It continues if the first caller aborts. */
@@ -16,7 +15,7 @@ export class SharedTransfers {
     start: (signal: AbortSignal) => Promise<void>,
     signal: AbortSignal,
   ): Promise<void> {
-    const running = remembered(this.#running, key, () => ({
+    const running = this.#running.getOrInsertComputed(key, () => ({
       purpose,
       done: start(new AbortController().signal).finally(() => this.#running.delete(key)),
     }));

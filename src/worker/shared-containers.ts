@@ -1,4 +1,3 @@
-import { remembered } from "../base/lookups.ts";
 import { creatorOf } from "../model/service/kept-containers.ts";
 import { compareByAge } from "../model/state/task-age.ts";
 import { compareTaskStates, isTerminal } from "../model/state/task-state.ts";
@@ -18,7 +17,7 @@ export class SharedContainers<R extends Runner = Runner> {
 
   add(runner: R): void {
     for (const id of possibleCreators(runner.record))
-      remembered(this.#byCreator, id, () => new Set<R>()).add(runner);
+      this.#byCreator.getOrInsertComputed(id, () => new Set<R>()).add(runner);
   }
 
   remove(runner: R): void {

@@ -52,7 +52,7 @@ const COUNTED: readonly (readonly [object, readonly PropertyKey[], (method: Meth
     [Array.prototype, ["some", "every", "find", "findIndex", "findLast"], countingTests],
     [Map.prototype, ITERATORS, costing(ofSelf)],
     [Set.prototype, ITERATORS, costing(ofSelf)],
-    [Map.prototype, ["get", "has"], costing(one)],
+    [Map.prototype, ["get", "has", "getOrInsertComputed"], costing(one)],
     [Set.prototype, ["has"], costing(one)],
     [Object, ["keys", "values", "entries"], costing(ofResult)],
     [String.prototype, ["split"], costing(ofResult)],

@@ -1,5 +1,4 @@
 import { X509Certificate } from "node:crypto";
-import { remembered } from "../../base/lookups.ts";
 import type { Roots } from "../../control/views.ts";
 import { subjectDer } from "../../pki/certificate.ts";
 
@@ -16,7 +15,7 @@ const ROOTS = new Map<string, TlsInfo | null>();
 const ISSUED = new Map<string, boolean>();
 
 function remember<V>(cache: Map<string, V>, key: string, make: () => V): V {
-  return remembered(cache, key, () => {
+  return cache.getOrInsertComputed(key, () => {
     if (cache.size >= MAX_CACHED) cache.clear();
     return make();
   });

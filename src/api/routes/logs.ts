@@ -1,5 +1,4 @@
 import { SwarmError } from "../../base/errors.ts";
-import { remembered } from "../../base/lookups.ts";
 import { BIG_NS_PER_MS, BIG_NS_PER_S, MS_PER_S } from "../../base/units.ts";
 import type { ControlClient } from "../../control/operations.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
@@ -120,7 +119,7 @@ async function send(
   const detailsOf = (line: LogMessage): string => {
     // Without attributes from the log driver, all lines of a task have the same details, which are cached.
     if (Object.keys(line.attrs).length > 0) return detailsText(line, serviceId);
-    return remembered(origins, line.taskId, () => detailsText(line, serviceId));
+    return origins.getOrInsertComputed(line.taskId, () => detailsText(line, serviceId));
   };
   const textOf = (line: LogMessage): Buffer => {
     const prefix =

@@ -1,4 +1,3 @@
-import { remembered } from "../../base/lookups.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import type { AssignedTask, AssignmentChange } from "../../model/node/assignment.ts";
 
@@ -28,6 +27,6 @@ export class ChangeEncoder {
   }
 
   #item(item: object): string {
-    return remembered(this.#items, item, () => JSON.stringify(item));
+    return this.#items.getOrInsertComputed(item, () => JSON.stringify(item));
   }
 }

@@ -1,5 +1,4 @@
 import { deepEqual } from "../../base/deep-equal.ts";
-import { remembered } from "../../base/lookups.ts";
 import {
   compileConstraints,
   type NodeTest,
@@ -274,7 +273,7 @@ export class EdgeSites {
    */
   #loginsOf(secret: Secret | undefined): SiteLogins {
     if (secret === undefined) return NO_LOGINS;
-    return remembered(this.#logins, secret, () => {
+    return this.#logins.getOrInsertComputed(secret, () => {
       const salt = this.#digest(secret.id).slice(0, SALT_CHARS);
       const hashes = readUsers(secret).logins.map(login => this.#digest(`${salt}:${login}`));
       return { salt, hashes };

@@ -1,4 +1,4 @@
-import { addTo, remembered } from "../../base/lookups.ts";
+import { addTo } from "../../base/lookups.ts";
 import type { PortConfig } from "../../model/api/service-spec.ts";
 import { summarize, type TableSummary } from "../../model/node/data-path.ts";
 import { knownHostname } from "../../model/service/container-hostname.ts";
@@ -271,7 +271,7 @@ export class NetworkTables {
   }
 
   #itemsOf({ networkId }: { readonly networkId: string }): Items {
-    return remembered(this.#items, networkId, () => new Map());
+    return this.#items.getOrInsertComputed(networkId, () => new Map());
   }
 
   /**

@@ -1,4 +1,3 @@
-import { remembered } from "../../base/lookups.ts";
 import type { OverlayChange } from "../../model/state/overlay.ts";
 import type { NetworkUpdate } from "./network-tables.ts";
 
@@ -79,7 +78,7 @@ export class PendingNodeUpdates {
   addNetwork({ hosts, changes, mesh }: NetworkUpdate): void {
     for (const change of hosts) this.#hosts.add(change);
     for (const [networkId, ofNetwork] of changes) {
-      const items = remembered(this.#networks, networkId, () => new Items());
+      const items = this.#networks.getOrInsertComputed(networkId, () => new Items());
       for (const change of ofNetwork) items.add(change);
     }
     this.#mesh ||= mesh;

@@ -3,7 +3,6 @@ import { sleep } from "../../base/clock.ts";
 import { waitAtMost } from "../../base/deadline.ts";
 import { errorMessage, isSwarmError, toSwarmError } from "../../base/errors.ts";
 import { LinkedController } from "../../base/linked-controller.ts";
-import { remembered } from "../../base/lookups.ts";
 import { shortened } from "../../base/text.ts";
 import { isStale, patchOf } from "../../model/state/change.ts";
 import { stopsTasks } from "../../model/volumes/moves.ts";
@@ -131,7 +130,7 @@ export class Standbys {
   }
 
   #runOf(id: string): Run {
-    return remembered(this.#runs, id, () => {
+    return this.#runs.getOrInsertComputed(id, () => {
       const lease = new Lease(id, this.#deps);
       const rounds = new Rounds(id, { ...this.#deps, lease });
       const comparisons = new Comparisons(id, { ...this.#deps, lease, rounds });

@@ -1,7 +1,6 @@
 import { withSignal } from "../../base/async.ts";
 import { waitAtMost } from "../../base/deadline.ts";
 import { errorMessage } from "../../base/errors.ts";
-import { remembered } from "../../base/lookups.ts";
 import { imageQuestion } from "../../images/core/orders.ts";
 import { askNode } from "../../model/node/ask.ts";
 import { withoutClusterDigests } from "../../model/service/options/cluster-image.ts";
@@ -59,7 +58,7 @@ export class StandbyImages {
     signal: AbortSignal,
   ): Promise<string | null> {
     const { carrier, clock } = this.#deps;
-    const known = remembered(this.#images, `${nodeId}/${image}`, (): Image => {
+    const known = this.#images.getOrInsertComputed(`${nodeId}/${image}`, (): Image => {
       return { asking: null, restUntilMs: 0 };
     });
     if (known.answer && clock.monoMs() < known.restUntilMs) return known.answer.whyMissing;

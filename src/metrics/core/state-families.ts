@@ -1,4 +1,3 @@
-import { remembered } from "../../base/lookups.ts";
 import { MS_PER_S } from "../../base/units.ts";
 import { Sites } from "../../control/core/services/sites.ts";
 import { wantedNames } from "../../model/service/host-routes.ts";
@@ -42,7 +41,7 @@ function countTasks(view: StateView): ClusterCounts {
     const { state } = task.status;
     add(byState, state);
     if (task.serviceId === "") continue;
-    const service = remembered(byService, task.serviceId, () => ({
+    const service = byService.getOrInsertComputed(task.serviceId, () => ({
       name: task.serviceName,
       tasks: new TaskCounts(),
       others: new Map(),

@@ -1,5 +1,4 @@
 import { SwarmError } from "../../base/errors.ts";
-import { remembered } from "../../base/lookups.ts";
 import type { Config, Secret } from "../state/rows.ts";
 import type { TemplateBudget } from "../text/go-template/budget.ts";
 import { FunctionFault, type TemplateFunction } from "../text/go-template/functions.ts";
@@ -55,7 +54,7 @@ export class Payloads {
 
   /** Throws invalid_argument for a template that cannot be evaluated. */
   dataOf({ spec }: PayloadFile): Uint8Array {
-    return remembered(this.#expanded, spec, () => this.#expand(spec));
+    return this.#expanded.getOrInsertComputed(spec, () => this.#expand(spec));
   }
 
   #expand(spec: PayloadSpec): Uint8Array {
@@ -71,7 +70,7 @@ export class Payloads {
   }
 
   #decode(spec: PayloadSpec): Uint8Array {
-    return remembered(this.#decoded, spec, () => this.#context.decode(spec.Data ?? ""));
+    return this.#decoded.getOrInsertComputed(spec, () => this.#context.decode(spec.Data ?? ""));
   }
 
   #environment(): ReadonlyMap<string, string> {

@@ -1,5 +1,4 @@
 import { ifValid, SwarmError } from "../../base/errors.ts";
-import { remembered } from "../../base/lookups.ts";
 import type { Labels } from "../api/service-spec.ts";
 import { FORMER_ID_LABEL } from "../state/old-swarm.ts";
 import type { Node } from "../state/rows.ts";
@@ -72,7 +71,7 @@ export function compileConstraints(constraints: readonly Constraint[]): NodeTest
   const test: NodeTest = node => tests.every(meets => meets(node));
   if (tests.length < CACHED_FROM) return test;
   const results = new WeakMap<Node, boolean>();
-  return node => remembered(results, node, () => test(node));
+  return node => results.getOrInsertComputed(node, () => test(node));
 }
 
 /** The test for stored constraints. If one cannot be parsed, no node satisfies them. */

@@ -1,4 +1,3 @@
-import { remembered } from "../../base/lookups.ts";
 import { keyValue } from "../../base/text.ts";
 import type { Mount, ServiceSpec } from "../api/service-spec.ts";
 import { imageVolumesOf } from "./image-volumes.ts";
@@ -166,7 +165,7 @@ const directoriesOfSpec = new WeakMap<ServiceSpec, readonly DatabaseDirectory[]>
 
 export function databaseDirectories(spec: ServiceSpec): readonly DatabaseDirectory[] {
   return hasMounts(spec)
-    ? remembered(directoriesOfSpec, spec, () => readDirectories(readService(spec)))
+    ? directoriesOfSpec.getOrInsertComputed(spec, () => readDirectories(readService(spec)))
     : [];
 }
 

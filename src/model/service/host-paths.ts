@@ -1,4 +1,3 @@
-import { remembered } from "../../base/lookups.ts";
 import type { Mount, ServiceSpec } from "../api/service-spec.ts";
 import { cleanPath } from "../text/clean-path.ts";
 import { readService } from "./read-service.ts";
@@ -80,7 +79,7 @@ const WRITTEN = new WeakMap<ServiceSpec, readonly WrittenPath[]>();
 
 /** The paths of its host to which a service can write data. */
 export function writtenPaths(spec: ServiceSpec): readonly WrittenPath[] {
-  return remembered(WRITTEN, spec, () =>
+  return WRITTEN.getOrInsertComputed(spec, () =>
     readService(spec).mounts.flatMap(mount => {
       const source = mount.ReadOnly ? null : hostPathOf(mount);
       if (source === null) return [];

@@ -1,5 +1,4 @@
 import { deepEqual } from "../../base/deep-equal.ts";
-import { remembered } from "../../base/lookups.ts";
 import type { ServiceSpec } from "../api/service-spec.ts";
 import { frontOf, isWildcard, wildcardOf } from "../state/edge.ts";
 import type { HostProtocol } from "../state/host-protocol.ts";
@@ -54,7 +53,7 @@ export class HostRoutes {
   all(spec: ServiceSpec): readonly EdgeRoute[] {
     const { hostRoutes, hostProtocol: protocol, hostGuard, traefikRoutes } = readService(spec);
     if (hostRoutes.length > 0) {
-      return remembered(OWN_ROUTES, spec, () =>
+      return OWN_ROUTES.getOrInsertComputed(spec, () =>
         hostRoutes.map(route => ({ ...route, ...hostGuard, protocol, refusal: "" })),
       );
     }
@@ -85,7 +84,7 @@ export class HostRoutes {
   ): readonly OwnedRoute[] {
     const byPath = new Map<string, OwnedRoute>();
     for (const service of [...among].sort((a, b) => a.createdAtMs - b.createdAtMs)) {
-      const byHost = remembered(this.#byHost, service.spec, () =>
+      const byHost = this.#byHost.getOrInsertComputed(service.spec, () =>
         Map.groupBy(this.served(service.spec), route => route.host),
       );
       for (const route of byHost.get(host) ?? [])

@@ -1,4 +1,4 @@
-import { lookupBy, remembered } from "../../base/lookups.ts";
+import { lookupBy } from "../../base/lookups.ts";
 import type { ServiceSpec } from "../api/service-spec.ts";
 import { releasesOf } from "../state/releases.ts";
 import type { Task } from "../state/rows.ts";
@@ -54,8 +54,11 @@ export function sameContainers(
   if (a === undefined || b === undefined || !keepsContainers(a) || !keepsContainers(b))
     return false;
   if ((forceUpdateOf(a) - forceUpdateOf(b)) % RESTART_STEP !== 0) return false;
-  const known = remembered(WITH_FORCE_UPDATE_OF, a, () => new WeakMap<ServiceSpec, ServiceSpec>());
-  const comparable = remembered(known, b, () => withForceUpdateOf(b, a));
+  const known = WITH_FORCE_UPDATE_OF.getOrInsertComputed(
+    a,
+    () => new WeakMap<ServiceSpec, ServiceSpec>(),
+  );
+  const comparable = known.getOrInsertComputed(b, () => withForceUpdateOf(b, a));
   return sameTasks(a, comparable, slot);
 }
 

@@ -1,4 +1,3 @@
-import { remembered } from "../../base/lookups.ts";
 import type { Mount, ServiceSpec } from "../api/service-spec.ts";
 import { expandName, type PlaceholderFacts, placeholderContext } from "../text/template.ts";
 import type { DockerSettings } from "./docker-settings.ts";
@@ -114,7 +113,7 @@ export function volumeNames(
   const key = hasTemplates
     ? `${serviceId}/${slot}/${taskId}/${readsNode ? JSON.stringify(node) : ""}`
     : "";
-  return remembered(names, key, () => {
+  return names.getOrInsertComputed(key, () => {
     if (names.size * mounts.length > KNOWN_NAMES_MAX && readsNode) names.clear();
     return expandedNames(service, serviceId, place, mounts);
   });

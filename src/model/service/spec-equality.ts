@@ -1,5 +1,4 @@
 import { deepEqual } from "../../base/deep-equal.ts";
-import { remembered } from "../../base/lookups.ts";
 import { PLACEMENT, SERVICE_SPEC_SHAPE } from "../api/api-shapes.ts";
 import type { Labels, Mount, RestartPolicy, ServiceSpec } from "../api/service-spec.ts";
 import { fieldShape, type Shape } from "../api/shape.ts";
@@ -50,8 +49,8 @@ export function sameSpec(shape: Shape | undefined, a: unknown, b: unknown): bool
 const SAME_FIELDS = new WeakMap<ServiceSpec, WeakMap<ServiceSpec, boolean>>();
 
 function sameContainerFields(a: ServiceSpec, b: ServiceSpec): boolean {
-  const known = remembered(SAME_FIELDS, a, () => new WeakMap<ServiceSpec, boolean>());
-  return remembered(known, b, () =>
+  const known = SAME_FIELDS.getOrInsertComputed(a, () => new WeakMap<ServiceSpec, boolean>());
+  return known.getOrInsertComputed(b, () =>
     sameSpec(SERVICE_SPEC_SHAPE, containerFields(a), containerFields(b)),
   );
 }
@@ -73,7 +72,7 @@ const IN_FIRST_SLOT = new WeakMap<ServiceSpec, ServiceSpec>();
 
 /** The spec of a replicated compose service with the volumes of slot 1. Other specs stay unchanged. */
 function inFirstSlot(spec: ServiceSpec): ServiceSpec {
-  return remembered(IN_FIRST_SLOT, spec, () => {
+  return IN_FIRST_SLOT.getOrInsertComputed(spec, () => {
     const service = readService(spec);
     const { isCompose, mode, schedule, mounts } = service;
     if (!isCompose || mode !== "replicated" || schedule !== null || !hasSlotVolumes(service))

@@ -1,4 +1,3 @@
-import { remembered } from "../../base/lookups.ts";
 import { CONTAINER_SPEC, NETWORK_ATTACHMENT, PRIVILEGES, TASK_SPEC } from "../api/api-shapes.ts";
 import type {
   ContainerSpec,
@@ -52,7 +51,7 @@ const SERVICE_SPECS = new WeakMap<ServiceSpec, object>();
 const TASK_SPECS = new WeakMap<TaskSpec, object>();
 
 export function serviceSpecDto(spec: ServiceSpec): object {
-  return remembered(SERVICE_SPECS, spec, () => buildServiceSpec(spec));
+  return SERVICE_SPECS.getOrInsertComputed(spec, () => buildServiceSpec(spec));
 }
 
 function buildServiceSpec(spec: ServiceSpec): object {
@@ -74,7 +73,7 @@ function buildServiceSpec(spec: ServiceSpec): object {
 
 /** The spec of a task as Docker returns it, which has no `Runtime`. */
 export function taskSpecDto({ TaskTemplate: template = {} }: ServiceSpec): object {
-  return remembered(TASK_SPECS, template, () => ({
+  return TASK_SPECS.getOrInsertComputed(template, () => ({
     ...taskSpecFields(template),
     ForceUpdate: template.ForceUpdate ?? 0,
   }));

@@ -1,5 +1,4 @@
 import { deepEqual } from "../../base/deep-equal.ts";
-import { remembered } from "../../base/lookups.ts";
 import type { RowEvent } from "./change.ts";
 import { isUnderPressure } from "./disk.ts";
 import type { ProbedCondition } from "./host-faults.ts";
@@ -69,7 +68,9 @@ export function hasCondition(node: Evidence | undefined, name: ConditionName): b
 const BY_ROW = new WeakMap<Evidence, readonly ConditionName[]>();
 
 export function conditionsOf(node: Evidence): readonly ConditionName[] {
-  return remembered(BY_ROW, node, () => CONDITION_NAMES.filter(name => hasCondition(node, name)));
+  return BY_ROW.getOrInsertComputed(node, () =>
+    CONDITION_NAMES.filter(name => hasCondition(node, name)),
+  );
 }
 
 /** The conditions that no other one explains. */

@@ -1,4 +1,4 @@
-import { isIn, remembered } from "../../base/lookups.ts";
+import { isIn } from "../../base/lookups.ts";
 import type { Mount } from "../api/service-spec.ts";
 import { localMounts, volumeNames } from "../service/local-volumes.ts";
 import { readService } from "../service/read-service.ts";
@@ -27,7 +27,7 @@ function mayHoldOnlyCopy({ ReadOnly, Source = "", VolumeOptions }: Mount): boole
 
 /** The volumes of which the service is a writer. */
 function writtenNames({ id, spec }: Pick<Service, "id" | "spec">): readonly string[] {
-  return remembered(WRITTEN_NAMES, spec, () => {
+  return WRITTEN_NAMES.getOrInsertComputed(spec, () => {
     const settings = readService(spec);
     const { name, labels, mode, data, isGlobal, oneOff } = settings;
     if (data !== "prefer" || isGlobal || oneOff !== null) return [];

@@ -1,4 +1,4 @@
-import { isIn, remembered } from "../../base/lookups.ts";
+import { isIn } from "../../base/lookups.ts";
 import { hasSlotVolumes, localMounts, volumeNames } from "../service/local-volumes.ts";
 import { readService } from "../service/read-service.ts";
 import { mostSlotsOf } from "../service/replicas.ts";
@@ -50,7 +50,7 @@ const MOUNTED_NAMES = new WeakMap<Service["spec"], ReadonlyMap<string, number | 
 
 /** The names that a service mounts, each with its slot, or with null if all slots mount it. */
 export function mountedNames(service: Mounting): ReadonlyMap<string, number | null> {
-  return remembered(MOUNTED_NAMES, service.spec, () => readNames(service));
+  return MOUNTED_NAMES.getOrInsertComputed(service.spec, () => readNames(service));
 }
 
 function readNames(service: Mounting): ReadonlyMap<string, number | null> {

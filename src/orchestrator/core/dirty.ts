@@ -1,4 +1,3 @@
-import { remembered } from "../../base/lookups.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { samePlacement, sameTasks } from "../../model/service/spec-equality.ts";
@@ -38,7 +37,7 @@ export class DirtyCheck {
 
   #differenceOf(task: Task): Difference {
     // Only slot 1 can have another result than the rest (`sameTasks`).
-    return remembered(this.#differences, `${task.specVersion} ${task.slot === 1}`, () => {
+    return this.#differences.getOrInsertComputed(`${task.specVersion} ${task.slot === 1}`, () => {
       const old = specOfTask(this.#view, task);
       return old === undefined ? "task" : compareSpecs(old.spec, this.service.spec, task.slot);
     });

@@ -1,4 +1,3 @@
-import { remembered } from "../../base/lookups.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { replicasOf } from "../../model/service/replicas.ts";
 import { isScheduled } from "../../model/service/schedule-state.ts";
@@ -192,7 +191,7 @@ function countSlots(
   const countOf = (task: TaskPart): Count => {
     const ofService = isGlobal ? task.nodeId : String(task.slot);
     const key = main !== null ? (task.mainTaskId ?? "") : ofService;
-    return remembered(slots, key, () => ({ before: 0, after: 0, hasPair: false }));
+    return slots.getOrInsertComputed(key, () => ({ before: 0, after: 0, hasPair: false }));
   };
   const addPlanned = (task: TaskPart): void => {
     countOf(task).after += 1;

@@ -1,4 +1,4 @@
-import { isIn, remembered } from "../../base/lookups.ts";
+import { isIn } from "../../base/lookups.ts";
 import { initDirectoryOf } from "../../model/service/database-servers.ts";
 import { HOMES_FEATURE } from "../../model/service/options/data.ts";
 import { readService } from "../../model/service/read-service.ts";
@@ -173,7 +173,7 @@ function planRecords(view: StateView, id: string): Plan {
   if (isGlobal || data === "disposable")
     return { ...EMPTY_PLAN, changes: recordDeletions(view, service) };
   const known = new Map<Service, Runs>();
-  const runsBy = (user: Service): Runs => remembered(known, user, () => runsOf(view, user));
+  const runsBy = (user: Service): Runs => known.getOrInsertComputed(user, () => runsOf(view, user));
   const runs = runsBy(service);
   const changes = [...new Set([...runs.keys(), ...mountedNames(service).keys()])].flatMap(name => {
     const nodes = runs.get(name) ?? new Map<string, Task>();

@@ -1,4 +1,4 @@
-import { addTo, isIn, remembered } from "../../base/lookups.ts";
+import { addTo, isIn } from "../../base/lookups.ts";
 import { compareText } from "../../base/text.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
@@ -152,7 +152,7 @@ export class DataNeeds {
   }
 
   #isKeptByLabel(name: string): boolean {
-    return remembered(this.#kept, name, () => isKeptByLabel(this.#view, name));
+    return this.#kept.getOrInsertComputed(name, () => isKeptByLabel(this.#view, name));
   }
 
   /** `isTiedTo`, with the labels of all users cached. */

@@ -1,4 +1,3 @@
-import { remembered } from "../../base/lookups.ts";
 import type {
   GenericResourceSpec,
   PlatformSpec,
@@ -92,7 +91,7 @@ export const NO_DEMAND: Demand = newDemand(undefined);
 
 /** What a service's tasks require of their nodes. Reservations count, limits do not. */
 export function demandOf(spec: ServiceSpec): Demand {
-  return remembered(known, spec, () => newDemand(spec));
+  return known.getOrInsertComputed(spec, () => newDemand(spec));
 }
 
 const ARCHITECTURE_ALIASES: ReadonlyMap<string, string> = new Map([

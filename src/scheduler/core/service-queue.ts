@@ -1,4 +1,3 @@
-import { remembered } from "../../base/lookups.ts";
 import { SortedSet } from "../../base/sorted-set.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
@@ -101,7 +100,7 @@ export class ServiceQueue {
   }
 
   #setOf({ specVersion, nodeId }: Task): SortedSet<Task> {
-    const version = remembered(this.#versions, specVersion, () => ({
+    const version = this.#versions.getOrInsertComputed(specVersion, () => ({
       specVersion,
       free: newTasks(),
       bound: newTasks(),

@@ -1,4 +1,3 @@
-import { remembered } from "../../base/lookups.ts";
 import type { Strategy } from "../../model/service/options/strategy.ts";
 import { Heap, type HeapItem } from "./heap.ts";
 import {
@@ -59,7 +58,7 @@ export class SpreadTree<T extends Item> implements HeapItem {
   }
 
   #child(value: string): SpreadTree<T> {
-    return remembered(this.#children, value, () => new SpreadTree<T>(this.#strategy, this));
+    return this.#children.getOrInsertComputed(value, () => new SpreadTree<T>(this.#strategy, this));
   }
 
   /**

@@ -1,4 +1,3 @@
-import { remembered } from "../../base/lookups.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { occupiesNode } from "../../model/state/serving.ts";
@@ -59,7 +58,7 @@ export class VolumeTraces {
   }
 
   #ofService(id: string): ServiceTraces {
-    return remembered(this.#services, id, () => tracesOf(this.#view, id));
+    return this.#services.getOrInsertComputed(id, () => tracesOf(this.#view, id));
   }
 }
 

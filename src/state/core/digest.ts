@@ -1,4 +1,3 @@
-import { remembered } from "../../base/lookups.ts";
 import type { RowMeta } from "../../model/state/row-meta.ts";
 import { TABLE_NAMES, type TableName } from "../../model/state/rows.ts";
 import { canonicalJson } from "./canonical.ts";
@@ -49,7 +48,7 @@ export class Digester {
   }
 
   #rowHash(table: TableName, row: RowMeta): string {
-    return remembered(this.#rowHashes, row, () => {
+    return this.#rowHashes.getOrInsertComputed(row, () => {
       const hash = new Hash64();
       hash.add(table);
       hash.add(canonicalJson(row));

@@ -2,7 +2,6 @@ import type { Clock } from "../../base/clock.ts";
 import { deepEqual } from "../../base/deep-equal.ts";
 import { firstOf } from "../../base/first-of.ts";
 import { LinkedController } from "../../base/linked-controller.ts";
-import { remembered } from "../../base/lookups.ts";
 import type { Commit } from "../../model/state/change.ts";
 import type { StateStore, WatchEvent } from "../ports.ts";
 import { changesOf, snapshotOf } from "./core/changes.ts";
@@ -118,7 +117,7 @@ export class Feed {
   }
 
   readonly #textOf = (commit: Commit): string => {
-    return remembered(this.#texts, commit, () => {
+    return this.#texts.getOrInsertComputed(commit, () => {
       const { index, nowMs, by } = commit;
       return changesOf(commit)
         .map(change => line({ ...change, index, atMs: nowMs, by }))

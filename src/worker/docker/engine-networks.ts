@@ -1,6 +1,5 @@
 import { withSignal } from "../../base/async.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
-import { remembered } from "../../base/lookups.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import {
   byFamily,
@@ -57,7 +56,7 @@ export class EngineNetworks {
 
   /** Returns the Engine's id of the network. Creates the network if it is missing. */
   ensure(network: OverlayNetwork, signal: AbortSignal): Promise<string> {
-    const creating = remembered(this.#creating, network.id, () => {
+    const creating = this.#creating.getOrInsertComputed(network.id, () => {
       // The creation is shared between callers, so no single caller may abort it.
       const own = new AbortController().signal;
       return this.#ensure(network, own).finally(() => this.#creating.delete(network.id));

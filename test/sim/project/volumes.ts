@@ -1,5 +1,4 @@
 import type { Clock } from "../../../src/base/clock.ts";
-import { remembered } from "../../../src/base/lookups.ts";
 import type { EngineVolume } from "../../../src/engine/volumes.ts";
 
 export interface Folder {
@@ -46,7 +45,7 @@ export class Volumes {
 
   /** Does nothing if it exists. */
   create(Name: string, Labels: EngineVolume["Labels"] = null): Volume {
-    return remembered(this.byName, Name, () => {
+    return this.byName.getOrInsertComputed(Name, () => {
       const Mountpoint = `${this.root}/volumes/${Name}/_data`;
       this.needRoom(Mountpoint);
       const folder = { ino: ++this.#inodes, mtimeMs: 0, records: [], onDisk: null };

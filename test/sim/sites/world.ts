@@ -2,7 +2,6 @@ import { setImmediate } from "node:timers/promises";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { fnvHash } from "../../../src/base/hash.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
-import { remembered } from "../../../src/base/lookups.ts";
 import { randomInt } from "../../../src/base/rng.ts";
 import type { SampledRequest } from "../../../src/features/edge/core/request-log.ts";
 import { askTraffic, type TrafficBySite } from "../../../src/features/edge/core/site-traffic.ts";
@@ -197,7 +196,7 @@ export class SiteWorld extends ProjectCluster {
   }
 
   #proxy(nodeId: string): HostProxy {
-    return remembered(this.#proxies, nodeId, () => ({
+    return this.#proxies.getOrInsertComputed(nodeId, () => ({
       window: new TrafficWindow(),
       log: [],
       readAtMs: -Infinity,
@@ -290,7 +289,7 @@ export class SiteWorld extends ProjectCluster {
       report(aStatus("shutdown"));
     } else if (desiredState === "ready") report(aStatus("ready"));
     else if (status.state !== "running") {
-      remembered(this.#startedAtMs, id, () => this.clock.nowMs());
+      this.#startedAtMs.getOrInsertComputed(id, () => this.clock.nowMs());
       const answers = awaitedAnswers.every(({ path }) => isAnswer(this.#statusOf(task, path)));
       const process = { containerId: id, pid: 1 };
       const ageMs = this.#ageMs(task);

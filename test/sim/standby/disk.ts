@@ -1,6 +1,5 @@
 import { sleep } from "../../../src/base/clock.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
-import { remembered } from "../../../src/base/lookups.ts";
 import { RoundDigests } from "../../../src/features/standby/host/round-digests.ts";
 import { Jobs } from "../../../src/features/volumes/host/jobs.ts";
 import type { Answerers } from "../../../src/model/node/questions.ts";
@@ -144,15 +143,14 @@ export class Disk {
       return { entries: "", contents: JSON.stringify(data) };
     };
     const find = async (_: string, round: string) => (this.rounds.has(round) ? round : null);
-    return remembered(
-      this.#digests,
+    return this.#digests.getOrInsertComputed(
       daemon,
       () => new RoundDigests({ clock: daemon.clock, find, digest }),
     );
   }
 
   #jobsOf(daemon: SimProcess): Jobs {
-    return remembered(this.#queues, daemon, () => new Jobs(daemon.clock));
+    return this.#queues.getOrInsertComputed(daemon, () => new Jobs(daemon.clock));
   }
 
   #start(

@@ -1,5 +1,4 @@
 import { deepEqual } from "../../../base/deep-equal.ts";
-import { remembered } from "../../../base/lookups.ts";
 import type { LinkProbe } from "../../../model/node/data-path.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { LinkFault } from "../../../model/state/host-faults.ts";
@@ -180,8 +179,8 @@ export function linkChanges(view: StateView, probed: readonly ProbedLink[]): rea
 function hostsToBlame(links: readonly Link[]): ReadonlySet<string> {
   const peers = new Map<string, Set<string>>();
   for (const { fromId, toId } of links) {
-    remembered(peers, fromId, () => new Set()).add(toId);
-    remembered(peers, toId, () => new Set()).add(fromId);
+    peers.getOrInsertComputed(fromId, () => new Set()).add(toId);
+    peers.getOrInsertComputed(toId, () => new Set()).add(fromId);
   }
   const isWorst = (own: ReadonlySet<string>): boolean =>
     [...own].every(id => (peers.get(id)?.size ?? 0) < own.size);

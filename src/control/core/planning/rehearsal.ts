@@ -1,6 +1,5 @@
 import { assert } from "../../../base/errors.ts";
 import { RngIdSource } from "../../../base/ids.ts";
-import { remembered } from "../../../base/lookups.ts";
 import { SeededRng } from "../../../base/rng.ts";
 import { compareText } from "../../../base/text.ts";
 import type {
@@ -346,7 +345,7 @@ function plannedNodes(
   const stay = new Set(remaining.map(({ id }) => id));
   const nodes = new Map<string, { kept: number; added: number; removed: number }>();
   const of = ({ nodeId }: Task): { kept: number; added: number; removed: number } =>
-    remembered(nodes, nodeId, () => ({ kept: 0, added: 0, removed: 0 }));
+    nodes.getOrInsertComputed(nodeId, () => ({ kept: 0, added: 0, removed: 0 }));
   for (const task of before.filter(isAlive)) {
     if (stay.has(task.id)) of(task).kept += 1;
     else of(task).removed += 1;

@@ -1,4 +1,3 @@
-import { remembered } from "../../../base/lookups.ts";
 import type { Role } from "../../../model/access/person.ts";
 import { roleOn } from "../../../model/access/projects.ts";
 import { hasComposeName, hasRunName } from "../../../model/service/container-names.ts";
@@ -68,7 +67,10 @@ class UpToDate {
     const { serviceId } = task;
     const service = this.#view.table("services").get(serviceId);
     if (service?.jobIteration !== task.jobIteration) return false;
-    const check = remembered(this.#checks, serviceId, () => new DirtyCheck(this.#view, service));
+    const check = this.#checks.getOrInsertComputed(
+      serviceId,
+      () => new DirtyCheck(this.#view, service),
+    );
     return !check.isDirty(task);
   }
 }
@@ -86,7 +88,7 @@ class SiteProblems {
 
   of(task: Task): Pick<TaskView, "siteProblem"> {
     if (!isServing(this.#view, task)) return {};
-    const text = remembered(this.#known, task.serviceId, () => {
+    const text = this.#known.getOrInsertComputed(task.serviceId, () => {
       const service = this.#view.table("services").get(task.serviceId);
       const sites = service === undefined ? [] : this.#sites.ofService(service);
       return sites

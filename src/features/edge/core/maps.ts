@@ -1,4 +1,3 @@
-import { remembered } from "../../../base/lookups.ts";
 import {
   destinationOf,
   type EdgeSettings,
@@ -134,7 +133,7 @@ function routeLines(site: Site, isBelowWildcard: boolean): readonly string[] {
     const rules = `${rulesOf(site, route)}/${users?.salt ?? NO_VALUE}/${redirect}`;
     return `${id}${path}/ ${destinationText(route)}/${protocol}/${rules}/${id}${path}\n`;
   };
-  const lines = remembered(ROUTE_LINES, site, () => routes.map(lineOf));
+  const lines = ROUTE_LINES.getOrInsertComputed(site, () => routes.map(lineOf));
   if (!isBelowWildcard || routes.some(({ path }) => path === "")) return lines;
   // Adds a catch-all line, so that other paths of this name get 404 instead of the wildcard's service.
   return [...lines, `${id}/ -/-/-/${RULES.missing}/-/-/${id}\n`];

@@ -1,4 +1,3 @@
-import { remembered } from "../../../base/lookups.ts";
 import type { EdgeSettings, Site } from "../../../model/state/edge.ts";
 import { CERTIFICATE_LIST, WITH_HTTP2 } from "./haproxy.ts";
 import { HEALTH_MAP } from "./health-path.ts";
@@ -60,7 +59,7 @@ export function usableCertificates(
 ): ReadonlyMap<string, string> {
   const certificates = new Map<string, string>();
   for (const site of sites) {
-    const pem = site.pem && remembered(PLAIN_PEMS, site, () => plainPem(site.pem));
+    const pem = site.pem && PLAIN_PEMS.getOrInsertComputed(site, () => plainPem(site.pem));
     if (pem !== "" && refused.get(site.id) !== pem) certificates.set(site.id, pem);
   }
   return certificates;

@@ -3,7 +3,6 @@ import { join } from "node:path";
 import { sleep, type Timer } from "../../../base/clock.ts";
 import { deepEqual } from "../../../base/deep-equal.ts";
 import { errnoOf, errorMessage, isSwarmError } from "../../../base/errors.ts";
-import { remembered } from "../../../base/lookups.ts";
 import { MS_PER_S } from "../../../base/units.ts";
 import type { EdgeRequest, EdgeRequestsQuestion } from "../../../model/node/edge-requests.ts";
 import type { SiteReport, SiteTraffic, TrafficQuestion } from "../../../model/node/edge-traffic.ts";
@@ -358,8 +357,7 @@ function targetsOf(sites: Iterable<Site>): readonly Target[] {
   const byPort = new Map<number, Target>();
   for (const { id, routes } of sites) {
     for (const route of routes) {
-      const target = remembered(
-        byPort,
+      const target = byPort.getOrInsertComputed(
         route.port,
         (): Target => ({ ...destinationOf(route), sites: [] }),
       );

@@ -1,5 +1,4 @@
 import type { Clock } from "../../../base/clock.ts";
-import { remembered } from "../../../base/lookups.ts";
 import {
   addTraffic,
   NO_TRAFFIC,
@@ -131,11 +130,11 @@ export class TrafficMeter {
   }
 
   #minuteOf(site: string): SiteMinute {
-    return remembered(this.#minutes, site, () => new SiteMinute());
+    return this.#minutes.getOrInsertComputed(site, () => new SiteMinute());
   }
 
   #windowOf(site: string): TrafficWindow {
-    return remembered(this.#windows, site, () => new TrafficWindow());
+    return this.#windows.getOrInsertComputed(site, () => new TrafficWindow());
   }
 
   /** Ends the current slice now. First waits for a running update, which may leave the slice open. */

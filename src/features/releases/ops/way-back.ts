@@ -1,6 +1,5 @@
 import { isSwarmError } from "../../../base/errors.ts";
 import type { IdSource } from "../../../base/ids.ts";
-import { remembered } from "../../../base/lookups.ts";
 import { prepareImages } from "../../../control/needed-images.ts";
 import { needsOfRollback } from "../../../images/core/needs.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
@@ -45,7 +44,8 @@ export async function prepareRollbacks(deps: WayBackDeps, signal: AbortSignal): 
     );
     if (isPulling) return [];
     if (reason !== "") {
-      const missingMs = clock.monoMs() - remembered(missingSinceMs, id, () => clock.monoMs());
+      const missingMs =
+        clock.monoMs() - missingSinceMs.getOrInsertComputed(id, () => clock.monoMs());
       return missingMs < MISSING_IMAGE_PATIENCE_MS ? [] : end({ state: "blocked", reason });
     }
     try {

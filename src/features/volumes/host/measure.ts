@@ -4,7 +4,6 @@ import { type Clock, sleep } from "../../../base/clock.ts";
 import { errorMessage, SwarmError } from "../../../base/errors.ts";
 import { firstOf } from "../../../base/first-of.ts";
 import type { Logger } from "../../../base/logger.ts";
-import { remembered } from "../../../base/lookups.ts";
 import { Semaphore } from "../../../base/semaphore.ts";
 import { MIB } from "../../../base/units.ts";
 import { dataFolderOf } from "../../../engine/pool-links.ts";
@@ -104,7 +103,7 @@ export class VolumeMeter {
 
   /** Requests for one folder share a measurement, so a later request gets what an earlier one gave up on. */
   #sizeOf(dir: string): Promise<VolumeSize | null> {
-    return remembered(this.#sizes, dir, () => this.#measure(dir));
+    return this.#sizes.getOrInsertComputed(dir, () => this.#measure(dir));
   }
 
   async #measure(dir: string): Promise<VolumeSize | null> {

@@ -1,4 +1,3 @@
-import { remembered } from "../../../base/lookups.ts";
 import { isStruct, type Value } from "./values.ts";
 
 /** The error for templates that exceed their budget. */
@@ -51,7 +50,7 @@ export class TemplateBudget {
   #lengthOf(value: Value): number {
     if (typeof value === "string") return value.length;
     if (typeof value !== "object" || value === null) return 1;
-    return remembered(this.#lengths, value, () => {
+    return this.#lengths.getOrInsertComputed(value, () => {
       const items = Object.entries(isStruct(value) ? value.fields : value);
       return items.reduce((sum, [key, item]) => sum + key.length + this.#lengthOf(item), 1);
     });

@@ -1,4 +1,3 @@
-import { remembered } from "../../../../base/lookups.ts";
 import { MS_PER_MINUTE } from "../../../../base/units.ts";
 import { countOf, fieldsOf } from "../../../../model/api/untrusted.ts";
 import {
@@ -51,7 +50,7 @@ export class LineWriter {
     const added: Record<number, Subject> = {};
     const rows = all.map(({ kind, name, owner, values }) => {
       const subject = { kind, name, owner };
-      const number = remembered(this.#numbers, subjectKey(subject), () => {
+      const number = this.#numbers.getOrInsertComputed(subjectKey(subject), () => {
         added[this.#numbers.size] = subject;
         return this.#numbers.size;
       });
@@ -167,7 +166,10 @@ export class PageReader {
       this.#byNumber.set(Number(number), null);
       if (subject === null || !this.#isWanted(subject)) continue;
       const fresh = (): Collected => ({ subject, rows: [], minutes: [] });
-      this.#byNumber.set(Number(number), remembered(this.#collected, subjectKey(subject), fresh));
+      this.#byNumber.set(
+        Number(number),
+        this.#collected.getOrInsertComputed(subjectKey(subject), fresh),
+      );
     }
   }
 
