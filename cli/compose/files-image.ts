@@ -70,7 +70,7 @@ export async function packFiles(
   const isSpecial =
     content.databases.length > 0 || points.length < covered.length || ACCESS_LABEL in packed.labels;
   if (!isSpecial || deployed.length === 0 || deployed.includes(packed.image)) return packed;
-  // COMPAT(0.3): it has packed volumes like read-only paths. Unchanged files keep that image.
+  // STORED(0.3): it has packed volumes like read-only paths. Unchanged files keep that image.
   try {
     const earlier = await imageOf(source, read("read"), architecture);
     return deployed.includes(earlier.image) ? earlier : packed;

@@ -37,7 +37,7 @@ export async function copyDirectories(
 }
 
 /**
- * COMPAT(0.6): stops the services whose anonymous volumes are copied. A first copy shortens the outage, and
+ * STORED(0.6): stops the services whose anonymous volumes are copied. A first copy shortens the outage, and
  * shows before it that the user has the right and the host has the room.
  */
 export async function stopWriters(

@@ -327,7 +327,7 @@ class Preparation {
     if (held !== null && (this.#options.keepsImages || !(isSent || isAsNamed)))
       return { source: name, ready: held, lines: [] };
     const found = await this.#resolve(name, await this.#options.authOf(name), true);
-    // COMPAT(0.6): it deployed each such image by its name. A digest would restart the services.
+    // STORED(0.6): it deployed each such image by its name. A digest would restart the services.
     const ready = isAsNamed
       ? { ...held, volumes: found.ready?.volumes ?? held.volumes }
       : found.ready;

@@ -16,7 +16,7 @@ interface Container {
 }
 
 /**
- * COMPAT(0.6): see `mayHaveUnkeptVolumes`. Returns a message if the next containers of these deployed
+ * STORED(0.6): see `mayHaveUnkeptVolumes`. Returns a message if the next containers of these deployed
  * services would start without the data of the present ones.
  *
  * @param copied - what the command copies into volumes first.

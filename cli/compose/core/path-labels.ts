@@ -33,12 +33,12 @@ export function pathLabels(
       ? mount.image === null && mount.subpath === subpath
       : mount.image !== null && mount.image === (files?.image ?? mount.image),
   )?.labels;
-  // COMPAT(0.3): its mounts have none of these labels.
+  // STORED(0.3): its mounts have none of these labels.
   const isNew = (key: string): boolean =>
     old?.[PATH_LABEL] !== undefined && key in labels && labels[key] !== old[key];
   if (old === undefined) return labels;
   const isHeld = is !== "kept" && files === null;
-  // COMPAT(0.5): its mounts get the ignored folders only together with other files.
+  // STORED(0.5): its mounts get the ignored folders only together with other files.
   const hasChanged =
     [ACCESS_LABEL, DATA_PATHS_LABEL].some(isNew) ||
     releasesFiles(path, old, labels) ||

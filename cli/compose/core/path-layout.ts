@@ -164,7 +164,7 @@ class Layout {
         ([other, otherPath]) => isWithin(path, other) && this.#isSent(otherPath.shown),
       );
     if (writer === "profile" && (own !== undefined || !isLeftOut)) return true;
-    // COMPAT(0.3): it has left volumes behind when a mount was removed or became read-only.
+    // STORED(0.3): it has left volumes behind when a mount was removed or became read-only.
     const isLeft = own?.mounts.length === 0 && labelledPath(own) === "" && isLeftOut;
     if (own !== undefined && !isLeft && mayHaveData(own)) return true;
     const inVolumes = above.filter(({ home }) => home !== null);

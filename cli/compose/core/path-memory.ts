@@ -134,7 +134,7 @@ export function factsOf(volume: KnownVolume | undefined): PathVolumeFacts | null
   return typeof facts === "object" ? facts : null;
 }
 
-/** The path that the volume is labelled with. COMPAT(0.3): empty for its volumes. */
+/** The path that the volume is labelled with. STORED(0.3): empty for its volumes. */
 export function labelledPath(volume: KnownVolume): string {
   const ofMounts = volume.mounts.map(({ labels }) => labels[PATH_LABEL]).find(Boolean);
   return factsOf(volume)?.path || ofMounts || "";
@@ -185,7 +185,7 @@ export function isSurelyOccupied(volume: KnownVolume, path: string): boolean {
 
 const GUESSED_WORDS_MAX = 6;
 
-/** COMPAT(0.3): its volumes have no label. These are the usual paths that such a name may stand for. */
+/** STORED(0.3): its volumes have no label. These are the usual paths that such a name may stand for. */
 export function guessedPaths(project: string, volume: string): readonly string[] {
   const [first = "", ...words] = unscoped(project, volume).split("-").slice(0, -1);
   if (words.length >= GUESSED_WORDS_MAX) return [];

@@ -137,7 +137,7 @@ class Ranking {
     return [...others, ...this.#gone(), ...(this.#leavesFiles(writer) ? [writer.service] : [])];
   }
 
-  /** Whether only its former user needed the files. COMPAT(0.6): its nodes have not recorded that. */
+  /** Whether only its former user needed the files. STORED(0.6): its nodes have not recorded that. */
   #leavesFiles({ service }: Writer): boolean {
     const former = this.#deployed.find(writer => writer.service === service);
     if (former === undefined || this.#owners.length > 0) return false;

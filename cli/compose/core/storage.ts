@@ -57,7 +57,7 @@ export function pathMount(
       target,
       read_only: true,
     };
-  // COMPAT(0.7): it let the image fill a path with data. Changing such a mount would restart its service.
+  // STORED(0.7): it let the image fill a path with data. Changing such a mount would restart its service.
   const copiesImage =
     is === "kept" && subpath === "" && path.deployed.some(deployed => deployed.copiesImage);
   const volume = {

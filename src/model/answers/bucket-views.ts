@@ -63,7 +63,7 @@ export interface ListedBackup extends Snapshot {
   /** Whether another cluster made this backup after this cluster got the bucket. */
   readonly isForeign: boolean;
   /**
-   * The sequence number in the backup's receipt, the file that marks it as complete. COMPAT(0.3): backups
+   * The sequence number in the backup's receipt, the file that marks it as complete. STORED(0.3): backups
    * of that release have none.
    */
   readonly order?: number;
