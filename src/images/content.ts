@@ -78,7 +78,7 @@ export function contentDigest(image: ImageContent): string {
 /**
  * The digest of the configuration as this Engine shows it. For most images it equals `contentDigest`.
  *
- * COMPAT(0.2): nodes of that release know only this digest, and services have stored it.
+ * STORED(0.2): services of that release name their images by this digest.
  */
 export function literalDigest({ Architecture, Os, RootFS, Config }: ImageContent): string {
   const config = Object.fromEntries(CONFIG_FIELDS.map(name => [name, Config?.[name]]));

@@ -116,7 +116,7 @@ export class LevelLocalStore implements LocalStore {
   }
 
   /**
-   * COMPAT(0.1): removes credentials that release 0.1 stored. LevelDB keeps deleted rows in its files until
+   * STORED(0.1): removes credentials that release 0.1 stored. LevelDB keeps deleted rows in its files until
    * it compacts them.
    */
   async #removeCredentials(records: readonly TaskRecord[]): Promise<void> {

@@ -218,7 +218,7 @@ export class TaskRunner implements Partner {
       status: laterStatus(status, assigned.task.status),
     };
     const known = assigned.task.status;
-    // COMPAT(0.3): a leader of an earlier release has dropped the ports from the status.
+    // STORED(0.3): the status that a leader of an earlier release has stored lacks the ports.
     const lacksPorts = known.listening === undefined && Boolean(status.listening?.length);
     if (known.state !== status.state || lacksPorts) this.report();
     // Clients have begun to wait for this task's ports, so the polling must speed up.

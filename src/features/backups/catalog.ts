@@ -124,7 +124,7 @@ export class Catalog implements BucketCatalog {
     });
   }
 
-  /** COMPAT(0.3): whether a backup without a receipt provably lacks files. */
+  /** STORED(0.3): whether a backup without a receipt provably lacks files. */
   isPartial(
     access: BucketAccess,
     name: string,
@@ -156,7 +156,7 @@ export class Catalog implements BucketCatalog {
       // `writer` is the time at which this cluster began, so a later backup is that of another cluster.
       if (!force && last?.writer !== writer) {
         if (last && isForeign(last, writer, this.#lastOrder())) throw otherWriter(last.atMs);
-        // COMPAT(0.3): that release leaves no receipts, so look at its hourly backups of the state.
+        // STORED(0.3): that release leaves no receipts, so look at its hourly backups of the state.
         const [state] = (await this.#repository(bucket, CLUSTER_BACKUP, signal).contents())
           .complete;
         if (state && state.atMs > writer) throw otherWriter(state.atMs);

@@ -70,7 +70,7 @@ export class OldCopies {
       await store.submit([removal], signal);
     }
     if (failover === undefined || failover.keptAs !== undefined) return;
-    // COMPAT(0.4): record `keptAs`, or a leader of that release would set aside later volumes of these names.
+    // STORED(0.4): record `keptAs`, or `adoptLostWrites` would take later volumes of these names for lost writes.
     const isDone = failover.names.every(
       name => !lostWritesOf(recordOn(view, failover.fromId, name)),
     );

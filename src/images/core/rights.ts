@@ -132,7 +132,7 @@ export function canAllTake(view: StateView): boolean {
 /**
  * Chooses between the two digests of an image (content.ts). A digest that a service already has is
  * kept, so that an unchanged image restarts nothing.
- * COMPAT(0.2): its services have the literal digest, and its nodes refuse the other.
+ * STORED(0.2): its services have the literal digest.
  */
 export function chooseDigest(
   view: StateView,

@@ -181,7 +181,7 @@ export interface Snapshot {
   /** Its disk space. */
   readonly bytes: number;
   /**
-   * The total length of its files, including the holes of sparse files. COMPAT(0.3): backups of that
+   * The total length of its files, including the holes of sparse files. STORED(0.3): backups of that
    * release have none.
    */
   readonly length?: number | undefined;
@@ -194,7 +194,7 @@ export interface Snapshot {
   readonly isLive: boolean;
   /**
    * Identifies the cluster that wrote it, by the time when that cluster got the bucket.
-   * COMPAT(0.3): its backups have none.
+   * STORED(0.3): its backups have none.
    */
   readonly writer?: number;
   /** When the leader began the project's backup. It is the same for all volumes of that backup. */
@@ -203,6 +203,6 @@ export interface Snapshot {
   readonly release?: number;
   /** Whether all volumes of that backup were paused at the same instant, as far as this node knows. */
   readonly isTogether?: boolean;
-  /** What the snapshot says about the whole project. COMPAT(0.5): its backups have none. */
+  /** What the snapshot says about the whole project. STORED(0.5): its backups have none. */
   readonly record?: ProjectRecord;
 }

@@ -8,7 +8,7 @@ import type { FileEntry } from "./file-entry.ts";
  */
 
 export interface PathVolumeFacts {
-  /** The path as users write it. COMPAT(0.3): empty for a volume that such a node has created. */
+  /** The path as users write it. STORED(0.3): empty for a volume that such a node has created. */
   readonly path: string;
   /** The volume follows the project if it holds `files` (a directory) or `file` (a single file). */
   readonly holds: "files" | "file" | "data" | "nothing";

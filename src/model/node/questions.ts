@@ -284,7 +284,7 @@ const KINDS = {
     {
       readonly project: string;
       readonly paths: readonly string[];
-      /** COMPAT(0.6): the ids of tasks whose anonymous volumes count too (`mayHaveUnkeptVolumes`). */
+      /** STORED(0.6): the ids of tasks whose anonymous volumes count too (`mayHaveUnkeptVolumes`). */
       readonly tasks?: readonly string[];
     },
     { readonly mounts: readonly ComposeMount[] }

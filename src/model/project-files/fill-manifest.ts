@@ -18,7 +18,7 @@ export function manifestText({ sent, pending, ...rest }: FillManifest): string {
  */
 export function readManifest(text: string): FillManifest {
   try {
-    // COMPAT(0.3): its manifests have no `data`, and no traits of entries.
+    // STORED(0.3): its manifests have no `data`, and no traits of entries.
     const {
       image,
       sent,

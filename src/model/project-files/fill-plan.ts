@@ -344,7 +344,7 @@ function addedBy(
 /**
  * Whether earlier fills have written the untracked files of an ignored directory as ordinary files, not as
  * seeds. Such a directory keeps getting updates. `sent` has those files' entries in the manifest.
- * COMPAT(0.5): that release sent such directories each time, and projects deploy build output that way.
+ * STORED(0.5): that release sent such directories each time, and projects deploy build output that way.
  */
 export function hasAlwaysFollowed(sent: readonly FileEntry[]): boolean {
   return sent.some(entry => entry.kind === "file") && !sent.some(entry => entry.isSeed);

@@ -30,7 +30,7 @@ export function whyIrreplaceable(view: StateView, nodeId: string, name: string):
 }
 
 /**
- * Copies a failover's lost writes to the records of its volumes. COMPAT(0.4): that release noted them
+ * Copies a failover's lost writes to the records of its volumes. STORED(0.4): that release noted them
  * only in the row of the standby, where the next failover replaces them.
  */
 export function adoptLostWrites(view: StateView, failover: Failover): readonly Change[] {

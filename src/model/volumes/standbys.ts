@@ -148,7 +148,7 @@ export function roundId(index: number, unique: string): string {
   return `${index}_${unique}`;
 }
 
-/** The index of the state when the round began. COMPAT(0.5): 0 for the rounds of its leaders. */
+/** The index of the state when the round began. STORED(0.5): 0 for the rounds of its leaders. */
 export function indexOfRound(round: string): number {
   return Number(/^(\d+)_/.exec(round)?.[1] ?? 0);
 }

@@ -53,7 +53,7 @@ export function forwardChanges(listing: string): readonly (readonly string[])[] 
   // The position right after the jump to the users' chain. Positions start at 1.
   let position = userChainAt + 2;
   for (const rule of ACCEPT_RULES) {
-    // COMPAT(0.1): release 0.1 put the accept rules into DOCKER-USER, before the users' rules.
+    // STORED(0.1): release 0.1 put the accept rules into DOCKER-USER, before the users' rules.
     if (lines.includes(["-A", USER_CHAIN, ...rule].join(" "))) {
       changes.push(["-D", USER_CHAIN, ...rule]);
     }

@@ -13,14 +13,14 @@ export interface MeshKeyPair {
   readonly publicKey: string;
 }
 
-/** COMPAT(0.1): the file of release 0.1 has one key pair. */
+/** STORED(0.1): the file of release 0.1 has one key pair. */
 type OldFile = Omit<MeshKeyPair, "generation">;
-/** COMPAT(0.8): its file has no `nodeId`. */
+/** STORED(0.8): its file has no `nodeId`. */
 type Stored = { readonly nodeId?: string; readonly keys: readonly MeshKeyPair[] } | OldFile;
 
 export interface MeshKeysOptions {
   readonly nodeId: string;
-  /** COMPAT(0.1): release 0.1 kept the keys here. */
+  /** STORED(0.1): release 0.1 kept the keys here. */
   readonly dir: string;
   /** On a tmpfs. Null if there is none: then a restart of the daemon makes new keys. */
   readonly memoryDir: string | null;

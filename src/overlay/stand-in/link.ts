@@ -65,7 +65,7 @@ export class StandInLink {
     try {
       return await open();
     } catch (error) {
-      // COMPAT(0.6): its stand-in does not share the port. A newline asks it to close its name servers, and
+      // STORED(0.6): its stand-in does not share the port. A newline asks it to close its name servers, and
       // the caller then tries again.
       if (error instanceof Error && errnoOf(error.cause) === "EADDRINUSE")
         this.#connection?.write("\n");

@@ -26,7 +26,7 @@ export function whyNotAdoptable(
   if (moved !== undefined) return `the source of ${moved.Target} has changed`;
   const hosts = new Set(wanted.ExtraHosts);
   if (stopped.ExtraHosts?.some(entry => !hosts.has(entry))) return "its address has changed";
-  // COMPAT(0.7): containers of that release have the id of their first network as `NetworkMode`.
+  // STORED(0.7): containers of that release have the id of their first network as `NetworkMode`.
   const modes = [wanted.NetworkMode ?? stopped.NetworkMode, endpoints[0]?.networkId];
   return modes.includes(stopped.NetworkMode) ? null : "its network was replaced";
 }

@@ -437,7 +437,7 @@ export class DockerExecutor implements Executor {
     const written = await this.#writeFiles(work, prepared, containerId, signal);
     const isCopied = ({ target }: FileMount): boolean =>
       work.files.some(file => file.isCopied && file.target === target);
-    // COMPAT(0.7): its containers mount all configs, and must still pass the check for adoption.
+    // STORED(0.7): its containers mount all configs, and must still pass the check for adoption.
     const mounts = containerId === null ? written.filter(mount => !isCopied(mount)) : written;
     const networks = keepsContainers(work.assigned.spec)
       ? await withFirstNetworkByName(this.#engine.docker(signal), prepared)

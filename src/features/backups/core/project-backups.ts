@@ -11,7 +11,7 @@ import { asOneBackup } from "./choice.ts";
  * tag. Those with the same time form a *part*, and parts that are close in time count as one backup.
  */
 
-/** COMPAT(0.4): that release backed up one service after another. Backups this close count as one. */
+/** STORED(0.4): that release backed up one service after another. Backups this close count as one. */
 const NEAR_MS = 5 * MS_PER_MINUTE;
 
 /** The project's backups, the newest first. `histories` has the backups of each volume, by name. */
@@ -39,7 +39,7 @@ export function projectBackups(
     [...firstOf].filter(([, sinceMs]) => sinceMs <= atMs).map(([name]) => name);
   const expectedIn = (volumes: Group): readonly string[] =>
     recordOf(volumes)?.volumes.filter(name => histories.has(name)) ??
-    // COMPAT(0.5): backups of that release do not say which volumes the project had.
+    // STORED(0.5): backups of that release do not say which volumes the project had.
     existingAt(volumes[0]?.atMs ?? 0);
   // Sort by the order of the receipts if possible, because it depends on no clock.
   const isOrdered = all.every(({ order }) => order !== undefined);

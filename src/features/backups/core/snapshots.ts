@@ -85,7 +85,7 @@ export function completeIn<T extends Snapshot>(
 ): readonly T[] {
   const byKey = new Map(snapshots.map(snapshot => [receiptKey(snapshot), snapshot]));
   const confirmed = [...new Set(receipts.flatMap(receipt => byKey.get(receiptKey(receipt)) ?? []))];
-  // COMPAT(0.3): backups of that release have no writer or receipt. Some may be written during an upgrade.
+  // STORED(0.3): backups of that release have no writer or receipt. Some may be written during an upgrade.
   const timeOf = ({ atMs }: T): number => (atMs > nowMs + CLOCK_TOLERANCE_MS ? 0 : atMs);
   const older = snapshots
     .filter(({ writer }) => writer === undefined)
@@ -111,7 +111,7 @@ const BYTES_PER_ENTRY = 16 * KIB;
 /**
  * Whether a snapshot lacks files: its tag `bytes`, the disk space of the volume, is far more than its
  * content explains.
- * COMPAT(0.3): that release saved snapshots even if files could not be read.
+ * STORED(0.3): that release saved snapshots even if files could not be read.
  */
 export function isPartial(
   { bytes }: Snapshot,

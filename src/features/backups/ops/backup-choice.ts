@@ -94,7 +94,7 @@ function whyNoBackup({ view, person, nowMs }: OperationContext, { name, all }: H
   return `volume ${name} never had a backup in this bucket${why}`;
 }
 
-/** COMPAT(0.3): a backup without a receipt counts unless it provably lacks files. */
+/** STORED(0.3): a backup without a receipt counts unless it provably lacks files. */
 export async function isWhole(ctx: OperationContext, backup: Chosen): Promise<boolean> {
   // A backup with a writer has a receipt, which proves that it is complete.
   if (backup.writer !== undefined) return true;

@@ -142,7 +142,7 @@ async function setBucket(
 async function removeBucket(ctx: OperationContext): Promise<None> {
   const { view } = ctx;
   if (bucketOf(view)) {
-    // COMPAT(0.3): a bucket that was set by that release has its own writer id, which must be preserved.
+    // STORED(0.3): a bucket that was set by that release has its own writer id, which must be preserved.
     const fields = { bucketWriter: ownWriter(view) };
     await ctx.submit([
       { op: "patch", table: "cluster", id: clusterOf(view).id, fields },

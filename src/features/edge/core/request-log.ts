@@ -90,7 +90,7 @@ export const OWN_ANSWER = {
 /**
  * The groups of a log line: the key of `OWN_ANSWERS`, TLS server name, time, addresses, status, bytes,
  * duration, termination code (`--` for a normal end), method, host name and path.
- * COMPAT(0.2): a proxy that release 0.2 has started writes only the part after the arrow.
+ * STORED(0.2): a proxy that release 0.2 has started writes only the part after the arrow.
  */
 const LINE = /^(?:(\S+) (\S+) > )?(\d+) (\S+) (-?\d+) (\d+) \+?(-?\d+) (..) (\S+) (\S+) (.*)$/;
 /** HAProxy's word for a missing value. */

@@ -63,9 +63,9 @@ export class ProxyProcess {
       parents = await this.#parents();
     }
     const master = parents.get(before);
-    // COMPAT(0.2): release 0.2 could start a second proxy.
+    // STORED(0.2): release 0.2 could start a second proxy.
     for (const pid of mastersIn(parents)) if (pid !== master) sendSignal(pid, "SIGUSR1");
-    // COMPAT(0.5): a proxy that release 0.5 has started is not protected from the OOM killer yet.
+    // STORED(0.5): a proxy that release 0.5 has started is not protected from the OOM killer yet.
     for (const pid of parents.keys()) protectFromOomKiller(pid);
     await follow();
     if (master !== undefined) sendSignal(master, "SIGUSR2");

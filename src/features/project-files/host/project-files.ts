@@ -362,7 +362,7 @@ export class ProjectFiles implements TaskProjectFiles {
   /**
    * Moves the manifests of running containers' volumes next to the data, where containers do not see them.
    * A manifest is still among the data if the volume was moved or restored for a container that mounts it
-   * by name. COMPAT(0.5): that release wrote all manifests there.
+   * by name. STORED(0.5): that release wrote all manifests there.
    */
   async hideManifests(signal: AbortSignal): Promise<void> {
     const { engine, logger } = this.#deps;

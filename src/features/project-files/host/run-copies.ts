@@ -39,7 +39,7 @@ type Listing = ReadonlyMap<string, BigIntStats>;
 interface CopyRecord {
   /**
    * What the volume has but the task's project files lack, so that it was removed from the copy.
-   * COMPAT(0.6): its records lack this field.
+   * STORED(0.6): its records lack this field.
    */
   readonly removed?: readonly (readonly [path: string, inode: string])[];
   readonly volume: string;

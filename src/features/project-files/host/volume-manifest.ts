@@ -24,7 +24,7 @@ export const OWN_PREFIX = ".swarmd-files.";
 const TEMPORARY = `${OWN_PREFIX}tmp`;
 const MANIFEST_MAX_BYTES = 32 * MIB;
 
-/** Reads a manifest that arrived inside the data. COMPAT(0.5): that release stored all manifests there. */
+/** Reads a manifest that arrived inside the data. STORED(0.5): that release stored all manifests there. */
 function packedText(root: Directory): Promise<string | null> {
   return root.read(MANIFEST, MANIFEST_MAX_BYTES, content => text(content as AsyncIterable<Buffer>));
 }

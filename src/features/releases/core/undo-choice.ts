@@ -44,7 +44,7 @@ export function savePoints(releases: readonly Release[]): readonly SavePoint[] {
   });
 }
 
-/** COMPAT(0.5): that release recorded no history, but a gap in the numbers means a failed release. */
+/** STORED(0.5): that release recorded no history, but a gap in the numbers means a failed release. */
 function attemptsBetween(target: Release, holder: Release): readonly OtherCode[] {
   return holder.number > target.number + 1 ? [{ kind: "release", number: target.number + 1 }] : [];
 }

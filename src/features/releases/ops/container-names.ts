@@ -110,7 +110,7 @@ function otherOwner(view: StateView, stack: string, name: string): string | null
   const owner = [...stacks].find(other => {
     const names = containerNamesOf(view, other);
     if (names !== undefined) return Object.values(names).includes(name);
-    // COMPAT(0.7): projects of that release have their names only as aliases, until their next deployment.
+    // STORED(0.7): projects of that release have their names only as aliases, until their next deployment.
     const users = servicesOfStack(view, other).filter(service => isAliasOf(service, name));
     // The other project has the name if its services with that alias are older than this stack's. If it has
     // no such service, `oldestMs` is Infinity, and it loses.

@@ -406,7 +406,7 @@ function stepFor(dryRun: OperationContext, sent: NamedSpec, deployment: Deployme
     if (needsRestart(live, before) || hasRestartingDependency(view, name, deployment))
       return { before, after: restarted(after) };
   }
-  // COMPAT(0.3): services of that release lack the label, and get it only with another change.
+  // STORED(0.3): services of that release lack the label, and get it only with another change.
   const compared = wasExposed === undefined ? withLabel(after, EXPOSE_LABEL, undefined) : after;
   const isSame = sameService(before.spec, compared) && authOf(after) === authOf(before.spec);
   return isSame ? null : { before, after };

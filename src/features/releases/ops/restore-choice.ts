@@ -160,7 +160,7 @@ async function fromBucket(ctx: OperationContext, stack: string, backup: Listed):
 function backupCode(releases: readonly Release[], backup: Listed): string | undefined {
   const record = recordOf(backup.volumes);
   if (record !== undefined) return record.history?.code;
-  // COMPAT(0.5): backups of that release have only a release number, which may predate a `compose down`.
+  // STORED(0.5): backups of that release have only a release number, which may predate a `compose down`.
   const release = releases.find(
     ({ number, createdAtMs }) => number === backup.release && createdAtMs <= backup.atMs,
   );

@@ -91,7 +91,7 @@ export class ComposeMounts {
 
   /**
    * The anonymous volumes of a task's container. Empty volumes count too, because the task still runs.
-   * COMPAT(0.6): see `mayHaveUnkeptVolumes`.
+   * STORED(0.6): see `mayHaveUnkeptVolumes`.
    */
   async #anonymousOf(
     container: ContainerInfo,
