@@ -32,7 +32,7 @@ export function isBrokenOff(error: unknown): boolean {
 
 /** The error of a request whose answer was lost. Such a request may have changed something. */
 export function unanswered(method: string, error: Error): Error {
-  return method === "GET" ? error : Object.assign(error, { mayBeOutdatedHome: true });
+  return method === "GET" ? error : Object.assign(error, { isUnanswered: true });
 }
 
 /** The message for an error that ends a command. */
@@ -41,7 +41,7 @@ export function faultText(error: unknown): string {
   const text = isBrokenOff(error)
     ? `the connection was lost (${error.message}): the daemon has stopped, or a node is down`
     : error.message;
-  return "mayBeOutdatedHome" in error
+  return "isUnanswered" in error
     ? `${text}\nThe daemon may have carried out the request: check before you repeat it`
     : text;
 }
