@@ -128,7 +128,7 @@ function gaps({ lossesS }: Killer): readonly number[] {
 t.test("a replica that brings hosts down starts after a growing delay", async t => {
   const killer = new Killer({ nodes: 12, lifeMs: 20 * S, downMs: 90 * S });
   killer.run(70 * S);
-  const [first = 0, second = 0] = gaps(killer);
+  const [first = Number.NaN, second = Number.NaN] = gaps(killer);
   t.ok(first < 25 && second < 25, "the first two replacements start at once");
   const shown = killer.tasks.map(({ status }) => status.err);
   t.match(
@@ -157,8 +157,10 @@ t.test("it takes no further host if none returns", async t => {
 t.test("hosts that are lost later, or for other reasons, cause no delay", async t => {
   const steady = new Killer({ nodes: 12, lifeMs: 400 * S, downMs: 90 * S });
   steady.run(4_000 * S);
+  t.equal(steady.lossesS.length, 9, "the replica starts again after each loss");
   t.ok(Math.max(...gaps(steady)) < 405, "a task that has run for long ends the series of losses");
   const off = new Killer({ nodes: 12, lifeMs: 20 * S, downMs: 90 * S, backoff: "off" });
   off.run(400 * S);
+  t.equal(off.lossesS.length, 19);
   t.ok(Math.max(...gaps(off)) < 25, "the label switches the delay off");
 });
