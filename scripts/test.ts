@@ -2,6 +2,7 @@ import { rmSync } from "node:fs";
 import { MS_PER_S } from "../src/base/units.ts";
 import { removeProcessLabs } from "../test/process/test-lab.ts";
 import { removeTestLabs } from "../test/support/test-labs.ts";
+import { changeSince } from "./test-runner/changes.ts";
 import { LANES, type Queues, sumInLanes } from "./test-runner/lanes.ts";
 import {
   add,
@@ -13,14 +14,21 @@ import {
 } from "./test-runner/outcome.ts";
 import { Progress } from "./test-runner/progress.ts";
 import { type Selection, SHARDS, select } from "./test-runner/selection.ts";
-import { allStages, IS_CI, preparation, type Stage, type Step } from "./test-runner/stages.ts";
+import {
+  allStages,
+  IS_CI,
+  preparation,
+  type Stage,
+  type Step,
+  stagesOfChange,
+} from "./test-runner/stages.ts";
 import { durationOf, expectedMinutes, saveTimes } from "./test-runner/times.ts";
 
 /**
  * Runs tests and ends with the line `N passed, N failed`. Without arguments it is a short run, or a
  * longer one with CI=true. Tests that this machine cannot run are left out and listed with
  * the reason. With CI=true they fail.
- * npm test [-- --all | --shard N | --only check,unit,sim,process,integration,e2e,engine,chaos,kernel] [--save-times]
+ * npm test [-- --all | --changed [COMMIT] | --shard N | --only check,unit,sim,process,integration,e2e,engine,chaos,kernel] [--save-times]
  */
 
 /** The folder of the translated tests and of their files. */
@@ -29,11 +37,28 @@ const SAVE_TIMES = "--save-times";
 const EXIT_USAGE = 2;
 const EXIT_INTERRUPTED = 130;
 
-function selection(args: readonly string[]): Selection {
+/** What to run, and a note about the tests that it lacks. */
+type Run = Pick<Selection, "stages"> & { readonly note: string };
+
+async function runOfChange(commit: string): Promise<Run> {
+  const change = changeSince(commit);
+  if (change.files.length === 0) {
+    process.stderr.write(`no file differs from ${commit}: name an earlier commit\n`);
+    process.exit(EXIT_USAGE);
+  }
+  const { stages, others } = await stagesOfChange(change);
+  const note = `${others} more files load the change indirectly. \`npm run test:unit\` runs them.`;
+  return { stages, note: others > 0 ? note : "" };
+}
+
+async function selection(args: readonly string[]): Promise<Run> {
+  const [flag, commit = "HEAD", ...rest] = args;
+  if (flag === "--changed" && rest.length === 0) return runOfChange(commit);
   const stages = allStages();
   const selected = select(stages, args, IS_CI);
-  if (selected !== null) return selected;
-  const usage = `npm test [-- --all | --shard 1..${SHARDS} | --only ${stages.map(({ name }) => name).join(",")}] [${SAVE_TIMES}]`;
+  const note = "This is a part of the tests. `npm test -- --all` adds the others.";
+  if (selected !== null) return { stages: selected.stages, note: selected.isShort ? note : "" };
+  const usage = `npm test [-- --all | --changed [COMMIT] | --shard 1..${SHARDS} | --only ${stages.map(({ name }) => name).join(",")}] [${SAVE_TIMES}]`;
   process.stderr.write(`usage: ${usage}\n`);
   process.exit(EXIT_USAGE);
 }
@@ -77,7 +102,7 @@ function queuesOf(stages: readonly Stage[]): Queues<Step> {
 }
 
 const args = process.argv.slice(2);
-const { stages: wanted, isShort } = selection(args.filter(word => word !== SAVE_TIMES));
+const { stages: wanted, note } = await selection(args.filter(word => word !== SAVE_TIMES));
 const signal = interruption();
 const preparing = preparation(wanted);
 const queues = queuesOf(wanted);
@@ -89,7 +114,7 @@ const failures: string[] = [];
 
 const minutes = expectedMinutes(steps.map(durationOf), LANES);
 progress.print(`This takes about ${minutes} min if the machine does nothing else.`);
-if (isShort) progress.print("This is a part of the tests. `npm test -- --all` adds the others.");
+if (note !== "") progress.print(note);
 // An earlier run may have been killed before it removed its labs and files.
 await clean();
 let sum = await sumInLanes({ busy: preparing, waiting: [] }, LANES, runStep);

@@ -7,6 +7,8 @@ import { programsUnavailable } from "../../test/lab/programs.ts";
 import { removeProcessLabs } from "../../test/process/test-lab.ts";
 import { s3Unavailable } from "../../test/support/s3-server.ts";
 import { OWNER_VARIABLE, removeLabsOf, testFolder } from "../../test/support/test-labs.ts";
+import { type Change, importersIn } from "./changes.ts";
+import { nearestTests } from "./nearest.ts";
 import { FILES_VARIABLE, NOTHING, type Outcome, outcomeOfFile, outputsOfFiles } from "./outcome.ts";
 import { type Finished, runProgram } from "./program.ts";
 import { secondsOf } from "./times.ts";
@@ -61,18 +63,44 @@ const ENGINE_STAGE = "engine";
 export const KERNEL_STAGE = "kernel";
 export const IS_CI = process.env["CI"] === "true";
 
-/** Returns all stages, the fastest first. */
-export function allStages(): readonly Stage[] {
+/** These read the project's files instead of importing them. */
+const RULE_TESTS = ["test/unit/project/docs.test.ts", "test/unit/project/tidy.test.ts"];
+
+/** The checks of everything, or only those that a change can fail. */
+function checkStage(change?: Change): Stage {
   const layers = ["--config", ".dependency-cruiser.cjs", "src", "cli", "ui", "test"];
-  const checks = [
+  const linted = change
+    ? ["--no-errors-on-unmatched", "--files-ignore-unknown=true", ...change.files]
+    : [];
+  const steps = [
     command("types", "node_modules/typescript/bin/tsc", "-p", "."),
     command("types of the page", "node_modules/typescript/bin/tsc", "-p", "ui"),
-    command("layers", "node_modules/.bin/depcruise", ...layers),
-    command("biome", "node_modules/.bin/biome", "check"),
+    ...(change?.changesImports === false
+      ? []
+      : [command("layers", "node_modules/.bin/depcruise", ...layers)]),
+    command("biome", "node_modules/.bin/biome", "check", ...linted),
   ];
+  return { name: "check", steps, needsBuild: false };
+}
+
+/** The checks and unit tests of a change, and how many more unit tests load what has changed. */
+export async function stagesOfChange(
+  change: Change,
+): Promise<{ readonly stages: readonly Stage[]; readonly others: number }> {
+  const tests = testFiles("unit");
+  const { chosen, others } = nearestTests(tests, change.files, await importersIn(tests));
+  const steps = unitTests([...new Set([...RULE_TESTS, ...chosen])].sort());
+  return {
+    stages: [checkStage(change), { name: "unit", steps, needsBuild: false }],
+    others: others.length,
+  };
+}
+
+/** Returns all stages, the fastest first. */
+export function allStages(): readonly Stage[] {
   return [
-    { name: "check", steps: checks, needsBuild: false },
-    { name: "unit", steps: unitTests(), needsBuild: false },
+    checkStage(),
+    { name: "unit", steps: unitTests(testFiles("unit")), needsBuild: false },
     { name: "sim", steps: testFiles("sim").map(file => testFile(file)), needsBuild: false },
     { name: "process", steps: testFiles("process").map(file => testFile(file)), needsBuild: true },
     { name: "chaos", steps: chaosRuns(), needsBuild: true },
@@ -152,9 +180,9 @@ function testFiles(level: string): string[] {
  * Unit tests of one folder share processes, because most of them take less time than the start of
  * Node.js and tap.
  */
-function unitTests(): Step[] {
+function unitTests(files: readonly string[]): Step[] {
   const groups: string[][] = [];
-  for (const file of testFiles("unit")) {
+  for (const file of files) {
     const group = groups.at(-1) ?? [];
     const fits = group.length < MAX_FILES && dirname(group[0] ?? file) === dirname(file);
     const isLong = [file, ...group].some(member => secondsOf(member) > LONG_S);
