@@ -1,7 +1,7 @@
 import type { RecoveryView, RestoreView } from "../../src/model/answers/bucket-views.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
-import { runsOlder } from "../../src/model/state/abilities.ts";
 import type { BucketAccess } from "../../src/model/state/bucket-rows.ts";
+import { runsOlder } from "../../src/model/state/versions.ts";
 import { exactTime } from "../../src/model/text/compose-commands.ts";
 import { readDirectory } from "../../src/model/volumes/directories.ts";
 import type { ApiClient } from "../client.ts";

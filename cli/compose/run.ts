@@ -10,7 +10,7 @@ import { withForceUpdateOf } from "../../src/model/service/edit-spec.ts";
 import { inPhase } from "../../src/model/service/one-off.ts";
 import { sameTasks } from "../../src/model/service/spec-equality.ts";
 import { isStopped } from "../../src/model/service/stopping.ts";
-import { runsOlder } from "../../src/model/state/abilities.ts";
+import { runsOlder } from "../../src/model/state/versions.ts";
 import { attachToJob } from "../container/one-off.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";

@@ -10,6 +10,7 @@ import type { AttachedNetwork } from "../model/node/name-resolution.ts";
 import type { TunnelTarget } from "../model/node/tunnel.ts";
 import type { BucketAccess } from "../model/state/bucket-rows.ts";
 import type { AccessEntry, Availability, SwarmSpec } from "../model/state/rows.ts";
+import type { MinorVersion } from "../model/state/versions.ts";
 
 /**
  * The interfaces through which the API uses the rest of the daemon. They are "ports" in the architectural
@@ -179,6 +180,8 @@ export interface ManagerParts {
   readonly images: Pick<ImageOffers, keyof ImageOffers>;
   /** All changes of the cluster. */
   readonly feed: ClusterFeed;
+  /** The cluster's version. Null while this manager has not read the cluster's state yet. */
+  readonly clusterVersion: MinorVersion | null;
 }
 
 /** What the API uses of the worker part, which every node of a cluster has. */

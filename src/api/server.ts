@@ -10,7 +10,7 @@ import type { Logger } from "../base/logger.ts";
 import type { LoopHealth } from "../base/loop-health.ts";
 import type { Rng } from "../base/rng.ts";
 import { EngineClient } from "../engine/engine-client.ts";
-import { REFUSAL_HEADER } from "../model/api/answer-notes.ts";
+import { CLUSTER_VERSION_HEADER, REFUSAL_HEADER } from "../model/api/answer-notes.ts";
 import {
   atLeast,
   checkVersion,
@@ -293,6 +293,8 @@ export class ApiServer {
     response.setHeader("Docker-Experimental", identity.experimental);
     response.setHeader("Ostype", identity.osType);
     response.setHeader("Server", `swarmd/${this.#options.productVersion} (linux)`);
+    const clusterVersion = this.#deps.manager()?.clusterVersion ?? null;
+    if (clusterVersion !== null) response.setHeader(CLUSTER_VERSION_HEADER, clusterVersion);
     checkVersion(version, { min: identity.minApiVersion, max: identity.apiVersion });
     const parts = {
       request,

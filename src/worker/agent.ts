@@ -4,6 +4,7 @@ import { sleep } from "../base/clock.ts";
 import { waitAtMost } from "../base/deadline.ts";
 import { assert, errorMessage, isDiskFull, SwarmError } from "../base/errors.ts";
 import { firstOf } from "../base/first-of.ts";
+import { PRODUCT_VERSION } from "../base/version.ts";
 import type {
   AgentPort,
   AssignedTask,
@@ -201,7 +202,14 @@ export class Agent implements AgentPort {
     const outage = this.#engineLost && ({ isEngineLost: true } as const);
     const { rivals } = this.#guard;
     const strays = rivals.length > 0 && { rivals };
-    const description = { ...known, ...OWN_ABILITIES, missing, ...outage, ...strays };
+    const description = {
+      ...known,
+      version: PRODUCT_VERSION,
+      ...OWN_ABILITIES,
+      missing,
+      ...outage,
+      ...strays,
+    };
     const overlay = await this.#deps.networks.capability();
     return overlay === undefined ? description : { ...description, overlay };
   }

@@ -30,6 +30,7 @@ import { OPERATIONS, type Operations, SERVICE_CHECKS } from "../../src/daemon/op
 import { API_ROUTES } from "../../src/daemon/routes.ts";
 import type { RequestLine } from "../../src/model/access/audit-log.ts";
 import type { AttachedNetwork } from "../../src/model/node/name-resolution.ts";
+import { type MinorVersion, OWN_VERSION } from "../../src/model/state/versions.ts";
 import { newAccessRoot, signPerson } from "../../src/pki/access.ts";
 import type { PeerInfo, RaftNode } from "../../src/raft/ports.ts";
 import { realClock } from "../../src/system/real.ts";
@@ -208,6 +209,8 @@ class ScriptedLifecycle implements NodeLifecycle, WorkerParts {
   async unlockKey(): Promise<string> {
     return "";
   }
+  /** The version that the answers of a manager name for the cluster. */
+  clusterVersion: MinorVersion | null = OWN_VERSION;
   /** The reason why this node gets no network. Null: it gets every network. */
   attachRefusal: SwarmError | null = null;
   /** The paths of the requests that were passed to the Engine. */
@@ -231,7 +234,8 @@ class ScriptedLifecycle implements NodeLifecycle, WorkerParts {
   manager(): ManagerParts | null {
     if (!this.ready) return null;
     const control = { as: (key: string | null) => this.control(key) };
-    return { control, tunnels: this.reach, images: this.offers, feed: this.watched };
+    const parts = { control, tunnels: this.reach, images: this.offers, feed: this.watched };
+    return { ...parts, clusterVersion: this.clusterVersion };
   }
   events(): SwarmEventLog {
     return this.#rig.events;

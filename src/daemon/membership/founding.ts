@@ -12,6 +12,7 @@ import { choosePools, createIngress } from "../../control/core/networks/network-
 import type { Change } from "../../model/state/change.ts";
 import { normalizePem } from "../../model/state/external-ca.ts";
 import type { SwarmSpec } from "../../model/state/rows.ts";
+import { OWN_VERSION } from "../../model/state/versions.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { OWN_FEATURES } from "../../model/validation/state-features.ts";
 import { createRootCa, newJoinToken, type RootCa, signNodeCertificate } from "../../pki/ca.ts";
@@ -161,6 +162,7 @@ export function foundingRows(
     row: {
       id: clusterId,
       spec: withoutRoot(request.spec),
+      clusterVersion: OWN_VERSION,
       rootCa: root,
       joinTokens: {
         worker: newJoinToken(root.certPem, ids),

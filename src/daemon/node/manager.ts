@@ -30,6 +30,7 @@ import { ImageOffers } from "../../images/offers.ts";
 import { ImageRescue } from "../../images/rescue.ts";
 import type { Family } from "../../metrics/core/exposition.ts";
 import { cannotWrite } from "../../model/state/conditions.ts";
+import { type MinorVersion, storedVersion } from "../../model/state/versions.ts";
 import { newDueTimesReader } from "../../orchestrator/due-times.ts";
 import { Stalls } from "../../orchestrator/stalls.ts";
 import { RaftCore } from "../../raft/core/raft-core.ts";
@@ -292,6 +293,11 @@ export class Manager {
   neededImages(names: readonly string[]): readonly string[] {
     const needed = neededNames(this.store.view);
     return names.filter(name => needed.has(name));
+  }
+
+  get clusterVersion(): MinorVersion | null {
+    const [cluster] = this.store.view.table("cluster").all();
+    return cluster === undefined ? null : storedVersion(cluster);
   }
 
   /** Number of connected nodes; null while this manager does not lead. */

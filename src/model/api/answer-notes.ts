@@ -6,6 +6,8 @@ export const WARNING_HEADER = "swarmd-warning";
 export const EXPORT_HEADER = "swarmd-export";
 /** The time of the exported backup, in epoch milliseconds. */
 export const BACKUP_TIME_HEADER = "swarmd-backup-time";
+/** The cluster's version, such as `0.9`. Only managers send it. The daemon's own version is in `Server`. */
+export const CLUSTER_VERSION_HEADER = "swarmd-cluster-version";
 /** The kind of refusal, for clients that react to it. Servers set it from `details.refusal` of the error. */
 export const REFUSAL_HEADER = "swarmd-refusal";
 

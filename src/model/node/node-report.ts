@@ -25,6 +25,7 @@ import {
 } from "../state/rows.ts";
 import { decodeStrayContainers } from "../state/stray-containers.ts";
 import type { TaskState } from "../state/task-state.ts";
+import { minorOf } from "../state/versions.ts";
 import { canonicalIp, parseCidr, parseIp } from "../text/ip.ts";
 
 /**
@@ -98,7 +99,9 @@ function portOf(value: unknown): PortConfig | null {
 export function readNodeDescription(value: unknown): NodeDescription {
   const fields = fieldsOf(value);
   const resources = fieldsOf(fields["resources"]);
+  const version = boundedText(fields["version"], ID_MAX_BYTES);
   return {
+    ...(minorOf(version) !== null && { version }),
     hostname: boundedText(fields["hostname"]),
     architecture: boundedText(fields["architecture"]),
     os: boundedText(fields["os"]),

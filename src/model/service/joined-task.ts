@@ -1,7 +1,7 @@
 import type { ServiceSpec } from "../api/service-spec.ts";
-import { runsOlder } from "../state/abilities.ts";
 import type { Task } from "../state/rows.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../state/task-state.ts";
+import { runsOlder } from "../state/versions.ts";
 import type { StateView } from "../state/view.ts";
 import { joinedNameOf } from "./options/companion.ts";
 

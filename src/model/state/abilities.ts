@@ -60,8 +60,3 @@ export function abilitiesWith(has: (flag: AbilityFlag) => boolean): Abilities {
 }
 
 export const OWN_ABILITIES = abilitiesWith(() => true);
-
-/** The reason for a refusal during an upgrade. `who` is, for example, `manager m1`. */
-export function runsOlder(who: string): string {
-  return `${who} runs an older swarmd: upgrade it first (swarmd upgrade)`;
-}

@@ -65,6 +65,8 @@ export type SiteFault = (typeof SITE_FAULTS)[number];
 
 /** The node's report about itself. It comes with each session, and again when it changes. */
 export interface NodeDescription extends Abilities, StrayContainers {
+  /** The version of swarmd, such as `0.9.1`. Read it with `nodeVersion`. */
+  readonly version?: string;
   readonly hostname: string;
   readonly architecture: string;
   readonly os: string;
@@ -797,6 +799,8 @@ export interface Cluster extends RowMeta {
   readonly foreignLabels?: readonly string[];
   /** Whether services may have power over their hosts (hostAccess in container-options.ts). */
   readonly allowsPrivileged?: boolean;
+  /** The release whose behaviour the cluster uses. Read it with `clusterVersion`. */
+  readonly clusterVersion?: `${number}.${number}`;
   /** Names of all state features that were ever stored. Every manager must be able to read them. */
   readonly stateFeatures?: readonly string[];
 }

@@ -1,9 +1,9 @@
 import { MS_PER_MINUTE } from "../../../base/units.ts";
 import type { BackupView } from "../../../model/answers/bucket-views.ts";
 import { BACKED_UP_AT_ONCE } from "../../../model/node/backup-work.ts";
-import { runsOlder } from "../../../model/state/abilities.ts";
 import { type Backup, CLUSTER_BACKUP } from "../../../model/state/bucket-rows.ts";
 import { hostnameOf } from "../../../model/state/rows.ts";
+import { runsOlder } from "../../../model/state/versions.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { backupOf, isCopyInUse } from "../../../model/volumes/backups.ts";
 import { isDirectory, nodeOfDirectory } from "../../../model/volumes/directories.ts";

@@ -16,7 +16,7 @@ import type {
 import { HOLD_MS } from "../../../model/node/backup-work.ts";
 import type { Answerers } from "../../../model/node/questions.ts";
 import type { DiskAmount } from "../../../model/node/volume-work.ts";
-import { runsOlder } from "../../../model/state/abilities.ts";
+import { runsOlder } from "../../../model/state/versions.ts";
 import { isDirectory } from "../../../model/volumes/directories.ts";
 import { CLUSTER_PATH } from "../../../recovery/repositories.ts";
 import { flush } from "../../../system/files/durable.ts";

@@ -11,7 +11,6 @@ import type { BackupView, BucketView } from "../../../model/answers/bucket-views
 import { askAll } from "../../../model/node/ask.ts";
 import { BACKUP_LABEL, BUCKET_FEATURE, OFF } from "../../../model/service/options/backup.ts";
 import { DATA_LABEL } from "../../../model/service/options/data.ts";
-import { runsOlder } from "../../../model/state/abilities.ts";
 import {
   type BackupFields,
   BUCKET_ID,
@@ -20,6 +19,7 @@ import {
   CLUSTER_BACKUP,
 } from "../../../model/state/bucket-rows.ts";
 import type { Change } from "../../../model/state/change.ts";
+import { runsOlder } from "../../../model/state/versions.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { managerWithout } from "../../../model/validation/state-features.ts";
 import { backupOf, bucketOf, newGeneration } from "../../../model/volumes/backups.ts";

@@ -9,8 +9,8 @@ import type { RecoveryView, RestoreView } from "../../../model/answers/bucket-vi
 import { BACKED_UP_AT_ONCE, type BackupPart } from "../../../model/node/backup-work.ts";
 import type { DiskAmount, MeasuredVolume, VolumeReport } from "../../../model/node/volume-work.ts";
 import { readService } from "../../../model/service/read-service.ts";
-import { runsOlder } from "../../../model/state/abilities.ts";
 import type { Node } from "../../../model/state/rows.ts";
+import { runsOlder } from "../../../model/state/versions.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import type { MoveFields } from "../../../model/state/volume-rows.ts";
 import { composeCommand } from "../../../model/text/compose-commands.ts";

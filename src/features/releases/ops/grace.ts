@@ -4,10 +4,10 @@ import { againIfStale, type OperationContext, submitInParts } from "../../../con
 import { refusePlainly } from "../../../control/core/errors.ts";
 import { servicesOfStack } from "../../../control/core/lookup.ts";
 import type { None } from "../../../control/views.ts";
-import { runsOlder } from "../../../model/state/abilities.ts";
 import { type Change, patchOf } from "../../../model/state/change.ts";
 import { hostnameOf, type Service } from "../../../model/state/rows.ts";
 import { isTerminal } from "../../../model/state/task-state.ts";
+import { runsOlder } from "../../../model/state/versions.ts";
 
 /** The longest grace period, a week. A limit is needed because the timers of nodes overflow at 24 days. */
 const SECONDS_MAX = 604_800;

@@ -10,10 +10,10 @@ import type { MoveOffer, MoveView, PlannedMove } from "../../../model/answers/sl
 import type { DiskAmount, VolumeReport } from "../../../model/node/volume-work.ts";
 import { HOMES_FEATURE } from "../../../model/service/options/data.ts";
 import { readService } from "../../../model/service/read-service.ts";
-import { runsOlder } from "../../../model/state/abilities.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { Node } from "../../../model/state/rows.ts";
 import { occupiesNode } from "../../../model/state/serving.ts";
+import { runsOlder } from "../../../model/state/versions.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import type { MoveFields, VolumeMove } from "../../../model/state/volume-rows.ts";
 import { managerWithout } from "../../../model/validation/state-features.ts";
