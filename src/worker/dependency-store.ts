@@ -37,7 +37,7 @@ export class DependencyStore {
   filesOf(work: TaskOnNode): readonly TaskFile[] {
     const dependencies = { secrets: this.#secrets, configs: this.#configs };
     try {
-      return taskFiles(work, dependencies, base64 => Buffer.from(base64, "base64"));
+      return taskFiles(work, dependencies);
     } catch (error) {
       if (this.#complete || !isSwarmError(error, "not_found")) throw error;
       throw new SwarmError("unavailable", `${error.message} (yet)`, {}, error);

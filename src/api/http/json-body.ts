@@ -1,9 +1,8 @@
 import type { IncomingMessage } from "node:http";
 import type { Clock } from "../../base/clock.ts";
-import { SwarmError } from "../../base/errors.ts";
+import { errorMessage, SwarmError } from "../../base/errors.ts";
 import { MS_PER_S } from "../../base/units.ts";
 import { checkJsonBounds } from "./json-bounds.ts";
-import { AFTER_TOP_LEVEL, goSyntaxProblem } from "./json-syntax.ts";
 
 /** Room for several configs of the largest size, 1000 KiB, in base64. */
 export const MAX_BODY_BYTES = 4 * 1024 * 1024;
@@ -59,29 +58,18 @@ function tooLarge(): SwarmError {
   return new SwarmError("invalid_argument", text, { http: 413 });
 }
 
-/**
- * Where the JSON comes from. Docker parses bodies and query parameters differently, so their errors differ.
- */
-export type JsonKind = "body" | "parameter";
+/** The end of a message of `JSON.parse` that quotes the text around the fault, which may be a secret. */
+const QUOTED_TEXT = /, (\.\.\.)?".*/s;
 
-/** Parses JSON. Throws Go's error for invalid text. */
-export function parseJson(text: string, kind: JsonKind = "body"): unknown {
-  if (kind === "body" && text.trim() === "") {
-    throw new SwarmError("invalid_argument", "got EOF while reading request body");
-  }
+/** Parses JSON. Throws invalid_argument for invalid text. */
+export function parseJson(text: string): unknown {
   checkJsonBounds(text);
   try {
     return mayNamePrototype(text) ? JSON.parse(text, dropPrototypeKey) : JSON.parse(text);
   } catch (error) {
-    throw new SwarmError("invalid_argument", syntaxError(text, kind), {}, error);
+    const fault = errorMessage(error).replace(QUOTED_TEXT, "");
+    throw new SwarmError("invalid_argument", `invalid JSON: ${fault}`);
   }
-}
-
-function syntaxError(text: string, kind: JsonKind): string {
-  const problem = goSyntaxProblem(text);
-  if (problem === null) return kind === "body" ? "unexpected EOF" : "unexpected end of JSON input";
-  const isAfter = kind === "body" && problem.endsWith(AFTER_TOP_LEVEL);
-  return isAfter ? "unexpected content after JSON" : problem;
 }
 
 /**

@@ -77,7 +77,7 @@ const STATUS_500 = { http: 500 } as const;
 
 /**
  * Reads filters in both forms that Docker's clients send: `{"name":["a"]}` and
- * `{"name":{"a":true}}`. Throws Go's error, with status 500 as in moby, or 400 if `strict`.
+ * `{"name":{"a":true}}`. Errors have the status 500 as in moby, or 400 if `strict`.
  */
 export function filtersParam(query: URLSearchParams, strict = false): Filters {
   const raw = query.get("filters") ?? "";
@@ -99,7 +99,7 @@ export function filtersParam(query: URLSearchParams, strict = false): Filters {
 function readFilters(raw: string, strict: boolean): object {
   let parsed: unknown;
   try {
-    parsed = parseJson(raw, "parameter");
+    parsed = parseJson(raw);
   } catch (error) {
     throw malformed(errorMessage(error), strict);
   }

@@ -23,7 +23,6 @@ export interface PayloadContext {
   readonly placeholders: GoStruct;
   /** The variables in the spec of the service (`NAME=value`). */
   readonly env: readonly string[];
-  readonly decode: (base64: string) => Uint8Array;
   /** Limits the work of all templates together. Without it, each template has a limit of its own. */
   readonly budget?: TemplateBudget;
 }
@@ -70,7 +69,7 @@ export class Payloads {
   }
 
   #decode(spec: PayloadSpec): Uint8Array {
-    return this.#decoded.getOrInsertComputed(spec, () => this.#context.decode(spec.Data ?? ""));
+    return this.#decoded.getOrInsertComputed(spec, () => Uint8Array.fromBase64(spec.Data ?? ""));
   }
 
   #environment(): ReadonlyMap<string, string> {

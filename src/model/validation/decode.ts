@@ -1,7 +1,6 @@
 import { SwarmError } from "../../base/errors.ts";
 import type { Shape, ShapeOf } from "../api/shape.ts";
 import { badRequest } from "../api/validate-errors.ts";
-import { base64Problem } from "../text/base64.ts";
 
 /**
  * Decodes a client's JSON by a *shape*, the description of a Go type in Docker's API (api/shape.ts). It has
@@ -111,9 +110,12 @@ const decodeInteger: Decoder<"integer"> = (shape, value, place) => {
 
 const decodeBytes: Decoder<"bytes"> = (shape, value, place) => {
   if (typeof value !== "string") throw mismatch(shape, jsonKind(value), place);
-  const problem = base64Problem(value);
-  if (problem !== null) throw badRequest(`illegal base64 data at input byte ${problem}`);
-  return value.replace(/[\r\n]/g, "");
+  const text = value.replace(/[\r\n]/g, "");
+  // `Uint8Array.fromBase64` skips spaces, so it would accept a passphrase that was not encoded.
+  if (text.length % 4 !== 0 || !/^[A-Za-z0-9+/]*={0,2}$/.test(text)) {
+    throw badRequest(`invalid base64 data in ${place.path.join(".")}`);
+  }
+  return text;
 };
 
 const decodeMap: Decoder<"map"> = (shape, value, place) => {

@@ -7,7 +7,6 @@ import { validateDnsName, validateObjectName } from "../api/validate-names.ts";
 import { validateLabelCount } from "../service/labels.ts";
 import { MTU_MAX, MTU_MIN, MTU_OPTION, parseMtu } from "../state/overlay.ts";
 import type { Config, Network, Secret } from "../state/rows.ts";
-import { base64ByteLength } from "../text/base64.ts";
 import { familyOf, networkContains, parseCidr, parseIp } from "../text/ip.ts";
 import { decodeJson } from "./decode.ts";
 
@@ -64,7 +63,7 @@ export function validateConfigSpec(spec: Config["spec"]): void {
 }
 
 function validatePayload(kind: string, data: string | undefined, end: number): void {
-  const length = base64ByteLength(data ?? "");
+  const { length } = Uint8Array.fromBase64(data ?? "");
   if (length < 1 || length >= end) {
     throw refusal(`${kind} data must be larger than 0 and less than ${end} bytes`);
   }

@@ -19,7 +19,6 @@ import {
 import { readService, type ServiceSettings } from "../../model/service/read-service.ts";
 import { isHostPort, type ServicePort, targetKey } from "../../model/service/service-port.ts";
 import { taskName, templateContext } from "../../model/service/task-context.ts";
-import { base64Bytes } from "../../model/text/base64.ts";
 import type { GoStruct } from "../../model/text/go-template/values.ts";
 import { expandTemplate } from "../../model/text/template.ts";
 import { assignedGpus, gpuEnv, withGpus } from "./assigned-gpus.ts";
@@ -318,7 +317,7 @@ function securityOptions(privileges: Privileges): readonly string[] {
   if (seccomp?.Mode === "unconfined") options.push("seccomp=unconfined");
   if (seccomp?.Mode === "custom" && seccomp.Profile) {
     // The API expects the JSON itself; only the docker command accepts a path.
-    options.push(`seccomp=${new TextDecoder().decode(base64Bytes(seccomp.Profile))}`);
+    options.push(`seccomp=${new TextDecoder().decode(Uint8Array.fromBase64(seccomp.Profile))}`);
   }
   if (privileges.AppArmor?.Mode === "disabled") options.push("apparmor=unconfined");
   if (privileges.NoNewPrivileges) options.push("no-new-privileges=true");

@@ -56,13 +56,11 @@ export interface Dependencies {
 export function taskFiles(
   work: Pick<TaskWork, "assigned" | "node">,
   dependencies: Dependencies,
-  decode: (base64: string) => Uint8Array,
 ): readonly TaskFile[] {
   const found = referencedFiles(work.assigned, dependencies);
   const payloads = new Payloads(found, {
     placeholders: templateContext(work),
     env: readService(work.assigned.spec).env,
-    decode,
   });
   return found.map(referenced => {
     const file = taskFile(

@@ -176,7 +176,7 @@ t.test("a request inside of a body is not executed", async t => {
     client.write(`POST /v1.41/secrets/create HTTP/1.1\r\nHost: d\r\n${length}\r\n`);
     await new Promise<void>(resolve => setImmediate(resolve));
     client.write(what ?? "");
-    await eventually(() => got.includes("invalid character 'P'"), { what: "the refusal" });
+    await eventually(() => got.includes("Unexpected token 'P'"), { what: "the refusal" });
   }
   t.notMatch(engine.requests.join(), /exec/);
   got = "";
@@ -225,7 +225,7 @@ t.test("each request of a connection is checked, also if they arrive together", 
 
   const slow = open();
   slow.socket.write(`${chunked}POST /services/create HTTP/1.1\r\nHost`);
-  await eventually(() => slow.seen.text.includes("unexpected EOF"), { what: "the first answer" });
+  await eventually(() => slow.seen.text.includes("invalid JSON"), { what: "the first answer" });
   await eventually(() => clock.pending > 0, { what: "the limit of the next head" });
   clock.advance(60_000);
   await eventually(() => slow.seen.closed, { what: "the end" });
@@ -295,7 +295,7 @@ t.test("requests may arrive in pieces", async t => {
     await new Promise<void>(resolve => setImmediate(resolve));
   }
   client.write("Content-Length: 1\r\n\r\n{");
-  await eventually(() => got.includes("unexpected EOF"), { what: "the answer" });
+  await eventually(() => got.includes("invalid JSON"), { what: "the answer" });
   client.write("GET /v1.41/nodes HTTP/1.1\r\nHost: d\r\nConnection: close\r\n\r\n");
   await eventually(() => got.includes("HTTP/1.1 200 OK"), { what: "the next answer" });
   client.destroy();

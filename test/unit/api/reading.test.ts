@@ -1,13 +1,10 @@
-import * as fc from "fast-check";
 import t from "tap";
 import { parseJson } from "../../../src/api/http/json-body.ts";
 import { checkJsonBounds, MAX_JSON_VALUES } from "../../../src/api/http/json-bounds.ts";
-import { goSyntaxProblem } from "../../../src/api/http/json-syntax.ts";
 import { filtersParam, strictBoolParam, versionParam } from "../../../src/api/http/query.ts";
 import { specOfVersion } from "../../../src/api/service-fields.ts";
 import { toSwarmError } from "../../../src/base/errors.ts";
 import { validateServiceSpec } from "../../../src/model/validation/service.ts";
-import { assertProperty } from "../../support/properties.ts";
 
 /** Golden texts are those of Engine 20.10.24. */
 
@@ -21,43 +18,13 @@ function refusal(work: () => unknown): string {
   }
 }
 
-t.test("errors in JSON have Go's texts", async t => {
-  const cases = [
-    ['{"Name":"a",}', "invalid character '}' looking for beginning of object key string"],
-    ['{Name:"a"}', "invalid character 'N' looking for beginning of object key string"],
-    ["{'Name':1}", "invalid character '\\'' looking for beginning of object key string"],
-    ['{"Name":"a" "b"}', "invalid character '\"' after object key:value pair"],
-    ['{"Name" "b"}', "invalid character '\"' after object key"],
-    ['{"Name":"a\\q"}', "invalid character 'q' in string escape code"],
-    ['{"Name":"\\u00g0"}', "invalid character 'g' in \\u hexadecimal character escape"],
-    ['{"Name":"a\nb"}', "invalid character '\\n' in string literal"],
-    ['{"Name":01}', "invalid character '1' after object key:value pair"],
-    ['{"Name":1.}', "invalid character '}' after decimal point in numeric literal"],
-    ['{"Name":1e}', "invalid character '}' in exponent of numeric literal"],
-    ['{"Name":-}', "invalid character '}' in numeric literal"],
-    ["[1 2]", "invalid character '2' after array element"],
-    ["[trux]", "invalid character 'x' in literal true (expecting 'e')"],
-    ["ü", "invalid character 'Ã' looking for beginning of value"],
-    ['{"a":1} x', "unexpected content after JSON"],
-    ["tru", "unexpected EOF"],
-    ['{"a":', "unexpected EOF"],
-    ["", "got EOF while reading request body"],
-  ] as const;
-  for (const [text, expected] of cases)
-    t.equal(
-      refusal(() => parseJson(text)),
-      expected,
-      text,
-    );
-  t.equal(
-    refusal(() => parseJson("{", "parameter")),
-    "unexpected end of JSON input",
-  );
-  const after = "invalid character 'x' after top-level value";
-  t.equal(
-    refusal(() => parseJson("1 x", "parameter")),
-    after,
-  );
+t.test("the error for invalid JSON names the fault, and quotes no secret", async t => {
+  const refused = (text: string): string => refusal(() => parseJson(text));
+  t.match(refused('{"Name":"a",}'), /^invalid JSON: .* at position 12/);
+  t.match(refused('{"a":1} x'), /^invalid JSON: .* after JSON at position 8/);
+  t.equal(refused(""), "invalid JSON: Unexpected end of JSON input");
+  for (const text of ["hunter2", '{"Data":hunter2}', `{"Name":"${"a".repeat(50)}","Data":hunter2}`])
+    t.equal(refused(text), "invalid JSON: Unexpected token 'h'", text);
 });
 
 t.test("a document with too many values is refused before it is parsed", async t => {
@@ -90,31 +57,6 @@ t.test("a document with too many values is refused before it is parsed", async t
   );
 });
 
-t.test("the scanner refuses the same texts as JSON.parse", async t => {
-  const piece = fc.constantFrom(..."{}[]:,\"\\/-+.eE0129 \n\ttrufalsn'x\u0001u");
-  const text = fc.array(piece, { maxLength: 12 }).map(parts => parts.join(""));
-  await assertProperty(
-    fc.property(text, fc.jsonValue(), (noise, value) => {
-      const valid = JSON.stringify(value);
-      if (goSyntaxProblem(valid) !== null) return false;
-      try {
-        JSON.parse(noise);
-        return goSyntaxProblem(noise) === null;
-      } catch {
-        // A text that ends too early has no invalid character.
-        return goSyntaxProblem(noise) !== null || isPrefixOfJson(noise);
-      }
-    }),
-    { numRuns: 2_000 },
-  );
-  t.pass();
-});
-
-/** The text is invalid only because it ends too early. */
-function isPrefixOfJson(text: string): boolean {
-  return goSyntaxProblem(`${text}\u0000`)?.includes("\\u0000") ?? false;
-}
-
 t.test("query parameters are read as Docker reads them", async t => {
   const query = (text: string): URLSearchParams => new URLSearchParams(text);
   const filters = (raw: string, strict = true): string =>
@@ -127,8 +69,8 @@ t.test("query parameters are read as Docker reads them", async t => {
     b: ["y"],
     c: [],
   });
-  t.equal(filters("{"), "unexpected end of JSON input");
-  t.equal(filters("x", false), "500 invalid character 'x' looking for beginning of value");
+  t.equal(filters("["), "invalid JSON: Unexpected end of JSON input");
+  t.equal(filters("x", false), "500 invalid JSON: Unexpected token 'x'");
   t.equal(
     filters("1"),
     "json: cannot unmarshal number into Go value of type map[string]map[string]bool",

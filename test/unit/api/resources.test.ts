@@ -221,7 +221,7 @@ t.test("secrets and configs can be created, read, updated and removed", async t 
     const { ID } = (await ask("POST", `/${noun}s/create`, { json })).body as { ID: string };
     t.equal(
       message(await ask("POST", `/${noun}s/create`, { json: { Name: "x", Data: "not base64!" } })),
-      "400 illegal base64 data at input byte 3",
+      "400 invalid base64 data in Data",
     );
     const list = (await ask("GET", `/${noun}s?filters={"name":["on"]}`)).body as object[];
     const Data = noun === "secret" ? undefined : "aHVudGVyMg==";

@@ -317,9 +317,9 @@ t.test("a connection remains usable after invalid input", async t => {
   const send = (path: string, text: string) => ask(api.socketPath, "POST", path, { text, agent });
   const deep = "[".repeat(MAX_JSON_DEPTH + 1);
   const cases: readonly (readonly [string, string])[] = [
-    ['{"Name":"web"', "400 unexpected EOF"],
-    ["", "400 got EOF while reading request body"],
-    ["{]", "400 invalid character ']' looking for beginning of object key string"],
+    ['{"Name":', "400 invalid JSON: Unexpected end of JSON input"],
+    ["", "400 invalid JSON: Unexpected end of JSON input"],
+    ["[}", "400 invalid JSON: Unexpected token '}'"],
     ["[1]", "400 json: cannot unmarshal array into Go value of type swarm.ServiceSpec"],
     [
       '{"Name":7}',
@@ -344,7 +344,7 @@ t.test("unusual paths, filters and versions get a clear answer", async t => {
   const { ask } = await managerRig(t);
   const cases = [
     ["GET", "/services/%zz", '400 invalid URL escape in "%zz"'],
-    ["GET", "/services?filters=bad", "400 invalid character 'b' looking for beginning of value"],
+    ["GET", "/services?filters=bad", "400 invalid JSON: Unexpected token 'b'"],
     [
       "GET",
       "/services?filters=[]",

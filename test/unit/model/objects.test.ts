@@ -63,21 +63,11 @@ t.test("invalid secrets, configs and networks are refused", async t => {
   t.equal(network(pool({ Subnet: "10.77.0.0/24", IPRange: "10.77.0.128/25" })), "accepted");
 });
 
-t.test("invalid base64 is refused as by Go", async t => {
+t.test("base64 is valid if Go accepts it", async t => {
   const decode = (Data: string) => refusalOf(() => normalizeSecretSpec({ Name: "s", Data }));
-  const bad: readonly (readonly [string, number])[] = [
-    ["not base64!", 3],
-    ["AAA", 0],
-    ["AAAAA", 4],
-    ["A===", 1],
-    ["AA=A", 2],
-    ["AA==A", 4],
-    ["AA=", 3],
-    ["=", 0],
-  ];
-  for (const [data, at] of bad) {
-    t.equal(decode(data), `illegal base64 data at input byte ${at}`, data);
-  }
+  const bad = ["not base64!", "AAA", "AAAAA", "A===", "AA=A", "AA==A", "AA=", "=", "correct horse"];
+  for (const data of bad) t.equal(decode(data), "invalid base64 data in Data", data);
+  t.equal(decode("AB=="), "accepted", "unused bits may be set");
   t.equal(normalizeSecretSpec({ Name: "s", Data: "aHVu\r\ndGVyMg==\n" }).Data, "aHVudGVyMg==");
 });
 

@@ -46,7 +46,7 @@ function outcomeOf(sent: Json): Outcome {
     validateServiceSpec(spec);
     const assigned = { ...aTask(), spec };
     const known = { secrets: new Map(OWN), configs: new Map(OWN) };
-    const files = taskFiles({ assigned, node: NODE }, known, () => new Uint8Array());
+    const files = taskFiles({ assigned, node: NODE }, known);
     const work = { assigned, node: NODE, files, registryAuth: "" };
     const asked = JSON.stringify([containerConfig(work, []), files]);
     return { asked, kept: JSON.stringify(spec), told: warnings };

@@ -295,7 +295,6 @@ function meta(id: string): {
 t.test("secrets and configs become files", async t => {
   const secret: Secret = { ...meta("s1"), spec: { Name: "key", Data: "aGk=" } };
   const config: Config = { ...meta("c1"), spec: { Name: "conf", Data: "eW8=" } };
-  const decode = (base64: string): Uint8Array => Buffer.from(base64, "base64");
   const known = { secrets: new Map([["s1", secret]]), configs: new Map([["c1", config]]) };
   const assigned = aTask({
     container: {
@@ -309,9 +308,9 @@ t.test("secrets and configs become files", async t => {
     },
   });
   t.strictSame(
-    taskFiles({ assigned, node: NODE }, known, decode).map(file => ({
+    taskFiles({ assigned, node: NODE }, known).map(file => ({
       ...file,
-      data: String(file.data),
+      data: new TextDecoder().decode(file.data),
     })),
     [
       {
@@ -339,19 +338,19 @@ t.test("secrets and configs become files", async t => {
     { Type: "bind", Source: "/run/x/0", Target: "/run/secrets/key.pem", ReadOnly: true },
   ]);
   const none = { secrets: new Map<string, Secret>(), configs: new Map<string, Config>() };
-  t.throws(() => taskFiles({ assigned, node: NODE }, none, decode), {
+  t.throws(() => taskFiles({ assigned, node: NODE }, none), {
     message: "secret reference key not found",
   });
   const bad = aTask({
     container: { Secrets: [{ SecretID: "s1", File: { Name: "../../etc/x" } }] },
   });
-  t.throws(() => taskFiles({ assigned: bad, node: NODE }, known, decode), {
+  t.throws(() => taskFiles({ assigned: bad, node: NODE }, known), {
     message: /not a file name/,
   });
   const owner = aTask({
     container: { Secrets: [{ SecretID: "s1", File: { Name: "a", UID: "bob" } }] },
   });
-  t.throws(() => taskFiles({ assigned: owner, node: NODE }, known, decode), {
+  t.throws(() => taskFiles({ assigned: owner, node: NODE }, known), {
     message: /not a numeric id/,
   });
 });
@@ -366,7 +365,6 @@ t.test(
       ...meta("c1"),
       spec: { Name: "conf", Data: text(Data), ...(driver && { Templating: driver }) },
     });
-    const decode = (base64: string): Uint8Array => Buffer.from(base64, "base64");
     const assigned = aTask({
       container: {
         Env: ["SLOT={{.Task.Slot}}", "EMPTY="],
@@ -376,7 +374,7 @@ t.test(
     });
     const expand = (config: Config): string => {
       const known = { secrets: new Map([["s1", key]]), configs: new Map([["c1", config]]) };
-      const files = taskFiles({ assigned, node: NODE }, known, decode);
+      const files = taskFiles({ assigned, node: NODE }, known);
       return Buffer.from(files.find(file => file.kind === "config")?.data ?? []).toString();
     };
     t.equal(
@@ -478,7 +476,7 @@ t.test(
       ],
     };
     const formsOf = (parts: TaskParts) =>
-      taskFiles(aWork(parts), { secrets: all, configs: all }, () => new Uint8Array()).map(file => {
+      taskFiles(aWork(parts), { secrets: all, configs: all }).map(file => {
         if (file.isCopied) return "copy";
         return file.isWritable ? "writable" : "read-only";
       });

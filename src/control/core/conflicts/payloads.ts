@@ -3,7 +3,6 @@ import type { ServiceSpec } from "../../../model/api/service-spec.ts";
 import { type PayloadFile, Payloads } from "../../../model/node/payload.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { base64Bytes } from "../../../model/text/base64.ts";
 import {
   sameTemplates,
   samplePlaceholders,
@@ -24,7 +23,6 @@ export function checkPayloads(view: StateView, spec: ServiceSpec, present?: Serv
   const payloads = new Payloads(files, {
     placeholders: samplePlaceholders(spec),
     env: readService(spec).env,
-    decode: base64Bytes,
     budget: serviceBudget(),
   });
   for (const file of templates) {
