@@ -1,24 +1,13 @@
-const UNIT_MS: ReadonlyMap<string, number> = new Map([
-  ["ms", 1],
-  ["s", 1_000],
-  ["m", 60_000],
-  ["h", 3_600_000],
-]);
+import { ifValid } from "../../base/errors.ts";
+import { NS_PER_MS } from "../../base/units.ts";
+import { parseDuration } from "./quantities.ts";
 
-const DURATION_LENGTH_MAX = 64;
-
-/**
- * Reads a duration as Go writes it ("1h30m", "500ms"), in milliseconds. Returns null for other
- * texts and for signs.
- */
+/** Reads a Go duration ("1h30m", "500ms") in milliseconds. Returns null for other texts and for signs. */
 export function parseDurationMs(text: string): number | null {
-  if (text.length > DURATION_LENGTH_MAX) return null;
-  if (!/^(?:[0-9]+(?:\.[0-9]+)?(?:ms|s|m|h))+$/.test(text)) return null;
-  let total = 0;
-  for (const [, digits = "", unit = ""] of text.matchAll(/([0-9.]+)(ms|s|m|h)/g)) {
-    total += Number(digits) * (UNIT_MS.get(unit) ?? 0);
-  }
-  return Number.isSafeInteger(Math.round(total)) ? Math.round(total) : null;
+  const ns = /^[\d.]/.test(text) ? ifValid(() => parseDuration(text)) : null;
+  if (ns === null) return null;
+  const ms = Math.round(ns / NS_PER_MS);
+  return Number.isSafeInteger(ms) ? ms : null;
 }
 
 /** Such as `14:02:10 UTC`. */

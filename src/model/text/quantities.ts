@@ -3,16 +3,16 @@ import { goQuote } from "../../base/go-text.ts";
 import { badRequest } from "../api/validate-errors.ts";
 
 /** Reads and writes durations, sizes and CPUs like Go's libraries. */
-const NS_PER_UNIT: Readonly<Record<string, number>> = {
-  ns: 1,
-  us: 1e3,
-  "\u00b5s": 1e3,
-  "\u03bcs": 1e3,
-  ms: 1e6,
-  s: 1e9,
-  m: 60e9,
-  h: 3_600e9,
-};
+const NS_PER_UNIT: ReadonlyMap<string, number> = new Map([
+  ["ns", 1],
+  ["us", 1e3],
+  ["\u00b5s", 1e3],
+  ["\u03bcs", 1e3],
+  ["ms", 1e6],
+  ["s", 1e9],
+  ["m", 60e9],
+  ["h", 3_600e9],
+]);
 const DURATION_PART = /^(\d+\.?\d*|\.\d+)([^\d.]*)/;
 
 /** Reads a Go duration ("1m30s") in nanoseconds. Throws the error of time.ParseDuration. */
@@ -26,7 +26,7 @@ export function parseDuration(text: string): number {
     const [part = "", digits = "", unit = ""] = DURATION_PART.exec(rest) ?? [];
     if (part === "") throw badRequest(`time: invalid duration ${goQuote(text)}`);
     if (unit === "") throw badRequest(`time: missing unit in duration ${goQuote(text)}`);
-    const factor = NS_PER_UNIT[unit];
+    const factor = NS_PER_UNIT.get(unit);
     if (factor === undefined) {
       throw badRequest(`time: unknown unit ${goQuote(unit)} in duration ${goQuote(text)}`);
     }

@@ -21,7 +21,7 @@ export function wordsOf(parts: readonly string[]): Words {
 }
 
 export function durationMs(text: string): number {
-  const ms = text === "0" ? 0 : parseDurationMs(text);
+  const ms = parseDurationMs(text);
   if (ms === null) throw new Error(`not a duration: ${text}`);
   return ms;
 }

@@ -164,10 +164,13 @@ t.test("sizes and durations", async t => {
   t.same([0, 1e9, 5e8, 1_500_600_000, 1e12].map(formatCpus), [
     ...["0 CPUs", "1 CPU", "0.5 CPUs", "1.5 CPUs", "1000 CPUs"],
   ]);
-  t.same(["90s", "1h30m", "500ms", "1.5s"].map(parseDurationMs), [90e3, 5400e3, 500, 1500]);
-  t.same(
-    ["", "10", "-1s", "1d", "5us", "9e9s", "99999999999h"].map(parseDurationMs),
-    Array(7).fill(null),
+  t.strictSame(
+    ["90s", "1h30m", "500ms", "1.5s", ".5s", "2000us", "0", "87600h"].map(parseDurationMs),
+    [90e3, 5400e3, 500, 1500, 500, 2, 0, 87_600 * 3600e3],
+  );
+  t.strictSame(
+    ["", "10", "-1s", "+1s", "1d", "5valueOf", "9e9s", "99999999999h"].map(parseDurationMs),
+    Array(8).fill(null),
   );
 });
 

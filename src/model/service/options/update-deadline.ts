@@ -15,11 +15,11 @@ export const UPDATE_DEADLINE: ServiceOption<number> = {
       allowed: "a duration such as 90s, 10m or 1h30m, or 0 for none",
       effect:
         "A new task that is not running by then counts as a failure of the update. Default: 10m.",
-      accepts: value => value === "0" || parseDurationMs(value) !== null,
+      accepts: value => parseDurationMs(value) !== null,
     },
   ],
   read: ({ [DEADLINE_LABEL]: text = "" }) => {
-    const deadlineMs = text === "0" ? 0 : (parseDurationMs(text) ?? DEFAULT_DEADLINE_MS);
+    const deadlineMs = parseDurationMs(text) ?? DEFAULT_DEADLINE_MS;
     return deadlineMs === 0 ? Number.POSITIVE_INFINITY : deadlineMs;
   },
 };
