@@ -214,7 +214,7 @@ export function readYaml(text: string): YamlFile {
   }
   const lines = new LineCounter();
   // In YAML, a carriage return alone ends a line, too. The parser does not know that.
-  const unixText = withoutFence(text.replace(/^\ufeff/, "").replaceAll(/\r\n?/g, "\n"));
+  const unixText = withoutFence(text.replaceAll(/\r\n?/g, "\n"));
   const documents = parseAllDocuments(unixText, {
     schema: "failsafe",
     uniqueKeys: false,

@@ -24,10 +24,7 @@ export interface EnvLine {
  */
 export function parseEnvFile(path: string, text: string, lookUp: LookUp): readonly EnvLine[] {
   const variables: EnvLine[] = [];
-  for (const [i, raw] of text
-    .replace(/^\ufeff/, "")
-    .split(/\r\n?|\n/)
-    .entries()) {
+  for (const [i, raw] of text.split(/\r\n?|\n/).entries()) {
     const line = raw.trimStart();
     if (line === "" || line.startsWith("#")) continue;
     const at = line.indexOf("=");

@@ -40,8 +40,8 @@ export interface SiteUsers {
 }
 
 export function readUsers({ spec }: Secret): SiteUsers {
-  const text = Buffer.from(spec.Data ?? "", "base64").toString("utf8");
-  const lines = text.replace(/^\uFEFF/, "").split(/\r?\n/);
+  const text = new TextDecoder().decode(Uint8Array.fromBase64(spec.Data ?? ""));
+  const lines = text.split(/\r?\n/);
   const isLogin = (line: string): boolean => line.trim() !== "" && !line.startsWith("#");
   const refused = (problem: string): SiteUsers => ({ logins: [], problem });
   for (const [i, line] of lines.entries()) {

@@ -76,7 +76,7 @@ export function readDotenv(
   values: Map<string, string>,
   variables: Variables,
 ): void {
-  const text = file.text.replace(/^\ufeff/, "").replaceAll(/\r\n?/g, "\n");
+  const text = file.text.replaceAll(/\r\n?/g, "\n");
   const lookUp: LookUp = name => variables.lookUp(name) ?? values.get(name);
   let at = 0;
   let line = 1;
