@@ -1,3 +1,4 @@
+import { LineSplitter } from "../src/base/lines.ts";
 import { type FeedLine, Picture } from "../src/state/feed/core/picture.ts";
 import { call, openStream } from "./access.ts";
 import { TaskLives } from "./core/life.ts";
@@ -35,8 +36,7 @@ export class ClusterFeed {
     this.#next = this.picture;
     const query = new URLSearchParams(this.picture.continuation);
     const socket = openStream(`/swarmd/v1/watch?${query}`);
-    const decoder = new TextDecoder();
-    let rest = "";
+    const splitter = new LineSplitter();
     const hear = (): void => {
       clearTimeout(this.#silence);
       this.#silence = window.setTimeout(() => socket.close(), SILENCE_MS);
@@ -44,8 +44,7 @@ export class ClusterFeed {
     hear();
     socket.onmessage = ({ data }) => {
       hear();
-      const lines = (rest + decoder.decode(data as ArrayBuffer, { stream: true })).split("\n");
-      rest = lines.pop() ?? "";
+      const lines = splitter.push(new Uint8Array(data as ArrayBuffer));
       for (const line of lines) this.#apply(JSON.parse(line) as FeedLine);
     };
     socket.onclose = ({ reason }) => {

@@ -1,4 +1,5 @@
 import { Readable } from "node:stream";
+import { LineSplitter } from "../../src/base/lines.ts";
 import { MIB } from "../../src/base/units.ts";
 
 /**
@@ -36,11 +37,9 @@ async function* withHoles(entry: AsyncIterable<Buffer>, size: number): AsyncGene
     }
   }
   const numbers: number[] = [];
-  for (let text = ""; numbers.length <= 2 * (numbers[0] ?? 0);) {
-    for await (const part of read(BLOCK)) text += part.toString("latin1");
-    const lines = text.split("\n");
-    text = lines.pop() ?? "";
-    numbers.push(...lines.map(Number));
+  const lines = new LineSplitter();
+  while (numbers.length <= 2 * (numbers[0] ?? 0)) {
+    for await (const part of read(BLOCK)) numbers.push(...lines.push(part).map(Number));
   }
   let end = 0;
   for (let i = 1; i < numbers.length; i += 2) {

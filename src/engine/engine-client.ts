@@ -1,6 +1,7 @@
 import http from "node:http";
 import type { Clock } from "../base/clock.ts";
 import { errorMessage, SwarmError } from "../base/errors.ts";
+import { readLines } from "../base/lines.ts";
 import { readBytes } from "../base/read-bytes.ts";
 import {
   type ApiVersion,
@@ -10,6 +11,7 @@ import {
   MIN_API_VERSION,
   parseApiVersion,
 } from "../model/api/version.ts";
+import { MAX_LINE_CHARS } from "./json-lines.ts";
 
 /** The answer to a ping is used for this time. */
 const PING_TTL_MS = 5_000;
@@ -19,9 +21,6 @@ const PING_TIMEOUT_MS = 2_000;
 const REQUEST_TIMEOUT_MS = 60_000;
 /** Limit of an answer that is read into memory, such as `/info` or a list of networks. */
 const MAX_ANSWER_BYTES = 64 * 1024 * 1024;
-
-/** Limit of one event. */
-const MAX_LINE_CHARS = 1024 * 1024;
 
 /** The versions and the platform of the Engine. */
 export interface EngineIdentity {
@@ -150,15 +149,8 @@ export class EngineClient {
     onLine: (line: string) => Promise<void>,
   ): Promise<void> {
     const response = await this.#open(path, signal);
-    let rest = "";
-    response.setEncoding("utf8");
     try {
-      for await (const chunk of response as AsyncIterable<string>) {
-        const parts = (rest + chunk).split("\n");
-        rest = parts.pop() ?? "";
-        if (rest.length > MAX_LINE_CHARS) throw new Error("a line of the response is too long");
-        for (const line of parts) if (line !== "") await onLine(line);
-      }
+      for await (const line of readLines(response, MAX_LINE_CHARS)) await onLine(line);
     } catch (error) {
       if (!signal.aborted) throw engineDown(this.#socketPath, error);
     }

@@ -1,3 +1,4 @@
+import { LineSplitter } from "../../src/base/lines.ts";
 import { FrameDecoder } from "../../src/model/text/stream-frames.ts";
 
 export interface LogLine {
@@ -43,10 +44,10 @@ export function mergeLines(
 /** Decodes the log of a service or a task that was requested with `timestamps` and `details`. */
 export class LogReader {
   readonly #frames = new FrameDecoder();
+  readonly #lines = new LineSplitter();
   readonly #decoder = new TextDecoder();
   /** The task has a terminal, so the stream has no frames. */
   readonly #isTerminal: boolean;
-  #rest = "";
   #time = "";
   #count: number;
 
@@ -61,11 +62,7 @@ export class LogReader {
   }
 
   push(chunk: Uint8Array): LogLine[] {
-    if (this.#isTerminal) {
-      const lines = (this.#rest + this.#decoder.decode(chunk, { stream: true })).split("\n");
-      this.#rest = lines.pop() ?? "";
-      return lines.map(line => this.#line(line, false));
-    }
+    if (this.#isTerminal) return this.#lines.push(chunk).map(line => this.#line(line, false));
     return [...this.#frames.push(chunk)].map(({ stderr, data }) =>
       this.#line(this.#decoder.decode(data), stderr),
     );

@@ -1,4 +1,5 @@
 import { useEffect, useState } from "preact/hooks";
+import { LineSplitter } from "../../src/base/lines.ts";
 import type { Picture } from "../../src/state/feed/core/picture.ts";
 import { type ApiEvent, happeningsOf } from "../core/events.ts";
 import { matches } from "../core/filter.ts";
@@ -70,13 +71,11 @@ function useEvents(): Events {
   useEffect(() => {
     // Each connection begins with the events of the past.
     const begin = () => {
-      const decoder = new TextDecoder();
-      let rest = "";
+      const splitter = new LineSplitter();
       let all: readonly ApiEvent[] = [];
       return (data: Uint8Array): void => {
-        const lines = (rest + decoder.decode(data, { stream: true })).split("\n");
-        rest = lines.pop() ?? "";
-        const newEvents = lines
+        const newEvents = splitter
+          .push(data)
           .filter(line => line !== "")
           .map(line => JSON.parse(line) as ApiEvent);
         all = [...all, ...newEvents];
