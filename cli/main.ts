@@ -8,7 +8,7 @@ import { withGivenFlags } from "./printed-commands.ts";
 import { addCommands, newContext, newProgram } from "./program.ts";
 
 const EXIT_INTERRUPTED = 130;
-const NODE_MIN = 26;
+const NODE_MIN = { major: 26, minor: 14 };
 
 /**
  * Prints the error and returns the exit code. After Ctrl-C, or without a reader, streams break off.
@@ -26,8 +26,10 @@ function exitCodeOf(error: unknown, program: Command, { signal, interrupt }: Cli
 
 async function main(): Promise<void> {
   // npm installs a package for any version of Node.js, and an old one would fail half-way through a command.
-  if (Number.parseInt(process.versions.node, 10) < NODE_MIN) {
-    const need = `swarmd needs Node.js ${NODE_MIN} or newer, but this is ${process.version}`;
+  const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
+  if (major < NODE_MIN.major || (major === NODE_MIN.major && minor < NODE_MIN.minor)) {
+    const oldest = `${NODE_MIN.major}.${NODE_MIN.minor}`;
+    const need = `swarmd needs Node.js ${oldest} or newer, but this is ${process.version}`;
     process.stderr.write(`${need}: see https://nodejs.org/en/download\n`);
     process.exit(1);
   }

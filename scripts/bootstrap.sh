@@ -12,7 +12,7 @@
 #   node     Node.js, and node_modules as package-lock.json says
 set -eu
 
-NODE_MIN=26
+NODE_MIN=26.14
 # Programs live in sbin as well, which a user's PATH may leave out.
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 POLICY=/usr/sbin/policy-rc.d
@@ -200,7 +200,7 @@ check_node() {
   has node || die "$wanted is needed, none is installed: see https://nodejs.org/en/download"
   has npm || die "$wanted is needed, npm is missing: see https://nodejs.org/en/download"
   version=$(node -p process.versions.node)
-  [ "${version%%.*}" -ge "$NODE_MIN" ] ||
+  printf '%s\n' "$NODE_MIN" "$version" | sort -c -t . -k 1,1n -k 2,2n 2>/dev/null ||
     die "$wanted is needed, $version is installed: see https://nodejs.org/en/download"
 }
 

@@ -12,7 +12,7 @@ const versions = process.argv.slice(2);
 const architecture = ARCHITECTURES.find(known => known === process.arch);
 if (versions.length === 0 || architecture === undefined) {
   process.stderr.write(
-    "usage, on x64 and arm64: npm run test:node -- VERSION… (for example 26 26.0.0)\n",
+    "usage, on x64 and arm64: npm run test:node -- VERSION… (for example 26 26.14.0)\n",
   );
   process.exit(2);
 }

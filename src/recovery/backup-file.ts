@@ -1,6 +1,6 @@
 import { createHash, randomBytes, scrypt } from "node:crypto";
+import { crc32c } from "node:zlib";
 import { assert, isSwarmError, SwarmError } from "../base/errors.ts";
-import { crc32c } from "../raft/storage/crc32c.ts";
 import { AesGcmSealer, DEK_BYTES, plainSealer, type Sealer } from "../raft/storage/sealer.ts";
 
 /*

@@ -105,11 +105,11 @@ t.test(
 
 t.test("an old Node.js is refused before a command begins", async t => {
   const old =
-    'data:text/javascript,Object.defineProperty(process.versions,"node",{value:"24.1.0"})';
+    'data:text/javascript,Object.defineProperty(process.versions,"node",{value:"26.9.0"})';
   const script = join(prefix, "lib/swarmd/dist/swarmd.js");
   await t.rejects(
     output(process.execPath, "--import", old, script, "--version"),
-    /needs Node.js 26 or newer/,
+    /needs Node.js 26.14 or newer/,
   );
 });
 

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { crc32c } from "./crc32c.ts";
+import { crc32c } from "node:zlib";
 import type { Files } from "./files.ts";
 import { Cursor, liveTables } from "./level-manifest.ts";
 

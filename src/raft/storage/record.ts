@@ -1,7 +1,7 @@
+import { crc32c } from "node:zlib";
 import { assert } from "../../base/errors.ts";
 import { packEntries, packedBytes, unpackEntries } from "../core/pack.ts";
 import type { Entry, EntryKind } from "../core/types.ts";
-import { crc32c } from "./crc32c.ts";
 import { damaged } from "./raft-storage.ts";
 import type { Sealer } from "./sealer.ts";
 

@@ -1,7 +1,7 @@
 import { join } from "node:path";
+import { crc32c } from "node:zlib";
 import { assert } from "../../base/errors.ts";
 import type { SnapshotMeta } from "../core/types.ts";
-import { crc32c } from "./crc32c.ts";
 import type { Files, OpenFile } from "./files.ts";
 import { damaged, type SnapshotWriter } from "./raft-storage.ts";
 import { decodeMeta, encodeMeta } from "./record.ts";

@@ -1,6 +1,6 @@
+import { crc32c } from "node:zlib";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { errnoOf } from "../../base/errors.ts";
-import { crc32c } from "./crc32c.ts";
 import type { Files, OpenFile } from "./files.ts";
 
 const RECORD_BYTES = 16;

@@ -1,10 +1,10 @@
+import { crc32c } from "node:zlib";
 import { status } from "@grpc/grpc-js";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { SnapshotChunk } from "../../rpc/gen/swarmd/v1/raft.ts";
 import type { Message, SnapshotMeta } from "../core/types.ts";
-import { crc32c } from "../storage/crc32c.ts";
 import { decodeMessage } from "./codec.ts";
 import type { SnapshotSink } from "./raft-transport.ts";
 import { Refusal } from "./refusal.ts";

@@ -1,3 +1,4 @@
+import { crc32c } from "node:zlib";
 import { type ClientWritableStream, Metadata, status } from "@grpc/grpc-js";
 import { withSignal } from "../../base/async.ts";
 import { type Clock, sleep, type Timer } from "../../base/clock.ts";
@@ -5,7 +6,6 @@ import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
 import { firstOf } from "../../base/first-of.ts";
 import type { RaftClient, SnapshotChunk } from "../../rpc/gen/swarmd/v1/raft.ts";
 import type { Message } from "../core/types.ts";
-import { crc32c } from "../storage/crc32c.ts";
 import { encodeMessage, metaToWire } from "./codec.ts";
 import type { SnapshotPart } from "./snapshot-receiver.ts";
 

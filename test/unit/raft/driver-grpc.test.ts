@@ -1,6 +1,7 @@
 import { EventEmitter } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
+import { crc32c } from "node:zlib";
 import t, { type Test } from "tap";
 import { isSwarmError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
@@ -8,7 +9,6 @@ import { SeededRng } from "../../../src/base/rng.ts";
 import { newMessage } from "../../../src/raft/core/message.ts";
 import type { Message } from "../../../src/raft/core/types.ts";
 import { MAX_ENTRY_BYTES } from "../../../src/raft/driver/options.ts";
-import { crc32c } from "../../../src/raft/storage/crc32c.ts";
 import { EntryPacker, encodeMessage, metaToWire } from "../../../src/raft/transport/codec.ts";
 import { PeerSender } from "../../../src/raft/transport/peer-sender.ts";
 import type { RaftClient, SnapshotChunk } from "../../../src/rpc/gen/swarmd/v1/raft.ts";

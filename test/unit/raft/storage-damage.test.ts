@@ -8,11 +8,11 @@ import {
   writeFileSync,
 } from "node:fs";
 import { basename, join } from "node:path";
+import { crc32c } from "node:zlib";
 import { ClassicLevel } from "classic-level";
 import t from "tap";
 import { SwarmError } from "../../../src/base/errors.ts";
 import type { Entry, SnapshotMeta } from "../../../src/raft/core/types.ts";
-import { crc32c } from "../../../src/raft/storage/crc32c.ts";
 import { nodeFiles } from "../../../src/raft/storage/files.ts";
 import {
   entryKey,
