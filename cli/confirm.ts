@@ -18,14 +18,10 @@ export async function confirm(
 export async function agrees(context: CliContext, question: string): Promise<boolean> {
   const { stdin, stdout } = context.streams;
   if (stdin.isTTY !== true) return false;
-  const lines = createInterface({ input: stdin, output: stdout });
-  try {
-    const answer = await new Promise<string>(resolve => {
-      lines.question(`${question} [y/N] `, { signal: context.interrupt }, resolve);
-      lines.on("close", () => resolve(""));
-    });
-    return /^y(es)?$/i.test(answer.trim());
-  } finally {
-    lines.close();
-  }
+  using lines = createInterface({ input: stdin, output: stdout });
+  const answer = await new Promise<string>(resolve => {
+    lines.question(`${question} [y/N] `, { signal: context.interrupt }, resolve);
+    lines.on("close", () => resolve(""));
+  });
+  return /^y(es)?$/i.test(answer.trim());
 }

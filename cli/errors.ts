@@ -1,3 +1,5 @@
+import { isSuppressing } from "../src/base/errors.ts";
+
 /** A failure that the user can correct. Its message is printed unchanged. */
 export class CliError extends Error {
   readonly exitCode: number;
@@ -37,6 +39,7 @@ export function unanswered(method: string, error: Error): Error {
 
 /** The message for an error that ends a command. */
 export function faultText(error: unknown): string {
+  if (isSuppressing(error)) return faultText(error.suppressed);
   if (!(error instanceof Error)) return String(error);
   const text = isBrokenOff(error)
     ? `the connection was lost (${error.message}): the daemon has stopped, or a node is down`

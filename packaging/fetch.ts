@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
-import { mkdir, mkdtemp, rename, rm } from "node:fs/promises";
+import { mkdir, mkdtempDisposable, rename, rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { errnoOf } from "../src/base/errors.ts";
@@ -56,17 +56,13 @@ export async function cachedPackage(wanted: Wanted, expected: string): Promise<s
   const folder = join(cache, `${name.replace("/", "-")}-${version}`);
   if (existsSync(folder)) return folder;
   await mkdir(cache, { recursive: true });
-  const fresh = await mkdtemp(join(cache, "fetching-"));
-  try {
-    const { integrity } = await fetchPackage(wanted, fresh);
-    if (integrity !== expected)
-      throw new Error(`the checksum of ${name}@${version} is ${integrity}, not ${expected}`);
-    await rename(fresh, folder).catch((error: unknown) => {
-      // Another command has fetched and checked the same package meanwhile.
-      if (errnoOf(error) !== "ENOTEMPTY") throw error;
-    });
-    return folder;
-  } finally {
-    await rm(fresh, { recursive: true, force: true });
-  }
+  await using fresh = await mkdtempDisposable(join(cache, "fetching-"));
+  const { integrity } = await fetchPackage(wanted, fresh.path);
+  if (integrity !== expected)
+    throw new Error(`the checksum of ${name}@${version} is ${integrity}, not ${expected}`);
+  await rename(fresh.path, folder).catch((error: unknown) => {
+    // Another command has fetched and checked the same package meanwhile.
+    if (errnoOf(error) !== "ENOTEMPTY") throw error;
+  });
+  return folder;
 }

@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Architecture } from "./node.ts";
@@ -10,11 +10,7 @@ export async function withFiles(
   architecture: Architecture,
   make: (root: string) => Promise<void>,
 ): Promise<void> {
-  const root = await mkdtemp(join(tmpdir(), "swarmd-package-"));
-  try {
-    await placeFiles(root, layout, architecture);
-    await make(root);
-  } finally {
-    await rm(root, { recursive: true });
-  }
+  await using root = await mkdtempDisposable(join(tmpdir(), "swarmd-package-"));
+  await placeFiles(root.path, layout, architecture);
+  await make(root.path);
 }

@@ -1,4 +1,4 @@
-import { cp, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { cp, mkdtempDisposable, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import packageJson from "../package.json" with { type: "json" };
@@ -15,20 +15,16 @@ const CONTENT = ["dist", "docs", "examples", "CHANGELOG.md", "LICENSE", "README.
  */
 export async function makeNpmPackage(file: string, compression: Compression): Promise<void> {
   const home = homeFolder();
-  const root = await mkdtemp(join(tmpdir(), "swarmd-npm-"));
-  const folder = join(root, "package");
-  try {
-    for (const name of CONTENT) await cp(join(home, name), join(folder, name), { recursive: true });
-    await placeNativePackages(home, folder, "all");
-    const { private: _private, scripts: _scripts, devDependencies: _tools, ...rest } = packageJson;
-    // The code of all other dependencies is in `dist`, so an installation fetches nothing.
-    const native = Object.entries(rest.dependencies).filter(([name]) =>
-      rest.bundleDependencies.includes(name),
-    );
-    const manifest = { ...rest, dependencies: Object.fromEntries(native), files: CONTENT };
-    await writeFile(join(folder, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
-    await writeFile(file, await tarGz(root, compression, await filesBelow(root)));
-  } finally {
-    await rm(root, { recursive: true });
-  }
+  await using root = await mkdtempDisposable(join(tmpdir(), "swarmd-npm-"));
+  const folder = join(root.path, "package");
+  for (const name of CONTENT) await cp(join(home, name), join(folder, name), { recursive: true });
+  await placeNativePackages(home, folder, "all");
+  const { private: _private, scripts: _scripts, devDependencies: _tools, ...rest } = packageJson;
+  // The code of all other dependencies is in `dist`, so an installation fetches nothing.
+  const native = Object.entries(rest.dependencies).filter(([name]) =>
+    rest.bundleDependencies.includes(name),
+  );
+  const manifest = { ...rest, dependencies: Object.fromEntries(native), files: CONTENT };
+  await writeFile(join(folder, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
+  await writeFile(file, await tarGz(root.path, compression, await filesBelow(root.path)));
 }

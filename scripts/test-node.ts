@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { fetchPackage } from "../packaging/fetch.ts";
@@ -18,23 +18,19 @@ if (versions.length === 0 || architecture === undefined) {
 }
 const failed: string[] = [];
 for (const wanted of versions) {
-  const folder = mkdtempSync(join(tmpdir(), "swarmd-node-"));
-  try {
-    const { version } = await fetchPackage(nodePackage(wanted, architecture), folder);
-    process.stdout.write(`\nNode.js ${version}\n`);
-    const PATH = [join(folder, "bin"), process.env["PATH"]].join(delimiter);
-    const steps = [["scripts/build.ts"], ["scripts/test.ts", "--only", "unit"]];
-    const isGood = steps.every(step => {
-      const run = spawnSync(join(folder, "bin/node"), [...step], {
-        stdio: "inherit",
-        env: { ...process.env, PATH },
-      });
-      return run.status === 0;
+  using folder = mkdtempDisposableSync(join(tmpdir(), "swarmd-node-"));
+  const { version } = await fetchPackage(nodePackage(wanted, architecture), folder.path);
+  process.stdout.write(`\nNode.js ${version}\n`);
+  const PATH = [join(folder.path, "bin"), process.env["PATH"]].join(delimiter);
+  const steps = [["scripts/build.ts"], ["scripts/test.ts", "--only", "unit"]];
+  const isGood = steps.every(step => {
+    const run = spawnSync(join(folder.path, "bin/node"), [...step], {
+      stdio: "inherit",
+      env: { ...process.env, PATH },
     });
-    if (!isGood) failed.push(version);
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+    return run.status === 0;
+  });
+  if (!isGood) failed.push(version);
 }
 process.stdout.write(failed.length === 0 ? "\nall passed\n" : `\nfailed on ${failed.join(", ")}\n`);
 process.exitCode = failed.length === 0 ? 0 : 1;

@@ -3,6 +3,7 @@ import { connect as connectTcp } from "node:net";
 import type { Duplex } from "node:stream";
 import { connect } from "node:tls";
 import { sleep } from "../../src/base/clock.ts";
+import { LinkedController } from "../../src/base/linked-controller.ts";
 import { realClock } from "../../src/system/real.ts";
 
 /** The certificate and key of a client of a daemon with TLS, and the root that it trusts, in PEM. */
@@ -58,7 +59,7 @@ export async function firstReachable(
   others: readonly TcpAddress[],
 ): Promise<TcpAddress> {
   if (others.length === 0) return first;
-  const ended = new AbortController();
+  using ended = new LinkedController();
   const tries = [first, ...others].map(async (address, index) => {
     await sleep(realClock, index * NEXT_MS, ended.signal);
     await accepts(address, ended.signal);
@@ -69,8 +70,6 @@ export async function firstReachable(
   } catch {
     // The request to it fails with the reason.
     return first;
-  } finally {
-    ended.abort();
   }
 }
 

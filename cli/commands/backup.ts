@@ -1,5 +1,5 @@
 import { createReadStream } from "node:fs";
-import { mkdtemp, open, rename, rm } from "node:fs/promises";
+import { mkdtempDisposable, open, rename } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import type { Command } from "commander";
@@ -44,26 +44,22 @@ async function backup(context: CliContext, file: string, flags: PassphraseFlags)
   const headers = await passphraseHeaders(flags);
   const { signal } = context;
   const answer = await context.client().open("GET", "/swarmd/v1/backup", { headers, signal });
-  const folder = await mkdtemp(`${file}.partial-`);
+  await using folder = await mkdtempDisposable(`${file}.partial-`);
   let bytes = 0;
+  const temporary = join(folder.path, "backup");
+  const handle = await open(temporary, "wx", OWNER_ONLY);
   try {
-    const temporary = join(folder, "backup");
-    const handle = await open(temporary, "wx", OWNER_ONLY);
-    try {
-      for await (const chunk of answer) {
-        await handle.writeFile(chunk as Buffer);
-        bytes += (chunk as Buffer).length;
-      }
-      if (!answer.complete) throw new CliError("the daemon sent an incomplete backup");
-      await handle.sync();
-    } finally {
-      await handle.close();
+    for await (const chunk of answer) {
+      await handle.writeFile(chunk as Buffer);
+      bytes += (chunk as Buffer).length;
     }
-    await rename(temporary, file);
-    await syncDir(dirname(file));
+    if (!answer.complete) throw new CliError("the daemon sent an incomplete backup");
+    await handle.sync();
   } finally {
-    await rm(folder, { recursive: true, force: true });
+    await handle.close();
   }
+  await rename(temporary, file);
+  await syncDir(dirname(file));
   const size = `${Math.ceil(bytes / KIB)} KiB`;
   const secrecy =
     flags.passphraseFile === undefined

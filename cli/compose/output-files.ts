@@ -5,7 +5,7 @@ import {
   lchown,
   lstat,
   mkdir,
-  mkdtemp,
+  mkdtempDisposable,
   open,
   readdir,
   readlink,
@@ -13,7 +13,7 @@ import {
   rm,
   rmdir,
 } from "node:fs/promises";
-import { dirname, join, posix } from "node:path";
+import { basename, dirname, join, posix } from "node:path";
 import type { Readable } from "node:stream";
 import { orMissing } from "../../src/base/errors.ts";
 import type { FileEntry } from "../../src/model/node/file-entry.ts";
@@ -55,8 +55,8 @@ export async function takeOutput(
   openArchive: () => Promise<Readable>,
   { path: root, isFile, sent, covered }: SentPath,
 ): Promise<TakenOutput> {
-  const stage = await mkdtemp(join(isFile ? dirname(root) : root, STAGE_PREFIX));
-  const suffix = `.run-${stage.slice(stage.lastIndexOf(STAGE_PREFIX) + STAGE_PREFIX.length)}`;
+  await using stage = await mkdtempDisposable(join(isFile ? dirname(root) : root, STAGE_PREFIX));
+  const suffix = `.run-${basename(stage.path).slice(STAGE_PREFIX.length)}`;
   const beside: [string, string][] = [];
   const seen = new Set<string>();
   const take = async (path: string, from: string, to: string): Promise<void> => {
@@ -80,16 +80,12 @@ export async function takeOutput(
     }
     if (place !== to) beside.push([to, place]);
   };
-  try {
-    await unpack(await openArchive(), stage, header => withOwnRights(renamed(STAGED)(header)));
-    if (isFile) await take(SINGLE_FILE, join(stage, STAGED, SINGLE_FILE), root);
-    else
-      for (const name of await readdir(join(stage, STAGED)))
-        await take(name, join(stage, STAGED, name), join(root, name));
-    await sync(dirname(stage));
-  } finally {
-    await rm(stage, { recursive: true, force: true });
-  }
+  await unpack(await openArchive(), stage.path, header => withOwnRights(renamed(STAGED)(header)));
+  if (isFile) await take(SINGLE_FILE, join(stage.path, STAGED, SINGLE_FILE), root);
+  else
+    for (const name of await readdir(join(stage.path, STAGED)))
+      await take(name, join(stage.path, STAGED, name), join(root, name));
+  await sync(dirname(stage.path));
   const deleted = [...sent].flatMap(([path, { kind }]) =>
     kind === "directory" || seen.has(path) || isInAny(covered, path) ? [] : path,
   );
@@ -140,6 +136,6 @@ async function keepAccess(path: string, next: Stats, old: Stats): Promise<void> 
 }
 
 async function sync(path: string): Promise<void> {
-  const handle = await open(path, "r");
-  await handle.sync().finally(() => handle.close());
+  await using handle = await open(path, "r");
+  await handle.sync();
 }

@@ -1,5 +1,5 @@
 import { createWriteStream, existsSync } from "node:fs";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtempDisposable, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
@@ -47,49 +47,46 @@ export async function writeDebugArchive(
 ): Promise<readonly string[]> {
   if (existsSync(file)) throw new CliError(`${file} already exists`);
   const client = context.client();
-  const folder = await mkdtemp(join(tmpdir(), "swarmd-debug-"));
+  await using folder = await mkdtempDisposable(join(tmpdir(), "swarmd-debug-"));
   /** The names of missing files by the reason, which many share on a worker. */
   const reasons = new Map<string, string[]>();
   const add = async (name: string, read: () => Promise<string>): Promise<void> => {
     context.signal.throwIfAborted();
     try {
-      await writeFile(join(folder, name), `${await read()}\n`);
+      await writeFile(join(folder.path, name), `${await read()}\n`);
     } catch (error) {
       const why = errorMessage(error);
-      reasons.set(why, [...(reasons.get(why) ?? []), name]);
+      reasons.getOrInsert(why, []).push(name);
     }
   };
   const ask = async (method: string, path: string, shape: Shape): Promise<unknown> =>
     only(await client.call(method, path, { signal: context.signal }), shape);
-  try {
-    // If the cluster has a fault, some of these requests fail only after seconds. So all are sent
-    // at once.
-    await Promise.all([
-      ...Object.entries(QUESTIONS).map(([name, question]) =>
-        add(`${name}.json`, async () => readable(await ask(...question))),
-      ),
-      add("data-path.json", async () => {
-        const networks = await client.get<readonly ApiNetwork[]>("/networks");
-        const ids = networks.filter(isOverlay).map(({ Id }) => encodeURIComponent(Id));
-        const paths = ids.map(id => `/swarmd/v1/networks/${id}`);
-        return readable(await Promise.all(paths.map(path => ask("GET", path, DATA_PATH))));
-      }),
-    ]);
-    // Only a daemon on this host has its log here.
-    if (client.host.startsWith("unix://")) await add("swarmd.log", () => lastLogLines(logFile));
-    await writeFile(join(folder, "client.txt"), `swarmd ${PRODUCT_VERSION}\n`);
-    const missing = [...reasons].map(([why, names]) => `${names.join(", ")}: ${why}`);
-    if (missing.length > 0) await writeFile(join(folder, "missing.txt"), `${missing.join("\n")}\n`);
-    const map = <H extends { name: string }>(header: H): H => {
-      header.name = join(FOLDER, header.name);
-      return header;
-    };
-    const out = createWriteStream(file, { flags: "wx", mode: OWNER_ONLY });
-    await pipeline(pack(folder, { map }), createGzip(), out);
-    return missing;
-  } finally {
-    await rm(folder, { recursive: true, force: true });
-  }
+  // If the cluster has a fault, some of these requests fail only after seconds. So all are sent
+  // at once.
+  await Promise.all([
+    ...Object.entries(QUESTIONS).map(([name, question]) =>
+      add(`${name}.json`, async () => readable(await ask(...question))),
+    ),
+    add("data-path.json", async () => {
+      const networks = await client.get<readonly ApiNetwork[]>("/networks");
+      const ids = networks.filter(isOverlay).map(({ Id }) => encodeURIComponent(Id));
+      const paths = ids.map(id => `/swarmd/v1/networks/${id}`);
+      return readable(await Promise.all(paths.map(path => ask("GET", path, DATA_PATH))));
+    }),
+  ]);
+  // Only a daemon on this host has its log here.
+  if (client.host.startsWith("unix://")) await add("swarmd.log", () => lastLogLines(logFile));
+  await writeFile(join(folder.path, "client.txt"), `swarmd ${PRODUCT_VERSION}\n`);
+  const missing = [...reasons].map(([why, names]) => `${names.join(", ")}: ${why}`);
+  if (missing.length > 0)
+    await writeFile(join(folder.path, "missing.txt"), `${missing.join("\n")}\n`);
+  const map = <H extends { name: string }>(header: H): H => {
+    header.name = join(FOLDER, header.name);
+    return header;
+  };
+  const out = createWriteStream(file, { flags: "wx", mode: OWNER_ONLY });
+  await pipeline(pack(folder.path, { map }), createGzip(), out);
+  return missing;
 }
 
 function isOverlay({ Driver, Scope }: ApiNetwork): boolean {

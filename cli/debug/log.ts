@@ -17,15 +17,11 @@ export async function lastLogLines(file: string): Promise<string> {
 }
 
 async function endOf(file: string): Promise<string> {
-  const handle = await open(file);
-  try {
-    const { size } = await handle.stat();
-    const start = Math.max(0, size - MAX_BYTES);
-    const { buffer, bytesRead } = await handle.read(Buffer.alloc(size - start), 0, null, start);
-    return buffer.toString("utf8", 0, bytesRead);
-  } finally {
-    await handle.close();
-  }
+  await using handle = await open(file);
+  const { size } = await handle.stat();
+  const start = Math.max(0, size - MAX_BYTES);
+  const { buffer, bytesRead } = await handle.read(Buffer.alloc(size - start), 0, null, start);
+  return buffer.toString("utf8", 0, bytesRead);
 }
 
 async function journal(): Promise<string> {

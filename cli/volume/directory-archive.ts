@@ -33,7 +33,7 @@ export async function* archiveOf(directory: string): AsyncGenerator<Buffer, void
   const before = await stamp();
   // Otherwise the tar of macOS adds a file `._NAME` for each one.
   const env = { ...process.env, COPYFILE_DISABLE: "1", LC_MESSAGES: "C" };
-  const tar = spawn("tar", ["-cf", "-", "."], {
+  using tar = spawn("tar", ["-cf", "-", "."], {
     cwd: directory,
     env,
     stdio: ["ignore", "pipe", "pipe"],
@@ -47,17 +47,13 @@ export async function* archiveOf(directory: string): AsyncGenerator<Buffer, void
     });
   });
   let held = Buffer.alloc(0);
-  try {
-    for await (const bytes of tar.stdout) {
-      const all = Buffer.concat([held, bytes]);
-      held = all.subarray(-END_BYTES);
-      if (all.length > held.length) yield all.subarray(0, -END_BYTES);
-    }
-    const reason = await failure;
-    if (reason !== null) fail(reason);
-  } finally {
-    tar.kill();
+  for await (const bytes of tar.stdout) {
+    const all = Buffer.concat([held, bytes]);
+    held = all.subarray(-END_BYTES);
+    if (all.length > held.length) yield all.subarray(0, -END_BYTES);
   }
+  const reason = await failure;
+  if (reason !== null) fail(reason);
   if ((await stamp()) !== before) fail(CHANGED);
   yield held;
 }

@@ -5,8 +5,8 @@ import { firstOf } from "./first-of.ts";
 import { LinkedController } from "./linked-controller.ts";
 import { MS_PER_S } from "./units.ts";
 
-/** A signal that also aborts after a time. `done` must be called when the work has ended. */
-export interface Deadline {
+/** A signal that also aborts after a time. It must be released, by `using` or by `done`. */
+export interface Deadline extends Disposable {
   readonly signal: AbortSignal;
   /** Whether the time has run out. The signal may also have aborted for another reason. */
   readonly expired: boolean;
@@ -30,6 +30,10 @@ export function startDeadline(
       controller.abort(tooLate(what, forMs));
     });
   let timer = startTimer(limitMs);
+  const done = (): void => {
+    timer.cancel();
+    controller.unlink();
+  };
   return {
     signal: controller.signal,
     get expired() {
@@ -39,10 +43,8 @@ export function startDeadline(
       timer.cancel();
       timer = startTimer(nextMs);
     },
-    done: () => {
-      timer.cancel();
-      controller.unlink();
-    },
+    done,
+    [Symbol.dispose]: done,
   };
 }
 
@@ -57,13 +59,11 @@ export async function withDeadline<T>(
   parent: AbortSignal,
   fn: (signal: AbortSignal, extend: Deadline["extend"]) => Promise<T>,
 ): Promise<T> {
-  const deadline = startDeadline(clock, what, limitMs, parent);
+  using deadline = startDeadline(clock, what, limitMs, parent);
   try {
     return await fn(deadline.signal, deadline.extend);
   } catch (error) {
     throw deadline.signal.aborted ? deadline.signal.reason : error;
-  } finally {
-    deadline.done();
   }
 }
 

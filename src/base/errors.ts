@@ -62,14 +62,24 @@ export function isSwarmError(error: unknown, code?: ErrorCode): error is SwarmEr
   return error instanceof SwarmError && (code === undefined || error.code === code);
 }
 
+/**
+ * Whether the work in a scope with `using` has failed, and then the release too. The first error,
+ * `suppressed`, is the cause. The class is not used, because some browsers lack it.
+ */
+export function isSuppressing(error: unknown): error is SuppressedError {
+  return error instanceof Error && error.name === "SuppressedError";
+}
+
 /** The message of any thrown value. */
 export function errorMessage(error: unknown): string {
+  if (isSuppressing(error)) return errorMessage(error.suppressed);
   return error instanceof Error ? error.message : String(error);
 }
 
 /** Converts any error to a SwarmError. No other function guesses the meaning of a foreign error. */
 export function toSwarmError(error: unknown, fallback: ErrorCode = "internal"): SwarmError {
   if (error instanceof SwarmError) return error;
+  if (isSuppressing(error)) return toSwarmError(error.suppressed, fallback);
   if (error instanceof Error && error.name === "AbortError") {
     return new SwarmError("canceled", "the request was canceled", {}, error);
   }
@@ -91,6 +101,7 @@ export function assert(condition: unknown, message: string): asserts condition {
 
 /** The errno of a failed system call, or an empty string. */
 export function errnoOf(error: unknown): string {
+  if (isSuppressing(error)) return errnoOf(error.suppressed);
   const code = error instanceof Error && "code" in error ? error.code : "";
   return typeof code === "string" ? code : "";
 }

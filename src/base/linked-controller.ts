@@ -1,6 +1,6 @@
 /**
  * An abort controller that also aborts when any of its parents does. Its owner must call `abort` or
- * `unlink` when the work has ended, which removes its listeners from the parents.
+ * `unlink` when the work has ended, which removes its listeners from the parents. `using` aborts it.
  *
  * `AbortSignal.any` cannot be released like that. Node.js keeps its result for as long as it has a
  * listener.
@@ -27,6 +27,10 @@ export class LinkedController {
   /** Detaches from the parents without aborting. Cheaper than `abort`, which creates an error. */
   unlink(): void {
     for (const parent of this.#parents) parent.removeEventListener("abort", this.#follow);
+  }
+
+  [Symbol.dispose](): void {
+    this.abort();
   }
 
   readonly #follow = (): void => {

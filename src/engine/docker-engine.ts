@@ -93,7 +93,7 @@ export class DockerEngine {
 
   async #open(call: EngineRequest, signal: AbortSignal, limitMs: number): Promise<Readable> {
     const never = new AbortController().signal;
-    const deadline = startDeadline(this.#clock, nameOf(call), limitMs, never);
+    using deadline = startDeadline(this.#clock, nameOf(call), limitMs, never);
     // The deadline applies only until the response begins. The caller's signal must also abort the stream
     // later, so the two stay linked until it closes.
     const either = new LinkedController(signal, deadline.signal);
@@ -105,8 +105,6 @@ export class DockerEngine {
     } catch (error) {
       either.unlink();
       throw error;
-    } finally {
-      deadline.done();
     }
   }
 

@@ -202,6 +202,10 @@ export class RpcClients {
     this.#closeChannels();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   /** Creates a channel to `addr`. With `relayTo`, the manager at `addr` passes the connection on to there. */
   #open(
     addr: string,

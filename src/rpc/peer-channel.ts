@@ -205,6 +205,10 @@ export class PeerChannel {
     if (this.#calls === 0) this.#channel.close();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   #trackCall(call: ClientUnaryCall | ClientReadableStream<unknown>): void {
     this.#calls += 1;
     call.once("status", () => {

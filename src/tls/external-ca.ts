@@ -163,14 +163,12 @@ export class ExternalCa implements ExternalSigner {
     signal: AbortSignal,
     work: (signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    const deadline = startDeadline(this.#deps.clock, "external CA", REQUEST_TIMEOUT_MS, signal);
+    using deadline = startDeadline(this.#deps.clock, "external CA", REQUEST_TIMEOUT_MS, signal);
     try {
       return await work(deadline.signal);
     } catch (error) {
       if (!deadline.expired || signal.aborted) throw error;
       throw new SwarmError("unavailable", `no answer within ${REQUEST_TIMEOUT_MS / MS_PER_S} s`);
-    } finally {
-      deadline.done();
     }
   }
 

@@ -186,12 +186,8 @@ async function withChannel<T>(
   deps: JoinDeps,
   use: (channel: PeerChannel) => Promise<T>,
 ): Promise<T> {
-  const channel = new PeerChannel({ addr, tls, limits: CLIENT_LIMITS }, deps);
-  try {
-    return await use(channel);
-  } finally {
-    channel.close();
-  }
+  using channel = new PeerChannel({ addr, tls, limits: CLIENT_LIMITS }, deps);
+  return await use(channel);
 }
 
 function notAManager(cert: PeerCertificate): Error | undefined {

@@ -36,29 +36,21 @@ export async function checkPrivateDir(path: string): Promise<boolean> {
 /** Reads a file of at most `maxBytes`. Mode and owner are checked on the open file. */
 export async function readPrivateFile(path: string, maxBytes: number): Promise<string> {
   const flags = constants.O_RDONLY | constants.O_NOFOLLOW;
-  const file = await attempt(path, () => open(path, flags));
-  try {
-    const stat = await file.stat();
-    if (!stat.isFile()) throw refused(path, "it is not a regular file");
-    checkOwner(path, stat.uid);
-    checkMode(path, stat.mode, FILE_MODE);
-    if (stat.size > maxBytes) throw refused(path, `it is larger than ${maxBytes} bytes`);
-    return await file.readFile("utf8");
-  } finally {
-    await file.close();
-  }
+  await using file = await attempt(path, () => open(path, flags));
+  const stat = await file.stat();
+  if (!stat.isFile()) throw refused(path, "it is not a regular file");
+  checkOwner(path, stat.uid);
+  checkMode(path, stat.mode, FILE_MODE);
+  if (stat.size > maxBytes) throw refused(path, `it is larger than ${maxBytes} bytes`);
+  return await file.readFile("utf8");
 }
 
 /** Creates a file with mode 0600 and syncs it. The name must be free. */
 export async function writeNewPrivateFile(path: string, text: string): Promise<void> {
   const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
-  const file = await attempt(path, () => open(path, flags, FILE_MODE));
-  try {
-    await attempt(path, () => file.writeFile(text));
-    await attempt(path, () => file.sync());
-  } finally {
-    await file.close();
-  }
+  await using file = await attempt(path, () => open(path, flags, FILE_MODE));
+  await attempt(path, () => file.writeFile(text));
+  await attempt(path, () => file.sync());
 }
 
 /** Renames a file. This is durable only after `syncPrivateDir`. */

@@ -108,12 +108,8 @@ async function askGroup(
   deps: AskDeps,
   signal: AbortSignal,
 ): Promise<GroupAnswer | null> {
-  const channel = openChannel(addr, deps);
-  try {
-    return await askThrough(channel, addr, request, signal);
-  } finally {
-    channel.close();
-  }
+  using channel = openChannel(addr, deps);
+  return await askThrough(channel, addr, request, signal);
 }
 
 /** What a manager needs to ask the other managers whether it is still a member. */
@@ -185,8 +181,7 @@ export async function untilRetired(asking: GroupAsking, signal: AbortSignal): Pr
       for (const addr of channels.keys()) if (!others.includes(addr)) close(addr);
       const addr = others[turn % Math.max(1, others.length)];
       if (addr === undefined) continue;
-      const channel = channels.get(addr) ?? openChannel(addr, asking);
-      channels.set(addr, channel);
+      const channel = channels.getOrInsertComputed(addr, () => openChannel(addr, asking));
       const answer = await askThrough(channel, addr, asking.request(), signal);
       if (answer?.verdict === "retired") return addr;
       if (answer === null) close(addr);

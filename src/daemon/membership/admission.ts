@@ -55,13 +55,13 @@ export async function passTrial(
   signal: AbortSignal,
   deps: AdmissionDeps,
 ): Promise<void> {
-  const clients = clientsOf(admitted, deps);
+  using clients = clientsOf(admitted, deps);
   const options = { signal, timeoutMs: TRIAL_TIMEOUT_MS };
   await callLeader(
     addr => clients.unary(MembershipService.admit, addr, {}, options),
     { addrs, signal, timeoutMs: LEADER_WAIT_MS, idempotent: true },
     deps,
-  ).finally(() => clients.close());
+  );
 }
 
 /** Uses the credentials in memory: a join may fail because they cannot be written to disk. */
@@ -76,13 +76,11 @@ export async function undoJoin(
   admitted: Identity,
   deps: AdmissionDeps,
 ): Promise<void> {
-  const clients = clientsOf(admitted, deps);
+  using clients = clientsOf(admitted, deps);
   const signal = timeoutSignal(deps.clock, "leaving the group", LEAVE_GROUP_TIMEOUT_MS);
   try {
     await leaveThrough(clients, { addrs, forget: true, signal }, deps);
   } catch (error) {
     deps.logger.warn("the cluster still lists this node", { error: errorMessage(error) });
-  } finally {
-    clients.close();
   }
 }

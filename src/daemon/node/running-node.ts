@@ -83,15 +83,13 @@ export class RunningNode {
     signal: AbortSignal,
     until: (limit: AbortSignal) => Promise<void>,
   ): Promise<boolean> {
-    const deadline = startDeadline(this.#clock, "the start", waitMs, signal);
+    using deadline = startDeadline(this.#clock, "the start", waitMs, signal);
     try {
       await firstOf([until(deadline.signal), this.failed]);
       return true;
     } catch (error) {
       if (!deadline.expired) throw error;
       return false;
-    } finally {
-      deadline.done();
     }
   }
 }

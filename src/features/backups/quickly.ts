@@ -17,7 +17,7 @@ export async function quickly<T>(
   ask: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   await checkRestic(signal);
-  const limit = startDeadline(clock, "the bucket", limitMs, signal);
+  using limit = startDeadline(clock, "the bucket", limitMs, signal);
   try {
     return await ask(limit.signal);
   } catch (error) {
@@ -27,7 +27,5 @@ export async function quickly<T>(
       `no valid answer from ${address} within ${limitMs / MS_PER_S} s: ` +
         "check its address, its name and the credentials",
     );
-  } finally {
-    limit.done();
   }
 }

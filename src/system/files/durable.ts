@@ -10,12 +10,8 @@ const OWNER_ONLY = 0o600;
 
 /** Syncs a directory, so that files created, renamed or removed in it survive a loss of power. */
 export async function syncDir(path: string): Promise<void> {
-  const directory = await open(path, "r");
-  try {
-    await directory.sync();
-  } finally {
-    await directory.close();
-  }
+  await using directory = await open(path, "r");
+  await directory.sync();
 }
 
 /** Syncs the whole file system that contains `dir`, including other programs' writes to mapped memory. */

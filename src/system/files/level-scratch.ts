@@ -1,4 +1,4 @@
-import { copyFile, mkdtemp, readdir, rm } from "node:fs/promises";
+import { copyFile, mkdtempDisposable, readdir } from "node:fs/promises";
 import { join } from "node:path";
 
 /*
@@ -11,12 +11,8 @@ const DATABASE_FILE = /^(CURRENT|MANIFEST-\d+|\d+\.(log|ldb|sst))$/;
 
 /** Gives `use` an empty, private folder in memory, and removes it afterwards. */
 export async function withScratchDir<T>(use: (dir: string) => Promise<T>): Promise<T> {
-  const dir = await mkdtemp(SCRATCH_PREFIX);
-  try {
-    return await use(dir);
-  } finally {
-    await rm(dir, { recursive: true, force: true });
-  }
+  await using dir = await mkdtempDisposable(SCRATCH_PREFIX);
+  return await use(dir.path);
 }
 
 /** Gives `use` an in-memory copy of the closed database in `dir`, and removes the copy afterwards. */

@@ -2,6 +2,7 @@ import { withSignal } from "../../base/async.ts";
 import { Backoff, type BackoffOptions, backoffMs } from "../../base/backoff.ts";
 import { sleep } from "../../base/clock.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
+import { LinkedController } from "../../base/linked-controller.ts";
 import { type Rng, randomInt } from "../../base/rng.ts";
 import { isNodeCopied } from "../../model/node/copied-node.ts";
 import { isNodeRemoved } from "../../model/node/removed-node.ts";
@@ -245,7 +246,7 @@ export class SessionClient {
   ): Promise<"over" | SessionEnd> {
     const { toError, logger } = this.#deps;
     const { addr, via } = route;
-    const ended = new AbortController();
+    using ended = new LinkedController();
     let session: ManagerSession | null = null;
     try {
       session = this.#newSession(route, welcomeMs, onOpen);
@@ -264,8 +265,6 @@ export class SessionClient {
       }
       const { spreadMs = 0, wasSilent = false, wasHeard = false } = session ?? {};
       return { redirectedTo: null, spreadMs, wasSilent, wasHeard };
-    } finally {
-      ended.abort();
     }
   }
 

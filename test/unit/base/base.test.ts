@@ -4,7 +4,14 @@ import { Backoff } from "../../../src/base/backoff.ts";
 import { sleep } from "../../../src/base/clock.ts";
 import { timeoutSignal, withDeadline } from "../../../src/base/deadline.ts";
 import { deepEqual } from "../../../src/base/deep-equal.ts";
-import { assert, isSwarmError, SwarmError, toSwarmError } from "../../../src/base/errors.ts";
+import {
+  assert,
+  errnoOf,
+  errorMessage,
+  isSwarmError,
+  SwarmError,
+  toSwarmError,
+} from "../../../src/base/errors.ts";
 import { ID_LENGTH, isId, newOrderedId, RngIdSource } from "../../../src/base/ids.ts";
 import { randomInt, SeededRng } from "../../../src/base/rng.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -182,4 +189,16 @@ t.test("deepEqual compares JSON values", t => {
   t.notOk(deepEqual([1, 2], [2, 1]));
   t.notOk(deepEqual({ 0: 1 }, [1]));
   t.end();
+});
+
+t.test("a release that fails too does not hide the first error", async t => {
+  const first = Object.assign(new Error("no space left"), { code: "ENOSPC" });
+  const write = async (): Promise<void> => {
+    await using _file = { [Symbol.asyncDispose]: () => Promise.reject(new Error("cannot close")) };
+    throw first;
+  };
+  const error = await write().catch((thrown: unknown) => thrown);
+  t.equal(errorMessage(error), "no space left");
+  t.equal(errnoOf(error), "ENOSPC");
+  t.equal(toSwarmError(error).cause, first);
 });

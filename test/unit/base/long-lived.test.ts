@@ -35,6 +35,17 @@ t.test("a linked controller aborts with the reason of a parent", async t => {
   t.same(getEventListeners(first.signal, "abort"), []);
 });
 
+t.test("a linked controller aborts at the end of its scope", async t => {
+  const parent = new AbortController().signal;
+  const work = (): AbortSignal => {
+    using linked = new LinkedController(parent);
+    t.equal(linked.signal.aborted, false);
+    return linked.signal;
+  };
+  t.equal(work().aborted, true);
+  t.strictSame(getEventListeners(parent, "abort"), []);
+});
+
 t.test("finished work leaves no listener on its parent", async t => {
   const { signal } = new AbortController();
   new LinkedController(signal).abort();

@@ -1,4 +1,4 @@
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtempDisposable, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
@@ -54,19 +54,15 @@ export class SftpFiles implements BucketFiles {
   }
 
   async put(paths: readonly string[]): Promise<void> {
-    const dir = await mkdtemp(join(tmpdir(), "swarmd-"));
-    try {
-      const file = join(dir, "content");
-      await writeFile(file, CONTENT);
-      // The hyphen lets a command fail, as `mkdir` does for a directory that exists.
-      const commands = paths
-        .map(path => this.#pathOf(path))
-        .flatMap(path => [`-mkdir ${dirname(path)}`, `put -f "${file}" ${path}`]);
-      const { isDone, stderr } = await this.#run(commands);
-      if (!isDone) throw sftpFailure(stderr);
-    } finally {
-      await rm(dir, { recursive: true, force: true });
-    }
+    await using dir = await mkdtempDisposable(join(tmpdir(), "swarmd-"));
+    const file = join(dir.path, "content");
+    await writeFile(file, CONTENT);
+    // The hyphen lets a command fail, as `mkdir` does for a directory that exists.
+    const commands = paths
+      .map(path => this.#pathOf(path))
+      .flatMap(path => [`-mkdir ${dirname(path)}`, `put -f "${file}" ${path}`]);
+    const { isDone, stderr } = await this.#run(commands);
+    if (!isDone) throw sftpFailure(stderr);
   }
 
   async remove(paths: readonly string[]): Promise<void> {

@@ -27,8 +27,8 @@ export class Directory {
   }
 
   static async use<T>(path: string, work: (dir: Directory) => Promise<T>): Promise<T> {
-    const handle = await open(path, AS_DIRECTORY);
-    return work(new Directory(handle, path)).finally(() => handle.close());
+    await using handle = await open(path, AS_DIRECTORY);
+    return await work(new Directory(handle, path));
   }
 
   get path(): string {
@@ -48,11 +48,9 @@ export class Directory {
   async below<T>(path: string, work: (dir: Directory) => Promise<T>): Promise<T | null> {
     if (path === "") return work(this);
     const [name = "", ...rest] = path.split("/");
-    const handle = await orMissing(open(this.at(name), AS_DIRECTORY), NOT_A_DIRECTORY);
+    await using handle = await orMissing(open(this.at(name), AS_DIRECTORY), NOT_A_DIRECTORY);
     if (handle === null) return null;
-    return new Directory(handle, this.origin)
-      .below(rest.join("/"), work)
-      .finally(() => handle.close());
+    return await new Directory(handle, this.origin).below(rest.join("/"), work);
   }
 
   /** Passes a file's content to `use`. Returns null unless it is a regular file of at most `maxBytes`. */
@@ -61,17 +59,13 @@ export class Directory {
     maxBytes: number,
     use: (content: AsyncIterable<Buffer> | Buffer[]) => Promise<T>,
   ): Promise<T | null> {
-    const place = await orMissing(open(this.at(name), O_PATH | constants.O_NOFOLLOW));
+    await using place = await orMissing(open(this.at(name), O_PATH | constants.O_NOFOLLOW));
     if (place === null) return null;
-    try {
-      const found = await place.stat();
-      if (!found.isFile() || found.size > maxBytes) return null;
-      if (found.size === 0) return await use([]);
-      const file = await open(pathOf(place), "r");
-      const content = file.createReadStream({ end: found.size - 1, autoClose: false });
-      return await use(content).finally(() => file.close());
-    } finally {
-      await place.close();
-    }
+    const found = await place.stat();
+    if (!found.isFile() || found.size > maxBytes) return null;
+    if (found.size === 0) return await use([]);
+    await using file = await open(pathOf(place), "r");
+    const content = file.createReadStream({ end: found.size - 1, autoClose: false });
+    return await use(content);
   }
 }

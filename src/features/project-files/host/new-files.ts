@@ -26,24 +26,20 @@ export async function createFile(
   { isDurable = true }: { readonly isDurable?: boolean } = {},
 ): Promise<string> {
   const hash = createHash("sha256");
-  const file = await open(path, "wx", PRIVATE_FILE);
-  try {
-    for await (const chunk of content) {
-      hash.update(chunk);
-      await file.writeFile(chunk);
-    }
-    if (ownership !== null) await setOwnership(file, ownership);
-    if (isDurable) await file.sync();
-  } finally {
-    await file.close();
+  await using file = await open(path, "wx", PRIVATE_FILE);
+  for await (const chunk of content) {
+    hash.update(chunk);
+    await file.writeFile(chunk);
   }
+  if (ownership !== null) await setOwnership(file, ownership);
+  if (isDurable) await file.sync();
   return hash.digest("hex");
 }
 
 export async function createDirectory(path: string, ownership: Ownership): Promise<void> {
   await mkdir(path, PRIVATE_DIRECTORY);
-  const directory = await open(path, AS_DIRECTORY);
-  await setOwnership(directory, ownership).finally(() => directory.close());
+  await using directory = await open(path, AS_DIRECTORY);
+  await setOwnership(directory, ownership);
 }
 
 export async function createLink(path: string, target: string, owner: FileOwner): Promise<void> {

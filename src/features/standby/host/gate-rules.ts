@@ -92,16 +92,12 @@ export class KernelGateRules implements GateRules {
  * opened first, and the checks then apply to what was opened.
  */
 async function applyIn({ id, pid }: Writer, script: string, signal: AbortSignal): Promise<void> {
-  const namespace = await orMissing(open(`/proc/${pid}/ns/net`), ["ENOENT", "ESRCH"]);
+  await using namespace = await orMissing(open(`/proc/${pid}/ns/net`), ["ENOENT", "ESRCH"]);
   if (namespace === null) return;
-  try {
-    const [theirs, own] = await Promise.all([namespace.stat(), stat("/proc/self/ns/net")]);
-    if (theirs.ino === own.ino || (await hasEnded(pid, id))) return;
-    const enter = ["nsenter", `--net=/proc/${process.pid}/fd/${namespace.fd}`];
-    const write = async (input: Writable): Promise<void> => void input.write(script);
-    const end = await runProgram([...WITH_DAEMON, ...enter, "nft", "-f", "-"], { signal, write });
-    if (end.code !== 0) throw failureOf("nft", end);
-  } finally {
-    await namespace.close();
-  }
+  const [theirs, own] = await Promise.all([namespace.stat(), stat("/proc/self/ns/net")]);
+  if (theirs.ino === own.ino || (await hasEnded(pid, id))) return;
+  const enter = ["nsenter", `--net=/proc/${process.pid}/fd/${namespace.fd}`];
+  const write = async (input: Writable): Promise<void> => void input.write(script);
+  const end = await runProgram([...WITH_DAEMON, ...enter, "nft", "-f", "-"], { signal, write });
+  if (end.code !== 0) throw failureOf("nft", end);
 }

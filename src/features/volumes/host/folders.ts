@@ -30,8 +30,8 @@ export async function plainVolume(
 }
 
 export async function isEmptyFolder(path: string): Promise<boolean> {
-  const dir = await opendir(path);
-  return (await dir.read().finally(() => dir.close())) === null;
+  await using dir = await opendir(path);
+  return (await dir.read()) === null;
 }
 
 /** Whether `find` or `du` has failed only because files vanished while it read the folder. */

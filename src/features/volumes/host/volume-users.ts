@@ -60,7 +60,7 @@ export async function watchUsers<T>(
   { engine, clock }: WatchDeps,
   outer: AbortSignal,
 ): Promise<T> {
-  const ended = new LinkedController(outer);
+  using ended = new LinkedController(outer);
   const { signal } = ended;
   const since = (sinceMs ?? clock.nowMs()) / MS_PER_S;
   const ask = (
@@ -72,53 +72,49 @@ export async function watchUsers<T>(
       limit,
       EVENTS_TIMEOUT_MS,
     );
-  try {
-    const stream = await ask({}, signal);
-    const users = await usersOf(engine, names, signal);
-    const events: EngineEvent[] = [];
-    const collect = async (messages: AsyncIterable<unknown>): Promise<void> => {
-      for await (const event of messages as AsyncIterable<EngineEvent>) {
-        const { Action, Actor } = event;
-        const ids = Action === "mount" ? names : users.map(({ id }) => id);
-        if (ids.includes(Actor.ID)) events.push(event);
-      }
-    };
-    let watchError: string | null = null;
-    void collect(stream)
-      .then(() => "the Docker Engine closed its stream of events", errorMessage)
-      .then(reason => {
-        watchError = reason;
-      });
-    const check = async (endMs: number): Promise<void> => {
-      for (const { id, name } of users.filter(({ isPaused }) => isPaused)) {
-        if ((await inspect(engine, id, signal))?.isPaused !== true) throw notPaused(name);
-      }
-      // Fetch the events up to now again, because the last ones may not have arrived in the stream yet. The
-      // Engine keeps that response open until the time `until`, which is far away if the clock is set back
-      // meanwhile. Hence the deadline.
-      await withDeadline(clock, "the list of events", EVENTS_TIMEOUT_MS, signal, async limit =>
-        collect(await ask({ until: (clock.nowMs() + 1) / MS_PER_S }, limit)),
-      ).catch((error: unknown) => {
-        signal.throwIfAborted();
-        watchError ??= errorMessage(error);
-      });
-      if (watchError !== null) {
-        throw new SwarmError("unavailable", `cannot tell what ran during the copy: ${watchError}`);
-      }
-      for (const event of events) checkEvent(event, users, endMs);
-      // A bind mount causes no event, so look for other writers of the directories that have started.
-      for (const { id, name } of await containersWriting(engine, names, signal)) {
-        if (users.some(user => user.id === id)) continue;
-        const found = await orNull(engine.docker(signal).getContainer(id).inspect());
-        const startedAtMs = Date.parse(found?.State.StartedAt ?? "");
-        if (startedAtMs >= since * MS_PER_S && startedAtMs <= endMs)
-          throw disturbance(`container ${name} was started during the copy`);
-      }
-    };
-    return await use({ users, check });
-  } finally {
-    ended.abort();
-  }
+  const stream = await ask({}, signal);
+  const users = await usersOf(engine, names, signal);
+  const events: EngineEvent[] = [];
+  const collect = async (messages: AsyncIterable<unknown>): Promise<void> => {
+    for await (const event of messages as AsyncIterable<EngineEvent>) {
+      const { Action, Actor } = event;
+      const ids = Action === "mount" ? names : users.map(({ id }) => id);
+      if (ids.includes(Actor.ID)) events.push(event);
+    }
+  };
+  let watchError: string | null = null;
+  void collect(stream)
+    .then(() => "the Docker Engine closed its stream of events", errorMessage)
+    .then(reason => {
+      watchError = reason;
+    });
+  const check = async (endMs: number): Promise<void> => {
+    for (const { id, name } of users.filter(({ isPaused }) => isPaused)) {
+      if ((await inspect(engine, id, signal))?.isPaused !== true) throw notPaused(name);
+    }
+    // Fetch the events up to now again, because the last ones may not have arrived in the stream yet. The
+    // Engine keeps that response open until the time `until`, which is far away if the clock is set back
+    // meanwhile. Hence the deadline.
+    await withDeadline(clock, "the list of events", EVENTS_TIMEOUT_MS, signal, async limit =>
+      collect(await ask({ until: (clock.nowMs() + 1) / MS_PER_S }, limit)),
+    ).catch((error: unknown) => {
+      signal.throwIfAborted();
+      watchError ??= errorMessage(error);
+    });
+    if (watchError !== null) {
+      throw new SwarmError("unavailable", `cannot tell what ran during the copy: ${watchError}`);
+    }
+    for (const event of events) checkEvent(event, users, endMs);
+    // A bind mount causes no event, so look for other writers of the directories that have started.
+    for (const { id, name } of await containersWriting(engine, names, signal)) {
+      if (users.some(user => user.id === id)) continue;
+      const found = await orNull(engine.docker(signal).getContainer(id).inspect());
+      const startedAtMs = Date.parse(found?.State.StartedAt ?? "");
+      if (startedAtMs >= since * MS_PER_S && startedAtMs <= endMs)
+        throw disturbance(`container ${name} was started during the copy`);
+    }
+  };
+  return await use({ users, check });
 }
 
 /** Throws if the event shows that a container could write during the copy, which ended at `endMs`. */
