@@ -47,14 +47,14 @@ export function selectRows<Row>(
   filters: readonly string[],
   keys: Readonly<Record<string, (row: Row) => string>>,
 ): readonly Row[] {
-  const wanted = new Map<string, readonly string[]>();
+  const wanted = new Map<string, string[]>();
   for (const word of filters) {
     const [key, value] = keyValue(word);
     if (!Object.hasOwn(keys, key) || value === "") {
       const text = `invalid filter '${word}': use ${Object.keys(keys).join("=, ")}=`;
       throw new CliError(text, EXIT_USAGE);
     }
-    wanted.set(key, [...(wanted.get(key) ?? []), value]);
+    wanted.getOrInsert(key, []).push(value);
   }
   return rows.filter(row =>
     [...wanted].every(([key, values]) => {

@@ -27,7 +27,7 @@ const TYPES = ["node", "service", "task", "network", "secret", "config", "backup
 const FILTERS = ["type", "event", ...TYPES, "name"];
 
 function parseFilters(words: readonly string[]): ReadonlyMap<string, readonly string[]> {
-  const filters = new Map<string, readonly string[]>();
+  const filters = new Map<string, string[]>();
   for (const word of words) {
     const [, key = "", value = ""] = /^([a-z]+)=(.+)$/.exec(word) ?? [];
     if (!FILTERS.includes(key)) {
@@ -37,7 +37,7 @@ function parseFilters(words: readonly string[]): ReadonlyMap<string, readonly st
     if (key === "type" && !TYPES.includes(value)) {
       throw new CliError(`invalid type '${value}': use ${TYPES.join(", ")}`, EXIT_USAGE);
     }
-    filters.set(key, [...(filters.get(key) ?? []), value]);
+    filters.getOrInsert(key, []).push(value);
   }
   return filters;
 }

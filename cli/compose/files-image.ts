@@ -147,7 +147,7 @@ function withMountPoints(
     for (const name of mountPoint.split("/")) {
       if (byPath.has(path) && byPath.get(path)?.kind !== "directory") break;
       path = path === "" ? name : `${path}/${name}`;
-      if (!byPath.has(path)) byPath.set(path, { path, kind: "directory", mode: 0o755, bytes: 0 });
+      byPath.getOrInsert(path, { path, kind: "directory", mode: 0o755, bytes: 0 });
     }
   }
   return [...byPath.values()].sort((a, b) => (a.path < b.path ? -1 : 1));

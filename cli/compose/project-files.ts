@@ -52,8 +52,7 @@ export class ProjectFiles implements CombineDeps {
     this.#uses += 1;
     if (this.#uses > USES_MAX)
       throw composeError(`extends and include name files more than ${USES_MAX} times`);
-    const text = this.composeFiles.get(path) ?? this.readText(path);
-    this.composeFiles.set(path, text);
+    const text = this.composeFiles.getOrInsertComputed(path, () => this.readText(path));
     return this.#parsed.getOrInsertComputed(path, () => readYamlFile(text, this.#deps));
   }
 
@@ -64,7 +63,7 @@ export class ProjectFiles implements CombineDeps {
       this.envFiles.add(file.name);
       readDotenv(file, values, variables);
     }
-    for (const [name, value] of values) if (!this.values.has(name)) this.values.set(name, value);
+    for (const [name, value] of values) this.values.getOrInsert(name, value);
     return { ...variables, lookUp: name => variables.lookUp(name) ?? values.get(name) };
   }
 

@@ -123,7 +123,7 @@ function edgeNote(all: readonly Inspected[]): string {
     const text = block(
       firewalls.flatMap(firewall => openingCommands(firewall, [EVERYBODY], EDGE_PORTS)),
     );
-    if (text !== "") hosts.set(text, [...(hosts.get(text) ?? []), peer.name]);
+    if (text !== "") hosts.getOrInsert(text, []).push(peer.name);
   }
   const note = ([text, names]: [string, string[]]): string =>
     `Before \`swarmd edge on\`, open its ports yourself on ${names.join(", ")}:\n${text}\n`;

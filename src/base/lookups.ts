@@ -29,7 +29,5 @@ export function lookupBy<T, K>(
 
 /** Appends items to the group with this key, and creates the group if necessary. */
 export function addTo<T, K>(groups: Map<K, T[]>, key: K, ...items: readonly T[]): void {
-  const group = groups.get(key);
-  if (group === undefined) groups.set(key, [...items]);
-  else group.push(...items);
+  groups.getOrInsert(key, []).push(...items);
 }

@@ -92,8 +92,7 @@ export async function runAutoscaler(deps: AutoscalerDeps, signal: AbortSignal): 
     const moment = { view: store.view, nowMs: clock.nowMs() };
     const loads = await measureLoads(moment, services, carrier, signal);
     for (const id of ids) {
-      const history = histories.get(id) ?? new AdviceHistory();
-      histories.set(id, history);
+      const history = histories.getOrInsertComputed(id, () => new AdviceHistory());
       await scaleService(deps, id, { loads, history }, signal);
     }
   }

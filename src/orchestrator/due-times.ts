@@ -32,8 +32,7 @@ export function readDueTimes(text: string, timezone: string): DueTimes {
     next: ms => {
       const step = Math.floor(ms / stepMs);
       if (known.size >= MAX_KNOWN) known.clear();
-      if (!known.has(step)) known.set(step, cron.nextRun(new Date(ms))?.getTime() ?? null);
-      return known.get(step) ?? null;
+      return known.getOrInsertComputed(step, () => cron.nextRun(new Date(ms))?.getTime() ?? null);
     },
     // The library returns only times before the given one. Add 1 ms to include `ms` itself.
     latest: ms => cron.previousRuns(1, new Date(ms + 1))[0]?.getTime() ?? null,

@@ -159,9 +159,8 @@ export class LocalState {
     for (const endpoint of this.endpoints.values()) {
       if (endpoint.sandbox === "") continue;
       const { networkId } = endpoint;
-      const addrs = joined.get(networkId) ?? new Set();
+      const addrs = joined.getOrInsertComputed(networkId, () => new Set());
       for (const addr of addressesOf(endpoint)) addrs.add(addr);
-      joined.set(networkId, addrs);
     }
     return joined;
   }

@@ -229,10 +229,9 @@ export class TlsListener {
     );
     const tracked: Tracked = { socket, ip, timer, stranger: true };
     this.#tracked.set(key, tracked);
-    const count = this.#perIp.get(ip) ?? { all: 0, strangers: 0 };
+    const count = this.#perIp.getOrInsert(ip, { all: 0, strangers: 0 });
     count.all += 1;
     count.strangers += 1;
-    this.#perIp.set(ip, count);
     socket.once("close", () => this.#forget(key, tracked, count));
   }
 

@@ -37,9 +37,7 @@ export class TaskPairs {
 
   add({ id, mainTaskId }: Task): void {
     if (mainTaskId === undefined) return;
-    const others = this.#companions.get(mainTaskId);
-    if (others === undefined) this.#companions.set(mainTaskId, new Set([id]));
-    else others.add(id);
+    this.#companions.getOrInsert(mainTaskId, new Set()).add(id);
   }
 
   /** Removes a task that is no longer on this node. It may be a main task, a companion or neither. */
@@ -92,8 +90,7 @@ export class TaskPairs {
   /** Ends the companions of a task that is about to stop. Resolves when none of them runs. */
   async endCompanions({ id }: Task, signal: AbortSignal): Promise<void> {
     if (!this.#companions.has(id)) return;
-    const companionsEnded = this.#stoppingMains.get(id) ?? Promise.withResolvers<void>();
-    this.#stoppingMains.set(id, companionsEnded);
+    const companionsEnded = this.#stoppingMains.getOrInsert(id, Promise.withResolvers());
     for (const companion of this.#companionsOf(id)) companion.poke();
     this.#resolveIfAlone(id);
     await withSignal(companionsEnded.promise, signal);

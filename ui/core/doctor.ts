@@ -27,7 +27,7 @@ export function doctorMatrix({ hosts, findings }: DoctorReport): DoctorMatrix {
   const problems = new Map<string, string[]>();
   for (const { from, to, what, problem } of findings) {
     const key = `${from}\n${to}`;
-    problems.set(key, [...(problems.get(key) ?? []), `${PROBED[what]}: ${problem}`]);
+    problems.getOrInsert(key, []).push(`${PROBED[what]}: ${problem}`);
   }
   const all = hosts.map(({ hostname }) => hostname).sort(byName);
   const concerned = new Set(findings.flatMap(({ from, to }) => [from, to]));

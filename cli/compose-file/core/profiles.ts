@@ -53,10 +53,10 @@ export function withActiveServices(
   active: readonly string[],
 ): ActiveServices {
   const services = entriesOf(files, "services");
-  const profiles = new Map<string, readonly string[]>();
+  const profiles = new Map<string, string[]>();
   for (const [name, service] of services) {
     const own = listOf(service["profiles"]).map(textOf);
-    profiles.set(name, [...(profiles.get(name) ?? []), ...own]);
+    profiles.getOrInsert(name, []).push(...own);
   }
   const inactive = new Map([...profiles].filter(([, own]) => !isActive(own, active)));
   const isLeft = (name: string): boolean => inactive.has(name);

@@ -126,12 +126,12 @@ function usesOf(
   services: readonly (readonly [string, ComposeService])[],
   isLocal: (path: string) => boolean,
 ): ReadonlyMap<string, readonly Use[]> {
-  const uses = new Map<string, readonly Use[]>();
+  const uses = new Map<string, Use[]>();
   for (const [name, service] of services) {
     for (const mount of service.volumes ?? []) {
       const { type, source = "" } = mount;
       if (type !== "bind" || !isLocal(source)) continue;
-      uses.set(source, [...(uses.get(source) ?? []), { name, service, mount }]);
+      uses.getOrInsert(source, []).push({ name, service, mount });
     }
   }
   return uses;

@@ -270,9 +270,8 @@ export class AddressBook implements PlannerCache {
   }
 
   #record(owner: string, held: Held): void {
-    const known = this.#owners.get(owner) ?? new Map<string, Held[]>();
+    const known = this.#owners.getOrInsertComputed(owner, () => new Map<string, Held[]>());
     addTo(known, held.networkId, held);
-    this.#owners.set(owner, known);
   }
 
   #heldOn(owner: string, networkId: string): readonly Held[] {

@@ -30,10 +30,9 @@ export class Router<Handler> {
       const isMultiSegment = segments.some(isMultiSegmentParam);
       const table = isMultiSegment ? this.#multiSegmentRoutes : this.#routes;
       const key = isMultiSegment ? method : `${method} ${segments.length}`;
-      const list = table.get(key) ?? [];
+      const list = table.getOrInsert(key, []);
       list.push({ segments, handler });
       list.sort((a, b) => countParams(a.segments) - countParams(b.segments));
-      table.set(key, list);
     }
   }
 

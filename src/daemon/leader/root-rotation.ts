@@ -38,11 +38,7 @@ export class CertificateAudit {
       this.#issuer = parse(issuerPem);
       this.#known.clear();
     } else if (this.#known.size >= MAX_KNOWN) this.#known.clear();
-    const known = this.#known.get(pem);
-    if (known !== undefined) return known;
-    const isIssued = isIssuedBy(parse(pem), this.#issuer);
-    this.#known.set(pem, isIssued);
-    return isIssued;
+    return this.#known.getOrInsertComputed(pem, () => isIssuedBy(parse(pem), this.#issuer));
   }
 }
 

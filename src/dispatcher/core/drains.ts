@@ -79,7 +79,7 @@ export class Drains {
     for (const [taskId, { nodeId, deadlineMs, waits }] of this.#drains) {
       if (waits.size > 0 && monoMs < deadlineMs) continue;
       this.#drains.delete(taskId);
-      byNode.set(nodeId, (byNode.get(nodeId) ?? new Set()).add(taskId));
+      byNode.getOrInsert(nodeId, new Set()).add(taskId);
       for (const sessionId of waits.keys()) late.add(sessionId);
     }
     return { byNode, late };

@@ -62,9 +62,7 @@ export class PendingNodeUpdates {
   }
 
   addTask(taskId: string, nodeId: string): void {
-    const ids = this.#tasks.get(nodeId);
-    if (ids === undefined) this.#tasks.set(nodeId, new Set([taskId]));
-    else ids.add(taskId);
+    this.#tasks.getOrInsertComputed(nodeId, () => new Set()).add(taskId);
   }
 
   addEnding(taskId: string): void {

@@ -38,8 +38,7 @@ export function findProblems(
 function certificateSpans(view: StateView): readonly CertificateSpan[] {
   const spans: CertificateSpan[] = [];
   const add = (row: object, nodeId: string | null, pem: string): void => {
-    if (!VALIDITIES.has(row)) VALIDITIES.set(row, readValidity(pem));
-    const validity = VALIDITIES.get(row);
+    const validity = VALIDITIES.getOrInsertComputed(row, () => readValidity(pem));
     if (validity) spans.push({ nodeId, ...validity });
   };
   for (const cluster of view.table("cluster").all()) add(cluster, null, cluster.rootCa.certPem);

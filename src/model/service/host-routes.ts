@@ -88,7 +88,7 @@ export class HostRoutes {
         Map.groupBy(this.served(service.spec), route => route.host),
       );
       for (const route of byHost.get(host) ?? [])
-        if (!byPath.has(route.path)) byPath.set(route.path, { route, service });
+        byPath.getOrInsert(route.path, { route, service });
     }
     return [...byPath.values()];
   }

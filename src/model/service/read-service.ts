@@ -71,10 +71,5 @@ const NO_SPEC: ServiceSpec = {};
 
 /** Returns the settings of a service, cached by spec. All other code reads specs through this function. */
 export function readService(spec: ServiceSpec = NO_SPEC): ServiceSettings {
-  let settings = known.get(spec);
-  if (settings === undefined) {
-    settings = settingsOf(spec);
-    known.set(spec, settings);
-  }
-  return settings;
+  return known.getOrInsertComputed(spec, settingsOf);
 }

@@ -62,7 +62,7 @@ function readNames(service: Mounting): ReadonlyMap<string, number | null> {
   for (const name of ofFirst) if (isIn(ofSecond, name)) names.set(name, null);
   if (!hasSlotVolumes(settings)) return names;
   for (const slot of slotsOf(service)) {
-    for (const name of namesOfSlot(service, slot)) if (!names.has(name)) names.set(name, slot);
+    for (const name of namesOfSlot(service, slot)) names.getOrInsert(name, slot);
   }
   return names;
 }

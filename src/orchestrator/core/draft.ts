@@ -351,11 +351,9 @@ export class ServiceDraft {
    */
   #depart(task: Task): void {
     const key = this.kind === "main" ? replicaKey(task) : slotKey(task, this.kind);
-    const departing = this.#departing.get(key);
     // The task of a removed service may still have the desired state "running". Count it as ending already.
     const ending = this.isStateful ? task : ({ ...task, desiredState: "remove" } as const);
-    if (departing === undefined) this.#departing.set(key, [ending]);
-    else departing.push(ending);
+    this.#departing.getOrInsert(key, []).push(ending);
   }
 
   #isEarlier(task: Task): boolean {

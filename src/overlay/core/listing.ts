@@ -171,8 +171,7 @@ function parseListing(text: string): Listing {
 }
 
 function takeElements({ elements }: Listing, key: string, line: string): void {
-  const found = elements.get(key) ?? new Set();
-  elements.set(key, found);
+  const found = elements.getOrInsertComputed(key, () => new Set());
   for (const part of line.replace("elements = {", "").replace(/\}$/, "").split(",")) {
     if (part.trim() !== "") found.add(normalize(part));
   }

@@ -10,7 +10,7 @@ export class PersistenceTracker {
   /** Takes all present differences, and returns those that have lasted long enough. */
   of(present: ReadonlySet<string>, nowMs: number): ReadonlySet<string> {
     for (const id of this.#sinceMs.keys()) if (!present.has(id)) this.#sinceMs.delete(id);
-    for (const id of present) if (!this.#sinceMs.has(id)) this.#sinceMs.set(id, nowMs);
+    for (const id of present) this.#sinceMs.getOrInsert(id, nowMs);
     const isOld = ([, sinceMs]: readonly [string, number]): boolean =>
       nowMs - sinceMs >= this.#leastMs;
     return new Set([...this.#sinceMs].filter(isOld).map(([id]) => id));

@@ -120,7 +120,7 @@ export class Tracker {
 
   /** Records a vote and returns the result of the election so far. Only a member's first vote counts. */
   recordVote(id: RaftId, granted: boolean): VoteResult {
-    if (!this.#votes.has(id)) this.#votes.set(id, granted);
+    this.#votes.getOrInsert(id, granted);
     return jointVote(this.#membership.voters, voter => this.#votes.get(voter));
   }
 }

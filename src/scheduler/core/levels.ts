@@ -64,8 +64,10 @@ export class NodeLevels {
 
   #levelFor(level: number): Level {
     if (this.#last?.level === level) return this.#last.at;
-    const at = this.#levels.get(level) ?? { bits: new Uint32Array(this.#words), count: 0 };
-    this.#levels.set(level, at);
+    const at = this.#levels.getOrInsertComputed(level, () => ({
+      bits: new Uint32Array(this.#words),
+      count: 0,
+    }));
     this.#last = { level, at };
     return at;
   }

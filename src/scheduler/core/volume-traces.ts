@@ -72,7 +72,7 @@ function tracesOf(view: StateView, serviceId: string): ServiceTraces {
   const nodes = new Map<string, Nodes>();
   for (const task of [...last, ...live]) {
     for (const name of volumesOfTask(view, task)) {
-      nodes.set(name, (nodes.get(name) ?? new Map()).set(task.nodeId, occupiesNode(task)));
+      nodes.getOrInsertComputed(name, () => new Map()).set(task.nodeId, occupiesNode(task));
     }
   }
   return { lastRuns: new Map(last.map(task => [task.slot, task])), nodes };

@@ -29,9 +29,7 @@ export class ServiceNamesIndex<Row extends Pick<Service, "id" | "spec"> = Servic
   }
 
   #add(name: string, id: string): void {
-    const ids = this.#ids.get(name);
-    if (ids === undefined) this.#ids.set(name, new Set([id]));
-    else ids.add(id);
+    this.#ids.getOrInsertComputed(name, () => new Set()).add(id);
   }
 
   #remove(name: string, id: string): void {

@@ -123,11 +123,10 @@ export class Index<Row extends RowMeta> implements RowIndex<Row> {
   }
 
   #add(key: string, id: string): void {
-    let bucket = this.#buckets.get(key);
-    if (bucket === undefined) {
-      bucket = { ids: newSortedTexts(), rows: null };
-      this.#buckets.set(key, bucket);
-    }
+    const bucket = this.#buckets.getOrInsertComputed(key, () => ({
+      ids: newSortedTexts(),
+      rows: null,
+    }));
     bucket.ids.add(id);
     bucket.rows = null;
   }

@@ -193,7 +193,7 @@ function genericResourceEnv(resources: readonly GenericResourceSpec[]): readonly
   for (const { NamedResourceSpec: named, DiscreteResourceSpec: discrete } of resources) {
     const kind = (named?.Kind ?? discrete?.Kind ?? "").toUpperCase();
     const value = named === undefined ? String(discrete?.Value ?? 0) : (named.Value ?? "");
-    values.set(kind, [...(values.get(kind) ?? []), value]);
+    values.getOrInsert(kind, []).push(value);
   }
   return [...values]
     .sort(([a], [b]) => (a < b ? -1 : 1))

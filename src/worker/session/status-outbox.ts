@@ -67,7 +67,7 @@ export class StatusOutbox implements StatusReporter {
     const newest = new Map<string, TaskStatusUpdate>();
     for (const batch of lost) for (const update of batch.updates) newest.set(update.taskId, update);
     for (const [taskId, update] of newest) {
-      if (!this.#pending.has(taskId)) this.#pending.set(taskId, update);
+      this.#pending.getOrInsert(taskId, update);
     }
     this.#sequence = 0;
   }

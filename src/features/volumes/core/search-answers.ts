@@ -61,8 +61,11 @@ export function foundOn(
 ): FoundVolume | undefined {
   const answer = answers.get(nodeId);
   if (!answer?.found) return undefined;
-  const byName = indexes.get(answer) ?? new Map(answer.found.map(volume => [volume.name, volume]));
-  indexes.set(answer, byName);
+  const { found } = answer;
+  const byName = indexes.getOrInsertComputed(
+    answer,
+    () => new Map(found.map(volume => [volume.name, volume])),
+  );
   return byName.get(name);
 }
 
