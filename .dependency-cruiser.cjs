@@ -67,7 +67,7 @@ module.exports = {
       comment:
         "Other parts know overlay/data-path.ts; the daemon also builds its classes and the stand-in.",
       severity: "error",
-      from: { path: "^src/", pathNot: "^src/overlay/" },
+      from: { path: "^src/", pathNot: "^src/(overlay|migrations/host)/" },
       to: {
         path: "^src/overlay/",
         pathNot: ["^src/overlay/(data-path|host-probe|overlay)\\.ts$", "^src/overlay/stand-in/"],
@@ -78,6 +78,20 @@ module.exports = {
       severity: "error",
       from: { path: `^src/(${MANAGER})/` },
       to: { path: "^src/(worker|api|daemon)/" },
+    },
+    {
+      name: "only-the-wiring-runs-migrations",
+      comment: "Today's code must not depend on what earlier releases have stored.",
+      severity: "error",
+      from: { path: "^(src|cli|ui)/", pathNot: "^src/(daemon|migrations)/" },
+      to: { path: "^src/migrations/" },
+    },
+    {
+      name: "row-migrations-are-pure",
+      comment: "A step for rows is a function from the state to changes.",
+      severity: "error",
+      from: { path: "^src/migrations/rows/" },
+      to: { pathNot: [FOUNDATION, "^src/migrations/rows/"] },
     },
     {
       name: "history-knows-no-control",

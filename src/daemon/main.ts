@@ -30,7 +30,7 @@ import { realClock } from "../system/real.ts";
 import { Watchdog } from "../system/watchdog.ts";
 import { type DaemonConfig, DEFAULT_CONFIG_FILE, loadConfig, SETTINGS } from "./config.ts";
 import { lockDataDir } from "./disk/data-dir.ts";
-import { ensureDataFormat } from "./disk/data-format.ts";
+import { migrateThisHost } from "./host-migration.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import { DaemonMetrics } from "./metrics.ts";
 import { SwarmEventRelay } from "./node/event-relay.ts";
@@ -184,7 +184,7 @@ async function serve(
   logger.info("starting", { version: PRODUCT_VERSION, dataDir: config.dataDir, pid: process.pid });
   try {
     const { dataDir } = config;
-    await ensureDataFormat({ dataDir, productVersion: PRODUCT_VERSION }, { logger });
+    await migrateThisHost({ ...config, runDir }, { commands, logger });
     const ownResources = (): DaemonConfig["genericResources"] => settings.current.genericResources;
     const requests = new AuditLog({ dataDir }, shared);
     const events = new SwarmEventRelay();

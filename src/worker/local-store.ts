@@ -4,7 +4,7 @@ import { errnoOf, errorMessage, isDiskFull, SwarmError } from "../base/errors.ts
 import type { AssignedTask } from "../model/node/assignment.ts";
 import type { NodeDescription, TaskStatus } from "../model/state/rows.ts";
 import { withLevelCopy } from "../system/files/level-scratch.ts";
-import { registryAuthOf, withoutCredentials } from "./core/credentials.ts";
+import { withoutCredentials } from "./core/credentials.ts";
 import type { Goal, StopReason } from "./core/task-machine.ts";
 
 /** What a node stores about one task. */
@@ -110,19 +110,11 @@ export class LevelLocalStore implements LocalStore {
 
   async load(): Promise<readonly TaskRecord[]> {
     const values = await this.#read(db => db.values({ gt: TASK_PREFIX, lt: TASK_END }).all());
-    const records = values.map(value => JSON.parse(value) as TaskRecord);
-    await this.#removeCredentials(records);
-    return records;
+    return values.map(value => JSON.parse(value) as TaskRecord);
   }
 
-  /**
-   * STORED(0.1): removes credentials that release 0.1 stored. LevelDB keeps deleted rows in its files until
-   * it compacts them.
-   */
-  async #removeCredentials(records: readonly TaskRecord[]): Promise<void> {
-    const old = records.filter(({ assigned }) => registryAuthOf(assigned));
-    if (old.length === 0 || this.#mustReopen) return;
-    await this.save(old, []);
+  /** Erases the earlier versions of the tasks' rows, which LevelDB otherwise keeps in its files for long. */
+  async compact(): Promise<void> {
     await this.#db.compactRange(TASK_PREFIX, TASK_END);
   }
 

@@ -6,7 +6,7 @@ import { RaftCore } from "../../src/raft/core/raft-core.ts";
 import type { LogLimits } from "../../src/raft/driver/options.ts";
 import { nextTurn } from "../../src/raft/driver/turns.ts";
 import { DRIVER_DEFAULTS, type DriverOptions, RaftDriver } from "../../src/raft/driver.ts";
-import type { PeerInfo } from "../../src/raft/ports.ts";
+import type { PeerInfo, StateMachine } from "../../src/raft/ports.ts";
 import type { HeldClock } from "./held-clock.ts";
 import { ListMachine } from "./list-machine.ts";
 import { MemoryDisk, MemoryRaftStorage } from "./memory-raft-storage.ts";
@@ -32,6 +32,8 @@ export interface GroupMember {
 export interface MemberParts {
   readonly clock?: Clock;
   readonly machine?: ListMachine;
+  /** Gets the entries instead of `machine`. */
+  readonly stateMachine?: StateMachine;
   readonly log?: Logger;
   readonly nextTurn?: () => Promise<void>;
 }
@@ -85,7 +87,7 @@ export class RaftGroup {
     const driver = await RaftDriver.open(options, {
       storage,
       transport,
-      stateMachine: machine,
+      stateMachine: parts.stateMachine ?? machine,
       clock: parts.clock ?? this.held.get(raftId) ?? this.clock,
       rng: new SeededRng(this.#seed * 1000 + this.#starts),
       log: parts.log ?? silentLogger,

@@ -1,3 +1,4 @@
+import { ROW_STEPS } from "../../src/migrations/rows/steps.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { DEFAULT_SWARM_SPEC } from "../../src/model/service/defaults.ts";
 import type { Change } from "../../src/model/state/change.ts";
@@ -94,6 +95,7 @@ export function aCluster(fields: Partial<Draft<Cluster>> = {}): Draft<Cluster> {
     subnetSize: 24,
     dataPathPort: 4789,
     rootRotationInProgress: false,
+    lastMigration: ROW_STEPS.length,
     ...fields,
   };
 }

@@ -1,76 +1,52 @@
+import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { errnoOf, errorMessage, SwarmError } from "../../base/errors.ts";
-import type { Logger } from "../../base/logger.ts";
+import { HOST_STEPS } from "../../migrations/host/steps.ts";
+import type { HostProgress } from "../../migrations/migrate-host.ts";
 import { replaceFile } from "../../system/files/durable.ts";
 
-/** Version of the data directory: which files it has, and what they mean. */
-export const DATA_FORMAT = 1;
-
 /**
- * Converts a data directory to the next format. It may be interrupted and repeated. It runs before
- * anything opens the directory.
+ * Version of the data directory. It rises only with a change that earlier releases would misread, because
+ * they then refuse the directory. A migration alone does not raise it.
  */
-export interface Migration {
-  readonly from: number;
-  /** Description for the log. */
-  readonly what: string;
-  run(dataDir: string): Promise<void>;
-}
-
-/** One migration for each earlier format, in order. */
-export const MIGRATIONS: readonly Migration[] = [];
-
-export interface DataFormatOptions {
-  readonly dataDir: string;
-  readonly productVersion: string;
-  /** The format to convert to. Default: DATA_FORMAT. */
-  readonly format?: number;
-  readonly migrations?: readonly Migration[];
-}
+export const DATA_FORMAT = 1;
 
 interface FormatRecord {
   readonly format: number;
-  /** The swarmd version that wrote the file. */
+  /** The swarmd version that created the file. */
   readonly by: string;
+  /** The number of the last step of src/migrations/host that has ended. */
+  readonly lastMigration: number;
 }
 
 /**
- * Checks the format of the directory, and converts an older one. Throws failed_precondition if a
+ * Checks the format of the directory, and returns how far it is migrated. Throws failed_precondition if a
  * newer swarmd wrote it, and data_loss if the format cannot be read.
  */
-export async function ensureDataFormat(
-  options: DataFormatOptions,
-  deps: { readonly logger: Logger },
-): Promise<void> {
-  const { dataDir, productVersion, format = DATA_FORMAT, migrations = MIGRATIONS } = options;
+export async function checkDataFormat(
+  dataDir: string,
+  productVersion: string,
+): Promise<HostProgress> {
   const path = join(dataDir, "format.json");
   const found = await readRecord(path);
-  if (found !== null && found.format > format) {
+  // Without format.json, the directory is new or was written before that file existed, in format 1.
+  const isNew = !existsSync(join(dataDir, "node.json"));
+  const lastMigration = isNew ? HOST_STEPS.length : 0;
+  const record = found ?? { format: DATA_FORMAT, by: productVersion, lastMigration };
+  if (record.format > DATA_FORMAT) {
     throw new SwarmError(
       "failed_precondition",
-      `the data directory ${dataDir} was written by swarmd ${found.by} in format ${found.format}; ` +
-        `this is swarmd ${productVersion}, which supports formats up to ${format}. Start that ` +
+      `the data directory ${dataDir} was written by swarmd ${record.by} in format ${record.format}; ` +
+        `this is swarmd ${productVersion}, which supports formats up to ${DATA_FORMAT}. Start that ` +
         "version again, or start this one on an empty directory and join it or restore a backup",
     );
   }
-  // Without format.json, the directory is new or was written before that file existed, in format 1.
-  let current = found?.format ?? (migrations.length === 0 ? format : 1);
-  while (current < format) {
-    const migration = migrations.find(({ from }) => from === current);
-    if (migration === undefined) {
-      throw new SwarmError(
-        "failed_precondition",
-        `this swarmd cannot migrate the data directory ${dataDir} from format ${current}: start an ` +
-          "intermediate version first",
-      );
-    }
-    deps.logger.info("migrating the data directory", { from: current, what: migration.what });
-    await migration.run(dataDir);
-    current += 1;
-    await writeRecord(path, { format: current, by: productVersion });
-  }
-  if (found === null) await writeRecord(path, { format: current, by: productVersion });
+  if (found === null) await writeRecord(path, record);
+  return {
+    last: record.lastMigration,
+    save: last => writeRecord(path, { ...record, lastMigration: last }),
+  };
 }
 
 async function readRecord(path: string): Promise<FormatRecord | null> {
@@ -92,9 +68,15 @@ async function readRecord(path: string): Promise<FormatRecord | null> {
 
 function parseRecord(text: string): FormatRecord | null {
   try {
-    const { format, by } = JSON.parse(text) as Partial<FormatRecord>;
+    const { format, by, lastMigration } = JSON.parse(text) as Partial<FormatRecord>;
     if (!Number.isSafeInteger(format) || Number(format) < 1) return null;
-    return { format: Number(format), by: String(by) };
+    // Steps are repeatable, so a number that is missing or invalid only makes all of them run.
+    const isCount = Number.isSafeInteger(lastMigration) && Number(lastMigration) > 0;
+    return {
+      format: Number(format),
+      by: String(by),
+      lastMigration: isCount ? Number(lastMigration) : 0,
+    };
   } catch {
     return null;
   }

@@ -1,5 +1,6 @@
 import { TaskGroup } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
+import { errorMessage } from "../../base/errors.ts";
 import type { IdSource } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import { Dispatcher } from "../../dispatcher/dispatcher.ts";
@@ -23,6 +24,7 @@ import { protectVolumes } from "../../features/volumes/protection.ts";
 import { followRejoins } from "../../features/volumes/rejoins.ts";
 import { relieveDisks } from "../../images/disk-relief.ts";
 import { spreadImages } from "../../images/spread.ts";
+import { keepMigrating, migrateState } from "../../migrations/migrate-state.ts";
 import type { QuestionCarrier } from "../../model/node/ask.ts";
 import type { PlanNote, Planner } from "../../model/state/planner.ts";
 import type { Cluster, Node } from "../../model/state/rows.ts";
@@ -103,15 +105,34 @@ export class LeaderDuties {
     group.start("image copies", inner =>
       spreadImages({ store, clock, logger, carrier: dispatcher }, inner),
     );
-    // A manager whose disk refuses writes runs only the duties above, which can free space on it.
-    if (!raft.readOnly) this.#startWriters(group, dispatcher, audit);
-    this.#dispatcher = dispatcher;
     try {
+      // A manager whose disk refuses writes runs only the duties above, which can free space on it.
+      if (!raft.readOnly) {
+        const succession = { ...this.#deps, leaderlessMs: this.#leaderlessMs };
+        // Finds out whether a restored cluster has replaced this one. It must start before the first write.
+        group.start("succession", inner => watchSuccession(succession, inner));
+        await this.#migrate(group);
+        this.#startWriters(group, dispatcher, audit);
+      }
+      this.#dispatcher = dispatcher;
       await group.ended();
     } finally {
       this.#dispatcher = null;
       await group.close();
     }
+  }
+
+  /**
+   * Converts the rows of earlier releases before the other duties read them. If that fails, they start
+   * anyway, because otherwise nobody would assign tasks.
+   */
+  async #migrate(group: TaskGroup): Promise<void> {
+    await migrateState(this.#deps, group.signal).catch((error: unknown) => {
+      if (group.signal.aborted) return;
+      const fields = { error: errorMessage(error) };
+      this.#deps.logger.warn("the leader begins with a state that is not migrated", fields);
+    });
+    group.start("migrations", inner => keepMigrating(this.#deps, inner));
   }
 
   /** Starts the duties that write to the state. */
@@ -130,9 +151,6 @@ export class LeaderDuties {
     const certificates = new CertificateOrders({ store, clock, logger, selfCheck: checkReachable });
     const notifier = new Notifier({ ...this.#deps, ...options, carrier: dispatcher });
     const roles = new RoleManager({ store, raft, clock, logger });
-    const succession = { ...this.#deps, leaderlessMs: this.#leaderlessMs };
-    // Finds out whether a restored cluster has replaced this one. It must start before the first write.
-    group.start("succession", inner => watchSuccession(succession, inner));
     group.start("planners", inner => loop.run(inner));
     group.start("volume search", inner => new VolumeFinder(volumes).run(inner));
     // Finds the volumes of hosts that have joined again.

@@ -9,6 +9,7 @@ import type { IdSource } from "../../base/ids.ts";
 import type { Rng } from "../../base/rng.ts";
 import { NS_PER_MS } from "../../base/units.ts";
 import { choosePools, createIngress } from "../../control/core/networks/network-plan.ts";
+import { ROW_STEPS } from "../../migrations/rows/steps.ts";
 import type { Change } from "../../model/state/change.ts";
 import { normalizePem } from "../../model/state/external-ca.ts";
 import type { SwarmSpec } from "../../model/state/rows.ts";
@@ -163,6 +164,7 @@ export function foundingRows(
       id: clusterId,
       spec: withoutRoot(request.spec),
       clusterVersion: OWN_VERSION,
+      lastMigration: ROW_STEPS.length,
       rootCa: root,
       joinTokens: {
         worker: newJoinToken(root.certPem, ids),

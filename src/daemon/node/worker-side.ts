@@ -5,7 +5,7 @@ import type { AuditLog } from "../../api/audit/audit-log.ts";
 import { TaskGroup, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Commands } from "../../base/commands.ts";
-import { errorMessage, isDiskFull, type SwarmError, toSwarmError } from "../../base/errors.ts";
+import { isDiskFull, type SwarmError, toSwarmError } from "../../base/errors.ts";
 import { RngIdSource } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Rng } from "../../base/rng.ts";
@@ -49,7 +49,6 @@ import type { EngineInfo } from "../../worker/docker/engine-info.ts";
 import { EngineNetworks } from "../../worker/docker/engine-networks.ts";
 import { DockerExecutor } from "../../worker/docker/executor.ts";
 import { ensureGatewayBridge } from "../../worker/docker/gateway-bridge.ts";
-import { MemoryFolder } from "../../worker/docker/memory-folder.ts";
 import { listensOn } from "../../worker/docker/processes.ts";
 import { TaskFileStore } from "../../worker/docker/task-files.ts";
 import { readTaskMetrics } from "../../worker/docker/task-metrics.ts";
@@ -65,6 +64,7 @@ import {
 import { bucketCacheOf, workerDirOf } from "../disk/folders.ts";
 import { ComposeLeftovers } from "./compose-leftovers.ts";
 import { hostProbes } from "./host-probes.ts";
+import { edgeDirOf, memoryFolder, overlayMemoryDir } from "./memory-folders.ts";
 import { nodeAnswers } from "./node-answers.ts";
 import { NodeDisk } from "./node-disk.ts";
 import { type OwnAddresses, type OwnFacts, withSettings } from "./own-resources.ts";
@@ -204,7 +204,7 @@ export class WorkerSide {
       readHost: readHostUsage,
     };
     this.#history = this.#newHistory(options, bootedAtMs, { ...readings, logger });
-    const edgeFolder = memoryFolder(join(options.runDir, "edge"), commands);
+    const edgeFolder = memoryFolder(edgeDirOf(options.runDir), commands);
     this.#edge = new EdgeProxy(
       { dir: edgeFolder.dir, maxOpenFiles: maxOpenFiles() },
       {
@@ -504,33 +504,6 @@ export class WorkerSide {
 function taskFileStore(runDir: string, commands: Commands): TaskFileStore {
   const secrets = memoryFolder(join(runDir, "secrets"), commands);
   return new TaskFileStore({ dir: join(runDir, "tasks"), secrets });
-}
-
-function memoryFolder(path: string, commands: Commands): MemoryFolder {
-  return new MemoryFolder(path, {
-    mountTmpfs: dir => {
-      const options = "mode=0700,nosuid,nodev";
-      return commands.run(["mount", "-t", "tmpfs", "-o", options, "swarmd-secrets", dir]);
-    },
-  });
-}
-
-/**
- * Returns a folder in memory for this host's WireGuard key, which encrypted networks use. Null if the host
- * cannot provide one.
- */
-async function overlayMemoryDir(
-  runDir: string,
-  { commands, logger }: WorkerSideDeps,
-): Promise<string | null> {
-  const folder = memoryFolder(join(runDir, "overlay"), commands);
-  try {
-    await folder.ensure();
-    return folder.dir;
-  } catch (error) {
-    logger.info("the mesh key will not survive a restart", { reason: errorMessage(error) });
-    return null;
-  }
 }
 
 async function openDataPath(options: WorkerSideOptions, deps: WorkerSideDeps): Promise<DataPath> {

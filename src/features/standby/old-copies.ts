@@ -4,7 +4,7 @@ import { occupiesNode } from "../../model/state/serving.ts";
 import type { Standby, StandbyCopy } from "../../model/state/standby-rows.ts";
 import type { LostWrites } from "../../model/state/volume-rows.ts";
 import { isHome, recordOn, tasksMounting } from "../../model/volumes/homes.ts";
-import { adoptLostWrites, lostWritesOf } from "../../model/volumes/lost-writes.ts";
+import { lostWritesOf } from "../../model/volumes/lost-writes.ts";
 import { indexOfRound, sentTo } from "../../model/volumes/standbys.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
 import { fenced, mayDestroy, mayDropRounds } from "../volumes/core/guard.ts";
@@ -43,8 +43,6 @@ export class OldCopies {
     const { store } = this.#deps;
     const { view } = store;
     const { failover, names } = this.#row;
-    const adopted = failover === undefined ? [] : adoptLostWrites(view, failover);
-    if (adopted.length > 0) await store.submit(adopted, signal);
     for (const record of names.flatMap(name => view.volumesNamed(name))) {
       const { nodeId, name } = record;
       const lost = lostWritesOf(recordOn(view, nodeId, name));
@@ -70,7 +68,7 @@ export class OldCopies {
       await store.submit([removal], signal);
     }
     if (failover === undefined || failover.keptAs !== undefined) return;
-    // STORED(0.4): record `keptAs`, or `adoptLostWrites` would take later volumes of these names for lost writes.
+    // `keptAs` tells that the old home no longer needs the names of these volumes.
     const isDone = failover.names.every(
       name => !lostWritesOf(recordOn(view, failover.fromId, name)),
     );

@@ -12,8 +12,8 @@ export interface ToldProblem {
   readonly kind: string;
   readonly text: string;
   readonly owner: string;
-  /** The severity that the receiver was last told (`gradeOf`). COMPAT(0.3): absent in older rows. */
-  readonly grade?: number;
+  /** The severity that the receiver was last told (`gradeOf`). */
+  readonly grade: number;
 }
 
 /** The problems whose keys are not in `known`. */

@@ -657,9 +657,7 @@ export function taskError({
   status,
   volumeNote = "",
 }: Pick<Task, "status" | "volumeNote">): string {
-  // COMPAT(0.1): release 0.1 stored what nodes sent, whatever its type.
-  const texts = [status.err, volumeNote].filter(text => typeof text === "string" && text !== "");
-  return texts.join("; ");
+  return [status.err, volumeNote].filter(text => text !== "").join("; ");
 }
 
 /** Every stored spec has a name. */
@@ -801,6 +799,8 @@ export interface Cluster extends RowMeta {
   readonly allowsPrivileged?: boolean;
   /** The release whose behaviour the cluster uses. Read it with `clusterVersion`. */
   readonly clusterVersion?: `${number}.${number}`;
+  /** The number of the last step of src/migrations/rows that has ended. Absent: 0. */
+  readonly lastMigration?: number;
   /** Names of all state features that were ever stored. Every manager must be able to read them. */
   readonly stateFeatures?: readonly string[];
 }
@@ -850,7 +850,7 @@ export interface SiteCertificate extends RowMeta {
   /** The certificate and its chain. Empty: there is none yet. */
   readonly certificatePem: string;
   readonly keyPem: string;
-  /** URL of the authority that issued it. COMPAT(0.2): absent if release 0.2 ordered it. */
+  /** URL of the authority that issued it. Absent: none has, or it is unknown. */
   readonly authority?: string;
   /** Whether a user has given the certificate. swarmd never renews it. */
   readonly imported?: true;

@@ -1,13 +1,8 @@
 import type { Network, Node, Task, TaskStatus } from "./rows.ts";
-import { compareTaskStates, isTerminal, isWanted, UNHEALTHY_TEXT } from "./task-state.ts";
+import { compareTaskStates, isTerminal, isWanted } from "./task-state.ts";
 import type { StateView } from "./view.ts";
 
 /** Predicates that say whether a node or task gets traffic, and whether a task counts as running. */
-
-/** COMPAT(0.1): nodes of release 0.1 report the health only through the error text. */
-export function isUnhealthy({ health, err }: Pick<TaskStatus, "health" | "err">): boolean {
-  return health === "unhealthy" || err === UNHEALTHY_TEXT;
-}
 
 /**
  * Whether nobody knows what runs on a node in this state: it is down, or has not connected since
@@ -44,7 +39,7 @@ export function networksInUse(view: StateView, tasks: Iterable<Task>): readonly 
 
 /** Whether no check of a running task has failed. */
 export function isFit(status: Pick<TaskStatus, "health" | "err">): boolean {
-  return !isUnhealthy(status) && status.health !== "notReady";
+  return status.health === undefined;
 }
 
 /** Whether new connections may go to the task. */

@@ -69,19 +69,12 @@ export const ENGINE_STOPPED_TEXT = "the Docker Engine has stopped";
 /** Whether the task's container ended with the Engine or the host. That is not a failure of the task. */
 export function wasInterrupted(status: {
   readonly state: TaskState;
-  readonly err: string;
   readonly isInterrupted?: true;
 }): boolean {
-  if (status.state !== "failed") return false;
-  if (status.isInterrupted) return true;
-  // COMPAT(0.6): its nodes report only the text.
-  return status.err.endsWith(INTERRUPTED_TEXT) || status.err.endsWith(ENGINE_STOPPED_TEXT);
+  return status.state === "failed" && status.isInterrupted === true;
 }
 
-/**
- * Prefixes a task's error with a reason, unless it already has it. The reason must not be appended, because
- * `wasInterrupted` recognizes errors by their end.
- */
+/** Prefixes a task's error with a reason, unless it already has it. */
 export function withReason(reason: string, err: string): string {
   if (err.startsWith(reason)) return err;
   return err === "" ? reason : `${reason}; ${err}`;

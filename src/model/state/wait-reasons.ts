@@ -219,12 +219,7 @@ export function taskBlocker({
 }: Pick<Task, "obstacle"> & {
   readonly status: Pick<TaskStatus, "state" | "err">;
 }): TaskBlocker | null {
-  if (state !== "pending" || err === "") return null;
-  if (obstacle !== undefined) return obstacle;
-  // COMPAT(0.6): its scheduler has stored only the text.
-  if (isWaitReason("move", err) || isWaitReason("volumes", err)) return "move";
-  if (isWaitReason("home", err)) return err.includes(" (removed), ") ? "removed-home" : "home";
-  return err.includes(waitReason("unavailable", { nodes: "" })) ? "unavailable" : "other";
+  return state !== "pending" || err === "" ? null : (obstacle ?? "other");
 }
 
 /** The reasons as rows of a Markdown table: text, meaning, remedy. */

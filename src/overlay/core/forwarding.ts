@@ -53,10 +53,6 @@ export function forwardChanges(listing: string): readonly (readonly string[])[] 
   // The position right after the jump to the users' chain. Positions start at 1.
   let position = userChainAt + 2;
   for (const rule of ACCEPT_RULES) {
-    // STORED(0.1): release 0.1 put the accept rules into DOCKER-USER, before the users' rules.
-    if (lines.includes(["-A", USER_CHAIN, ...rule].join(" "))) {
-      changes.push(["-D", USER_CHAIN, ...rule]);
-    }
     const at = forward.indexOf(["-A", FORWARD_CHAIN, ...rule].join(" "));
     // A rule after that jump stays. One before it is moved, which shifts the later positions.
     if (at > userChainAt) continue;

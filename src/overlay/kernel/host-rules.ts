@@ -13,7 +13,6 @@ import {
   forwardChanges,
   hasEngineRules,
   lacksEngineRules,
-  USER_CHAIN,
 } from "../core/forwarding.ts";
 import { UPLINK } from "../core/names.ts";
 import { guardScript, HOST_TABLE, type HostRules, hostTableScript } from "../core/nft.ts";
@@ -179,10 +178,8 @@ export class HostRulesKeeper {
     await this.#quietly(["ip", "link", "del", UPLINK.hostDevice]);
     // Clean up both families: the ingress network is already gone, so it is unknown whether IPv6 was used.
     for (const program of ["iptables", "ip6tables"]) {
-      for (const chain of [USER_CHAIN, FORWARD_CHAIN]) {
-        for (const rule of ACCEPT_RULES) {
-          await this.#quietly([program, "-w", "-D", chain, ...rule]);
-        }
+      for (const rule of ACCEPT_RULES) {
+        await this.#quietly([program, "-w", "-D", FORWARD_CHAIN, ...rule]);
       }
     }
   }

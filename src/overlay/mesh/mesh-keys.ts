@@ -1,7 +1,5 @@
 import { generateKeyPairSync } from "node:crypto";
-import { rm } from "node:fs/promises";
-import { dirname, join } from "node:path";
-import { syncDir } from "../../system/files/durable.ts";
+import { join } from "node:path";
 import { StateFile } from "../state-file.ts";
 
 const KEY_FILE = "wireguard.json";
@@ -13,15 +11,14 @@ export interface MeshKeyPair {
   readonly publicKey: string;
 }
 
-/** STORED(0.1): the file of release 0.1 has one key pair. */
-type OldFile = Omit<MeshKeyPair, "generation">;
-/** STORED(0.8): its file has no `nodeId`. */
-type Stored = { readonly nodeId?: string; readonly keys: readonly MeshKeyPair[] } | OldFile;
+interface Stored {
+  /** STORED(0.8): its file lacks this field. */
+  readonly nodeId?: string;
+  readonly keys: readonly MeshKeyPair[];
+}
 
 export interface MeshKeysOptions {
   readonly nodeId: string;
-  /** STORED(0.1): release 0.1 kept the keys here. */
-  readonly dir: string;
   /** On a tmpfs. Null if there is none: then a restart of the daemon makes new keys. */
   readonly memoryDir: string | null;
 }
@@ -32,30 +29,21 @@ export interface MeshKeysOptions {
  */
 export class MeshKeys {
   readonly #file: StateFile<Stored> | null;
-  readonly #oldPath: string;
   readonly #nodeId: string;
   #keys: readonly MeshKeyPair[] = [];
 
-  constructor({ nodeId, dir, memoryDir }: MeshKeysOptions) {
+  constructor({ nodeId, memoryDir }: MeshKeysOptions) {
     this.#nodeId = nodeId;
     this.#file = memoryDir === null ? null : new StateFile(join(memoryDir, KEY_FILE));
-    this.#oldPath = join(dir, KEY_FILE);
   }
 
   /** Throws data_loss if the file cannot be read. */
   async load(): Promise<void> {
-    const old = await new StateFile<Stored>(this.#oldPath).load();
-    const stored = (await this.#file?.load()) ?? old;
+    const stored = (await this.#file?.load()) ?? null;
     if (stored === null) return;
     // A host that joins again needs new keys: WireGuard would take it and its old entry for one peer.
     if ("nodeId" in stored && stored.nodeId !== this.#nodeId) return;
-    // A file without `keys` is an `OldFile`, whose pair counts as the first generation.
-    this.#keys = "keys" in stored ? stored.keys : [{ generation: 1, ...stored }];
-    if (old === null) return;
-    // Move the keys from the disk to the tmpfs.
-    await this.#file?.save(() => ({ nodeId: this.#nodeId, keys: this.#keys }));
-    await rm(this.#oldPath);
-    await syncDir(dirname(this.#oldPath));
+    this.#keys = stored.keys;
   }
 
   get newest(): MeshKeyPair | null {

@@ -1,5 +1,5 @@
 import type { Task } from "../../model/state/rows.ts";
-import { NO_IMAGE_ROOM_TEXT, wasInterrupted } from "../../model/state/task-state.ts";
+import { wasInterrupted } from "../../model/state/task-state.ts";
 
 /**
  * After this many failures of a spec version on a node, the node becomes a "last resort": it gets tasks of
@@ -20,12 +20,8 @@ const NO_ROOM_WINDOW_MS = 60 * 60_000;
  * Whether the task was rejected because the disk was full. This is the node's fault, so one rejection
  * makes the node a last resort, for all spec versions.
  */
-export function failedOnFullDisk({ status: { state, err, isDiskFull } }: Task): boolean {
-  if (state !== "rejected") return false;
-  // COMPAT(0.6): its nodes report only the text.
-  return (
-    isDiskFull ?? (err.includes(NO_IMAGE_ROOM_TEXT) || err.includes("no space left on device"))
-  );
+export function failedOnFullDisk({ status }: Task): boolean {
+  return status.state === "rejected" && status.isDiskFull === true;
 }
 
 function countsUntilMs(task: Task): number {

@@ -1,5 +1,4 @@
 import type { TaskStatus } from "../../model/state/rows.ts";
-import { isUnhealthy } from "../../model/state/serving.ts";
 import {
   compareTaskStates,
   type DesiredState,
@@ -400,7 +399,7 @@ function run(input: MachineInput): Decision {
   // The pid has changed: somebody restarted the container, and the task continues.
   if (container.pid !== input.status.pid || input.status.hasExited)
     return reportRunning(input, container);
-  const isReportedUnhealthy = isUnhealthy(input.status);
+  const isReportedUnhealthy = input.status.health === "unhealthy";
   const reason = reasonToStop(input, container);
   if (!isReportedUnhealthy && reason === null) {
     const decision = reportReadiness(input);

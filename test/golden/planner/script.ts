@@ -265,9 +265,9 @@ class PlannerScript {
     const state = TASK_STATES.find(known => known === text);
     if (state === undefined) throw new Error(`unknown state ${text}`);
     const task = this.#taskNamed(name);
-    const more = new Map([
-      ["notReady", { health: "notReady" } as const],
-      ["interrupted", { err: INTERRUPTED_TEXT }],
+    const more = new Map<string, Parameters<typeof aStatus>[1]>([
+      ["notReady", { health: "notReady" }],
+      ["interrupted", { err: INTERRUPTED_TEXT, isInterrupted: true }],
     ]).get(detail);
     const status = aStatus(state, more);
     return this.#put({ op: "taskStatus", id: task.id, status });

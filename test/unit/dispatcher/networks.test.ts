@@ -13,11 +13,7 @@ import type { Change } from "../../../src/model/state/change.ts";
 import { isOverlayChange } from "../../../src/model/state/overlay.ts";
 import { PlannerCaches } from "../../../src/model/state/planner.ts";
 import type { NodeDescription } from "../../../src/model/state/rows.ts";
-import {
-  type DesiredState,
-  type TaskState,
-  UNHEALTHY_TEXT,
-} from "../../../src/model/state/task-state.ts";
+import type { DesiredState, TaskState } from "../../../src/model/state/task-state.ts";
 import { OverlayTable } from "../../../src/overlay/core/table.ts";
 import { eventually } from "../../support/eventually.ts";
 import { exactly } from "../../support/exactly.ts";
@@ -557,7 +553,6 @@ t.test("an unhealthy task gets no new connections", async t => {
     { ...running, health: "unhealthy" as const },
     { ...running, health: "notReady" as const },
     running,
-    { ...running, err: UNHEALTHY_TEXT },
   ];
   for (const status of said) {
     world.store.put({ op: "patch", table: "tasks", id: "t1", fields: { status } });

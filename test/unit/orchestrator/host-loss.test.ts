@@ -66,7 +66,10 @@ class Killer {
       this.#setNode(id, "ready");
       for (const task of this.store.view.tasksOfNode(id)) {
         if (isTerminal(task.status.state)) continue;
-        const status = aStatus("failed", { err: `exit 137: ${INTERRUPTED_TEXT}` });
+        const status = aStatus("failed", {
+          err: `exit 137: ${INTERRUPTED_TEXT}`,
+          isInterrupted: true,
+        });
         this.store.put({ op: "taskStatus", id: task.id, status });
       }
     }

@@ -14,7 +14,7 @@ function setEngine({ sim: { store } }: PoolCluster, id: string, isLost: boolean)
 }
 
 function failTasks({ sim: { store } }: PoolCluster, id: string): void {
-  const status = aStatus("failed", { err: ENGINE_STOPPED_TEXT });
+  const status = aStatus("failed", { err: ENGINE_STOPPED_TEXT, isInterrupted: true });
   const running = store.view.tasksOfNode(id).filter(task => task.status.state === "running");
   for (const task of running) store.put({ op: "taskStatus", id: task.id, status });
 }

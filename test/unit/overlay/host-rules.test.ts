@@ -7,6 +7,7 @@ import type { HostRules } from "../../../src/overlay/core/nft.ts";
 import { OverlayCounters } from "../../../src/overlay/counters.ts";
 import { HostRulesKeeper } from "../../../src/overlay/kernel/host-rules.ts";
 import { exactly } from "../../support/exactly.ts";
+import { runIptables } from "../../support/fake-iptables.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const NO_TABLE = "Error: No such file or directory";
@@ -35,8 +36,8 @@ class Nft implements Commands {
       else this.zones?.delete(device);
       return "success";
     }
-    if (command[0] === "iptables") return changed(this.filter, command.slice(2));
-    if (command[0] === "ip6tables") return changed(this.filter6, command.slice(2));
+    if (command[0] === "iptables") return runIptables(this.filter, command.slice(2));
+    if (command[0] === "ip6tables") return runIptables(this.filter6, command.slice(2));
     if (command[0] !== "nft") return "";
     if (command.includes("docker-bridges")) return this.engineTable;
     if (command.includes("firewalld")) {
@@ -56,19 +57,6 @@ class Nft implements Commands {
     if (command.includes("list") && this.table === "") throw new Error(NO_TABLE);
     return this.table;
   }
-}
-
-/** Changes the rules like `iptables`, and lists them. */
-function changed(rules: string[], [verb = "", chain = "", ...rest]: readonly string[]): string {
-  const isPlaced = /^\d+$/.test(rest[0] ?? "");
-  const line = ["-A", chain, ...(isPlaced ? rest.slice(1) : rest)].join(" ");
-  const first = rules.findIndex(one => one.startsWith(`-A ${chain} `));
-  if (verb === "-I") {
-    const before = first < 0 ? rules.length : first;
-    rules.splice(before + (isPlaced ? Number(rest[0]) - 1 : 0), 0, line);
-  }
-  if (verb === "-D" && rules.includes(line)) rules.splice(rules.indexOf(line), 1);
-  return rules.join("\n");
 }
 
 async function programmed(test: Test): Promise<{
@@ -183,20 +171,13 @@ t.test("packets of published ports are accepted after the rules of users", async
   const jump = "-A FORWARD -j DOCKER-USER";
   const other = "-A FORWARD -j ufw-reject-forward";
   const users = "-A DOCKER-USER -i eth0 -j DROP";
-  const acceptIn = (chain: string): readonly string[] =>
-    ["-o", "-i"].map(direction => `-A ${chain} ${direction} swin0 -j ACCEPT`);
-  const accepted = acceptIn("FORWARD");
+  const accepted = ["-o", "-i"].map(direction => `-A FORWARD ${direction} swin0 -j ACCEPT`);
   const cases: readonly (readonly [string, readonly string[], readonly string[]])[] = [
     ["an Engine", [jump, other, users], [jump, ...accepted, other, users]],
     ["no Engine yet", [other], [...accepted, other]],
     ["an Engine that came later", [jump, other, ...accepted], [jump, other, ...accepted]],
     ["users' rules that came later", [...accepted, jump, other], [jump, ...accepted, other]],
     ["iptables -F", [], accepted],
-    [
-      "rules of release 0.1.0",
-      [jump, ...acceptIn("DOCKER-USER"), users],
-      [jump, ...accepted, users],
-    ],
   ];
   publish(80);
   await program.sync();
@@ -208,7 +189,7 @@ t.test("packets of published ports are accepted after the rules of users", async
     t.same(nft.filter, [...head, ...after], `${what}: the second audit changes nothing`);
   }
   await program.remove();
-  t.same(nft.filter, [...head, jump, users]);
+  t.same(nft.filter, head);
 });
 
 t.test("the Engine's firewall rules are missed also if their chains have gone", async t => {

@@ -1,7 +1,4 @@
 import { createPrivateKey, createPublicKey } from "node:crypto";
-import { existsSync } from "node:fs";
-import { readdir, writeFile } from "node:fs/promises";
-import { join } from "node:path";
 import * as fc from "fast-check";
 import t from "tap";
 import { silentLogger } from "../../../src/base/logger.ts";
@@ -104,26 +101,16 @@ t.test("only differences are written to a device, because others lose packets", 
   t.match(port.added, /^\[Interface\]\n[^[]*ListenPort = 51820\n$/);
 });
 
-t.test("private keys of this node are not on its disk", async t => {
-  const folder = t.testdir({ disk: {}, memory: {} });
-  const places = { nodeId: "n1", dir: join(folder, "disk"), memoryDir: join(folder, "memory") };
-  const onDisk = join(places.dir, "wireguard.json");
-  const old = { privateKey: "old", publicKey: key("old") };
-  await writeFile(onDisk, JSON.stringify(old));
-  const upgraded = new MeshKeys(places);
-  await upgraded.load();
-  t.same(
-    upgraded.newest,
-    { generation: 1, ...old },
-    "the key that release 0.1.0 has stored on the disk is used",
-  );
-  t.notOk(existsSync(onDisk));
-  await upgraded.keep([1, 2]);
+t.test("the keys of this node last as long as the host's memory", async t => {
+  const places = { nodeId: "n1", memoryDir: t.testdir() };
+  const first = new MeshKeys(places);
+  await first.load();
+  await first.keep([1, 2]);
 
   const restarted = new MeshKeys(places);
   await restarted.load();
-  t.same(restarted.newest, upgraded.newest, "a restart of the daemon changes no key");
-  t.same(restarted.of(1), { generation: 1, ...old });
+  t.strictSame(restarted.newest, first.newest, "a restart of the daemon changes no key");
+  t.strictSame(restarted.of(1), first.of(1));
 
   const joinedAgain = new MeshKeys({ ...places, nodeId: "n9" });
   await joinedAgain.load();
@@ -133,15 +120,14 @@ t.test("private keys of this node are not on its disk", async t => {
   await rebooted.load();
   t.equal(rebooted.newest, null);
   await rebooted.keep([2]);
-  t.not(rebooted.newest?.publicKey, upgraded.newest?.publicKey);
-  t.same(await readdir(places.dir), []);
+  t.not(rebooted.newest?.publicKey, first.newest?.publicKey);
 });
 
 /** What comes before the raw key (RFC 8410). */
 const PKCS8_OF_X25519 = Buffer.from("302e020100300506032b656e04220420", "hex");
 
 t.test("a new pair of keys is in the form of WireGuard", async t => {
-  const keys = new MeshKeys({ nodeId: "n1", dir: t.testdir(), memoryDir: null });
+  const keys = new MeshKeys({ nodeId: "n1", memoryDir: null });
   await keys.keep([1]);
   const { privateKey = "", publicKey = "" } = keys.newest ?? {};
   const der = Buffer.concat([PKCS8_OF_X25519, Buffer.from(privateKey, "base64")]);

@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import t from "tap";
 import { newAllocators } from "../../../src/allocator/core/allocator.ts";
 import { type Planner, PlannerCaches } from "../../../src/model/state/planner.ts";
-import { INTERRUPTED_TEXT, isTerminal, isWanted } from "../../../src/model/state/task-state.ts";
+import { isTerminal, isWanted } from "../../../src/model/state/task-state.ts";
 import { reaperPlanner } from "../../../src/orchestrator/core/reaper.ts";
 import { servicePlanner } from "../../../src/orchestrator/core/service-planner.ts";
 import { countedFailures, hasFailed, lastResorts } from "../../../src/scheduler/core/failures.ts";
@@ -139,10 +139,9 @@ t.test("a task reaches the good node among many that reject it", async t => {
 });
 
 t.test("a restart of the host or its Engine does not count against the node", async t => {
-  const failed = (err: string): boolean =>
-    hasFailed({ nodeId: "n1", status: aStatus("failed", { err }) });
-  t.equal(failed("task: non-zero exit (1)"), true);
-  t.equal(failed(`task: non-zero exit (255): ${INTERRUPTED_TEXT}`), false);
+  const status = aStatus("failed", { err: "task: non-zero exit (255)" });
+  t.equal(hasFailed({ nodeId: "n1", status }), true);
+  t.equal(hasFailed({ nodeId: "n1", status: { ...status, isInterrupted: true } }), false);
 });
 
 t.test("failures from a leader whose clock was ahead do not count for ever", async t => {
@@ -166,22 +165,22 @@ t.test("failures from a leader whose clock was ahead do not count for ever", asy
 t.test(
   "a node without room for the image is avoided at once, also by the next release",
   async t => {
-    for (const [err, nowMs, isAvoided] of [
-      ["not enough disk space for the image app: it needs 530 MB", 600_000, true],
-      ["write /layer: no space left on device", 2, true],
-      ["write /layer: no space left on device", 7_200_000, false],
-      ["No such image: app", 2, false],
+    for (const [isDiskFull, nowMs, isAvoided] of [
+      [true, 600_000, true],
+      [true, 2, true],
+      [true, 7_200_000, false],
+      [false, 2, false],
     ] as const) {
       const task = aTask({
         id: "t",
         nodeId: "full",
-        status: aStatus("rejected", { err }),
+        status: aStatus("rejected", { isDiskFull }),
         endedAtMs: 1,
       });
       const failed = [{ ...task, version: 1, createdAtMs: 0, updatedAtMs: 0 }];
       const at = { specVersion: task.specVersion + 2, nowMs };
       const waiting = failed;
-      t.equal(lastResorts(failed, waiting, at).has("full"), isAvoided, err);
+      t.equal(lastResorts(failed, waiting, at).has("full"), isAvoided);
       t.equal(countedFailures(failed, at).has("t"), isAvoided);
     }
   },

@@ -3,7 +3,6 @@ import { createServer, type RequestListener } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import { ClassicLevel } from "classic-level";
 import * as fc from "fast-check";
 import t from "tap";
 import { Semaphore } from "../../../src/base/semaphore.ts";
@@ -407,25 +406,15 @@ t.test("credentials of registries are not on the worker's disk", async t => {
     const assigned = aTask({ id, container: auth });
     return { assigned, goal: "running", status: assigned.task.status, stopReason: null };
   };
-  const earlier = new ClassicLevel<string, string>(dir);
-  await earlier.put("task/a", JSON.stringify(recordOf("a")));
-  await earlier.close();
-  t.ok(await onDisk(), "an earlier version has stored the credentials");
   const store = await LevelLocalStore.open(dir);
-  const [first] = await store.load();
-  t.equal(
-    first && registryAuthOf(first.assigned),
-    "cGFzc3dvcmQ",
-    "the stored credentials are used once more",
-  );
   await store.save([recordOf("b")], []);
   await store.close();
   t.notOk(await onDisk());
   const again = await LevelLocalStore.open(dir);
   t.same(
     (await again.load()).map(({ assigned }) => registryAuthOf(assigned)),
-    [null, null],
-    "the credentials are no longer stored",
+    [null],
+    "the credentials are not stored",
   );
   await again.close();
   t.equal(registryAuthOf(aTask({ id: "c" })), "", "a task without credentials needs none");

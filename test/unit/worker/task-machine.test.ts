@@ -280,7 +280,7 @@ t.test("each situation has a step", async t => {
       {
         state: "running",
         container: { ...RUNNING, health: "healthy" },
-        more: { status: { ...STATUS, state: "running", err: UNHEALTHY_TEXT } },
+        more: { status: { ...STATUS, state: "running", err: UNHEALTHY_TEXT, health: "unhealthy" } },
       },
       "stop (unhealthy)",
     ],

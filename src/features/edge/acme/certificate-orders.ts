@@ -272,9 +272,9 @@ export class CertificateOrders {
   }
 }
 
-/** Whether the current authority issued the certificate. A row that names no authority counts as its own. */
+/** Whether the current authority issued the certificate. */
 function isIssuedBy({ authority }: Edge, row: SiteCertificate): boolean {
-  return row.certificatePem !== "" && !row.imported && (row.authority ?? authority) === authority;
+  return row.certificatePem !== "" && !row.imported && row.authority === authority;
 }
 
 /** A number between 0 and 1, hashed from the certificate, so that all leaders choose the same time. */

@@ -3,7 +3,6 @@ import { join } from "node:path";
 import { type Clock, sleep } from "../../../base/clock.ts";
 import type { Commands } from "../../../base/commands.ts";
 import { errnoOf } from "../../../base/errors.ts";
-import { protectFromOomKiller } from "../../../system/files/oom-score.ts";
 import { CONFIG_FILE } from "../core/haproxy.ts";
 import type { AdminSocket } from "./admin-socket.ts";
 
@@ -55,18 +54,16 @@ export class ProxyProcess {
   async load(follow: () => Promise<void>): Promise<number> {
     const { socket, commands, clock } = this.#deps;
     let before = await socket.workerPid();
-    let parents = await this.#parents();
+    let parents = await proxyParents(this.#dir);
     // Just after a reload, an old worker may answer and then exit, so that its master is not found. Ask
     // again, or the code below would stop that master as a second proxy.
     if (!parents.has(before)) {
       before = await socket.workerPid();
-      parents = await this.#parents();
+      parents = await proxyParents(this.#dir);
     }
     const master = parents.get(before);
-    // STORED(0.2): release 0.2 could start a second proxy.
+    // Any other master would share the ports, and keep its old configuration.
     for (const pid of mastersIn(parents)) if (pid !== master) sendSignal(pid, "SIGUSR1");
-    // STORED(0.5): a proxy that release 0.5 has started is not protected from the OOM killer yet.
-    for (const pid of parents.keys()) protectFromOomKiller(pid);
     await follow();
     if (master !== undefined) sendSignal(master, "SIGUSR2");
     else {
@@ -92,36 +89,36 @@ export class ProxyProcess {
   /** Frees the ports. Open connections are served to their end. */
   async stop(): Promise<void> {
     // Signals the workers too: a master may miss the signal just after a reload, but exits after its workers.
-    for (const pid of (await this.#parents()).keys()) sendSignal(pid, "SIGUSR1");
+    for (const pid of (await proxyParents(this.#dir)).keys()) sendSignal(pid, "SIGUSR1");
   }
 
   /** Resolves when the processes have ended, so that the ports are free. */
   async kill(): Promise<void> {
     const { clock } = this.#deps;
-    for (const pid of (await this.#parents()).keys()) sendSignal(pid, "SIGKILL");
+    for (const pid of (await proxyParents(this.#dir)).keys()) sendSignal(pid, "SIGKILL");
     const untilMs = clock.monoMs() + RELOAD_TIMEOUT_MS;
     do await sleep(clock, POLL_MS);
-    while (clock.monoMs() < untilMs && (await this.#parents()).size > 0);
+    while (clock.monoMs() < untilMs && (await proxyParents(this.#dir)).size > 0);
   }
+}
 
-  /** Maps the pid of each HAProxy process with this configuration to its parent's pid. */
-  async #parents(): Promise<ReadonlyMap<number, number>> {
-    const parents = new Map<number, number>();
-    const own = new Set<number>();
-    // Reads as empty if the process has exited meanwhile.
-    const read = (pid: string, file: string): Promise<string> =>
-      readFile(`/proc/${pid}/${file}`, "utf8").catch(() => "");
-    for (const pid of (await readdir("/proc")).filter(name => /^\d+$/.test(name))) {
-      const [, parent] = /^\d+ \(haproxy\) \S (\d+) /.exec(await read(pid, "stat")) ?? [];
-      if (parent === undefined) continue;
-      parents.set(Number(pid), Number(parent));
-      // The command line tells this proxy from other HAProxy processes. A master has none while it reloads,
-      // so it is recognized as the parent of its worker.
-      if ((await read(pid, "cmdline")).includes(this.#config))
-        own.add(Number(pid)).add(Number(parent));
-    }
-    return new Map([...parents].filter(([pid]) => own.has(pid)));
+/** Maps the pid of each HAProxy process with the configuration in `dir` to its parent's pid. */
+export async function proxyParents(dir: string): Promise<ReadonlyMap<number, number>> {
+  const parents = new Map<number, number>();
+  const own = new Set<number>();
+  // Reads as empty if the process has exited meanwhile.
+  const read = (pid: string, file: string): Promise<string> =>
+    readFile(`/proc/${pid}/${file}`, "utf8").catch(() => "");
+  for (const pid of (await readdir("/proc")).filter(name => /^\d+$/.test(name))) {
+    const [, parent] = /^\d+ \(haproxy\) \S (\d+) /.exec(await read(pid, "stat")) ?? [];
+    if (parent === undefined) continue;
+    parents.set(Number(pid), Number(parent));
+    // The command line tells this proxy from other HAProxy processes. A master has none while it reloads,
+    // so it is recognized as the parent of its worker.
+    if ((await read(pid, "cmdline")).includes(join(dir, CONFIG_FILE)))
+      own.add(Number(pid)).add(Number(parent));
   }
+  return new Map([...parents].filter(([pid]) => own.has(pid)));
 }
 
 function mastersIn(parents: ReadonlyMap<number, number>): readonly number[] {

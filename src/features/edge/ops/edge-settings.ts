@@ -108,7 +108,7 @@ function startEdge(
         keepsAccount &&
         present.authorityRootPem === authorityRootPem &&
         present.accountUrl === accountUrl;
-      await ctx.submit([change, ...(isSameAccount ? [] : newOrders(ctx, present, authority))]);
+      await ctx.submit([change, ...(isSameAccount ? [] : newOrders(ctx, authority))]);
     });
     const hostsTakenForProxies = front.proxyProtocol ? trustedHosts(ctx, front) : [];
     return { ...edgeView(ctx.view, ctx.nowMs), warning: warning ?? "", hostsTakenForProxies };
@@ -222,22 +222,17 @@ async function openAccount(
  * another authority is ordered again too, but only if browsers do not trust it. So a test with a staging
  * authority replaces no working certificate.
  */
-function newOrders(
-  { view, nowMs }: OperationContext,
-  present: Edge | undefined,
-  authority: string,
-): readonly Change[] {
+function newOrders({ view, nowMs }: OperationContext, authority: string): readonly Change[] {
   let trust: PublicTrust | undefined;
   const isUntrusted = (row: SiteCertificate): boolean => {
-    if (row.certificatePem === "" || (row.authority ?? present?.authority) === authority)
-      return false;
+    if (row.certificatePem === "" || row.authority === authority) return false;
     trust ??= new PublicTrust();
     return !trust.has(row.certificatePem);
   };
   return [...view.table("certificates").all()]
     .filter(row => !row.imported && (row.failures > 0 || row.order !== null || isUntrusted(row)))
-    .map(({ id, authority: issuer = present?.authority ?? "" }): Change => {
-      const fields = { authority: issuer, order: null, orderAtMs: nowMs + NEW_ACCOUNT_MS };
+    .map(({ id }): Change => {
+      const fields = { order: null, orderAtMs: nowMs + NEW_ACCOUNT_MS };
       return { op: "patch", table: "certificates", id, fields };
     });
 }

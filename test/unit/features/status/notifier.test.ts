@@ -216,9 +216,11 @@ t.test("a problem is sent again each time that it gets worse for a while", async
   t.same(await heardAt(50), [`ops -${FULL}`]);
 });
 
-t.test("a problem that release 0.3 has sent is not repeated", async t => {
+t.test("a problem that was sent at its worst is not repeated", async t => {
   const world = new World(t);
-  world.addReceiver("ops", { told: [{ key: "disk/w1", kind: "disk", text: FULL, owner: "" }] });
+  world.addReceiver("ops", {
+    told: [{ key: "disk/w1", kind: "disk", text: FULL, owner: "", grade: 2 }],
+  });
   world.setDisk("w1", 99);
   await world.changeLeader();
   t.same(await world.pass(300), []);

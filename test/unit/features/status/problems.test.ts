@@ -584,7 +584,9 @@ t.test("a dead host and its services name the restore of a volume that has a bac
   );
   cluster.store.put({ op: "delete", table: "nodes", id: "w1" });
   cluster.store.put({ op: "delete", table: "tasks", id: "t1" });
-  cluster.add({ nodeId: "", status: aStatus("pending", { err: "waits for node w1" }) }).after(2);
+  cluster
+    .add({ nodeId: "", status: aStatus("pending", { err: "waits for node w1" }), obstacle: "home" })
+    .after(2);
   t.same(commands(last), ["swarmd node ps m2", restore], "removed");
 });
 

@@ -104,7 +104,7 @@ t.test("a full disk does not part a task from its data", async t => {
     sim.step(0, 1);
     sim.settle();
   }
-  const status = aStatus("rejected", { err: "no space left on device" });
+  const status = aStatus("rejected", { err: "no space left on device", isDiskFull: true });
   sim.store.put({ op: "taskStatus", id: sim.wanted("db")[0]?.id ?? "", status });
   t.equal(sim.where("db"), "n2");
 });

@@ -79,7 +79,7 @@ export class Damper {
   }
 
   /** The new grade of a problem that was sent. It changes only after the change has lasted long enough. */
-  gradeAfter({ key, grade = WORST_GRADE }: ToldProblem, problem: Problem, nowMs: number): number {
+  gradeAfter({ key, grade }: ToldProblem, problem: Problem, nowMs: number): number {
     const present = gradeOf(problem);
     const hasLasted =
       present > grade

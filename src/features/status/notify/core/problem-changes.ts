@@ -55,7 +55,7 @@ export function changesFor(
     }
     // A known problem is sent again only if its grade, which is its severity, has risen.
     const grade = damper.gradeAfter(before, problem, nowMs);
-    const isWorse = before.grade !== undefined && grade > before.grade;
+    const isWorse = grade > before.grade;
     if (isWorse) begun.push(problem);
     known.set(key, isWorse ? { key, kind, text, owner, grade } : { ...before, grade });
   }
