@@ -29,6 +29,7 @@ import { managersHint, ownCommands, socketRemedy, thisMachine } from "./remedies
 import { parseSshHost, type SshHost } from "./ssh/address.ts";
 import type { ReachedSocket } from "./ssh/reach.ts";
 import type { ApiInfo } from "./types.ts";
+import { type Versions, versionFault, versionsIn } from "./version-check.ts";
 
 const MAX_ANSWER_BYTES = 512 * 1024 * 1024;
 const MAX_SOCKETS = 8;
@@ -109,6 +110,8 @@ export interface DaemonOptions {
   readonly tls?: ClientTls;
   /** Gets each warning of the daemon once. */
   readonly warn?: (text: string) => void;
+  /** Refuses a cluster of another release than this command's, before the first change. */
+  readonly checksVersion?: boolean;
 }
 
 function parseHost(host: string): Target | SshHost {
@@ -147,13 +150,22 @@ export class ApiClient {
   readonly #warned = new Set<string>();
   readonly #agent = new Agent(WITHOUT_TLS);
   readonly #ahead = new ReadAhead(() => realClock.monoMs());
+  #versions: Versions | null = null;
+  /** False once the check has passed, so that no command is refused half-way. */
+  #isUnchecked: boolean;
 
-  constructor(host: string, { others = [], tls, warn }: DaemonOptions = {}) {
+  constructor(host: string, { others = [], tls, warn, checksVersion = false }: DaemonOptions = {}) {
     this.host = host;
     this.#target = parseHost(host);
     this.#others = others.map(parseHost);
     this.#tls = tls ?? null;
     this.#warn = warn;
+    this.#isUnchecked = checksVersion;
+  }
+
+  /** What the daemon has said in its last answer. Null before the first one. */
+  get versions(): Versions | null {
+    return this.#versions;
   }
 
   /**
@@ -209,13 +221,30 @@ export class ApiClient {
   /** Returns the answer as a stream. Throws the same errors as `call`. */
   async open(method: string, path: string, options: RequestOptions = {}): Promise<IncomingMessage> {
     if (method !== "GET" && !CHANGES_NOTHING.test(path)) this.#ahead.forget();
+    if (method !== "GET") await this.#checkVersion(options.signal);
     const response = await this.#send(method, path, options);
-    if ((response.statusCode ?? 0) < 400) return response;
-    throw await this.#refusalOf(response);
+    const isRefused = (response.statusCode ?? 0) >= 400;
+    const refusal = isRefused ? await this.#refusalOf(response) : null;
+    // A daemon passes a route that it does not know to its Engine, whose refusal has no versions.
+    if (isRefused || this.#versions !== null) await this.#checkVersion(options.signal);
+    if (refusal === null) return response;
+    throw refusal;
+  }
+
+  /** Most commands read before they change something, so their answers have told the versions. */
+  async #checkVersion(signal?: AbortSignal): Promise<void> {
+    if (!this.#isUnchecked) return;
+    if (this.#versions === null) {
+      (await this.#send("GET", "/_ping", { ...(signal && { signal }) })).resume();
+    }
+    const fault = versionFault(this.#versions);
+    if (fault !== null) throw fault;
+    this.#isUnchecked = false;
   }
 
   /** Returns a connection that no longer uses HTTP after the daemon's answer. */
   async upgrade(path: string, body?: unknown): Promise<Duplex> {
+    await this.#checkVersion();
     const route = await this.#route(true);
     const text = body === undefined ? "" : JSON.stringify(body);
     return new Promise((resolve, reject) => {
@@ -348,7 +377,10 @@ export class ApiClient {
           },
           ...(options.signal === undefined ? {} : { signal: options.signal }),
         },
-        resolve,
+        response => {
+          this.#versions = versionsIn(response.headers) ?? this.#versions;
+          resolve(response);
+        },
       );
       outgoing.on("error", error => {
         const explained = this.#explain(error);

@@ -14,6 +14,7 @@ import { visible } from "./format/visible.ts";
 import { arrangeHelp, HELP_FORMAT } from "./help/help.ts";
 import { outputWithGivenFlags, withGivenFlags } from "./printed-commands.ts";
 import { DEFAULT_SOCKET } from "./remedies.ts";
+import { worksWithAllReleases } from "./version-check.ts";
 
 export function newContext(
   program: Command,
@@ -23,9 +24,13 @@ export function newContext(
   // Each request listens to it, and Node.js warns of more than ten at once.
   setMaxListeners(0, signal, interrupt);
   let client: ApiClient | null = null;
+  let checksVersion = true;
+  program.hook("preAction", (_program, command) => {
+    checksVersion = !worksWithAllReleases(wordsOf(command));
+  });
   return {
     client: () => {
-      client ??= clientOf(program);
+      client ??= clientOf(program, checksVersion);
       return client;
     },
     out: text => void process.stdout.write(visible(outputWithGivenFlags(program, text))),
@@ -45,18 +50,23 @@ export function newContext(
   };
 }
 
+function wordsOf(command: Command): string[] {
+  return command.parent === null ? [] : [...wordsOf(command.parent), command.name()];
+}
+
 function warn(line: string): void {
   process.stderr.write(`${visible(line)}\n`);
 }
 
 /** Connects to the named daemon, else to this machine's, else to that of a Docker context. */
-function clientOf(program: Command): ApiClient {
+function clientOf(program: Command, checksVersion: boolean): ApiClient {
   const { host, context } = program.opts<{ host: string; context?: string }>();
   const isNamed = program.getOptionValueSource("host") !== "default";
   const isLocal = isNamed || existsSync(DEFAULT_SOCKET);
   const found = context === undefined ? (isLocal ? null : impliedContext()) : namedContext(context);
-  if (found !== null) return new ApiClient(found.host, { ...found, warn });
-  return new ApiClient(host, { ...(host.startsWith("tcp://") && tlsOfEnvironment()), warn });
+  const options = { warn, checksVersion };
+  if (found !== null) return new ApiClient(found.host, { ...found, ...options });
+  return new ApiClient(host, { ...(host.startsWith("tcp://") && tlsOfEnvironment()), ...options });
 }
 
 /** The terminal interface that reads the line writes its output nowhere, so nothing is shown. */

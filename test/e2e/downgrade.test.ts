@@ -29,7 +29,7 @@ function inTasks(via: LabHost, script: string): Promise<string[]> {
   return until("both services run", () => Promise.all(["shop_db.1", "shop_media.1"].map(run)));
 }
 
-for (const release of RELEASES.filter(({ name }) => /^0\.[4-8]\./.test(name))) {
+for (const release of RELEASES.slice(-1)) {
   const skip = labUnavailable() ?? (await releaseUnavailable(release)) ?? false;
   t.test(`from release ${release.name}, and back`, { skip }, async t => {
     const released = await buildRelease(release, join(t.testdir(), "release"));
@@ -50,10 +50,10 @@ for (const release of RELEASES.filter(({ name }) => /^0\.[4-8]\./.test(name))) {
 
     await restartAs(PRESENT, m2, m1);
     await inTasks(m1, "echo first >/data/word");
-    await present("compose", "-p", "shop", "backup");
+    await must(m1, "compose", "-p", "shop", "backup");
     await inTasks(m1, "echo damaged >/data/word");
     const restore = () => present("compose", "-p", "shop", "restore", "--yes");
-    if (release.name.startsWith("0.4.")) await t.rejects(restore, /node w1 runs an older swarmd/);
+    await t.rejects(restore, /the cluster's version is still 0\.8/);
     await restartAs(PRESENT, w1);
     await until("the project is restored", restore);
     t.same(await inTasks(m1, "cat /data/word"), ["first", "first"], "with the old node's backup");

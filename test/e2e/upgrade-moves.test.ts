@@ -21,6 +21,8 @@ for (const release of RELEASES.slice(-1)) {
   const skip = labUnavailable() ?? (await releaseUnavailable(release)) ?? false;
   t.test(`beside release ${release.name}`, { skip }, async t => {
     const released = await buildRelease(release, join(t.testdir(), "release"));
+    // The cluster's version stays that of the release, so its command does the work.
+    process.env["SWARMD_BIN"] = released;
     const lab = await startLab(t, "mixed", { managers: 1, workers: 2 });
     const [m1, w1, w2] = [lab.host("m1"), lab.host("w1"), lab.host("w2")];
     const restartAs = async (program: string, ...hosts: readonly LabHost[]): Promise<void> => {
@@ -48,8 +50,8 @@ for (const release of RELEASES.slice(-1)) {
     await must(m1, "service", "update", "--constraint-rm", "node.hostname==w1", "db");
 
     for (const [leader, nodes] of [
-      [PRESENT, released],
       [released, PRESENT],
+      [PRESENT, released],
     ] as const) {
       const word = leader === PRESENT ? "new-leader" : "old-leader";
       await t.test(word, async t => {

@@ -181,7 +181,7 @@ t.test("without a reader, a command still does its work and names failures", asy
   const [said, [code]] = await Promise.all([text(child.stderr), once(child, "close")]);
   t.same(
     daemon.seen.map(({ url }) => url),
-    ["/services/a", "/services/b", "/services/c"],
+    ["/_ping", "/services/a", "/services/b", "/services/c"],
   );
   t.match(said, /no such thing: \/services\/b/);
   t.equal(code, 1);
