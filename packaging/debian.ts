@@ -15,8 +15,10 @@ import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { KIB } from "../src/base/units.ts";
 import { PRODUCT_VERSION } from "../src/base/version.ts";
+import { PREVIOUS_VERSION } from "../src/model/state/versions.ts";
 import { buildId } from "./build-id.ts";
 import type { Architecture } from "./node.ts";
+import { PAUSE_FILE } from "./pause-file.ts";
 import { type Compression, hasXz, tarGz, tarXz } from "./tar.ts";
 import { type Layout, template } from "./tree.ts";
 
@@ -34,7 +36,7 @@ const CONFFILES = {
   "swarmd.yaml": "/etc/swarmd/swarmd.yaml",
   "needrestart.conf": "/etc/needrestart/conf.d/swarmd.conf",
 };
-const SCRIPTS = ["postinst", "prerm", "postrm"];
+const SCRIPTS = ["preinst", "postinst", "prerm", "postrm"];
 
 /** Debian sorts `~rc.1` before the release, as npm sorts `-rc.1`. */
 const VERSION = PRODUCT_VERSION.replace("-", "~");
@@ -80,15 +82,19 @@ const AR_HEADER_BYTES = 60;
 const AR_SIZE_FIELD = 48;
 const VERSION_MEMBER = "2.0\n";
 
-/** Returns the build in a package that `makeDebianPackage` has made. Empty for others. */
-export async function buildIdOf(file: string): Promise<string> {
+/** Returns the build in a package that `makeDebianPackage` has made. Null for others. */
+export async function buildOf(
+  file: string,
+): Promise<{ readonly version: string; readonly id: string } | null> {
   const bytes = await readFile(file);
   const header = AR_START.length + AR_HEADER_BYTES + VERSION_MEMBER.length;
   const start = header + AR_HEADER_BYTES;
   const size = Number(bytes.toString("latin1", header + AR_SIZE_FIELD, start - 2));
-  if (!bytes.toString("latin1", header, start).startsWith("control.tar.gz")) return "";
+  if (!bytes.toString("latin1", header, start).startsWith("control.tar.gz")) return null;
   const control = gunzipSync(bytes.subarray(start, start + size)).toString();
-  return /^Build-Id: (\w+)$/m.exec(control)?.[1] ?? "";
+  const version = /^Version: (\S+)$/m.exec(control)?.[1];
+  const id = /^Build-Id: (\w+)$/m.exec(control)?.[1] ?? "";
+  return version === undefined ? null : { version: version.replace("~", "-"), id };
 }
 
 /** A file in an archive of ar(5), which is what a Debian package is (deb(5)). */
@@ -116,20 +122,21 @@ async function writeControl(
   architecture: Architecture,
   bytes: number,
 ): Promise<void> {
-  for (const script of SCRIPTS) {
-    await cp(template(`debian/${script}`), join(folder, script));
-    await chmod(join(folder, script), 0o755);
+  const values = {
+    VERSION,
+    PREVIOUS_VERSION,
+    PAUSE_FILE,
+    ARCHITECTURE: DEBIAN_NAMES[architecture],
+    BUILD_ID: await buildId(),
+    INSTALLED_KIB: String(Math.ceil(bytes / KIB)),
+  };
+  for (const name of ["control", ...SCRIPTS]) {
+    let text = await readFile(template(`debian/${name}`), "utf8");
+    for (const [key, value] of Object.entries(values)) text = text.replaceAll(`@${key}@`, value);
+    await writeFile(join(folder, name), text);
+    if (name !== "control") await chmod(join(folder, name), 0o755);
   }
   await writeFile(join(folder, "conffiles"), `${Object.values(CONFFILES).join("\n")}\n`);
-  const fields = await readFile(template("debian/control"), "utf8");
-  await writeFile(
-    join(folder, "control"),
-    fields
-      .replace("@VERSION@", VERSION)
-      .replace("@ARCHITECTURE@", DEBIAN_NAMES[architecture])
-      .replace("@BUILD_ID@", await buildId())
-      .replace("@INSTALLED_KIB@", String(Math.ceil(bytes / KIB))),
-  );
 }
 
 async function bytesBelow(folder: string): Promise<number> {

@@ -61,6 +61,8 @@ async function readList(context: CliContext, file: string | undefined): Promise<
 
 async function run(context: CliContext, hosts: readonly string[], flags: UpFlags): Promise<void> {
   const packages = new PackageSource(flags.package ?? null);
+  // A package of another release is refused before any host gets it.
+  if (flags.package !== undefined) await packages.build();
   const options = {
     wish: await readWish(flags, packages),
     packages,

@@ -45,7 +45,7 @@ function planOf({ hosts }: Takeover, progress: Progress | null): ClusterPlan {
   const planHost = (host: SwarmHost): HostPlan => {
     const { remote, facts, swarm } = host;
     const { nodeId, version, state } = facts.swarmd;
-    const common = { host: remote.name, nodeId, isUpgraded: false, apiAddr: null };
+    const common = { host: remote.name, nodeId, apiAddr: null };
     if (isMember(facts)) return { ...common, programs: [], membership: null };
     const address = `${swarm.NodeAddr.includes(":") ? `[${swarm.NodeAddr}]` : swarm.NodeAddr}:${BESIDE_PORT}`;
     const role = swarm.ControlAvailable ? "manager" : "worker";

@@ -4,7 +4,7 @@ import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { untilActive, untilHealthy } from "./check.ts";
 import type { RemoteHost } from "./remote-host.ts";
-import { readSettings, writeSettings } from "./steps.ts";
+import { READ_SETTINGS, writeSettings } from "./steps.ts";
 
 const SETTING = "api-addr";
 
@@ -16,7 +16,7 @@ export async function openApiPort(
   apiAddr: string,
 ): Promise<void> {
   try {
-    const settings = withSetting(await host.run(readSettings(SETTING)), SETTING, apiAddr);
+    const settings = withSetting(await host.run(READ_SETTINGS), SETTING, apiAddr);
     if (settings === null) return;
     await untilHealthy(context, manager);
     await host.run(writeSettings(settings));

@@ -1,3 +1,4 @@
+import { OWN_VERSION } from "../../src/model/state/versions.ts";
 import type { ApiClient } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { doctorText } from "../network/doctor.ts";
@@ -44,6 +45,38 @@ export function untilManager(context: CliContext, manager: ApiClient, id: string
     const isReachable = node.ManagerStatus?.Reachability === "reachable";
     return isReachable ? "" : `${nameOf(node)} must become a manager, at port ${CLUSTER_PORT}/tcp`;
   });
+}
+
+/**
+ * Waits until the cluster's version has risen, after an upgrade of the nodes with these ids. Returns false
+ * at once if it may wait for another node.
+ */
+export async function untilRisen(
+  context: CliContext,
+  manager: ApiClient,
+  ids: readonly string[],
+): Promise<boolean> {
+  const hasRisen = (): boolean => manager.versions?.cluster === OWN_VERSION;
+  await untilDaemons(context, async () => {
+    const nodes = await manager.get<ApiNode[]>("/nodes");
+    const isPartial = nodes.some(
+      ({ ID, Spec, Status }) =>
+        !ids.includes(ID) && (Spec.Role === "manager" || Status.State !== "down"),
+    );
+    return hasRisen() || isPartial ? "" : `the cluster's version must rise to ${OWN_VERSION}`;
+  });
+  return hasRisen();
+}
+
+/** Waits until the host's own daemon has read its data. Returns the state of its node. */
+export async function untilStarted(context: CliContext, host: RemoteHost): Promise<string> {
+  let state = "";
+  await untilDaemons(context, async () => {
+    const { Swarm } = await (await host.client()).get<ApiInfo>("/info");
+    state = Swarm.LocalNodeState;
+    return state === "active" || state === "locked" ? "" : `${host.name} must find its cluster`;
+  });
+  return state;
 }
 
 /** Waits until the host's own daemon has found its cluster again. */

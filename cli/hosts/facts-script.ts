@@ -1,3 +1,5 @@
+import { PAUSE_FILE } from "../../packaging/pause-file.ts";
+
 /**
  * Prints what is known about a host, as lines of `name=value`, and changes nothing. It needs no
  * program that a fresh host lacks.
@@ -28,11 +30,19 @@ if has docker; then
   docker='docker -H unix:///var/run/docker.sock'
   say engineInfo "$(timeout 60 $docker info --format '{{json .}}' 2>/dev/null | head -n 1)"
 fi
-if has swarmd; then
-  say swarmd "$(swarmd --version)"
-  say build "$(dpkg-query -W -f '\${Build-Id}' swarmd 2>/dev/null)"
+# The unit of an archive comes before that of the package. The command of npm may come first, too.
+swarmd=swarmd
+if [ -e /lib/systemd/system/swarmd.service ] && [ ! -e /usr/local/lib/systemd/system/swarmd.service ]; then
+  say has package
+  swarmd=/usr/bin/swarmd
+fi
+say paused "$(sed -n 's/^# paused //p' ${PAUSE_FILE} 2>/dev/null)"
+if has $swarmd; then
+  say swarmd "$($swarmd --version)"
+  say build "$(dpkg-query -W -f '\${db:Status-Status} \${Build-Id}' swarmd 2>/dev/null | sed -n 's/^installed //p')"
   say apiAddr "$(sed -n 's/^api-addr: *//p' /etc/swarmd/swarmd.yaml 2>/dev/null)"
-  say swarmdInfo "$(timeout 60 swarmd -H unix:///run/swarmd/swarmd.sock info --json 2>/dev/null)"
+  [ -e ${PAUSE_FILE} ] ||
+    say swarmdInfo "$(timeout 60 $swarmd -H unix:///run/swarmd/swarmd.sock info --json 2>/dev/null)"
 fi
 `;
 

@@ -1,6 +1,7 @@
 import { deepEqual } from "../../src/base/deep-equal.ts";
 import type { Labels } from "../../src/model/api/service-spec.ts";
 import type { NodeRole } from "../../src/model/state/rows.ts";
+import { OWN_VERSION } from "../../src/model/state/versions.ts";
 import { againIfOutdated } from "../changes.ts";
 import type { ApiClient } from "../client.ts";
 import { updateNode } from "../node/update.ts";
@@ -34,11 +35,13 @@ export async function seeCluster(manager: ApiClient): Promise<SeenCluster> {
   );
   return {
     id: ID,
+    version: manager.versions?.cluster ?? OWN_VERSION,
     nodes: nodes.map(node => ({
       id: node.ID,
       name: nameOf(node),
       role: node.Spec.Role,
       isLeader: node.ManagerStatus?.Leader === true,
+      isDown: node.Status.State === "down",
       isUsable: node.Status.State === "ready" && node.Spec.Availability !== "drain",
       managerAddr: node.ManagerStatus?.Addr ?? "",
     })),

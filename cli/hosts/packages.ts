@@ -1,17 +1,20 @@
-import { existsSync, readdirSync, statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { mkdir, mkdtemp, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { buildId } from "../../packaging/build-id.ts";
 import { cacheFolder } from "../../packaging/cache.ts";
 import {
-  buildIdOf,
+  buildOf,
   DEBIAN_LAYOUT,
   debianFileName,
   makeDebianPackage,
 } from "../../packaging/debian.ts";
 import { withFiles } from "../../packaging/make.ts";
 import type { Architecture } from "../../packaging/node.ts";
+import { PRODUCT_VERSION } from "../../src/base/version.ts";
+import { minorOf, OWN_VERSION } from "../../src/model/state/versions.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
+import type { Build } from "./core/builds.ts";
 
 /** Our names of the architectures that `uname -m` prints. */
 const ARCHITECTURES: Readonly<Record<string, Architecture>> = { x86_64: "x64", aarch64: "arm64" };
@@ -29,14 +32,20 @@ export class PackageSource {
     this.#given = given;
   }
 
-  /** Returns the build in the packages, which tells apart those of one version. */
-  async build(): Promise<string> {
-    if (this.#given === null) return buildId();
-    const isFolder = statSync(this.#given).isDirectory();
-    const names = isFolder ? readdirSync(this.#given).filter(name => name.endsWith(".deb")) : [""];
-    const [first] = names;
-    if (first === undefined) throw new CliError(`there is no package in ${this.#given}`);
-    return buildIdOf(join(this.#given, first));
+  /**
+   * Returns the build in the packages. Throws if it is from another release, because only the command of
+   * that release knows how to upgrade to it, and works with its cluster.
+   */
+  async build(): Promise<Build> {
+    if (this.#given === null) return { version: PRODUCT_VERSION, id: await buildId() };
+    const file = statSync(this.#given).isDirectory() ? somePackage(this.#given) : this.#given;
+    const build = await buildOf(file);
+    if (build === null) throw new CliError(`${file} is not a package of swarmd`, EXIT_USAGE);
+    if (minorOf(build.version) === OWN_VERSION) return build;
+    throw new CliError(
+      `${file} has swarmd ${build.version}, but this command is ${PRODUCT_VERSION}: ` +
+        `install ${build.version} on this machine, and use its command`,
+    );
   }
 
   /** Returns the path of the package for a host. `machine` is what `uname -m` prints there. */
@@ -53,6 +62,13 @@ export class PackageSource {
     if (existsSync(path)) return path;
     throw new CliError(`${path} does not exist`);
   }
+}
+
+function somePackage(folder: string): string {
+  const names = Object.values(ARCHITECTURES).map(debianFileName);
+  const path = names.map(name => join(folder, name)).find(existsSync);
+  if (path !== undefined) return path;
+  throw new CliError(`there is no package of swarmd ${PRODUCT_VERSION} in ${folder}`);
 }
 
 /** Makes the package once for each build of this program. */

@@ -1,6 +1,6 @@
 import { localMounts } from "../../src/model/service/local-volumes.ts";
 import { readService, type ServiceSettings } from "../../src/model/service/read-service.ts";
-import { type ApiClient, orNull } from "../client.ts";
+import type { ApiClient } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import type { ApiService } from "../types.ts";
 
@@ -13,9 +13,8 @@ export async function explainStayingServices(
   context: CliContext,
   client: ApiClient,
 ): Promise<void> {
-  // COMPAT(0.2): managers of earlier releases cannot rebalance.
-  const plan = await orNull(client.own("GET /swarmd/v1/rebalance", { query: { services: "" } }));
-  if (plan === null || plan.skipped.length === 0) return;
+  const plan = await client.own("GET /swarmd/v1/rebalance", { query: { services: "" } });
+  if (plan.skipped.length === 0) return;
   const reasons = new Map(plan.skipped.map(({ service, reason }) => [service, reason]));
   const staying = (await client.get<ApiService[]>("/services"))
     .map(({ Spec }) => readService(Spec))

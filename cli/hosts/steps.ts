@@ -1,3 +1,6 @@
+import { PAUSE_FILE } from "../../packaging/pause-file.ts";
+import type { SwarmdFacts } from "./core/facts.ts";
+
 /** Scripts that root runs on a host. Each can be repeated, also after it was interrupted. */
 
 const LOCK = "/run/lock/swarmd-up";
@@ -17,12 +20,9 @@ else head -n 1 ${LOCK}; fi`;
  * for that leaves out those of lists and downloads. An interrupted installation is completed first.
  * needrestart would restart the Engine and other services.
  *
- * Old lists name files that mirrors have deleted, so they are always updated. That fails if any one
- * source is broken, and the installation may still work.
- *
  * `available` needs a version to install: apt also knows names that other packages only mention.
  */
-const APT = `
+const APT_WITHOUT_UPDATE = `
 export LANGUAGE= DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
 if command -v cloud-init >/dev/null; then timeout 600 cloud-init status --wait >/dev/null 2>&1 || :; fi
 unlocked() {
@@ -41,7 +41,13 @@ install() {
 }
 available() { apt-cache show --no-all-versions "$1" 2>/dev/null | grep -q '^Version:'; }
 unlocked dpkg --configure -a --force-confold
-unlocked apt-get -q update || :
+`;
+
+/**
+ * Old lists name files that mirrors have deleted, so they are updated. That fails if any one source is
+ * broken, and the installation may still work.
+ */
+const APT = `${APT_WITHOUT_UPDATE}unlocked apt-get -q update || :
 `;
 
 /**
@@ -83,9 +89,8 @@ if is_restic_old && { ! newer_restic 1>&2 || is_restic_old; }; then
 fi
 `;
 
-/** Installs the package at this path, and deletes it. Prints only warnings. */
-export function installPackage(path: string): string {
-  return `set -e
+/** Installs the programs that swarmd uses. Prints only warnings. */
+const INSTALL_PROGRAMS = `set -e
 ${APT}
 if available wireguard-tools; then install wireguard-tools; fi
 has_wireguard() { modprobe -q wireguard || [ -d /sys/module/wireguard ] || command -v wireguard-go; }
@@ -99,10 +104,54 @@ if available haproxy && ! command -v haproxy >/dev/null; then
   install haproxy
   systemctl disable --now haproxy 1>&2 || :
 fi
-install --reinstall --allow-downgrades ${path}
+`;
+
+/** Installs the package at this path with the programs that swarmd uses, and deletes it. */
+export function installPackage(path: string, allowsDowngrade = false): string {
+  return `${INSTALL_PROGRAMS}install --reinstall ${allowsDowngrade ? "--allow-downgrades " : ""}${path}
 rm -f ${path}
 `;
 }
+
+/** The part of `installPackage` that needs a mirror. It leaves the daemon running. */
+export function preparePackage(path: string): string {
+  return `${INSTALL_PROGRAMS}install --reinstall --download-only ${path}\n`;
+}
+
+/** The rest of `installPackage`. */
+export function installPrepared(path: string): string {
+  return `set -e
+${APT_WITHOUT_UPDATE}install --reinstall ${path}
+rm -f ${path}
+`;
+}
+
+/**
+ * Stops the daemon by giving its unit another program, which ends when the file is removed. So a package
+ * that restarts the unit starts no daemon, and neither does a client of the socket. `systemctl stop` would
+ * also close that socket, and containers that mount its file would lose it. The file keeps what only the
+ * daemon could tell.
+ */
+export function pauseDaemon({ nodeId, isManager }: SwarmdFacts): string {
+  return `set -e
+mkdir -p "$(dirname ${PAUSE_FILE})"
+cat >${PAUSE_FILE}~ <<'END'
+# paused ${isManager ? "manager" : "worker"} ${nodeId.replace(/\W/g, "")}
+[Unit]
+Description=swarmd, stopped by an unfinished swarmd upgrade
+[Service]
+ExecStart=
+ExecStart=/bin/sh -c 'while [ -e ${PAUSE_FILE} ]; do sleep 0.2; done; systemctl daemon-reload'
+Restart=always
+END
+mv ${PAUSE_FILE}~ ${PAUSE_FILE}
+systemctl daemon-reload
+systemctl restart swarmd
+`;
+}
+
+/** systemd then starts the daemon, also if the connection is lost. */
+export const RESUME_DAEMON = `rm -f ${PAUSE_FILE}\n`;
 
 /**
  * An update of the Engine restarts all containers of a host, and the timers of all hosts fire in the same
@@ -131,13 +180,7 @@ systemctl enable --now apt-daily.timer apt-daily-upgrade.timer 1>&2
 
 const SETTINGS = "/etc/swarmd/swarmd.yaml";
 
-/** Prints the daemon's settings. A daemon would refuse to start with a setting that it does not know. */
-export function readSettings(needed: string): string {
-  return `if ! swarmd daemon --help | grep -q -e '--${needed} '; then
-  echo 'its swarmd is too old for ${needed}: add --upgrade' >&2; exit 1
-fi
-if [ -e ${SETTINGS} ]; then cat ${SETTINGS}; fi`;
-}
+export const READ_SETTINGS = `if [ -e ${SETTINGS} ]; then cat ${SETTINGS}; fi`;
 
 /** Replaces the daemon's settings and restarts it. No container stops. */
 export function writeSettings(text: string): string {

@@ -6,13 +6,15 @@ import { CliError } from "../errors.ts";
 import { formatTable } from "../format/table.ts";
 import { offerRebalance } from "../service/rebalance.ts";
 import type { ApiNode } from "../types.ts";
+import { versionFault } from "../version-check.ts";
 import { chooseAddresses } from "./address-probes.ts";
 import { openApiPort } from "./api-port.ts";
 import { checkNetwork } from "./check.ts";
 import { type Cluster, findCluster } from "./cluster.ts";
 import { privateAlternatives } from "./core/addresses.ts";
-import type { SeenCluster, SeenHost } from "./core/facts.ts";
-import { type ClusterPlan, planHosts, sortOut, upgradeOrder, type Wish } from "./core/plan.ts";
+import { isMember, type SeenCluster, type SeenHost } from "./core/facts.ts";
+import { type ClusterPlan, planHosts, sortOut, type Wish } from "./core/plan.ts";
+import { isInterrupted } from "./core/upgrade-plan.ts";
 import { hostWarnings, publicJoiners } from "./core/warnings.ts";
 import { apiText, isIdle, planRows } from "./core/words.ts";
 import { planEncryption } from "./encryption.ts";
@@ -40,7 +42,7 @@ import {
   type SecurityUpdateOptions,
 } from "./security-updates.ts";
 import { explainStayingServices } from "./staying-services.ts";
-import { upgradeAll } from "./upgrade.ts";
+import { upgradeHosts } from "./upgrade.ts";
 
 export interface UpOptions extends FirewallOptions, SecurityUpdateOptions {
   readonly wish: Wish;
@@ -65,11 +67,21 @@ const NO_UPDATES =
 export async function up(context: CliContext, fleet: Fleet, options: UpOptions): Promise<void> {
   if (!options.isDryRun) await lockHosts(fleet);
   someHost(fleet.names);
-  const seen = await fleet.gatherFacts();
   const { wish, packages, restore } = options;
+  if (wish.build !== null) await upgradeMembers(context, fleet, options);
+  const seen = await fleet.gatherFacts();
+  // The rest of a dry run needs the upgrade that it has shown.
+  const awaitsUpgrade = options.isDryRun && wish.build !== null;
+  if (isInterrupted(seen)) {
+    if (awaitsUpgrade) return;
+    throw new CliError("an upgrade has stopped the daemons: list all hosts, and add --upgrade");
+  }
   const find = restore === null ? findCluster : findRestored;
   const cluster = await find(fleet, seen, findContext(options.contextName));
   try {
+    const refusal = versionFault(cluster?.manager.versions ?? null);
+    if (refusal !== null && awaitsUpgrade) return;
+    if (refusal !== null) throw refusal;
     const known = cluster?.seen ?? null;
     const { usable, faults } = sortOut(seen, known, wish);
     for (const fault of faults) fleet.leaveOut(fault);
@@ -101,7 +113,6 @@ export async function up(context: CliContext, fleet: Fleet, options: UpOptions):
     const plan = isComplete ? shown : await makePlan(fleet, ready, known, wish);
     const first = cluster ?? (restore && (await foundFromBucket(context, fleet, plan, restore)));
     const joined = await joinAll(context, fleet, plan, first, { ...wish, encryptsAll });
-    await upgradeAll(context, fleet, joined, upgradeOrder(plan, ready, joined.seen), packages);
     await recordRoutes(context, fleet, joined, options);
     await openApiPorts(context, fleet, joined, plan);
     // The old nodes go first, or the test of the network would wait for them.
@@ -120,6 +131,23 @@ export async function up(context: CliContext, fleet: Fleet, options: UpOptions):
   } finally {
     cluster?.manager.close();
   }
+}
+
+/** `--upgrade` begins with the hosts that are nodes, so that new ones join a cluster of their release. */
+async function upgradeMembers(
+  context: CliContext,
+  fleet: Fleet,
+  options: UpOptions,
+): Promise<void> {
+  const members = (await fleet.gatherFacts()).filter(({ facts }) => isMember(facts));
+  if (members.length === 0) return;
+  using opened = new DisposableStack();
+  const upgrade = { ...options, allowsDowngrade: false, paused: null };
+  await upgradeHosts(context, fleet, members, upgrade, async () => {
+    const cluster = await findCluster(fleet, members, findContext(options.contextName));
+    opened.defer(() => cluster?.manager.close());
+    return cluster;
+  });
 }
 
 async function passFirewalls(

@@ -8,20 +8,20 @@ import { writeImages } from "../lab/images.ts";
 import { must, plainEnv } from "../lab/run.ts";
 import { attemptsDuring, failed, lookUp } from "../support/attempts.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
-import { installOnLaptop, serversUnavailable } from "../support/servers.ts";
+import {
+  installOnLaptop,
+  LIST_VOLUMES,
+  LOOP_DEVICES,
+  PACKAGED_NODE as NODE,
+  serversUnavailable,
+} from "../support/servers.ts";
 import { testFolder } from "../support/test-labs.ts";
 
 /** Tests the package's units under systemd, on three servers that are connected by the user's WireGuard. */
 
-const NODE = "/usr/lib/swarmd/bin/node";
 const VPN = "10.99.0";
-/** The servers of the lab have no udev, and a standby's pool needs these devices. */
-const LOOP_DEVICES =
-  "mknod /dev/loop-control c 10 237; for i in $(seq 0 63); do mknod /dev/loop$i b 7 $i; done";
 /** The last write follows the stop signal, so that only the last copy can have it. */
 const STORE = "trap 'sleep 2; echo last >/data/log; exit' TERM; sleep 9999 & wait";
-const LIST_VOLUMES = `http.get({ socketPath: "/run/swarmd/swarmd.sock", path: "/swarmd/v1/volumes" },
-  body => body.pipe(process.stdout))`;
 
 function until<T>(what: string, probe: () => Promise<T>): Promise<NonNullable<T>> {
   return eventually(probe, { what, timeoutMs: 180_000, everyMs: 1_000 });

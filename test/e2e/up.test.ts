@@ -1,5 +1,4 @@
 import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { cp, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import t, { type Test } from "tap";
@@ -11,7 +10,7 @@ import { importCommands, prepareProgram } from "../lab/programs.ts";
 import { plainEnv, type RunResult } from "../lab/run.ts";
 import { AcmeAuthority } from "../support/acme-authority.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
-import { installOnLaptop, serversUnavailable } from "../support/servers.ts";
+import { installOnLaptop, interrupt, serversUnavailable } from "../support/servers.ts";
 import { testFolder } from "../support/test-labs.ts";
 
 /** Makes clusters of servers that have only ssh, from a laptop. */
@@ -29,21 +28,6 @@ async function createHosts(t: Test, name: string, count: number): Promise<BareHo
   t.teardown(() => hosts.down());
   await Promise.all(Array.from({ length: count }, () => hosts.boot()));
   return hosts;
-}
-
-/** Ends a command as soon as its output has this text. */
-async function interrupt(command: readonly string[], text: RegExp): Promise<void> {
-  const [name = "", ...args] = command;
-  const env = plainEnv({ HOME: "/root" });
-  const child = spawn(name, args, { env, stdio: ["ignore", "pipe", "inherit"], detached: true });
-  let output = "";
-  child.stdout.on("data", (chunk: Buffer) => {
-    output += chunk.toString();
-  });
-  await eventually(() => text.test(output), { what: String(text), timeoutMs: TIMEOUT_MS });
-  const ended = once(child, "close");
-  process.kill(-(child.pid ?? 0), "SIGINT");
-  await ended;
 }
 
 t.test(

@@ -1,12 +1,23 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { join } from "node:path";
 import packageJson from "../../package.json" with { type: "json" };
 import type { BareHosts } from "../lab/bare/hosts.ts";
 import { isBareRootPrepared } from "../lab/bare/root.ts";
-import { must } from "../lab/run.ts";
+import { must, plainEnv } from "../lab/run.ts";
 import { labUnavailable } from "./e2e.ts";
+import { eventually } from "./eventually.ts";
 
 /** The first package waits until npm has fetched Node.js. */
 const TIMEOUT_MS = 900_000;
+
+export const PACKAGED_NODE = "/usr/lib/swarmd/bin/node";
+/** The servers of the lab have no udev, and a standby's pool needs these devices. */
+export const LOOP_DEVICES =
+  "mknod /dev/loop-control c 10 237; for i in $(seq 0 63); do mknod /dev/loop$i b 7 $i; done";
+/** A script of Node.js that prints the volumes, because the servers have no curl. */
+export const LIST_VOLUMES = `http.get({ socketPath: "/run/swarmd/swarmd.sock", path: "/swarmd/v1/volumes" },
+  body => body.pipe(process.stdout))`;
 
 /** Why no test with servers that have only ssh can run here; null if they can. */
 export function serversUnavailable(): string | null {
@@ -30,6 +41,21 @@ export async function installOnLaptop(lab: BareHosts): Promise<string> {
   const archive = join(packages, `swarmd-${packageJson.version}-linux-${process.arch}.tar.gz`);
   await must("laptop", ["tar", "-xzf", archive, "-C", packages]);
   return join(packages, "bin/swarmd");
+}
+
+/** Ends a command as soon as its output has this text. */
+export async function interrupt(command: readonly string[], text: RegExp): Promise<void> {
+  const [name = "", ...args] = command;
+  const env = plainEnv({ HOME: "/root" });
+  const child = spawn(name, args, { env, stdio: ["ignore", "pipe", "inherit"], detached: true });
+  let output = "";
+  child.stdout.on("data", (chunk: Buffer) => {
+    output += chunk.toString();
+  });
+  await eventually(() => text.test(output), { what: String(text), timeoutMs: TIMEOUT_MS });
+  const ended = once(child, "close");
+  process.kill(-(child.pid ?? 0), "SIGINT");
+  await ended;
 }
 
 export const SUDO_PASSWORD = "open sesame";

@@ -1,6 +1,7 @@
 import { KIB, MS_PER_S } from "../../../src/base/units.ts";
 import { isNftables } from "../../../src/model/state/engine-firewall.ts";
 import type { NodeRole } from "../../../src/model/state/rows.ts";
+import type { MinorVersion } from "../../../src/model/state/versions.ts";
 
 /** The facts that the script reports about a host. */
 export interface HostFacts {
@@ -48,8 +49,12 @@ export interface EngineFacts {
 export interface SwarmdFacts {
   /** Empty if it is not installed. */
   readonly version: string;
-  /** The build that its package names. Empty if another way installed it. */
+  /** Whether the daemon is that of the Debian package. */
+  readonly isPackaged: boolean;
+  /** The build that its package names. Empty without a package that is completely installed. */
   readonly build: string;
+  /** Whether an upgrade keeps the daemon stopped. Only `nodeId` and `isManager` describe its node then. */
+  readonly isPaused: boolean;
   /** The setting `api-addr` in its file. Empty without one. */
   readonly apiAddr: string;
   /** Empty if the daemon does not answer. */
@@ -73,6 +78,7 @@ export interface SeenHost {
 /** The cluster that the hosts belong to, as a manager describes it. */
 export interface SeenCluster {
   readonly id: string;
+  readonly version: MinorVersion;
   readonly nodes: readonly SeenNode[];
   /** The flags of earlier runs of `swarmd up`. */
   readonly remembered: Remembered;
@@ -91,6 +97,7 @@ export interface SeenNode {
   readonly name: string;
   readonly role: NodeRole;
   readonly isLeader: boolean;
+  readonly isDown: boolean;
   /** Whether it is ready and not drained. */
   readonly isUsable: boolean;
   /** ADDRESS:PORT of a manager. Empty for workers. */
@@ -127,9 +134,11 @@ export function parseFacts(text: string, nowMs: number): HostFacts {
     route: factOf("route"),
     engine: engineFacts(factOf("engine"), parseObject(factOf("engineInfo"))),
     swarmd: {
+      isPackaged: has("package"),
       build: factOf("build"),
       apiAddr: factOf("apiAddr").replace(/["']|\s*#.*/g, ""),
       ...swarmdFacts(factOf("swarmd"), parseObject(factOf("swarmdInfo"))),
+      ...pauseFacts(factOf("paused")),
     },
   };
 }
@@ -173,7 +182,18 @@ function engineFacts(state: string, info: Json): EngineFacts {
   };
 }
 
-function swarmdFacts(version: string, info: Json): Omit<SwarmdFacts, "build" | "apiAddr"> {
+/** `note` is what `pauseDaemon` has left on the host. */
+function pauseFacts(note: string): Pick<SwarmdFacts, "isPaused"> & Partial<SwarmdFacts> {
+  const [role, nodeId = ""] = note.split(" ");
+  return note === ""
+    ? { isPaused: false }
+    : { isPaused: true, nodeId, isManager: role === "manager" };
+}
+
+function swarmdFacts(
+  version: string,
+  info: Json,
+): Omit<SwarmdFacts, "isPackaged" | "build" | "isPaused" | "apiAddr"> {
   const swarm = objectOf(info["Swarm"]);
   const managers = Array.isArray(swarm["RemoteManagers"]) ? swarm["RemoteManagers"] : [];
   return {

@@ -1,6 +1,14 @@
 import { MB, MS_PER_MINUTE } from "../../../src/base/units.ts";
+import { minorOf, OWN_VERSION } from "../../../src/model/state/versions.ts";
 import { addressesIn, ownAddresses } from "./addresses.ts";
-import { type HostFacts, isMember, type SeenCluster, type SeenHost } from "./facts.ts";
+import { type Build, hasBuild, isDowngrade } from "./builds.ts";
+import {
+  type HostFacts,
+  isMember,
+  type SeenCluster,
+  type SeenHost,
+  type SwarmdFacts,
+} from "./facts.ts";
 
 /** Why a host cannot be in the cluster, and what its owner can do. */
 export interface HostFault {
@@ -31,6 +39,27 @@ export function hostFault(
     clockFault(facts, all) ??
     networkFault(facts, network)
   );
+}
+
+/** Why a host cannot join with the swarmd that it has. `build` replaces that one, unless it is null. */
+export function releaseFault({ swarmd }: HostFacts, build: Build | null): HostFault | null {
+  const cause = `it has swarmd ${swarmd.version}`;
+  if (swarmd.version === "") return null;
+  if (build === null && minorOf(swarmd.version) === OWN_VERSION) return null;
+  if (isDowngrade(swarmd, build ?? { version: `${OWN_VERSION}.0`, id: "" })) {
+    return { cause, cure: "install that version on this machine, or remove it from that host" };
+  }
+  if (build !== null) return packageFault(swarmd, build);
+  return { cause: `${cause}, and the cluster needs ${OWN_VERSION}`, cure: "add --upgrade" };
+}
+
+/** A package would not replace a swarmd that was installed in another way. */
+export function packageFault(swarmd: SwarmdFacts, build: Build): HostFault | null {
+  if (swarmd.isPackaged || hasBuild(swarmd, build)) return null;
+  return {
+    cause: `its swarmd ${swarmd.version} is not from the Debian package`,
+    cure: "upgrade it by hand (docs/operate/upgrading.md)",
+  };
 }
 
 /** The same host, listed by two of its names. */

@@ -1,4 +1,5 @@
 import type { NodeRole } from "../../../src/model/state/rows.ts";
+import { type Build, hasBuild } from "./builds.ts";
 import {
   type HostFacts,
   isMember,
@@ -7,7 +8,7 @@ import {
   type SeenHost,
   type SeenNode,
 } from "./facts.ts";
-import { hostFault } from "./faults.ts";
+import { hostFault, releaseFault } from "./faults.ts";
 import { managersFor, newManagers } from "./roles.ts";
 
 /** The flags of `swarmd up`. */
@@ -15,10 +16,11 @@ export interface Wish extends Remembered {
   /** The network, as a CIDR, in which new hosts advertise their addresses. Null: the best that works. */
   readonly network: string | null;
   /** The build of swarmd that all hosts should run. Null: each keeps its own. */
-  readonly build: string | null;
+  readonly build: Build | null;
 }
 
-export type ProgramStep = "install-engine" | "start-engine" | "install-swarmd" | "start-swarmd";
+export type ProgramStep =
+  "install-engine" | "start-engine" | "install-swarmd" | "upgrade-swarmd" | "start-swarmd";
 
 export type MembershipStep =
   | { readonly kind: "create"; readonly address: string }
@@ -34,8 +36,6 @@ export interface HostPlan {
   readonly programs: readonly ProgramStep[];
   /** Null: the host has its place in the cluster. */
   readonly membership: MembershipStep | null;
-  /** Whether swarmd is replaced by another build, after all hosts have joined. */
-  readonly isUpgraded: boolean;
   /** The new value of its setting `api-addr`. Null: it stays. */
   readonly apiAddr: string | null;
 }
@@ -58,10 +58,12 @@ export interface ClusterPlan {
 export function sortOut(
   seen: readonly SeenHost[],
   cluster: SeenCluster | null,
-  { network }: Wish,
+  { network, build }: Wish,
 ): { readonly usable: readonly SeenHost[]; readonly faults: readonly Fault[] } {
   const faults = seen.flatMap(({ host, facts }) => {
-    const fault = hostFault(facts, seen, cluster, network);
+    const fault =
+      hostFault(facts, seen, cluster, network) ??
+      (isMember(facts) ? null : releaseFault(facts, build));
     return fault === null ? [] : [{ host, ...fault }];
   });
   return { usable: seen.filter(({ host }) => !faults.some(fault => fault.host === host)), faults };
@@ -96,7 +98,7 @@ export function planHosts(
   };
   const rememberedApi = cluster?.remembered.apiAddr ?? null;
   const hosts = usable.map(host => {
-    const { version, build, nodeId, apiAddr: ownApi } = host.facts.swarmd;
+    const { nodeId, apiAddr: ownApi } = host.facts.swarmd;
     const membership = fresh.includes(host) ? entry(host) : promotion(nodeId);
     const isManager = managers.has(nodeId) || (membership !== null && makesManager(membership));
     // Only the flag replaces a value that somebody has set.
@@ -104,9 +106,8 @@ export function planHosts(
     return {
       host: host.host,
       nodeId,
-      programs: missingPrograms(host.facts),
+      programs: missingPrograms(host.facts, wish.build),
       membership,
-      isUpgraded: version !== "" && wish.build !== null && wish.build !== build,
       apiAddr: isManager && apiAddr !== ownApi ? apiAddr : null,
     };
   });
@@ -114,7 +115,7 @@ export function planHosts(
     const membership = promotion(id);
     if (membership === null && (!managers.has(id) || wish.apiAddr === null)) return [];
     const apiAddr = wish.apiAddr ?? rememberedApi;
-    return [{ host: name, nodeId: id, programs: [], membership, isUpgraded: false, apiAddr }];
+    return [{ host: name, nodeId: id, programs: [], membership, apiAddr }];
   });
   return { hosts, others };
 }
@@ -128,52 +129,15 @@ export function makesManager(step: MembershipStep): boolean {
   return step.kind !== "join" || step.role === "manager";
 }
 
-/** An Engine that runs is never changed. */
-function missingPrograms({ engine, swarmd }: HostFacts): ProgramStep[] {
+/** An Engine that runs is never changed. Members are upgraded by a plan of their own. */
+function missingPrograms(facts: HostFacts, build: Build | null): ProgramStep[] {
+  const { engine, swarmd } = facts;
   const steps: ProgramStep[] = [];
   if (engine.state === "absent") steps.push("install-engine");
   if (engine.state === "stopped") steps.push("start-engine");
   if (swarmd.version === "") steps.push("install-swarmd");
+  else if (build !== null && !isMember(facts) && !hasBuild(swarmd, build))
+    steps.push("upgrade-swarmd");
   else if (swarmd.state === "") steps.push("start-swarmd");
   return steps;
-}
-
-/** Replaces swarmd on the hosts that are nodes of the cluster, and changes nothing else. */
-export function planUpgrade(
-  seen: readonly SeenHost[],
-  cluster: SeenCluster,
-  build: string,
-): { readonly plan: ClusterPlan; readonly faults: readonly Fault[] } {
-  const faults: Fault[] = [];
-  const hosts: HostPlan[] = [];
-  for (const { host, facts } of seen) {
-    const { nodeId } = facts.swarmd;
-    const isNode = cluster.nodes.some(({ id }) => id === nodeId);
-    const fault = hostFault(facts, seen, cluster, null) ?? (isNode ? null : NO_NODE);
-    const isUpgraded = facts.swarmd.build !== build;
-    if (fault !== null) faults.push({ host, ...fault });
-    else hosts.push({ host, nodeId, programs: [], membership: null, isUpgraded, apiAddr: null });
-  }
-  return { plan: { hosts, others: [] }, faults };
-}
-
-const NO_NODE = {
-  cause: "no node of this cluster runs there",
-  cure: "start or add it with `swarmd up --upgrade HOST`",
-};
-
-/** The order of upgrades: workers, then managers, and the leader last, so that it hands over once. */
-export function upgradeOrder(
-  plan: ClusterPlan,
-  seen: readonly SeenHost[],
-  cluster: SeenCluster,
-): string[] {
-  const rankOf = (name: string): number => {
-    const id = seen.find(({ host }) => host === name)?.facts.swarmd.nodeId;
-    const node = cluster.nodes.find(other => other.id === id);
-    if (node?.isLeader === true) return 2;
-    return node?.role === "manager" ? 1 : 0;
-  };
-  const hosts = plan.hosts.filter(({ isUpgraded }) => isUpgraded).map(({ host }) => host);
-  return hosts.sort((a, b) => rankOf(a) - rankOf(b));
 }

@@ -5,6 +5,7 @@ const PROGRAMS: Readonly<Record<ProgramStep, string>> = {
   "install-engine": "install Docker Engine",
   "start-engine": "start Docker Engine",
   "install-swarmd": "install swarmd",
+  "upgrade-swarmd": "upgrade swarmd",
   "start-swarmd": "start swarmd",
 };
 
@@ -27,11 +28,10 @@ export function isIdle({ hosts, others }: ClusterPlan): boolean {
   return [...hosts, ...others].every(host => hostText(host) === "");
 }
 
-function hostText({ programs, membership, isUpgraded, apiAddr }: HostPlan): string {
+function hostText({ programs, membership, apiAddr }: HostPlan): string {
   const join = membership === null ? [] : [membershipText(membership)];
-  const upgrade = isUpgraded ? ["upgrade swarmd"] : [];
   const api = apiAddr === null ? [] : [apiText(apiAddr)];
-  return [...programs.map(programText), ...join, ...upgrade, ...api].join(", ");
+  return [...programs.map(programText), ...join, ...api].join(", ");
 }
 
 /** A row for each host: its address, its system, and what will happen there. */

@@ -7,20 +7,17 @@ import {
   type SeenCluster,
   type SeenHost,
 } from "../../../cli/hosts/core/facts.ts";
-import {
-  type ClusterPlan,
-  planHosts,
-  planUpgrade,
-  sortOut,
-  upgradeOrder,
-  type Wish,
-} from "../../../cli/hosts/core/plan.ts";
+import { type ClusterPlan, planHosts, sortOut, type Wish } from "../../../cli/hosts/core/plan.ts";
+import { planUpgrade, upgradeRows } from "../../../cli/hosts/core/upgrade-plan.ts";
 import { hostWarnings, publicJoiners } from "../../../cli/hosts/core/warnings.ts";
 import { planRows } from "../../../cli/hosts/core/words.ts";
+import { OWN_VERSION } from "../../../src/model/state/versions.ts";
 import { exactly } from "../../support/exactly.ts";
 import { assertProperty } from "../../support/properties.ts";
 
 const NO_WISH: Wish = { managers: null, apiAddr: null, network: null, build: null };
+
+const BUILD = { version: `${OWN_VERSION}.1`, id: "new" };
 
 /** A server on its first day. */
 function fresh(index: number, changes: Partial<HostFacts> = {}): SeenHost {
@@ -52,7 +49,9 @@ function fresh(index: number, changes: Partial<HostFacts> = {}): SeenHost {
     },
     swarmd: {
       version: "",
+      isPackaged: false,
       build: "",
+      isPaused: false,
       apiAddr: "",
       state: "",
       error: "",
@@ -74,7 +73,8 @@ function member(index: number, isManager: boolean, apiAddr = ""): SeenHost {
     engine: { ...facts.engine, state: "running", version: "28.0.1" },
     swarmd: {
       ...facts.swarmd,
-      version: "0.2.0",
+      version: `${OWN_VERSION}.0`,
+      isPackaged: true,
       state: "active",
       nodeId: `n${index}`,
       isManager,
@@ -86,11 +86,13 @@ function member(index: number, isManager: boolean, apiAddr = ""): SeenHost {
 function clusterOf(...members: readonly SeenHost[]): SeenCluster {
   return {
     id: "c",
+    version: OWN_VERSION,
     nodes: members.map(({ facts }) => ({
       id: facts.swarmd.nodeId,
       role: facts.swarmd.isManager ? "manager" : "worker",
       isLeader: facts === members[0]?.facts,
       name: facts.name,
+      isDown: false,
       isUsable: true,
       managerAddr: "",
     })),
@@ -206,16 +208,24 @@ t.test("programs that run are left alone", async t => {
   t.match(plans([stopped]), exactly([/^start Docker Engine, start swarmd, create/]));
 });
 
-t.test("hosts of another build are upgraded, the leader last", async t => {
-  const [leader, manager, worker] = [member(1, true), member(2, true), member(3, false)];
-  const seen = [leader, manager, worker];
-  const cluster = clusterOf(...seen);
-  const order = (build: string | null): string[] =>
-    upgradeOrder(planOf(seen, cluster, { build }), seen, cluster);
-  t.same(order("b2"), ["root@h3", "root@h2", "root@h1"]);
-  t.same(order(""), [], "hosts that run this build are not upgraded");
-  t.same(order(null), []);
-});
+t.test(
+  "a host with another release joins only after an upgrade, and none is downgraded",
+  async t => {
+    const outcome = (version: string, build: Wish["build"], isPackaged = true): string => {
+      const { engine, swarmd } = member(1, false).facts;
+      const own = { ...swarmd, version, isPackaged, nodeId: "", state: "inactive" };
+      const seen = [fresh(1, { engine, swarmd: own })];
+      const [fault] = sortOut(seen, null, { ...NO_WISH, build }).faults;
+      return fault ? `${fault.cause}: ${fault.cure}` : plans(seen, null, { build }).join();
+    };
+    t.match(outcome(`${OWN_VERSION}.7`, null), /^create the cluster/);
+    t.match(outcome("0.8.0", null), /^it has swarmd 0.8.0, .*: add --upgrade$/);
+    t.match(outcome("0.8.0", BUILD), /^upgrade swarmd, create the cluster/);
+    t.match(outcome("0.8.0", BUILD, false), /not from the Debian package: upgrade it by hand/);
+    t.match(outcome("0.99.0", null), /install that version on this machine/);
+    t.match(outcome(`${OWN_VERSION}.10`, BUILD), /install that version on this machine/);
+  },
+);
 
 t.test("a host that cannot be used is named with cause and cure, and others go on", async t => {
   const engine = {
@@ -379,12 +389,21 @@ t.test("new hosts with a system that was not tested get one warning for each sys
 t.test("an upgrade adds no host, and promotes none", async t => {
   const members = [member(1, true), member(2, false), member(3, false)];
   const [seen, cluster] = [[...members, fresh(4)], clusterOf(...members)];
-  const { plan, faults } = planUpgrade(seen, cluster, "next");
-  t.match(faults, exactly([{ host: "root@h4", cause: /no node of this cluster/ }]));
-  t.same(
-    planRows(plan, seen).map(row => row.at(-1)),
-    ["upgrade swarmd", "upgrade swarmd", "upgrade swarmd", "skipped"],
+  const plan = planUpgrade(seen, cluster, { build: BUILD, allowsDowngrade: false });
+  t.match(plan.faults, exactly([{ host: "root@h4", cause: /no node of this cluster/ }]));
+  const change = `upgrade swarmd from ${OWN_VERSION}.0 to ${BUILD.version}`;
+  t.strictSame(
+    upgradeRows(plan, seen, BUILD).map(row => row.at(-1)),
+    [change, change, change, "skipped"],
   );
-  t.same(upgradeOrder(plan, seen, cluster), ["root@h2", "root@h3", "root@h1"]);
-  t.same(upgradeOrder(planUpgrade(seen, cluster, "").plan, seen, cluster), [], "the same build");
+});
+
+t.test("hosts of another build are upgraded, the leader last", async t => {
+  const seen = [member(1, true), member(2, true), member(3, false)];
+  const order = (build: typeof BUILD): string[] =>
+    planUpgrade(seen, clusterOf(...seen), { build, allowsDowngrade: false }).inTurn.map(
+      ({ host }) => host,
+    );
+  t.strictSame(order(BUILD), ["root@h3", "root@h2", "root@h1"]);
+  t.strictSame(order({ version: `${OWN_VERSION}.0`, id: "" }), [], "the same build");
 });

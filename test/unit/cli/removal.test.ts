@@ -8,6 +8,7 @@ import {
   successorOf,
 } from "../../../cli/hosts/removal.ts";
 import type { ApiNode } from "../../../cli/types.ts";
+import { OWN_VERSION } from "../../../src/model/state/versions.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 
 const NODE = {
@@ -71,10 +72,11 @@ function clusterOf(letters: string): SeenCluster {
     name: `h${i + 1}`,
     role: /m/i.test(letter) ? ("manager" as const) : ("worker" as const),
     isLeader: false,
+    isDown: false,
     isUsable: /[mw]/.test(letter),
     managerAddr: "",
   }));
-  return { id: "c", nodes, remembered: { managers: null, apiAddr: null } };
+  return { id: "c", version: OWN_VERSION, nodes, remembered: { managers: null, apiAddr: null } };
 }
 
 t.test("--promote replaces a manager by a worker that is ready", async t => {
