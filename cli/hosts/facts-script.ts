@@ -39,7 +39,8 @@ fi
 say paused "$(sed -n 's/^# paused //p' ${PAUSE_FILE} 2>/dev/null)"
 if has $swarmd; then
   say swarmd "$($swarmd --version)"
-  say build "$(dpkg-query -W -f '\${db:Status-Status} \${Build-Id}' swarmd 2>/dev/null | sed -n 's/^installed //p')"
+  say build "$(dpkg-query -W -f '\${db:Status-Status} \${Build-Id}' swarmd 2>/dev/null |
+    sed -n 's/^installed //p')"
   say apiAddr "$(sed -n 's/^api-addr: *//p' /etc/swarmd/swarmd.yaml 2>/dev/null)"
   [ -e ${PAUSE_FILE} ] ||
     say swarmdInfo "$(timeout 60 $swarmd -H unix:///run/swarmd/swarmd.sock info --json 2>/dev/null)"

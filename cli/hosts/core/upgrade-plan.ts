@@ -108,7 +108,7 @@ function partialRefusal(usable: readonly SeenHost[], cluster: SeenCluster): stri
   );
   if (missing.length === 0) return null;
   return (
-    `a rolling upgrade needs swarmd ${PREVIOUS_VERSION}, so all daemons of this cluster must stop together, ` +
+    `a rolling upgrade needs swarmd ${PREVIOUS_VERSION}, so all daemons must stop together, ` +
     `also on ${missing.map(({ name }) => name).join(", ")}.\n` +
     "Run `swarmd upgrade` for all hosts, and fix those that it skips. Nothing was changed"
   );
