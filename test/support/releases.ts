@@ -88,7 +88,7 @@ export async function releaseUnavailable({ name, commit }: Release): Promise<str
 }
 
 /** Puts the release's source into a new folder, with the packages that it was released with. */
-async function unpackRelease({ commit }: Release, dir: string): Promise<void> {
+async function unpackRelease(commit: string, dir: string): Promise<void> {
   await mkdir(dir, { recursive: true });
   const unpack = 'git -C "$1" archive "$2" | tar -x -C "$3"';
   await must("unpack", ["sh", "-c", unpack, "sh", CHECKOUT, commit, dir]);
@@ -106,8 +106,11 @@ async function unpackRelease({ commit }: Release, dir: string): Promise<void> {
 }
 
 /** Builds the release in a new folder, and returns the path of its program. */
-export async function buildRelease(release: Release, dir: string): Promise<string> {
-  await unpackRelease(release, dir);
+export async function buildRelease(
+  { commit }: Pick<Release, "commit">,
+  dir: string,
+): Promise<string> {
+  await unpackRelease(commit, dir);
   const build = 'cd "$1" && exec "$2" --import=tsx scripts/build.ts';
   const command = ["sh", "-c", build, "sh", dir, process.execPath];
   await must("build", command, { timeoutMs: BUILD_TIMEOUT_MS });
