@@ -1,6 +1,7 @@
 import { SwarmError, toSwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { LogMessage, LogRequest } from "../model/node/assignment.ts";
+import { IN_BATCHES } from "../model/previous-release/requests.ts";
 import type { PeerInfo } from "../raft/ports.ts";
 import type { RpcClients } from "../rpc/clients.ts";
 import {
@@ -8,7 +9,7 @@ import {
   ControlService as ControlDefinition,
 } from "../rpc/gen/swarmd/v1/control.ts";
 import type { Handlers } from "../rpc/handlers.ts";
-import { batchesOf, linesOf, NO_LINE, toLogLine } from "../rpc/log-lines.ts";
+import { batchesOf, toLogLine } from "../rpc/log-lines.ts";
 import type { Access } from "../rpc/ports.ts";
 import type { NameIn, OperationTable } from "./operation.ts";
 import type { LeaderRequest, LeaderTransport, RequestOrigin } from "./ports.ts";
@@ -16,11 +17,6 @@ import type { ControlService } from "./service.ts";
 
 /** Operation name of log requests between managers. */
 const LOGS_OP = "logs";
-
-interface ForwardedLogRequest extends LogRequest {
-  /** COMPAT(0.1): the other manager reads several lines in one message. Absent in 0.1. */
-  readonly inBatches?: boolean;
-}
 
 /** Managers call these for the users of their sockets. Nobody else may. */
 export const CONTROL_ACCESS: Readonly<Record<string, Access>> = {
@@ -44,11 +40,10 @@ export function controlHandlers<Ops extends OperationTable>(
     },
     async *callStream(request, { signal }) {
       if (request.op !== LOGS_OP) throw new SwarmError("unimplemented", "no such stream");
-      const { inBatches, ...wanted } = JSON.parse(request.argsJson) as ForwardedLogRequest;
+      const { serviceIds, taskIds, options } = JSON.parse(request.argsJson) as LogRequest;
+      const wanted = { serviceIds, taskIds, options };
       for await (const batch of batchesOf(service.logs(wanted, callerOf(request, signal)))) {
-        const lines = batch.map(toLogLine);
-        if (inBatches) yield { ...NO_LINE, lines };
-        else for (const line of lines) yield { ...line, lines: [] };
+        yield { lines: batch.map(toLogLine) };
       }
     },
   };
@@ -104,10 +99,9 @@ export class RpcLeaderTransport implements LeaderTransport {
   }
 
   async *logs(peer: PeerInfo, request: LogRequest, from: RequestOrigin): AsyncIterable<LogMessage> {
-    const wanted: ForwardedLogRequest = { ...request, inBatches: true };
     const asked = {
       op: LOGS_OP,
-      argsJson: JSON.stringify(wanted),
+      argsJson: JSON.stringify({ ...request, ...IN_BATCHES }),
       caller: "",
       key: from.key ?? "",
     };
@@ -116,7 +110,7 @@ export class RpcLeaderTransport implements LeaderTransport {
       nodeId: peer.nodeId,
     });
     for await (const batch of batches) {
-      for (const { stderr, ...line } of linesOf(batch)) {
+      for (const { stderr, ...line } of batch.lines) {
         yield { ...line, stream: stderr ? "stderr" : "stdout" };
       }
     }

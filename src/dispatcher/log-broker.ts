@@ -5,11 +5,11 @@ import { addTo } from "../base/lookups.ts";
 import { BIG_NS_PER_MS } from "../base/units.ts";
 import { boundedText } from "../model/api/untrusted.ts";
 import type { LogMessage, LogRequest, LogSubscription } from "../model/node/assignment.ts";
+import { IN_BATCHES } from "../model/previous-release/requests.ts";
 import type { Commit } from "../model/state/change.ts";
 import type { Task } from "../model/state/rows.ts";
 import { compareTaskStates, isTerminal } from "../model/state/task-state.ts";
 import type { LogChunk } from "../rpc/gen/swarmd/v1/dispatcher.ts";
-import { linesOf, type NodeLogLine } from "../rpc/log-lines.ts";
 import type { StateStore } from "../state/ports.ts";
 import { decodeLogLine } from "./messages.ts";
 import type { NodeSession } from "./node-session.ts";
@@ -134,7 +134,7 @@ export class LogBroker {
     if (part.waiting >= part.pending) return false;
     part.waiting += 1;
     try {
-      for (const sent of linesOf<NodeLogLine>(chunk)) {
+      for (const sent of chunk.lines) {
         if (!part.taskIds.has(sent.taskId)) return false;
         const line = decodeLogLine(nodeId, sent);
         if (isRepeated(subscription, line)) continue;
@@ -266,7 +266,7 @@ export class LogBroker {
         part.taskIds.add(id);
         subscription.asked.add(id);
       }
-      const asked: LogSubscription = { id: subscription.id, taskIds, options, inBatches: true };
+      const asked: LogSubscription = { id: subscription.id, taskIds, options, ...IN_BATCHES };
       session.send({
         body: { $case: "logSubscribe", value: { subscriptionJson: JSON.stringify(asked) } },
       });

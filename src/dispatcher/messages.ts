@@ -4,8 +4,8 @@ import type { LogMessage, TaskStatusUpdate } from "../model/node/assignment.ts";
 import { readNodeDescription, readTaskStatus } from "../model/node/node-report.ts";
 import type { NodeDescription } from "../model/state/rows.ts";
 import { TASK_STATES } from "../model/state/task-state.ts";
+import type { LogLine } from "../rpc/gen/swarmd/v1/control.ts";
 import type { Answer } from "../rpc/gen/swarmd/v1/dispatcher.ts";
-import type { NodeLogLine } from "../rpc/log-lines.ts";
 
 /**
  * Decodes messages from nodes. A node may be compromised, so each decoder limits the size of its
@@ -73,7 +73,7 @@ export function decodeStatusUpdates(updatesJson: readonly string[]): TaskStatusU
 }
 
 /** Decodes one line of a log. `nodeId` comes from the connection. */
-export function decodeLogLine(nodeId: string, line: NodeLogLine): LogMessage {
+export function decodeLogLine(nodeId: string, line: Omit<LogLine, "nodeId">): LogMessage {
   return {
     taskId: line.taskId,
     nodeId,

@@ -75,7 +75,7 @@ export class ImageRemover {
   };
 
   async #makeRoom(
-    { unneeded, old = [], spare }: Question<"remove-images">,
+    { unneeded, old, spare }: Question<"remove-images">,
     signal: AbortSignal,
   ): Promise<AnswerTo<"remove-images">> {
     const { room, pulled, reservations, measure, clock, logger } = this.#deps;

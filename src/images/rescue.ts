@@ -95,7 +95,6 @@ export class ImageRescue {
   /**
    * A worker as a source, which is reached through a tunnel of its session. A worker without the image
    * refuses the tunnel.
-   * COMPAT(0.7): its nodes always refuse it.
    */
   #worker(nodeId: string): ImageSource {
     return async (image, load, signal) => {

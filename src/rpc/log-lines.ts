@@ -34,23 +34,3 @@ export function toLogLine(message: LogMessage): LogLine {
   const bytes = Buffer.from(data.buffer, data.byteOffset, data.length);
   return { taskId, nodeId, stderr: stream === "stderr", timestampNs, data: bytes, attrs };
 }
-
-/** Empty values for the top-level fields of a message that carries its lines in `lines`. */
-export const NO_LINE: LogLine = {
-  taskId: "",
-  nodeId: "",
-  stderr: false,
-  timestampNs: "0",
-  data: Buffer.alloc(0),
-  attrs: {},
-};
-
-/** A line as a node sends it. The connection identifies the node. */
-export type NodeLogLine = Omit<LogLine, "nodeId">;
-
-/** The lines of a message. COMPAT(0.1): release 0.1 sends one line per message, in top-level fields. */
-export function linesOf<L extends NodeLogLine>(
-  message: L & { readonly lines: readonly L[] },
-): readonly L[] {
-  return message.lines.length > 0 ? message.lines : [message];
-}

@@ -18,6 +18,7 @@ import koffi from "koffi";
 import t, { type Test } from "tap";
 import { MIB } from "../../src/base/units.ts";
 import { Catalog } from "../../src/features/backups/catalog.ts";
+import { writerOf } from "../../src/features/backups/core/receipts.ts";
 import { BucketWork } from "../../src/features/backups/host/bucket-work.ts";
 import { ShadowCopies } from "../../src/features/backups/host/shadow-copies.ts";
 import { BackupRepository } from "../../src/features/backups/repository.ts";
@@ -55,7 +56,8 @@ function world(t: Test, root = t.testdir()) {
   const repository = resticRepository(access, "data");
   const times = { version: 1, createdAtMs: 1, updatedAtMs: 1 };
   const bucket = { ...access, ...times, id: BUCKET_ID, isPaused: false };
-  const catalog = new Catalog(join(root, "cache"), realClock, () => 0);
+  let lastOrder = 0;
+  const catalog = new Catalog(join(root, "cache"), realClock, () => lastOrder);
   const shadowCopies = new ShadowCopies({ runDir }, deps);
   return {
     disk,
@@ -68,10 +70,16 @@ function world(t: Test, root = t.testdir()) {
     catalog,
     open: () => catalog.open(access, false, signal),
     list: () => catalog.list(bucket, "data", signal),
-    /** As a leader of 0.3 orders it. */
-    backUp: () => {
+    /** As the leader orders it. */
+    backUp: async () => {
+      await catalog.prepare(bucket, [{ name: "data", isRecorded: false }], signal);
       const volumes = [{ name: "data", repository, generation: 1 }];
-      return work.backUp({ action: "backup", volumes, before: [], pauseLimitMs: 5_000 }, signal);
+      const job = { volumes, before: [], pauseLimitMs: 5_000, writer: writerOf(bucket) };
+      const { atMs = 0 } = await work.backUp({ action: "backup", ...job }, signal);
+      const record = async (order: number): Promise<void> => {
+        lastOrder = order;
+      };
+      await catalog.complete(bucket, { names: ["data"], atMs }, record, signal);
     },
   };
 }
@@ -201,11 +209,7 @@ t.test("a backup comes back with its owners, and the present data is kept", { sk
   );
   const described = sh(DESCRIBE_FILES, source);
   await backUp();
-  t.match(
-    await list(),
-    exactly([{ isForeign: false }]),
-    "a backup of 0.3 names no writer, and is its own",
-  );
+  t.match(await list(), exactly([{ isForeign: false }]));
   writeFileSync(join(source, "later"), "later");
   const volumes = [{ name: "data", repository, snapshot: (await list())[0]?.id ?? "" }];
   await work.restore({ action: "restore", stageId: "s", volumes }, signal);

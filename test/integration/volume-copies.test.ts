@@ -51,8 +51,7 @@ t.setTimeout(NO_TIMEOUT);
 const sh = (script: string, dir: string): string =>
   execFileSync("sh", ["-c", script, "sh", dir], { encoding: "latin1", maxBuffer: 2 ** 28 });
 
-/** Nodes of release 0.3 have no list of files. */
-function world(t: Test, root = t.testdir(), hasList = true) {
+function world(t: Test, root = t.testdir()) {
   const stopped = new AbortController();
   const { signal } = stopped;
   const sockets: Socket[] = [];
@@ -97,10 +96,10 @@ function world(t: Test, root = t.testdir(), hasList = true) {
     for (const socket of sockets) socket.destroy();
   });
   const startCopy = async (flushedAtMs: number | null): Promise<string> => {
-    const job = { id: `job${ids++}`, name: "data", hasList };
+    const job = { id: `job${ids++}`, name: "data" };
     const from = {
       nodeId: "a",
-      job: { ...job, action: "send", isLast: flushedAtMs === null },
+      job: { ...job, action: "send", isLast: flushedAtMs === null, unused: { names: ["data"] } },
     } as const;
     const to = {
       nodeId: "b",
@@ -179,13 +178,6 @@ t.test(
     t.match(sh(DESCRIBE_FILES, target()), /sparse: 1/);
   },
 );
-
-t.test("a move works without lists of files", { skip }, async t => {
-  const { source, target, move } = world(t, t.testdir(), false);
-  sh(MAKE_ODD_FILES, source);
-  t.same(await move(() => void sh('echo new >"$1/first"', source)), DONE);
-  t.equal(sh(DESCRIBE_FILES, target()), sh(DESCRIBE_FILES, source));
-});
 
 t.test("a move finds files with the same size and time, and keeps new holes", { skip }, async t => {
   const { source, target, move } = world(t);

@@ -36,7 +36,7 @@ interface Sender {
 
 /**
  * A model of src/features/volumes/host/host-volumes.ts for one process of swarmd, with its real queue of jobs.
- * Jobs and stages end with the process, as on nodes of release 0.4.
+ * Jobs and stages end with the process.
  */
 export class VolumeJobs {
   readonly #nodeId: string;

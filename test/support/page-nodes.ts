@@ -90,7 +90,7 @@ export class PageNodes implements NodeAsker {
     const control = (plan?.managers ?? []).map(({ nodeId: id }) => ({ nodeId: id, problem: "" }));
     const sizes = { underlayMtu: FULL_BYTES, triedBytes: FULL_BYTES };
     const faults = { problem: "", sealedProblem: "", troubles: [] };
-    return { ...sizes, ...faults, plain, sealed: null, control };
+    return { ...sizes, ...faults, sealedTriedBytes: 0, plain, sealed: null, control };
   }
 }
 

@@ -290,16 +290,14 @@ export class Rounds {
       this.#jobs.ask(homeId, question, signal),
       this.#jobs.ask(toId, question, signal),
     ]);
-    // COMPAT(0.4): nodes of that release have no epoch, and do not keep the recorded round.
-    const hasLostRecorded = homePool.rounds.includes(recorded) && !home.rounds.includes(recorded);
-    if (homePool.epoch !== "" && hasLostRecorded) throw homeIsBehind();
+    if (homePool.rounds.includes(recorded) && !home.rounds.includes(recorded)) throw homeIsBehind();
     const arrived = { nodeId: toId, round: job.round };
     const chain = chainOf(before.copy, { ...arrived, parent, epochs: [home.epoch, standby.epoch] });
     const copy = {
       ...arrived,
       hostname: hostOf(store.view, toId),
       atMs,
-      ...(chain && { chain }),
+      chain,
       ...(homePool.omitted !== "" && { omitted: homePool.omitted }),
     };
     const missingImage = await this.#images.whyMissingOn(toId, names, signal);

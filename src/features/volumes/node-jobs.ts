@@ -9,8 +9,8 @@ import {
   type LeftOut,
   LeftOutError,
   type LocalJob,
-  wasDisturbed,
 } from "../../model/node/volume-work.ts";
+import { WITH_FILE_LIST } from "../../model/previous-release/requests.ts";
 import { hostnameOf } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { VolumeMove } from "../../model/state/volume-rows.ts";
@@ -92,12 +92,7 @@ export class NodeJobs {
       const report = await this.ask(nodeId, { kind: "volume-job", id, start }, signal);
       if (report.state === "done") return report;
       if (report.state !== "running")
-        throw this.#failure(
-          nodeId,
-          report.error || RESTARTED,
-          wasDisturbed(report),
-          report.leftOut,
-        );
+        throw this.#failure(nodeId, report.error || RESTARTED, report.isDisturbed, report.leftOut);
     }
   }
 
@@ -123,28 +118,24 @@ export class NodeJobs {
     signal: AbortSignal,
   ): Promise<{ readonly bytes: number; readonly sinceMs: number | undefined }> {
     const { ids, view } = this.#deps;
-    const id = ids.newId();
-    const listsFiles = (nodeId: string): boolean =>
-      view.table("nodes").get(nodeId)?.description?.listsFiles === true;
-    const hasList = listsFiles(move.fromId) && listsFiles(move.toId);
+    const job = { id: ids.newId(), name, ...WITH_FILE_LIST };
     const isLast = flushedAtMs === null;
     // In the last round, the source proves that no container has used any of these volumes since `sinceMs`.
     const unused = { names: move.names, ...(sinceMs !== undefined && { sinceMs }) };
     const from = {
       nodeId: move.fromId,
-      job: { id, name, action: "send", isLast, hasList, ...(isLast && { unused }) },
+      job: { ...job, action: "send", ...(isLast ? { isLast, unused } : { isLast }) },
     } as const;
     const pooled = pooledStageOf(view, move, name);
     const to = {
       nodeId: move.toId,
-      job: { id, name, action: "receive", stageId: move.id, flushedAtMs, hasList, pooled },
+      job: { ...job, action: "receive", stageId: move.id, flushedAtMs, pooled },
     } as const;
     const endOn = await this.connect({ from, to }, onProgress, signal);
     const { bytes } = await endOn(move.toId);
     // After the last round, wait for the source's result too: only it knows whether a container has run
     // meanwhile.
-    // COMPAT(0.3): nodes of that release, which lack `listsFiles`, do not watch for that.
-    if (!isLast || !listsFiles(move.fromId)) return { bytes, sinceMs };
+    if (!isLast) return { bytes, sinceMs };
     const { startedAtMs } = await endOn(move.fromId);
     return { bytes, sinceMs: sinceMs ?? startedAtMs };
   }

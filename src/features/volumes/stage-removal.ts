@@ -44,8 +44,7 @@ export async function discardStage(
 
 /**
  * Periodically removes the stages of nodes that were away when a move ended, and of imports that never
- * became a move. A silent node is asked again next time. COMPAT(0.4): nodes of that release refuse the
- * request, and use a timer instead.
+ * became a move. A silent node is asked again next time.
  */
 export async function sweepStages(deps: MoverDeps, signal: AbortSignal): Promise<void> {
   const { clock, store, carrier } = deps;

@@ -40,10 +40,7 @@ export async function askNode<K extends QuestionName>(
     const sent = { ...fields, kind: question.kind } as NodeQuestion;
     const answer = decode(await carrier.ask(nodeId, sent, timeoutMs ?? usualMs, signal), fields);
     if (answer !== null) return answer;
-    throw new SwarmError(
-      "failed_precondition",
-      "it runs an older swarmd, which cannot answer this",
-    );
+    throw new SwarmError("failed_precondition", "its answer is invalid");
   };
   let last: AnswerTo<K> = await askPage(question);
   let all = last;

@@ -52,8 +52,6 @@ export interface LogSubscription {
     /** Epoch ms; 0 for the beginning. */
     readonly sinceMs: number;
   };
-  /** COMPAT(0.1): the manager reads several lines in one message. Absent in release 0.1. */
-  readonly inBatches?: boolean;
 }
 
 /** One log line (or part of one) of a task's container. */

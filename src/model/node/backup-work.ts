@@ -46,11 +46,8 @@ export interface BackupJob {
   }[];
   /** The longest time for which containers may be paused. 0: they are not paused. */
   readonly pauseLimitMs: number;
-  /**
-   * Identifies this cluster in the snapshot (`Snapshot.writer`). COMPAT(0.3): a leader of that release
-   * sends none, and writes no receipt.
-   */
-  readonly writer?: number;
+  /** Identifies this cluster in the snapshot (`Snapshot.writer`). */
+  readonly writer: number;
   /** Set if the job is one part of a project's backup, and waits for the leader's cues. */
   readonly isJoint?: true;
   /** Whether the node keeps its local copy until the leader releases it, or orders the next one. */
@@ -82,10 +79,7 @@ export interface PauseCue {
    * - `apart`: by itself, because another part is missing or not ready. The copies show different instants.
    */
   readonly way: "hold" | "only" | "apart";
-  /**
-   * Set if the backup was prepared for a deployment that never came, so the job ends here.
-   * COMPAT(0.6): nodes of that release complete the backup.
-   */
+  /** Set if the backup was prepared for a deployment that never came, so the job ends here. */
   readonly isDropped?: true;
 }
 
@@ -97,7 +91,7 @@ export interface JointReport {
   /** `atMs` and `isTogether` are set once the stage is `copied`. */
   readonly atMs: number;
   readonly isTogether: boolean;
-  /** Set if the node keeps its local copy (`holdsCopy`). COMPAT(0.5): its nodes hold no copy. */
+  /** Set if the node keeps its local copy (`holdsCopy`). */
   readonly isHeld?: true;
 }
 
@@ -142,8 +136,6 @@ export type BucketJob =
     }
   /** Restores the newest snapshot into a stage, compares the files with it, and removes them. */
   | ({ readonly action: "verify"; readonly stageId: string } & VolumeInBucket)
-  /** COMPAT(0.3): only such a leader leaves the removal of old backups to nodes. */
-  | { readonly action: "expire" }
   /** Releases the held copies of that time, because the bucket has them now. */
   | { readonly action: "release-copies"; readonly names: readonly string[]; readonly atMs: number }
   /** Removes the shadow copies (called "stills" in messages) of all volumes except these. */
@@ -151,13 +143,13 @@ export type BucketJob =
 
 type Job<Action extends BucketJob["action"]> = Extract<BucketJob, { readonly action: Action }>;
 export type RestoreJob = Job<"restore">;
-export type UpkeepJob = Job<"verify" | "expire" | "keep-stills" | "release-copies">;
+export type UpkeepJob = Job<"verify" | "keep-stills" | "release-copies">;
 
 export interface BackupResult {
   readonly pauseMs: number;
   /** In the order of the job's volumes. */
   readonly bytes: readonly number[];
-  /** The time of the data. COMPAT(0.3): such a node does not report it, and its backups get no receipt. */
+  /** The time of the data. Absent if the job has found no held copy to upload. */
   readonly atMs?: number;
 }
 

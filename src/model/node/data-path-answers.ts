@@ -82,7 +82,7 @@ export function decodeProbeReport(answer: unknown): ProbeReport {
     problem: text(fields["problem"]),
     underlayMtu: countOf(fields["underlayMtu"]),
     triedBytes: countOf(fields["triedBytes"]),
-    ...("sealedTriedBytes" in fields && { sealedTriedBytes: countOf(fields["sealedTriedBytes"]) }),
+    sealedTriedBytes: countOf(fields["sealedTriedBytes"]),
     plain: waysOf(fields["plain"]),
     sealed: fields["sealed"] === null ? null : waysOf(fields["sealed"]),
     sealedProblem: text(fields["sealedProblem"]),

@@ -68,8 +68,8 @@ export interface ProbeReport {
   readonly underlayMtu: number;
   /** Size in bytes of the largest packet that was sent on the underlay. */
   readonly triedBytes: number;
-  /** Like `triedBytes`, through the encrypted mesh. COMPAT(0.6): absent means `triedBytes`. */
-  readonly sealedTriedBytes?: number;
+  /** Like `triedBytes`, through the encrypted mesh. */
+  readonly sealedTriedBytes: number;
   readonly plain: readonly WayReport[];
   /**
    * Like `plain`, through the encrypted mesh. Null if that was not requested, or is impossible on this
@@ -79,7 +79,7 @@ export interface ProbeReport {
   readonly sealedProblem: string;
   /** The result for each manager's control port. `problem` is empty if it accepted a connection. */
   readonly control: readonly { readonly nodeId: string; readonly problem: string }[];
-  /** Faults that the host has found in its own networks. Older releases report none. */
+  /** Faults that the host has found in its own networks. */
   readonly troubles: readonly string[];
 }
 

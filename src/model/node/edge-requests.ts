@@ -76,12 +76,8 @@ export interface SeenRequest extends EdgeRequest {
 export const EDGE_REQUESTS_MAX = 10_000;
 const STATUS_MAX = 999;
 
-/** Decodes a node's answer to a query for requests up to `untilMs`. */
-export function decodeEdgeRequests(
-  value: unknown,
-  untilMs = Number.POSITIVE_INFINITY,
-): readonly EdgeRequest[] {
-  const requests = itemsOf(fieldsOf(value)["requests"], EDGE_REQUESTS_MAX, item => {
+export function decodeEdgeRequests(value: unknown): readonly EdgeRequest[] {
+  return itemsOf(fieldsOf(value)["requests"], EDGE_REQUESTS_MAX, item => {
     const { atMs, client, method, path, status, bytes, durationMs, problem } = fieldsOf(item);
     return {
       atMs: timeOf(atMs),
@@ -94,6 +90,4 @@ export function decodeEdgeRequests(
       problem: boundedText(problem),
     };
   });
-  // COMPAT(0.2): nodes of release 0.2 know no pages, and repeat their answer.
-  return requests.some(({ atMs }) => atMs > untilMs) ? [] : requests;
 }

@@ -49,8 +49,8 @@ export interface LastResponses {
   readonly hasServed: boolean;
 }
 
-/** What a host knows about a site besides its recent counts. COMPAT(0.5): such hosts send none of it. */
-export interface TrafficDetails {
+/** The recent requests to a site or a service, on one host or on all. */
+export interface SeenTraffic extends Traffic {
   /** The counts since the daemon's start. */
   readonly total: Traffic;
   /** The newest recent failures, a few for each client. */
@@ -62,22 +62,17 @@ export interface TrafficDetails {
   readonly hasClients: boolean;
   /** Whether more requests are open than at the previous reading. */
   readonly isPilingUp: boolean;
-  /** COMPAT(0.6): absent. */
-  readonly last?: LastResponses;
 }
 
 export interface TrafficQuestion {
-  /**
-   * Asks for the failures up to this moment. Otherwise those of the last few seconds may be missing.
-   * COMPAT(0.6): such hosts ignore it.
-   */
+  /** Asks for the failures up to this moment. Otherwise those of the last few seconds may be missing. */
   readonly isUpToNow?: boolean;
 }
 
-export type SiteReport = SiteTraffic & Partial<TrafficDetails>;
-
-/** The recent requests to a site or a service, on all hosts. */
-export type SeenTraffic = Traffic & TrafficDetails;
+/** What one host knows about a site. */
+export interface SiteReport extends SiteTraffic, SeenTraffic {
+  readonly last: LastResponses;
+}
 
 export const NO_TRAFFIC: Traffic = { requests: 0, errors: 0 };
 export const FAILURES_OF_SITE_MAX = 60;
@@ -103,15 +98,14 @@ export function errorShare({ requests, errors }: Traffic): string {
 export function decodeTraffic(value: unknown): readonly SiteReport[] {
   return itemsOf(fieldsOf(value)["sites"], TRAFFIC_SITES_MAX, item => {
     const { site, total, failures, hasClients, isPilingUp, last } = fieldsOf(item);
-    const counts = { site: boundedText(site), ...decodeCounts(item) };
-    if (total === undefined) return counts;
     return {
-      ...counts,
+      site: boundedText(site),
+      ...decodeCounts(item),
       total: decodeCounts(total),
       failures: itemsOf(failures, FAILURES_OF_SITE_MAX, decodeFailure),
       hasClients: hasClients === true,
       isPilingUp: isPilingUp === true,
-      ...(last !== undefined && { last: decodeLastResponses(last) }),
+      last: decodeLastResponses(last),
     };
   });
 }

@@ -113,7 +113,6 @@ export function decodeSubject(value: unknown): Subject | null {
   return { kind: kind as SubjectKind, name: boundedText(name), owner: boundedText(owner) };
 }
 
-/** COMPAT(0.5): returns null for a node of that release, which does not know the request. */
 export function decodeFigures(value: unknown): FiguresPage | null {
   const { subjects, nextMs } = fieldsOf(value);
   const rowOf = (row: unknown): Values | null =>

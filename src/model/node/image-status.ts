@@ -8,12 +8,9 @@ export interface ImageStatus {
   readonly isPulling?: true;
 }
 
-/** COMPAT(0.6): its nodes send only this text, and its managers compare it. */
 export const STILL_PULLING: ImageStatus = { lack: "it is still being pulled", isPulling: true };
 
 export function readImageStatus(value: unknown): ImageStatus {
-  const fields = fieldsOf(value);
-  const lack = boundedText(fields["lack"]);
-  const isPulling = fields["isPulling"] === true || lack === STILL_PULLING.lack;
-  return { lack, ...(isPulling && { isPulling }) };
+  const { lack, isPulling } = fieldsOf(value);
+  return { lack: boundedText(lack), ...(isPulling === true && { isPulling }) };
 }

@@ -83,7 +83,6 @@ export function decodeIncident(value: unknown): Incident | null {
   };
 }
 
-/** COMPAT(0.5): returns null for a node of that release, which does not know the request. */
 export function decodeIncidents(value: unknown): IncidentsPage | null {
   const { incidents, hasMore } = fieldsOf(value);
   if (incidents === undefined) return null;

@@ -53,7 +53,7 @@ export interface PathVolumeAnswer {
   readonly content: readonly PathState[];
   /** The number of entries on all pages. */
   readonly total: number;
-  /** The paths of `inner` that have such files. COMPAT(0.6): nodes of that release do not report them. */
+  /** The paths of `inner` that have such files. */
   readonly occupied?: readonly string[];
 }
 

@@ -127,9 +127,9 @@ export interface ReachReport {
   readonly reached: boolean;
   /**
    * Whether the manager at that address served this node until a moment ago, so that it could be reached
-   * then. Absent if the node is of an older version.
+   * then.
    */
-  readonly wasServed?: boolean;
+  readonly wasServed: boolean;
 }
 
 const KINDS = {
@@ -391,7 +391,7 @@ const KINDS = {
     {
       readonly image: string;
       readonly registryAuth: string;
-      /** Set if the image is only a spare copy. COMPAT(0.6): its nodes pull without a limit. */
+      /** Set if the image is only a spare copy. */
       readonly isSpare?: true;
       /** For `pull_policy: never`: the node only checks whether it has the image. */
       readonly skipsRegistry?: true;
@@ -427,12 +427,12 @@ const KINDS = {
   }),
   /**
    * The node removes these images in order, until its disk has enough space. If that is not enough, a
-   * second request has `spare`. COMPAT(0.6): its nodes know only `unneeded`, and only pulled images.
+   * second request has `spare`.
    */
   "remove-images": kind<
     {
       readonly unneeded: readonly string[];
-      readonly old?: readonly string[];
+      readonly old: readonly string[];
       readonly spare?: readonly string[];
     },
     { readonly needsMore: boolean }
@@ -486,7 +486,7 @@ const KINDS = {
     { readonly requests: readonly EdgeRequest[] }
   >({
     timeoutMs: 3_000,
-    decode: (value, { until }) => ({ requests: decodeEdgeRequests(value, until?.atMs) }),
+    decode: value => ({ requests: decodeEdgeRequests(value) }),
     pages: {
       next: (first, last, all) => olderRequests(first, last.requests, all.requests),
       join: (all, page) => ({ requests: [...page.requests, ...all.requests] }),

@@ -81,10 +81,7 @@ export interface PoolReport {
   readonly pooled: "all" | "some" | "none";
   /** Why the node lacks the data of one of the volumes; empty if it has all. */
   readonly lack: string;
-  /**
-   * An id that changes when the host boots after a crash or power cut, in which it may have lost writes.
-   * COMPAT(0.4): empty from that release.
-   */
+  /** An id that changes when the host boots after a crash or power cut, in which it may have lost writes. */
   readonly epoch: string;
   /** What a snapshot would leave out of the volumes; empty if nothing, or if it was not asked for. */
   readonly omitted: string;
@@ -99,11 +96,13 @@ export function decodePoolReport(value: unknown): PoolReport | null {
   const { rounds, pooled, lack, epoch, omitted, isUnchanged } = fieldsOf(value);
   if (pooled !== "all" && pooled !== "some" && pooled !== "none") return null;
   const idOf = (item: unknown): string | null => ID.exec(boundedText(item))?.[0] ?? null;
+  const epochId = idOf(epoch);
+  if (epochId === null) return null;
   return {
     rounds: itemsOf(rounds, ROUNDS_MAX, idOf),
     pooled,
     lack: boundedText(lack),
-    epoch: idOf(epoch) ?? "",
+    epoch: epochId,
     omitted: boundedText(omitted),
     ...(isUnchanged === true && { isUnchanged }),
   };
@@ -151,7 +150,6 @@ export type RoundJob = {
 /**
  * Tells a node that receives a volume with a standby to create the *stage*, the hidden volume for the new
  * data, in its pool. The tasks then need not wait for a second copy into the pool.
- * COMPAT(0.6): its nodes ignore this, and copy the volume when they create its container.
  */
 export interface PooledStage {
   /** The volumes that fail over together, and so share a subvolume. */

@@ -10,10 +10,7 @@ export interface Usage {
 
 export interface TaskUsage extends Usage {
   readonly taskId: string;
-  /**
-   * Set if the task's program does not listen yet. COMPAT(0.3): nodes of earlier releases do not report
-   * it.
-   */
+  /** Set if the task's program does not listen yet. */
   readonly isStarting?: true;
 }
 
@@ -46,10 +43,7 @@ export function usageById({ nodes }: ClusterUsage): UsageById {
 
 const MAX_TASKS = 10_000;
 
-/**
- * Decodes the answer of a node, which may be compromised. Null if an older node does not know the
- * request.
- */
+/** Decodes the answer of a node, which may be compromised. */
 export function decodeNodeUsage(value: unknown): NodeUsage | null {
   const { host, tasks } = fieldsOf(value);
   if (host === undefined) return null;

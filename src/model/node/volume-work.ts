@@ -119,16 +119,12 @@ export function decodeVolumeReport(value: unknown): VolumeReport {
  * the volume's name. With `isLast`, this is the final copy, and no container may be running on the volume.
  */
 export type CopyJob = { readonly id: string; readonly name: string } & (
+  | { readonly action: "send"; readonly isLast: false }
   | {
       readonly action: "send";
-      readonly isLast: boolean;
-      /**
-       * For the last copy: no container may have run on any of these volumes since `sinceMs` (the
-       * node's clock).
-       */
-      readonly unused?: { readonly names: readonly string[]; readonly sinceMs?: number };
-      /** A list of the files precedes the data. COMPAT(0.3): only if both nodes know it. */
-      readonly hasList?: boolean;
+      readonly isLast: true;
+      /** No container may have run on any of these volumes since `sinceMs` (the node's clock). */
+      readonly unused: { readonly names: readonly string[]; readonly sinceMs?: number };
     }
   | {
       readonly action: "receive";
@@ -138,7 +134,6 @@ export type CopyJob = { readonly id: string; readonly name: string } & (
        * compared again in the next copy. Null in the last copy.
        */
       readonly flushedAtMs: number | null;
-      readonly hasList?: boolean;
       readonly pooled?: PooledStage | undefined;
     }
   /** Sends the volume's files as an archive. `import` receives such an archive into a stage. */
@@ -204,14 +199,6 @@ export interface JobReport {
 
 const JOB_STATES: readonly JobReport["state"][] = ["running", "done", "failed", "unknown"];
 
-/** COMPAT(0.5): nodes of that release do not send `isDisturbed`, so their error message is matched. */
-const DISTURBED_TEXT =
-  /\bcontainer \S+ (used volume|was stopped|cannot be paused|may not have stayed)/;
-
-export function wasDisturbed({ isDisturbed, error }: JobReport): boolean {
-  return isDisturbed ?? DISTURBED_TEXT.test(error);
-}
-
 /** The error of a job that failed because a container started or stopped. It sets `isDisturbed`. */
 export function disturbance(text: string): SwarmError {
   return new SwarmError("unavailable", text, { isDisturbed: true });
@@ -253,7 +240,7 @@ export function decodeJobReport(value: unknown): JobReport | null {
   return {
     state,
     error: boundedText(error),
-    ...(typeof isDisturbed === "boolean" && { isDisturbed }),
+    ...(isDisturbed === true && { isDisturbed }),
     ...(leftOut && { leftOut }),
     startedAtMs: timeOf(startedAtMs),
     bytes: countOf(bytes),

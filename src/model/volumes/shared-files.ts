@@ -1,6 +1,5 @@
 import type { Remount } from "../answers/stack-request.ts";
 import type { Mount, NamedSpec } from "../api/service-spec.ts";
-import { PATH_LABEL } from "../project-files/file-traits.ts";
 import { isInAny } from "../project-files/fill-plan.ts";
 import { withLabel, withMounts } from "../service/edit-spec.ts";
 import { givenName } from "../service/options/cluster-image.ts";
@@ -30,10 +29,6 @@ export function withSharedFiles(
     ...changed.flatMap(spec => readService(spec).mounts),
   ];
   const newest = new Map(mounts.filter(isFilled).map(mount => [mount.Source, mount]));
-  const wholeVolumeMounts = mounts.filter(
-    mount => pathOf(mount) !== null && !mount.VolumeOptions?.Subpath,
-  );
-  const volumes = [...new Map(wholeVolumeMounts.map(mount => [mount.Source, mount])).values()];
   // Gives a mount the labels of the deployed mount of the same volume, which name the new files. Returns
   // the same object if the files are the same. The mount keeps its own `outranks` label, which decides
   // whose user owns the files, and is the only one that differs between the mounts of a volume.
@@ -49,10 +44,9 @@ export function withSharedFiles(
       .filter(({ Service }) => Service === deployed.Name)
       .reduce(remounted, deployed);
     const { isJob, schedule, mounts: present } = readService(spec);
-    const outdated = present.filter(mount => renewed(mount) !== mount);
-    if ((isJob && !schedule) || (outdated.length === 0 && spec === deployed)) return [];
-    const inner = outdated.flatMap(outer => innerMounts(outer, present, volumes));
-    return withMounts(spec, [...present.map(renewed), ...inner]);
+    const isOutdated = present.some(mount => renewed(mount) !== mount);
+    if ((isJob && !schedule) || (!isOutdated && spec === deployed)) return [];
+    return withMounts(spec, present.map(renewed));
   });
 }
 
@@ -76,39 +70,4 @@ function remounted(spec: NamedSpec, { Stale = {}, Mounts = [] }: Remount): Named
 /** The targets that are longer than this mount's, and so may lie inside it. */
 function targetsBelow({ Target: top = "" }: Mount, mounts: readonly Mount[]): readonly string[] {
   return mounts.map(({ Target = "" }) => Target).filter(target => target.length > top.length);
-}
-
-/** The path of the project that a mount of a volume shows, such as `./conf`. */
-function pathOf({ VolumeOptions: { Labels, Subpath = "" } = {} }: Mount): string | null {
-  const path = Labels?.[PATH_LABEL];
-  return path === undefined ? null : joined(path, Subpath);
-}
-
-function joined(directory: string, path: string): string {
-  return `${directory.replace(/\/$/, "")}/${path}`.replace(/\/$/, "");
-}
-
-/**
- * The mounts that a service lacks below its mount `outer`. For example, if `./app/uploads` gets a volume
- * of its own, the volume of `./app` has only an empty directory there, so each service that mounts `./app`
- * needs the new volume too. COMPAT(0.7): its clients send no remounts.
- */
-function innerMounts(
-  outer: Mount,
-  present: readonly Mount[],
-  volumes: readonly Mount[],
-): readonly Mount[] {
-  const path = pathOf(outer);
-  const { Target: top = "", ReadOnly } = outer;
-  const deeper = targetsBelow(outer, present);
-  return volumes.flatMap(({ ReadOnly: _other, ...inner }) => {
-    const innerPath = pathOf(inner) ?? "";
-    if (path === null || !innerPath.startsWith(`${path}/`)) return [];
-    const Target = joined(top, innerPath.slice(path.length + 1));
-    // Skip a target that a deeper mount of the service already covers, or that may lie outside `outer`.
-    if (isInAny(deeper, Target) || Target.split("/").includes("..")) return [];
-    const Labels = splitRank(inner.VolumeOptions?.Labels).labels;
-    const VolumeOptions = { ...inner.VolumeOptions, Labels };
-    return { ...inner, Target, VolumeOptions, ...(ReadOnly && { ReadOnly }) };
-  });
 }

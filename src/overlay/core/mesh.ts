@@ -34,7 +34,7 @@ export interface MeshEnd {
   readonly psk: string;
 }
 
-/** A host's public key for a generation, or "". Older releases report a single key: that of generation 1. */
+/** A host's public key for a generation, or "". STORED(0.1): its nodes have only that of generation 1. */
 function keyOf(host: OverlayHost, generation: number): string {
   if (host.meshKeys === undefined) return generation === 1 ? host.publicKey : "";
   return host.meshKeys.find(key => key.generation === generation)?.publicKey ?? "";

@@ -24,7 +24,7 @@ interface Rows {
 /** All rows of a table, to save them. */
 export interface TableSnapshot {
   readonly hosts: readonly OverlayHost[];
-  /** Absent if none was sent, or in files of older releases. */
+  /** Absent if none was sent. */
   readonly mesh?: OverlayMesh;
   readonly networks: readonly OverlayNetwork[];
   readonly services: readonly OverlayService[];

@@ -35,7 +35,7 @@ export function planGuard(
   const [anyId = ""] = table.networkIds();
   const port = table.network(anyId)?.network.dataPathPort;
   const hosts = [...table.hosts.values()];
-  // COMPAT(0.2): its nodes report no source addresses, and the guard must not cut them off.
+  // STORED(0.2): its nodes have recorded no source addresses, and the guard must not cut them off.
   if (port === undefined || hosts.some(({ sources }) => sources === undefined)) return null;
   const vnis = plans.filter(({ tunnel }) => tunnel.port === port).map(({ tunnel }) => tunnel.vni);
   const nodes = hosts.flatMap(({ addr, sources = [] }) => [addr, ...sources]);

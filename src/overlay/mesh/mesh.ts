@@ -177,7 +177,7 @@ export class Mesh {
     if (!isOlderNeeded) await this.#dropOlder(generation);
   }
 
-  /** The mesh settings from the leader. An older leader sends none, which means generation 1. */
+  /** The mesh settings from the leader. STORED(0.1): its table has none, which means generation 1. */
   #wanted(): OverlayMesh | null {
     const wanted = this.#deps.wanted();
     if (wanted !== null) return wanted;

@@ -108,7 +108,6 @@ export class StandIn {
     this.#daemons.add(socket);
     socket.on("error", () => socket.destroy());
     // Any data is a request to end at once. It comes from the next stand-in.
-    // COMPAT(0.6): its daemon sends this request too.
     socket.once("data", () => this.stop());
     socket.once("close", () => {
       this.#daemons.delete(socket);

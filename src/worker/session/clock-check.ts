@@ -19,9 +19,7 @@ export class ClockCheck {
     this.#deps = deps;
   }
 
-  /** COMPAT(0.1): `managerMs` is 0 from managers of release 0.1. */
   compare(managerMs: number): void {
-    if (managerMs === 0) return;
     const { clock, logger } = this.#deps;
     const aheadMs = clock.nowMs() - managerMs;
     const differs = Math.abs(aheadMs) > MAX_DIFFERENCE_MS;

@@ -39,8 +39,7 @@ export class LeaseCalls {
     return new Promise((resolve, reject) => {
       client.leaseAddress(request, new Metadata(), this.#options(), (error, lease) => {
         if (error !== null) reject(toError(error));
-        // A leader that returns no network id only accepts ids, so `networkRef` is the id.
-        else resolve({ ...lease, networkId: lease.networkId || networkRef });
+        else resolve(lease);
       });
     });
   }

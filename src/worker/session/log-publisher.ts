@@ -2,9 +2,8 @@ import { type Clock, sleep } from "../../base/clock.ts";
 import { toSwarmError } from "../../base/errors.ts";
 import { LinkedController } from "../../base/linked-controller.ts";
 import type { AgentPort, LogSubscription } from "../../model/node/assignment.ts";
-import type { LogLine } from "../../rpc/gen/swarmd/v1/control.ts";
 import type { DispatcherClient, LogChunk } from "../../rpc/gen/swarmd/v1/dispatcher.ts";
-import { batchesOf, NO_LINE, toLogLine } from "../../rpc/log-lines.ts";
+import { batchesOf, toLogLine } from "../../rpc/log-lines.ts";
 import { writeOne } from "../../rpc/streams.ts";
 
 const MAX_LOG_SUBSCRIPTIONS = 200;
@@ -73,9 +72,8 @@ export class LogPublisher {
     try {
       const lines = this.#agent.readLogs(subscription, both);
       for await (const batch of batchesOf(lines, () => sleep(this.#clock, BATCH_MS))) {
-        for (const chunk of chunksOf(subscription, batch.map(toLogLine))) {
-          await writeOne(upstream, chunk, both);
-        }
+        const chunk = { subscriptionId: subscription.id, lines: batch.map(toLogLine) };
+        await writeOne(upstream, { ...chunk, done: false, error: "" }, both);
       }
     } catch (error) {
       problem = toSwarmError(error).message;
@@ -87,16 +85,6 @@ export class LogPublisher {
   }
 }
 
-/** One message with all lines, or one for each line if the leader has not asked for batches. */
-function chunksOf(
-  { id: subscriptionId, inBatches = false }: LogSubscription,
-  lines: readonly LogLine[],
-): readonly LogChunk[] {
-  const common = { subscriptionId, done: false, error: "" };
-  if (inBatches) return [{ ...NO_LINE, ...common, lines: [...lines] }];
-  return lines.map(line => ({ ...line, ...common, lines: [] }));
-}
-
 function lastChunk(subscriptionId: string, error: string): LogChunk {
-  return { ...NO_LINE, subscriptionId, done: true, error, lines: [] };
+  return { subscriptionId, done: true, error, lines: [] };
 }

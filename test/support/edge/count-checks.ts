@@ -1,6 +1,4 @@
-import { rmSync } from "node:fs";
 import { Agent } from "node:http";
-import { join } from "node:path";
 import t from "tap";
 import { sleep } from "../../../src/base/clock.ts";
 import { NO_FRONT } from "../../../src/model/state/edge.ts";
@@ -76,11 +74,6 @@ t.test("the log has the requests that an old process gets", async t => {
     await rig.logged(KEPT, ({ path }) => path === "/late"),
     exactly([{ client: "127.0.0.1", status: 200 }]),
   );
-});
-
-t.test("they are served by a release without the successor's socket", async t => {
-  rmSync(join(rig.dir, "jail/successor"));
-  t.equal((await visit(`http://${KEPT}/`, { agent, method: "POST" }, "body")).status, 200);
   agent.destroy();
   await rig.end();
 });

@@ -92,7 +92,10 @@ class Hosts {
         ? { sealed: null, sealedProblem: "UDP port 51820 is in use on this host" }
         : { sealed: ways, sealedProblem: "" };
     const rest = { problem: "", underlayMtu: 1_500, triedBytes: 200, control: [], troubles: [] };
-    return { probe: { ...rest, ...mesh, plain: [] }, heard: { plain: [], sealed: [] } };
+    return {
+      probe: { ...rest, ...mesh, sealedTriedBytes: 200, plain: [] },
+      heard: { plain: [], sealed: [] },
+    };
   }
 }
 

@@ -347,13 +347,6 @@ t.test("log lines arrive unchanged", async t => {
   }
   t.same(got, [line, line]);
   t.same(asked, [request]);
-  // A manager of release 0.1.0 asks without `inBatches`, and reads the fields of one line.
-  const old = { op: "logs", argsJson: JSON.stringify(request), caller: "", key: "" };
-  const single = [];
-  for await (const { lines, ...fields } of handlers.callStream(old, context)) {
-    single.push(`${fields.data.toString("hex")} ${fields.timestampNs} ${lines.length}`);
-  }
-  t.same(single, Array(2).fill("00ff0a 1700000000123456789 0"));
   const follower = controlRig();
   t.throws(() => follower.service.logs(request, user), { code: "not_leader" });
 });

@@ -6,14 +6,7 @@ t.test("a node ends its tasks only if a manager says that it was removed", async
   const refused = (message: string, details = {}) =>
     new SwarmError("permission_denied", message, details);
   t.ok(isNodeRemoved(nodeRemoved("in any words")));
-  t.ok(
-    isNodeRemoved(refused("node n1 was removed from the swarm")),
-    "the message of the first release is understood",
-  );
-  t.ok(
-    isNodeRemoved(refused("this node was removed from the cluster")),
-    "the message of the first release is understood",
-  );
+  t.notOk(isNodeRemoved(refused("node n1 was removed from the swarm")), "the text does not count");
   t.notOk(isNodeRemoved(refused("network web was removed")));
   t.notOk(isNodeRemoved(refused("n1 was removed from the swarm", { reason: "another" })));
   t.notOk(isNodeRemoved(new SwarmError("unavailable", "node n1 was removed from the swarm")));

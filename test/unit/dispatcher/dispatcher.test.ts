@@ -14,12 +14,12 @@ import type { GenericResourceSpec } from "../../../src/model/api/service-spec.ts
 import type { AssignmentChange, LogSubscription } from "../../../src/model/node/assignment.ts";
 import type { Change } from "../../../src/model/state/change.ts";
 import type { Node, Task } from "../../../src/model/state/rows.ts";
+import type { LogLine } from "../../../src/rpc/gen/swarmd/v1/control.ts";
 import type {
   LogChunk,
   ManagerMessage,
   NodeMessage,
 } from "../../../src/rpc/gen/swarmd/v1/dispatcher.ts";
-import { NO_LINE } from "../../../src/rpc/log-lines.ts";
 import { eventually } from "../../support/eventually.ts";
 import { exactly } from "../../support/exactly.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
@@ -689,16 +689,19 @@ async function askedChunk(peer: Peer, data: Buffer): Promise<LogChunk> {
   const ask = peer.got.findLast(({ body }) => body?.$case === "logSubscribe")?.body;
   const json = ask?.$case === "logSubscribe" ? ask.value.subscriptionJson : "{}";
   const { id: subscriptionId } = JSON.parse(json) as { readonly id: string };
+  return { subscriptionId, done: false, error: "", lines: [logLine({ data })] };
+}
+
+function logLine(fields: Partial<LogLine>): LogLine {
+  const data = Buffer.alloc(0);
   return {
-    subscriptionId,
     taskId: "t1",
+    nodeId: "n1",
     stderr: false,
     timestampNs: "1",
     data,
     attrs: {},
-    done: false,
-    error: "",
-    lines: [],
+    ...fields,
   };
 }
 
@@ -726,17 +729,12 @@ t.test("logs of tasks on any node", async t => {
     "the leader did not ask this node for the log",
   );
   t.equal(
-    await world.dispatcher.logs.publish("n1", { ...chunk, taskId: "t2" }),
+    await world.dispatcher.logs.publish("n1", { ...chunk, lines: [logLine({ taskId: "t2" })] }),
     false,
     "the task is on another node",
   );
-  const [more, foreign] = ["t1", "t2"].map(taskId => ({
-    ...NO_LINE,
-    taskId,
-    nodeId: "n2",
-    data: Buffer.from("more"),
-  }));
-  if (more === undefined || foreign === undefined) throw new Error("two lines");
+  const more = logLine({ nodeId: "n2", data: Buffer.from("more") });
+  const foreign = { ...more, taskId: "t2" };
   t.equal(await world.dispatcher.logs.publish("n1", { ...chunk, lines: [more, more] }), true);
   t.equal(await world.dispatcher.logs.publish("n1", { ...chunk, lines: [more, foreign] }), false);
   await world.dispatcher.logs.publish("n1", { ...chunk, done: true });
@@ -766,7 +764,10 @@ t.test("a reader that follows gets each line once, also after a node has reconne
   })();
   const chunk = await askedChunk(first, Buffer.from("one"));
   const say = (timestampNs: string, text: string): Promise<boolean> =>
-    world.dispatcher.logs.publish("n1", { ...chunk, timestampNs, data: Buffer.from(text) });
+    world.dispatcher.logs.publish("n1", {
+      ...chunk,
+      lines: [logLine({ timestampNs, data: Buffer.from(text) })],
+    });
   await say("5000000", "one");
   await say("6000001", "two");
   first.hangUp();
@@ -843,10 +844,11 @@ t.test("a slow reader that follows gets the log of a node that has reconnected",
   const read = async (): Promise<string> => (await reader.next()).value?.timestampNs ?? "the end";
   const start = read();
   const chunk = await askedChunk(first, Buffer.alloc(900_000));
-  const lineAt = (timestampNs: string) => ({ ...NO_LINE, ...chunk, timestampNs, nodeId: "n1" });
-  t.equal(await logs.publish("n1", lineAt("1")), true);
+  const lineAt = (timestampNs: string): LogLine =>
+    logLine({ timestampNs, data: Buffer.alloc(900_000) });
+  t.equal(await logs.publish("n1", { ...chunk, lines: [lineAt("1")] }), true);
   t.equal(await start, "1");
-  t.equal(await logs.publish("n1", lineAt("2")), true);
+  t.equal(await logs.publish("n1", { ...chunk, lines: [lineAt("2")] }), true);
   const lines = [lineAt("3"), lineAt("4")];
   const waiting = logs.publish("n1", { ...chunk, lines });
   first.hangUp();
@@ -857,7 +859,7 @@ t.test("a slow reader that follows gets the log of a node that has reconnected",
   t.same([await read(), await read(), await read()], ["2", "3", "4"]);
   t.equal(await resumed, true);
   t.equal(await waiting, false, "the rest comes from the new connection");
-  t.equal(await logs.publish("n1", lineAt("5")), true);
+  t.equal(await logs.publish("n1", { ...chunk, lines: [lineAt("5")] }), true);
   t.equal(await read(), "5");
 });
 

@@ -50,7 +50,10 @@ async function rig(t: Test, usedPercent: number) {
     }
   };
   const order = async (fields: Partial<QuestionFields<"remove-images">>): Promise<string[]> => {
-    await answers["remove-images"]({ kind: "remove-images", unneeded: [], ...fields }, signal);
+    await answers["remove-images"](
+      { kind: "remove-images", unneeded: [], old: [], ...fields },
+      signal,
+    );
     return [...removed];
   };
   return { ...images, fake, clock, add, order };

@@ -7,17 +7,17 @@ t.test("each node has its checked answer, or the reason why it has none", async 
   const carrier: QuestionCarrier = {
     ask: async nodeId => {
       if (nodeId === "down") throw new SwarmError("unavailable", "the node has no session");
-      return nodeId === "old" ? {} : { host: { cpus: "many", memoryBytes: 5 } };
+      return nodeId === "faulty" ? {} : { host: { cpus: "many", memoryBytes: 5 } };
     },
   };
   const { answers, silent } = await askAll(
     carrier,
-    ["up", "down", "old"],
+    ["up", "down", "faulty"],
     { kind: "usage" },
     never,
   );
   t.same([...answers], [["up", { host: { cpus: 0, memoryBytes: 5 }, tasks: [] }]]);
-  t.match(Object.fromEntries(silent), { down: "no session", old: "older swarmd" });
+  t.match(Object.fromEntries(silent), { down: "no session", faulty: "its answer is invalid" });
 });
 
 t.test("pages are joined, and endless ones are refused", async t => {

@@ -21,19 +21,11 @@ function mountsAfter(leftOut: Mount[], changed: Mount[]) {
 }
 
 const readOnly = (one: Mount): Mount => ({ ...one, ReadOnly: true });
-const SPLIT = [
-  mount("./conf", "/conf", "2"),
-  readOnly(mount("./conf/a", "/a", "1")),
-  mount("./conf/a", "/conf/a", "1"),
-  mount("./conference", "/other", "1"),
-];
 
-t.test("a service that is left out gets the volumes that are split from its files", async t => {
+t.test("a service that is left out gets the new files of the volumes that it shares", async t => {
   const [old, renewed] = [mount("./conf", "/etc", "1"), mount("./conf", "/etc", "2")];
-  const both = [renewed, mount("./conf/a", "/etc/a", "1")];
-  t.strictSame(mountsAfter([old], SPLIT), both);
-  t.strictSame(mountsAfter([readOnly(old)], SPLIT), both.map(readOnly), "with its own access");
-  const own: Mount = { Type: "tmpfs", Target: "/etc/a" };
-  t.strictSame(mountsAfter([old, own], SPLIT), [renewed, own], "but not over its own mounts");
-  t.strictSame(mountsAfter([old], SPLIT.slice(1)), [], "and not while its files stay");
+  const changed = [mount("./conf", "/conf", "2"), mount("./conference", "/other", "1")];
+  t.strictSame(mountsAfter([old], changed), [renewed]);
+  t.strictSame(mountsAfter([readOnly(old)], changed), [readOnly(renewed)], "with its own access");
+  t.strictSame(mountsAfter([old], changed.slice(1)), [], "it is left alone while its files stay");
 });

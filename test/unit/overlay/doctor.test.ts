@@ -56,6 +56,7 @@ function probeOf(self: number, fields: Partial<ProbeReport> = {}): ProbeReport {
     problem: "",
     underlayMtu: 1_500,
     triedBytes: 1_500,
+    sealedTriedBytes: fields.triedBytes ?? 1_500,
     plain: ways,
     sealed: ways,
     sealedProblem: "",

@@ -39,6 +39,8 @@ t.test("a long log over a slow connection leaves no listeners behind", async t =
     for (let i = 0; i < 50; i += 1) {
       listeners.push(getEventListeners(signal, "abort").length);
       yield LINE;
+      const isSent = () => upstream.written.length > i && upstream.listenerCount("drain") === 0;
+      await eventually(isSent, { what: "the line" });
     }
   }
   const ended = new Promise(resolve => upstream.once("end", resolve));
@@ -49,10 +51,9 @@ t.test("a long log over a slow connection leaves no listeners behind", async t =
     options,
   });
   await ended;
-  t.equal(upstream.written.length, 51, "each line is a message, as release 0.1.0 expects");
-  t.same(
-    upstream.written.map(({ data, lines }) => `${data}${lines.length}`),
-    [...Array.from({ length: 50 }, () => "line0"), "0"],
+  t.strictSame(
+    upstream.written.map(({ lines }) => lines.map(({ data }) => `${data}`).join()),
+    [...Array.from({ length: 50 }, () => "line"), ""],
   );
   t.equal(upstream.written.at(-1)?.done, true);
   t.equal(Math.max(...listeners), listeners[0]);
@@ -74,7 +75,6 @@ t.test("lines that arrive together share messages of a limited size", async t =>
   new LogPublisher({ agent: { readLogs }, client, clock: realClock }).start({
     id: "s",
     taskIds: ["t"],
-    inBatches: true,
     options,
   });
   await ended;

@@ -284,7 +284,6 @@ t.test("a node says when its clock and the leader's begin and cease to differ", 
   const logger = { ...silentLogger, warn: say, info: say };
   const check = new ClockCheck({ manager: "m1:2377" }, { clock, logger });
   for (const aheadMs of [500, -3_900_000, -3_901_000, 0]) check.compare(clock.nowMs() - aheadMs);
-  check.compare(0);
   t.match(
     lines,
     exactly([

@@ -120,7 +120,7 @@ export function probedLinks(
     // A string says why the host could not probe.
     if (typeof probe === "string") continue;
     const ownIndex = nodes.get(fromId)?.overlayIndex ?? 0;
-    const tried = { plain: probe.triedBytes, sealed: probe.sealedTriedBytes ?? probe.triedBytes };
+    const tried = { plain: probe.triedBytes, sealed: probe.sealedTriedBytes };
     for (const way of ["plain", "sealed"] as const) {
       for (const { index, reachedBytes } of probe[way] ?? []) {
         const toId = idByIndex.get(index) ?? "";

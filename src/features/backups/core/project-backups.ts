@@ -53,9 +53,9 @@ export function projectBackups(
 type Group = readonly Chosen[];
 
 /**
- * Merges the parts without a `moment` into the joint backups. During an upgrade, only the parts from
- * upgraded nodes have one. The nearest pairs are merged first, so that a part of the previous backup
- * cannot take the place of the right part.
+ * Merges the parts without a `moment` into the joint backups. The nearest pairs are merged first, so that a
+ * part of the previous backup cannot take the place of the right part.
+ * STORED(0.4): its nodes wrote no `moment`, also in a project's backup during their upgrade.
  */
 function withParts(joint: readonly Group[], parts: readonly Group[]): readonly Group[] {
   const backups = joint.map(volumes => [...volumes]);

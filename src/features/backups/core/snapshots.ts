@@ -85,7 +85,7 @@ export function completeIn<T extends Snapshot>(
 ): readonly T[] {
   const byKey = new Map(snapshots.map(snapshot => [receiptKey(snapshot), snapshot]));
   const confirmed = [...new Set(receipts.flatMap(receipt => byKey.get(receiptKey(receipt)) ?? []))];
-  // STORED(0.3): backups of that release have no writer or receipt. Some may be written during an upgrade.
+  // STORED(0.3): backups of that release have no writer or receipt. Some were written during an upgrade.
   const timeOf = ({ atMs }: T): number => (atMs > nowMs + CLOCK_TOLERANCE_MS ? 0 : atMs);
   const older = snapshots
     .filter(({ writer }) => writer === undefined)

@@ -16,7 +16,6 @@ import type {
 import { HOLD_MS } from "../../../model/node/backup-work.ts";
 import type { Answerers } from "../../../model/node/questions.ts";
 import type { DiskAmount } from "../../../model/node/volume-work.ts";
-import { runsOlder } from "../../../model/state/versions.ts";
 import { isDirectory } from "../../../model/volumes/directories.ts";
 import { CLUSTER_PATH } from "../../../recovery/repositories.ts";
 import { flush } from "../../../system/files/durable.ts";
@@ -158,13 +157,8 @@ export class BucketWork implements BucketWorker {
 
   async #backUp(job: BackupJob, jobId: string, signal: AbortSignal): Promise<BackupResult> {
     const part = this.#parts.get(jobId);
-    const { volumes, before, writer } = job;
+    const { volumes, before } = job;
     await checkPrograms(signal);
-    // COMPAT(0.3): a leader of that release sends no `writer`, and creates no repositories.
-    if (writer === undefined) {
-      for (const { repository } of volumes)
-        await new BackupRepository(repository, this.#cacheDir, this.#deps.clock, signal).create();
-    }
     for (const { name, repository, boundBy = [], inner = [] } of volumes) {
       if (!isDirectory(name)) continue;
       await checkBound(this.#deps.engine, name, boundBy, signal);
@@ -285,7 +279,7 @@ export class BucketWork implements BucketWorker {
       const copy = shadowCopies[i];
       if (copy === undefined) throw new SwarmError("internal", `volume ${name} has no copy`);
       const { dir, bytes, length, files, facts } = copy;
-      const tags = tagsOf({ ...facts, bytes, length, ...(writer !== undefined && { writer }) });
+      const tags = tagsOf({ ...facts, bytes, length, writer });
       // Pass the directory by its name, because restic 0.14 loses the owner of `.`.
       const content = { cwd: dirname(dir), folder: basename(dir) };
       await this.#restic(repository, signal).backUp(content, atMs, tags);
@@ -374,9 +368,6 @@ export class BucketWork implements BucketWorker {
     if (job.action === "keep-stills") {
       await keepShadowCopies(this.#deps.engine, job.names, signal);
       return this.#held.keepSnapshots(job.names, signal);
-    }
-    if (job.action === "expire") {
-      throw new SwarmError("failed_precondition", runsOlder("the leader"));
     }
     await checkRestic(signal);
     // Use no cache: a check must read the bucket itself.

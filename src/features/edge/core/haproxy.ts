@@ -256,17 +256,14 @@ function backendsToBack(
     // Longer than the back's timeout, so that the back reports why there is no response.
     "  timeout server 12m",
     ...OWN_ANSWER.noted,
-    `  server back unix@/${BACK_SOCKET}${serverOptions}`,
   ];
   return [
     `backend ${prefix}to-back`,
     ...common,
+    `  server back unix@/${BACK_SOCKET}${serverOptions}`,
     `backend ${prefix}to-successor`,
     ...common,
-    // COMPAT(0.5): after a downgrade, the new process has only the back.
-    "  option redispatch 1",
-    "  use-server successor if TRUE",
-    `  server successor unix@/${SUCCESSOR_SOCKET} weight 0${serverOptions}`,
+    `  server successor unix@/${SUCCESSOR_SOCKET}${serverOptions}`,
   ];
 }
 

@@ -11,6 +11,8 @@ import { isFailing } from "../../../model/sites/visitor-errors.ts";
 /** Observation starts anew after this time, because a host that fails its health path gets no requests. */
 const RETRY_MS = 5 * MS_PER_MINUTE;
 
+type Counts = Pick<SiteReport, "site" | "requests" | "errors" | "total">;
+
 /**
  * Detects that a host without a leader can only answer with errors, as when it is cut off from its
  * databases. `EdgeProxy` then makes its health path fail, so that a load balancer avoids it. If even one
@@ -20,11 +22,11 @@ export class Isolation {
   /** The request counts at the start of the observation. */
   #start: {
     readonly atMs: number;
-    readonly totals: ReadonlyMap<string, Traffic | undefined>;
+    readonly totals: ReadonlyMap<string, Traffic>;
   } | null = null;
 
   /** Whether all sites have failed since the leader was lost. `reports` is null while there is a leader. */
-  failsVisitors(reports: readonly SiteReport[] | null, monoMs: number): boolean {
+  failsVisitors(reports: readonly Counts[] | null, monoMs: number): boolean {
     const hasExpired = this.#start !== null && monoMs - this.#start.atMs >= RETRY_MS;
     if (reports === null || hasExpired) this.#start = null;
     if (reports === null) return false;
@@ -33,10 +35,10 @@ export class Isolation {
       totals: new Map(reports.map(({ site, total }) => [site, total])),
     };
     const { totals } = this.#start;
-    // The traffic since the start. For a site without both totals, its recent traffic stands in.
+    // The traffic since the start. For a site that had no report then, its recent traffic stands in.
     const since = reports.map(report => {
       const before = totals.get(report.site);
-      return before && report.total ? trafficSince(before, report.total) : report;
+      return before ? trafficSince(before, report.total) : report;
     });
     const hasWorkingSite = since.some(
       ({ requests, errors }) => errors === 0 || 2 * errors < requests,

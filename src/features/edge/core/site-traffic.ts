@@ -8,8 +8,6 @@ import {
   type SeenTraffic,
   type SiteReport,
   TRAFFIC_KEY_MAX,
-  type Traffic,
-  type TrafficDetails,
 } from "../../../model/node/edge-traffic.ts";
 import { HostRoutes } from "../../../model/service/host-routes.ts";
 import { routeKey } from "../../../model/service/options/host-names.ts";
@@ -70,12 +68,9 @@ export async function askLatestTraffic(
   return { bySite: joinBySite(reportsOf(all)), hasAllHosts: all.silent.size === 0 };
 }
 
-/**
- * The ids of the ready nodes whose proxies count requests. Nodes without `siteRules` are too old for that.
- */
 function countingHosts(view: StateView): readonly string[] {
   return nodesOnEdge(view)
-    .filter(({ status, description }) => status.state === "ready" && description?.siteRules)
+    .filter(({ status }) => status.state === "ready")
     .map(({ id }) => id);
 }
 
@@ -88,11 +83,11 @@ function joinBySite(reports: Reports): TrafficBySite {
   return new Map([...groups].map(([site, own]) => [site, joinTraffic(own)]));
 }
 
-export function joinTraffic(parts: readonly (Traffic & Partial<TrafficDetails>)[]): SeenTraffic {
+export function joinTraffic(parts: readonly SeenTraffic[]): SeenTraffic {
   return {
     ...parts.reduce(addTraffic, NO_TRAFFIC),
-    total: parts.map(part => part.total ?? part).reduce(addTraffic, NO_TRAFFIC),
-    failures: parts.flatMap(({ failures = [] }) => failures),
+    total: parts.map(({ total }) => total).reduce(addTraffic, NO_TRAFFIC),
+    failures: parts.flatMap(({ failures }) => failures),
     hasClients: parts.some(({ hasClients }) => hasClients),
     isPilingUp: parts.some(({ isPilingUp }) => isPilingUp),
   };

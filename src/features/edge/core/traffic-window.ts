@@ -6,8 +6,8 @@ import {
   type Failure,
   type LastResponses,
   NO_TRAFFIC,
+  type SiteReport,
   type Traffic,
-  type TrafficDetails,
 } from "../../../model/node/edge-traffic.ts";
 import { REQUESTS_MIN, TRAFFIC_MS } from "../../../model/sites/thresholds.ts";
 import { BAD_REQUEST, isRedirect, isSuccessStatus } from "../../../model/state/site-check.ts";
@@ -143,7 +143,7 @@ export class TrafficWindow {
     }
   }
 
-  report(nowMs: number): Traffic & TrafficDetails {
+  report(nowMs: number): Omit<SiteReport, "site"> {
     const slices = this.#slices.filter(({ atMs }) => nowMs - atMs < TRAFFIC_MS);
     return {
       ...slices.reduce<Traffic>(addTraffic, NO_TRAFFIC),

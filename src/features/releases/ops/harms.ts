@@ -29,7 +29,7 @@ export async function harmsOf(
   const { blockers, returning } = old;
   const present = servicesOfStack(ctx.view, stack).map(({ spec }) => spec);
   const orphans = present.map(({ Name }) => Name).filter(name => Known?.includes(name) === false);
-  // After its plan, `compose up` copies the directories. `compose run` and older clients do not.
+  // After its plan, `compose up` copies the directories. `compose run` does not.
   const uncopied = isPlan ? [] : directories.filter(({ volume }) => volumes[volume] === "");
   const openNetworks = newOpenNetworks(ctx.view, stack, request);
   const facts = { stack, isForeign, orphans, blockers, returning, uncopied, openNetworks };

@@ -24,9 +24,6 @@ import { locateKeptVolumes } from "./data-places.ts";
  * so the client must first copy each such *old directory* into its volume.
  */
 
-/** COMPAT(0.5): nodes of that release refuse the request with these messages, and without an error code. */
-const CANNOT_LOOK = /older swarmd|does not support the request/;
-
 export interface FoundData {
   /** The host of each persistent volume; empty for a new volume. */
   readonly volumes: Readonly<Record<string, string>>;
@@ -103,11 +100,10 @@ export async function locateData(
       if (answers.has(id)) return [];
       const why = silent.get(id);
       const text = `${nodeHostname(view, id)} cannot tell whether docker compose has data of ${stack} there`;
-      // A node that is down or too old gives only a note. Any other failure may pass, as while nodes
-      // connect after an election, so throw `unavailable`, on which the command asks again.
-      if (why !== undefined && !CANNOT_LOOK.test(why))
-        throw rpcError("unavailable", `${text}: ${why}. Try again, or see swarmd status`);
-      return `${text}: ${why === undefined ? "it is down" : "it runs an older swarmd"}`;
+      // A node that is down gives only a note. Any other failure may pass, as while nodes connect after an
+      // election, so throw `unavailable`, on which the command asks again.
+      if (why === undefined) return `${text}: it is down`;
+      throw rpcError("unavailable", `${text}: ${why}. Try again, or see swarmd status`);
     });
   const users = [...running].map(([container, path]) => `${container} uses ${path}`).sort();
   return {

@@ -255,7 +255,7 @@ async function fromPoint(
     const { name, atMs } = volume;
     const { unsent, run, copy } = backupOf(ctx.view, name) ?? {};
     if (unsent?.atMs === atMs) return { ...unsent, name };
-    // COMPAT(0.5): nodes of that release cannot restore from their local copy, so wait for the upload.
+    // A copy that its node does not hold can be restored only from the bucket.
     if (run && copy?.atMs === atMs) throw stillUploading(name);
     const found = (await backupsOf(ctx, name)).find(backup => backup.atMs === atMs);
     if (found !== undefined) return { ...found, name };

@@ -111,7 +111,7 @@ async function sitesOf(
       const errors = showsLockout(service, site, status) && { visitorErrors: text };
       return { ...subject, condition: conditionOf(status), status, text, ...errors };
     }
-    // COMPAT(0.5): tasks on nodes of that release are running, but cannot be checked.
+    // The tasks that were asked may be of a version that does not serve this site.
     if (running > 0) return [];
     return { ...subject, condition: "no-task", text: `${site} has no running task` };
   });

@@ -96,9 +96,7 @@ export class TrafficWatch {
    */
   #checkLockouts(reports: readonly SiteReport[], routes: HostRoutes): void {
     const bySite = [...Map.groupBy(reports, ({ site }) => site)];
-    const responses = new Map(
-      bySite.map(([site, own]) => [site, own.flatMap(({ last }) => last ?? [])]),
-    );
+    const responses = new Map(bySite.map(([site, own]) => [site, own.map(({ last }) => last)]));
     const suspects = [...responses]
       .filter(([, hosts]) => isSuspicious(hosts))
       .flatMap(([site]) => routes.ownerOf(site) ?? []);

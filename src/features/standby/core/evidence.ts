@@ -49,9 +49,7 @@ export interface RoundFacts {
  * The chain of a new round. It continues the recorded round's chain, and so stays verified, only if it
  * builds on that round and neither node has a new epoch.
  */
-export function chainOf(before: StandbyCopy | null, next: RoundFacts): CopyChain | undefined {
-  // COMPAT(0.4): nodes of that release have no epoch, and cannot compare.
-  if (next.epochs.includes("")) return undefined;
+export function chainOf(before: StandbyCopy | null, next: RoundFacts): CopyChain {
   // The epochs are sorted, so that the chain continues when a move swaps the roles of the two nodes.
   const epochs = next.epochs.toSorted().join();
   const buildsOn = before?.nodeId === next.nodeId && before.round === next.parent;

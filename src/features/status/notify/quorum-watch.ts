@@ -42,8 +42,7 @@ export async function watchQuorum(
   const damper = new Damper(clock.monoMs());
 
   // Writes what this manager has sent into the receiver's row, so that the leader sends the end of the
-  // problem.
-  // COMPAT(0.3): a leader of that release refuses this. Then `tell` sends the end itself.
+  // problem. If that fails, `tell` sends the end itself.
   const record = async ({ id: name }: Receiver): Promise<void> => {
     const delivery = deliveries.get(name);
     if (delivery === undefined || delivery.told.length === 0) return;

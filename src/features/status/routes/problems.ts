@@ -2,8 +2,7 @@ import { type ApiRoute, ownRoute } from "../../../api/route.ts";
 import { isSwarmError } from "../../../base/errors.ts";
 import type { StatusOperations } from "../operations.ts";
 
-/** COMPAT(0.2): a leader of release 0.2 does not know the operation. */
-const WITHOUT_LEADER = ["unavailable", "deadline_exceeded", "unimplemented"] as const;
+const WITHOUT_LEADER = ["unavailable", "deadline_exceeded"] as const;
 
 export const PROBLEM_ROUTES = [
   ownRoute({

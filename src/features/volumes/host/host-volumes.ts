@@ -259,10 +259,9 @@ export class HostVolumes {
   }
 
   async #send(job: Extract<StreamJob, { action: "send" }>, transfer: Transfer): Promise<void> {
-    const { isLast, hasList = false, unused = { names: [job.name] } } = job;
     const send = (): Promise<void> =>
-      sendFolder(transfer, { isLive: !isLast, hasList }, this.#options.runDir);
-    if (!isLast) return send();
+      sendFolder(transfer, { isLive: !job.isLast }, this.#options.runDir);
+    if (!job.isLast) return send();
     // A copy takes several rounds of rsync. The last one counts only if no container uses the volumes from
     // its start to its end, which `check` proves from the Engine's events.
     const sendAlone = async ({ users: [user], check }: UserWatch): Promise<void> => {
@@ -280,7 +279,7 @@ export class HostVolumes {
       await send();
       await check(Number.POSITIVE_INFINITY);
     };
-    await watchUsers(unused, sendAlone, this.#deps, transfer.signal);
+    await watchUsers(job.unused, sendAlone, this.#deps, transfer.signal);
   }
 
   async #exportBackup(
@@ -308,13 +307,13 @@ export class HostVolumes {
   ): Promise<void> {
     const { stageId, name } = job;
     if (job.action === "receive") {
-      const { flushedAtMs, hasList = false, pooled } = job;
+      const { flushedAtMs, pooled } = job;
       if (pooled)
         await this.#deps.pool
           .createStage(stageId, name, pooled, signal)
           .catch((error: unknown) => this.#warnOfPool(error, signal));
       const dir = await this.#stages.open(stageId, name, signal);
-      await receiveFolder({ dir, stream, signal }, { flushedAtMs, hasList });
+      await receiveFolder({ dir, stream, signal }, flushedAtMs);
       // Only the last round, which has no `flushedAtMs`, completes the stage.
       if (flushedAtMs !== null) return;
     } else {

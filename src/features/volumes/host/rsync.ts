@@ -81,10 +81,10 @@ async function writeSenderConfig(runDir: string): Promise<string> {
 /** Serves the directory, read-only, to the other end of the stream. Errors of rsync are reported there. */
 export async function sendFolder(
   { dir, stream, signal }: Transfer,
-  { isLive, hasList }: { readonly isLive: boolean; readonly hasList: boolean },
+  { isLive }: { readonly isLive: boolean },
   runDir: string,
 ): Promise<void> {
-  if (hasList) await sendList(listOfFolder(dir, isLive, signal), stream, signal);
+  await sendList(listOfFolder(dir, isLive, signal), stream, signal);
   const config = await writeSenderConfig(runDir);
   // Give rsync a TCP socket as stdin. Otherwise rsync 3.5.1 serves the directory to everybody on port 873.
   const { near, far } = await loopbackPair(signal);
@@ -102,19 +102,17 @@ export async function sendFolder(
  */
 export async function receiveFolder(
   { dir, stream, signal }: Transfer,
-  { flushedAtMs, hasList }: { readonly flushedAtMs: number | null; readonly hasList: boolean },
+  flushedAtMs: number | null,
 ): Promise<void> {
   const isLive = flushedAtMs !== null;
   const tolerance = isLive ? "any" : "none";
   const options = { stream, signal, env: { RSYNC_CONNECT_PROG: CONNECT } };
-  const lists = hasList ? await FileLists.of(dir, listOfStream(stream, signal), signal) : null;
-  if (lists !== null) await update(dir, lists, tolerance, options);
-  // COMPAT(0.3): nodes of that release send no list.
-  else await fetchInto(dir, { tolerance, isSparse: await isEmptyFolder(dir) }, options);
+  const lists = await FileLists.of(dir, listOfStream(stream, signal), signal);
+  await update(dir, lists, tolerance, options);
   if (isLive) await prepareNextRound(dir, flushedAtMs, signal);
   await flush(dir, signal);
   // Accept only after the flush: a power cut could leave files with the right size and time, but no data.
-  await lists?.accept();
+  await lists.accept();
 }
 
 /** Two folders of this host. */

@@ -142,10 +142,7 @@ async function releaseSlot(
   return tie;
 }
 
-/**
- * Removes the ended stateful tasks that mount the volume. COMPAT(0.2): nodes of release 0.2 do not
- * remove their containers together with the volume.
- */
+/** Removes the ended stateful tasks that mount the volume, which would still tie their slots to the node. */
 function endedTasks(view: StateView, nodeId: string, name: string): readonly Change[] {
   return tasksMounting(view, nodeId, [name])
     .filter(

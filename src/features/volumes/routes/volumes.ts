@@ -1,6 +1,5 @@
 import { boolParam, textParam } from "../../../api/http/query.ts";
 import { type ApiRoute, operationRoutesOf, ownRoute } from "../../../api/route.ts";
-import { isSwarmError } from "../../../base/errors.ts";
 import type { VolumeDetails, VolumeView } from "../../../model/answers/slot-views.ts";
 import type { VolumeOperations } from "../operations.ts";
 
@@ -23,13 +22,8 @@ export const VOLUME_ROUTES = [
       exchange,
     ): Promise<readonly (VolumeView & Partial<VolumeDetails>)[]> => {
       if (!query.all) return exchange.of<VolumeOperations>().run("volume.list", {});
-      try {
-        if (!query.quick)
-          return await exchange.of<VolumeOperations>().run("volume.survey", { name: query.name });
-      } catch (error) {
-        // COMPAT(0.2): a leader of release 0.2 cannot ask for sizes.
-        if (!isSwarmError(error, "unimplemented")) throw error;
-      }
+      if (!query.quick)
+        return exchange.of<VolumeOperations>().run("volume.survey", { name: query.name });
       const volumes = await exchange.of<VolumeOperations>().run("volume.records", {});
       return volumes.filter(({ name }) => query.name === "" || name === query.name);
     },

@@ -52,7 +52,7 @@ export const sendFolder: typeof rsync.sendFolder = async ({ dir, stream, signal 
 
 export const receiveFolder: typeof rsync.receiveFolder = async (
   { dir, stream, signal },
-  { flushedAtMs },
+  flushedAtMs,
 ) => {
   const [machine, tunnel] = [machineOf(dir), Tunnel.of(stream)];
   do {

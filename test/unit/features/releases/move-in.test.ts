@@ -33,8 +33,6 @@ t.test("no volume starts empty beside the data of docker compose", async t => {
     code: "unavailable",
     message: /n2 cannot tell .*: no answer/,
   });
-  const { warnings } = await up({ n2: new Error("this release does not support the request") });
-  t.match(warnings.join(), /n2 cannot tell .* older swarmd/);
   await t.resolves(up({ n2: { ...OLD, volume: "shop_data" } }), "the same volume needs no copy");
 });
 

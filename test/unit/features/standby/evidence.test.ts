@@ -38,8 +38,7 @@ t.test("a round is verified only if it builds on a verified one, on the same dis
   const next = { nodeId: "n2", round: "next", parent: "r", epochs: ["e", "e"] };
   t.equal(chainOf(copy, next), copy?.chain);
   for (const change of [{ parent: "" }, { parent: "x" }, { nodeId: "n3" }, { epochs: ["e", "f"] }])
-    t.same(Object.keys(chainOf(copy, { ...next, ...change }) ?? {}), ["id", "epochs"]);
-  t.equal(chainOf(copy, { ...next, epochs: ["e", ""] }), undefined, "a node of 0.4");
+    t.same(Object.keys(chainOf(copy, { ...next, ...change })), ["id", "epochs"]);
 });
 
 t.test("a round is recorded again only if a new one would change nothing", async t => {
@@ -48,7 +47,7 @@ t.test("a round is recorded again only if a new one would change nothing", async
   const there = { rounds: ["r"], pooled: "all", lack: "", epoch: "e", omitted: "" } as const;
   const here = { ...there, isUnchanged: true } as const;
   t.ok(isStillCurrent(copy, here, there));
-  t.notOk(isStillCurrent(copy, there, there), "the data has changed, or the home is of 0.4");
+  t.notOk(isStillCurrent(copy, there, there), "the data has changed");
   t.notOk(isStillCurrent(copy, { ...here, omitted: "a mount" }, there));
   for (const change of [{ rounds: [] }, { rounds: ["r", "old"] }, { epoch: "f" }]) {
     t.notOk(isStillCurrent(copy, { ...here, ...change }, there));

@@ -474,9 +474,6 @@ t.test("sites, certificates and keys", async t => {
 });
 
 t.test("an Engine that does not answer is a problem of its host", async t => {
-  const cluster = new Cluster().add({ status: aStatus("running", { err: ENGINE_LOST_TEXT }) });
-  t.match(cluster.lines(), exactly([/^urgent: Docker Engine on w1 does not answer/]));
-
   const { description, spec } = aNode({ id: "w1" });
   const lost = description && { ...description, isEngineLost: true as const };
   const empty = new Cluster({ spec: aSpec("web", { Mode: { Replicated: { Replicas: 0 } } }) });
@@ -484,7 +481,10 @@ t.test("an Engine that does not answer is a problem of its host", async t => {
     empty.setNode("w1", { description: lost }).lines(),
     exactly([/^urgent: Docker Engine on w1/]),
   );
-  t.same(empty.setNode("w1", { spec: { ...spec, Availability: "drain" } }).lines(), []);
+  const drained = { description: lost, spec: { ...spec, Availability: "drain" as const } };
+  t.strictSame(empty.setNode("w1", drained).lines(), []);
+  const stuck = new Cluster().add({ status: aStatus("running", { err: ENGINE_LOST_TEXT }) });
+  t.match(stuck.setNode("w1", drained).lines().join(), /urgent: Docker Engine on w1/);
 });
 
 t.test("a host that reports the need for a reboot has a note", async t => {

@@ -58,6 +58,6 @@ t.test("rsync sends through a TCP connection, without which 3.5.1 would open a p
   // @ts-expect-error The types of Node.js lack this documented form.
   const stream = Duplex.from({ readable: new PassThrough(), writable: sent });
   t.teardown(() => stream.end());
-  await sendFolder({ dir, stream, signal }, { isLive: false, hasList: false }, dir);
-  t.equal(await text(sent), "127.0.0.1");
+  await sendFolder({ dir, stream, signal }, { isLive: false }, dir);
+  t.match(await text(sent), /127\.0\.0\.1$/, "after the list of files");
 });

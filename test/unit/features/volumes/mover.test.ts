@@ -112,7 +112,7 @@ t.test("the last copies are repeated together if the source saw a container", as
   });
   t.equal(move()?.phase, "done");
   t.same(
-    sent.map(({ name, hasList, unused }) => [name, hasList, unused]),
+    sent.map(job => [job.name, "hasList" in job && job.hasList, job.isLast && job.unused]),
     [
       ["data", true, { names: ["data", "wal"] }],
       ["wal", true, { names: ["data", "wal"], sinceMs: 1 }],
@@ -270,17 +270,18 @@ for (const phase of ["copying", "stopping"] as const) {
   });
 }
 
+const NO_ROOM = { lack: "no room" };
+
 for (const [kind, when, lacks] of [
-  ["move", "after a slow pull", [STILL_PULLING.lack, "no room"]],
-  ["move", "after the copy", ["", "no room"]],
-  ["restore", "at once", ["no room"]],
+  ["move", "after a slow pull", [STILL_PULLING, NO_ROOM]],
+  ["move", "after the copy", [{ lack: "" }, NO_ROOM]],
+  ["restore", "at once", [NO_ROOM]],
 ] as const) {
   t.test(`a ${kind} stops nothing if the target lacks the image ${when}`, async t => {
     const { move, finish } = aMove(t, ["data"], { kind, phase: "copying" });
     const phases: unknown[] = [];
     await finish(
-      (_, question) =>
-        question.kind === "get-image" && { lack: lacks[phases.push(move()?.phase) - 1] },
+      (_, question) => question.kind === "get-image" && lacks[phases.push(move()?.phase) - 1],
     );
     t.match(move(), { phase: "failed", message: /n2 lacks the image .*: no room/ });
     t.same(

@@ -36,12 +36,12 @@ export class ReleaseCounts {
     for (const id of this.#totals.keys()) if (!view.table("nodes").get(id)) this.#totals.delete(id);
     for (const [nodeId, sites] of reports) {
       const before = this.#totals.get(nodeId);
-      this.#totals.set(nodeId, new Map(sites.map(({ site, total = NO_TRAFFIC }) => [site, total])));
+      this.#totals.set(nodeId, new Map(sites.map(({ site, total }) => [site, total])));
       // Skip a host's first report, whose totals an earlier leader has counted.
       if (before === undefined) continue;
       for (const report of sites) {
         const release = currentOf(releasesOf(view, stackOf(ownerOf(report.site)?.spec.Labels)));
-        if (release === undefined || report.total === undefined) continue;
+        if (release === undefined) continue;
         const last = before.get(report.site);
         // A site that was missing in the last report had no recent requests.
         const more = last === undefined ? report : trafficSince(last, report.total);

@@ -2,7 +2,6 @@ import { nodeHostname } from "../../../../control/core/lookup.ts";
 import type { Problem } from "../../../../model/answers/problem.ts";
 import {
   CONDITIONS,
-  type ConditionName,
   causesAmong,
   conditionsOf,
   isUnder,
@@ -65,23 +64,22 @@ const TEXTS: Readonly<Record<ProbedCondition, (host: string) => ConditionTexts>>
 
 /** One problem for each root cause among the node's conditions. `networkProblems` covers "network". */
 export function conditionProblems(view: StateView, node: Node): readonly Problem[] {
-  // COMPAT(0.2): a node of that release does not report that its Engine has stopped. Only the errors of its
-  // tasks show it.
-  const hasStuckTasks = view
-    .tasksOfNode(node.id)
-    .some(({ status }) => status.err === ENGINE_LOST && !isTerminal(status.state));
-  const names = new Set<ConditionName>(conditionsOf(node));
-  if (hasStuckTasks) names.add("engine-stopped");
-  return causesAmong([...names]).flatMap(name => {
+  return causesAmong(conditionsOf(node)).flatMap(name => {
     if (name === "network") return [];
     if (name === "disk-space") return spaceProblem(view, node);
     if (name === "engine-stopped") {
       // On a drained host, somebody may have stopped the Engine on purpose.
-      const mayBeIntended = !hasStuckTasks && node.spec.Availability === "drain";
+      const mayBeIntended = node.spec.Availability === "drain" && !hasStuckTasks(view, node);
       return mayBeIntended ? [] : engineProblem(view, node);
     }
     return probeProblem(view, node.id, name, node.description?.failedProbes?.[name] ?? "");
   });
+}
+
+function hasStuckTasks(view: StateView, { id }: Node): boolean {
+  return view
+    .tasksOfNode(id)
+    .some(({ status }) => status.err === ENGINE_LOST && !isTerminal(status.state));
 }
 
 export function probeProblem(

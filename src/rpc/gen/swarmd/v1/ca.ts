@@ -41,11 +41,11 @@ export interface IssueCertificateRequest {
   /** host:port of a new manager's cluster port. Empty for workers. */
   advertiseAddr: string;
   hostname: string;
-  /** The new node's clock, in milliseconds since 1970. COMPAT(0.1): absent from release 0.1. */
+  /** The new node's clock, in milliseconds since 1970. */
   clockMs?:
     | number
     | undefined;
-  /** The new node's address for tunnels. COMPAT(0.8): absent from that release, which knows no trial. */
+  /** The new node's address for tunnels. A node that sends none is not put on trial. */
   dataPathAddr?: string | undefined;
 }
 

@@ -36,7 +36,7 @@ export interface CallRequest {
 
 export interface CallResponse {
   resultJson: string;
-  /** For the user: what is missing in the result. COMPAT(0.2): none from release 0.2. */
+  /** For the user: what is missing in the result. */
   warnings: string[];
 }
 
@@ -54,23 +54,8 @@ export interface LogLine_AttrsEntry {
   value: string;
 }
 
-/**
- * Several lines if the request has `inBatches`. COMPAT(0.1): otherwise one line in the fields 1 to 6,
- * for managers of release 0.1.
- */
 export interface LogLines {
-  taskId: string;
-  nodeId: string;
-  stderr: boolean;
-  timestampNs: string;
-  data: Buffer;
-  attrs: { [key: string]: string };
   lines: LogLine[];
-}
-
-export interface LogLines_AttrsEntry {
-  key: string;
-  value: string;
 }
 
 function createBaseCallRequest(): CallRequest {
@@ -371,29 +356,11 @@ export const LogLine_AttrsEntry: MessageFns<LogLine_AttrsEntry> = {
 };
 
 function createBaseLogLines(): LogLines {
-  return { taskId: "", nodeId: "", stderr: false, timestampNs: "", data: Buffer.alloc(0), attrs: {}, lines: [] };
+  return { lines: [] };
 }
 
 export const LogLines: MessageFns<LogLines> = {
   encode(message: LogLines, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
-    if (message.taskId !== "") {
-      writer.uint32(10).string(message.taskId);
-    }
-    if (message.nodeId !== "") {
-      writer.uint32(18).string(message.nodeId);
-    }
-    if (message.stderr !== false) {
-      writer.uint32(24).bool(message.stderr);
-    }
-    if (message.timestampNs !== "") {
-      writer.uint32(34).string(message.timestampNs);
-    }
-    if (message.data.length !== 0) {
-      writer.uint32(42).bytes(message.data);
-    }
-    globalThis.Object.entries(message.attrs).forEach(([key, value]: [string, string]) => {
-      LogLines_AttrsEntry.encode({ key: key as any, value }, writer.uint32(50).fork()).join();
-    });
     for (const v of message.lines) {
       LogLine.encode(v!, writer.uint32(58).fork()).join();
     }
@@ -413,120 +380,12 @@ export const LogLines: MessageFns<LogLines> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
-          case 1: {
-            if (tag !== 10) {
-              break;
-            }
-
-            message.taskId = reader.string();
-            continue;
-          }
-          case 2: {
-            if (tag !== 18) {
-              break;
-            }
-
-            message.nodeId = reader.string();
-            continue;
-          }
-          case 3: {
-            if (tag !== 24) {
-              break;
-            }
-
-            message.stderr = reader.bool();
-            continue;
-          }
-          case 4: {
-            if (tag !== 34) {
-              break;
-            }
-
-            message.timestampNs = reader.string();
-            continue;
-          }
-          case 5: {
-            if (tag !== 42) {
-              break;
-            }
-
-            message.data = Buffer.from(reader.bytes());
-            continue;
-          }
-          case 6: {
-            if (tag !== 50) {
-              break;
-            }
-
-            const entry6 = LogLines_AttrsEntry.decode(reader, reader.uint32());
-            if (entry6.value !== undefined) {
-              message.attrs[entry6.key] = entry6.value;
-            }
-            continue;
-          }
           case 7: {
             if (tag !== 58) {
               break;
             }
 
             message.lines.push(LogLine.decode(reader, reader.uint32()));
-            continue;
-          }
-        }
-        if ((tag & 7) === 4 || tag === 0) {
-          break;
-        }
-        reader.skip(tag & 7);
-      }
-      return message;
-    } finally {
-      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
-    }
-  },
-};
-
-function createBaseLogLines_AttrsEntry(): LogLines_AttrsEntry {
-  return { key: "", value: "" };
-}
-
-export const LogLines_AttrsEntry: MessageFns<LogLines_AttrsEntry> = {
-  encode(message: LogLines_AttrsEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
-    if (message.key !== "") {
-      writer.uint32(10).string(message.key);
-    }
-    if (message.value !== "") {
-      writer.uint32(18).string(message.value);
-    }
-    return writer;
-  },
-
-  decode(input: BinaryReader | Uint8Array, length?: number): LogLines_AttrsEntry {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
-    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
-    if (previousRecursionDepth >= 100) {
-      throw new globalThis.Error("protobuf decode recursion limit exceeded");
-    }
-    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
-    try {
-      const end = length === undefined ? reader.len : reader.pos + length;
-      const message = createBaseLogLines_AttrsEntry();
-      while (reader.pos < end) {
-        const tag = reader.uint32();
-        switch (tag >>> 3) {
-          case 1: {
-            if (tag !== 10) {
-              break;
-            }
-
-            message.key = reader.string();
-            continue;
-          }
-          case 2: {
-            if (tag !== 18) {
-              break;
-            }
-
-            message.value = reader.string();
             continue;
           }
         }

@@ -29,7 +29,7 @@ export const protobufPackage = "swarmd.v1";
 export const protobufFileName = "swarmd/v1/dispatcher.proto";
 
 export interface LeaseRequest {
-  /** The network's id, or its name. COMPAT(0.1): leaders of 0.1 know ids only. */
+  /** The network's id, or its name. */
   networkId: string;
   /** Whether the address is to be an IPv6 address. */
   ipv6: boolean;
@@ -42,7 +42,7 @@ export interface Lease {
   taskId: string;
   /** The address with its prefix length. */
   address: string;
-  /** The id of the requested network. COMPAT(0.1): empty from 0.1. */
+  /** The id of the requested network. */
   networkId: string;
 }
 
@@ -87,7 +87,7 @@ export interface Hello {
   addr: string;
   /**
    * A random number of this run of the daemon. It tells two hosts with copies of one data directory
-   * apart. COMPAT(0.1): empty from release 0.1.
+   * apart.
    */
   process: string;
   /** The address of the manager that relays this session, because the node cannot reach the leader. */
@@ -99,7 +99,7 @@ export interface Description {
 }
 
 export interface Heartbeat {
-  /** The sender's clock, in milliseconds since 1970. COMPAT(0.1): 0 from release 0.1. */
+  /** The sender's clock, in milliseconds since 1970. */
   clockMs: number;
   /**
    * From a node: its daemon ends now and starts again soon. The answer confirms that the cluster has
@@ -131,10 +131,7 @@ export interface ManagerMessage {
     | undefined;
 }
 
-/**
- * A question to the node: a NodeQuestion as JSON (src/model/node/questions.ts). A node that does not
- * know this message does not answer. The manager then reports that.
- */
+/** A question to the node: a NodeQuestion as JSON (src/model/node/questions.ts). */
 export interface Ask {
   id: string;
   questionJson: string;
@@ -187,27 +184,13 @@ export interface Redirect {
   leaderAddr: string;
 }
 
-/**
- * Several lines if the subscription has `inBatches`. COMPAT(0.1): otherwise one line in the fields 2
- * to 6, for managers of release 0.1.
- */
 export interface LogChunk {
   subscriptionId: string;
-  taskId: string;
-  stderr: boolean;
-  timestampNs: string;
-  data: Buffer;
-  attrs: { [key: string]: string };
   /** Set in the last chunk. If `error` is empty, the log is complete. */
   done: boolean;
   error: string;
   /** The manager knows the sender, so it ignores the node ids in these lines. */
   lines: LogLine[];
-}
-
-export interface LogChunk_AttrsEntry {
-  key: string;
-  value: string;
 }
 
 export interface PublishLogsResponse {
@@ -1501,17 +1484,7 @@ export const Redirect: MessageFns<Redirect> = {
 };
 
 function createBaseLogChunk(): LogChunk {
-  return {
-    subscriptionId: "",
-    taskId: "",
-    stderr: false,
-    timestampNs: "",
-    data: Buffer.alloc(0),
-    attrs: {},
-    done: false,
-    error: "",
-    lines: [],
-  };
+  return { subscriptionId: "", done: false, error: "", lines: [] };
 }
 
 export const LogChunk: MessageFns<LogChunk> = {
@@ -1519,21 +1492,6 @@ export const LogChunk: MessageFns<LogChunk> = {
     if (message.subscriptionId !== "") {
       writer.uint32(10).string(message.subscriptionId);
     }
-    if (message.taskId !== "") {
-      writer.uint32(18).string(message.taskId);
-    }
-    if (message.stderr !== false) {
-      writer.uint32(24).bool(message.stderr);
-    }
-    if (message.timestampNs !== "") {
-      writer.uint32(34).string(message.timestampNs);
-    }
-    if (message.data.length !== 0) {
-      writer.uint32(42).bytes(message.data);
-    }
-    globalThis.Object.entries(message.attrs).forEach(([key, value]: [string, string]) => {
-      LogChunk_AttrsEntry.encode({ key: key as any, value }, writer.uint32(50).fork()).join();
-    });
     if (message.done !== false) {
       writer.uint32(56).bool(message.done);
     }
@@ -1567,49 +1525,6 @@ export const LogChunk: MessageFns<LogChunk> = {
             message.subscriptionId = reader.string();
             continue;
           }
-          case 2: {
-            if (tag !== 18) {
-              break;
-            }
-
-            message.taskId = reader.string();
-            continue;
-          }
-          case 3: {
-            if (tag !== 24) {
-              break;
-            }
-
-            message.stderr = reader.bool();
-            continue;
-          }
-          case 4: {
-            if (tag !== 34) {
-              break;
-            }
-
-            message.timestampNs = reader.string();
-            continue;
-          }
-          case 5: {
-            if (tag !== 42) {
-              break;
-            }
-
-            message.data = Buffer.from(reader.bytes());
-            continue;
-          }
-          case 6: {
-            if (tag !== 50) {
-              break;
-            }
-
-            const entry6 = LogChunk_AttrsEntry.decode(reader, reader.uint32());
-            if (entry6.value !== undefined) {
-              message.attrs[entry6.key] = entry6.value;
-            }
-            continue;
-          }
           case 7: {
             if (tag !== 56) {
               break;
@@ -1632,63 +1547,6 @@ export const LogChunk: MessageFns<LogChunk> = {
             }
 
             message.lines.push(LogLine.decode(reader, reader.uint32()));
-            continue;
-          }
-        }
-        if ((tag & 7) === 4 || tag === 0) {
-          break;
-        }
-        reader.skip(tag & 7);
-      }
-      return message;
-    } finally {
-      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
-    }
-  },
-};
-
-function createBaseLogChunk_AttrsEntry(): LogChunk_AttrsEntry {
-  return { key: "", value: "" };
-}
-
-export const LogChunk_AttrsEntry: MessageFns<LogChunk_AttrsEntry> = {
-  encode(message: LogChunk_AttrsEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
-    if (message.key !== "") {
-      writer.uint32(10).string(message.key);
-    }
-    if (message.value !== "") {
-      writer.uint32(18).string(message.value);
-    }
-    return writer;
-  },
-
-  decode(input: BinaryReader | Uint8Array, length?: number): LogChunk_AttrsEntry {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
-    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
-    if (previousRecursionDepth >= 100) {
-      throw new globalThis.Error("protobuf decode recursion limit exceeded");
-    }
-    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
-    try {
-      const end = length === undefined ? reader.len : reader.pos + length;
-      const message = createBaseLogChunk_AttrsEntry();
-      while (reader.pos < end) {
-        const tag = reader.uint32();
-        switch (tag >>> 3) {
-          case 1: {
-            if (tag !== 10) {
-              break;
-            }
-
-            message.key = reader.string();
-            continue;
-          }
-          case 2: {
-            if (tag !== 18) {
-              break;
-            }
-
-            message.value = reader.string();
             continue;
           }
         }

@@ -68,7 +68,7 @@ export interface RaftMessage {
    * data, in little endian. A field for each entry would take longer to read than to write to disk.
    */
   entries: Buffer;
-  /** Of a heartbeat. Managers of earlier releases answer each one. */
+  /** Set in a heartbeat that needs no answer. */
   noAnswer: boolean;
 }
 
