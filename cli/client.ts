@@ -422,9 +422,8 @@ export function filtersQuery(filters: readonly string[]): string | undefined {
     const at = filter.indexOf("=");
     if (at <= 0) throw new CliError(`invalid argument "${filter}": use --filter key=value`, 2);
     const key = filter.slice(0, at).trim().toLowerCase();
-    const values = byKey.get(key) ?? {};
+    const values = byKey.getOrInsert(key, {});
     values[filter.slice(at + 1).trim()] = true;
-    byKey.set(key, values);
   }
   return JSON.stringify(Object.fromEntries(byKey));
 }

@@ -2,11 +2,10 @@ import { existsSync } from "node:fs";
 import {
   chmod,
   cp,
-  mkdtemp,
+  mkdtempDisposable,
   readdir,
   readFile,
   rename,
-  rm,
   stat,
   writeFile,
 } from "node:fs/promises";
@@ -59,22 +58,18 @@ export async function makeDebianPackage(
   for (const [name, path] of Object.entries(CONFFILES)) {
     await cp(template(`debian/${name}`), join(root, path));
   }
-  const control = await mkdtemp(join(tmpdir(), "swarmd-control-"));
-  try {
-    await writeControl(control, architecture, await bytesBelow(root));
-    const data =
-      compression === "best" && hasXz()
-        ? { name: "data.tar.xz", content: await tarXz(root) }
-        : { name: "data.tar.gz", content: await tarGz(root, compression) };
-    const members = [
-      { name: "debian-binary", content: Buffer.from(VERSION_MEMBER) },
-      { name: "control.tar.gz", content: await tarGz(control, "best") },
-      data,
-    ];
-    await writeFile(file, Buffer.concat([Buffer.from(AR_START), ...members.flatMap(arMember)]));
-  } finally {
-    await rm(control, { recursive: true });
-  }
+  await using control = await mkdtempDisposable(join(tmpdir(), "swarmd-control-"));
+  await writeControl(control.path, architecture, await bytesBelow(root));
+  const data =
+    compression === "best" && hasXz()
+      ? { name: "data.tar.xz", content: await tarXz(root) }
+      : { name: "data.tar.gz", content: await tarGz(root, compression) };
+  const members = [
+    { name: "debian-binary", content: Buffer.from(VERSION_MEMBER) },
+    { name: "control.tar.gz", content: await tarGz(control.path, "best") },
+    data,
+  ];
+  await writeFile(file, Buffer.concat([Buffer.from(AR_START), ...members.flatMap(arMember)]));
 }
 
 const AR_START = "!<arch>\n";

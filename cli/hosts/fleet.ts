@@ -49,14 +49,10 @@ export class Fleet {
     targets: readonly Target[],
     work: (fleet: Fleet) => Promise<void>,
   ): Promise<void> {
-    const fleet = await Fleet.#connect(context, targets);
-    try {
-      await work(fleet);
-      if (fleet.failures === 0) return;
-      throw new CliError(`${fleet.failures} of ${targets.length} hosts were skipped`);
-    } finally {
-      fleet.close();
-    }
+    using fleet = await Fleet.#connect(context, targets);
+    await work(fleet);
+    if (fleet.failures === 0) return;
+    throw new CliError(`${fleet.failures} of ${targets.length} hosts were skipped`);
   }
 
   get names(): readonly string[] {
@@ -94,13 +90,9 @@ export class Fleet {
   async visit(ssh: SshHost, script: string): Promise<string> {
     const result = await connectQuietly(ssh);
     if ("cause" in result) throw new CliError(result.cause);
-    const host = new RemoteHost(ssh.host, ssh, result.connection);
-    try {
-      await becomeRoot(host.connection, this.#askPassword);
-      return await host.run(script);
-    } finally {
-      host.close();
-    }
+    using host = new RemoteHost(ssh.host, ssh, result.connection);
+    await becomeRoot(host.connection, this.#askPassword);
+    return await host.run(script);
   }
 
   gatherFacts(): Promise<SeenHost[]> {
@@ -133,7 +125,7 @@ export class Fleet {
     this.#context.warn(`${host}: ${cause}${cure === "" ? "" : `\n  ${cure}`}`);
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
     for (const host of this.#hosts.values()) host.close();
   }
 

@@ -1,5 +1,5 @@
 import { existsSync, statSync } from "node:fs";
-import { mkdir, mkdtemp, readdir, rename, rm } from "node:fs/promises";
+import { mkdir, mkdtempDisposable, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { buildId } from "../../packaging/build-id.ts";
 import { cacheFolder } from "../../packaging/cache.ts";
@@ -53,9 +53,7 @@ export class PackageSource {
     const architecture = ARCHITECTURES[machine];
     if (architecture === undefined) throw new CliError(`there is no package for ${machine}`);
     if (this.#given === null) {
-      const made = this.#made.get(architecture) ?? makePackage(architecture);
-      this.#made.set(architecture, made);
-      return made;
+      return this.#made.getOrInsertComputed(architecture, makePackage);
     }
     if (!statSync(this.#given).isDirectory()) return this.#given;
     const path = join(this.#given, debianFileName(architecture));
@@ -78,20 +76,18 @@ async function makePackage(architecture: Architecture): Promise<string> {
   const path = join(folder, `${await buildId()}-${name}`);
   if (existsSync(path)) return path;
   await mkdir(folder, { recursive: true });
-  const fresh = await mkdtemp(join(folder, "making-"));
+  await using fresh = await mkdtempDisposable(join(folder, "making-"));
   try {
     await withFiles(DEBIAN_LAYOUT, architecture, root =>
-      makeDebianPackage(root, architecture, join(fresh, name), "normal"),
+      makeDebianPackage(root, architecture, join(fresh.path, name), "normal"),
     );
     for (const old of await readdir(folder)) if (old.endsWith(name)) await rm(join(folder, old));
-    await rename(join(fresh, name), path);
+    await rename(join(fresh.path, name), path);
     return path;
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     throw new CliError(
       `cannot build a package for ${architecture} (${error.message}): add --package with one`,
     );
-  } finally {
-    await rm(fresh, { recursive: true, force: true });
   }
 }

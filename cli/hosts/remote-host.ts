@@ -52,4 +52,8 @@ export class RemoteHost {
     for (const client of this.#clients.values()) client.close();
     this.connection.close();
   }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
 }

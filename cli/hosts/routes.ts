@@ -74,13 +74,9 @@ export async function withHost<T>(
   const ssh = await hostOf(node);
   const result = await connectAsking(ssh);
   if ("cause" in result) throw new CliError(`${ssh.host}: ${result.cause}${advice}`);
-  const host = new RemoteHost(ssh.host, ssh, result.connection);
-  try {
-    await becomeRoot(host.connection, passwordOnce(context));
-    return await work(host);
-  } finally {
-    host.close();
-  }
+  using host = new RemoteHost(ssh.host, ssh, result.connection);
+  await becomeRoot(host.connection, passwordOnce(context));
+  return await work(host);
 }
 
 export function isWorkingManager({ Spec, ManagerStatus }: ApiNode): boolean {

@@ -115,7 +115,7 @@ export function parseFacts(text: string, nowMs: number): HostFacts {
     const at = line.indexOf("=");
     if (at <= 0) continue;
     const name = line.slice(0, at);
-    values.set(name, [...(values.get(name) ?? []), line.slice(at + 1).trim()]);
+    values.getOrInsert(name, []).push(line.slice(at + 1).trim());
   }
   const factOf = (name: string): string => values.get(name)?.[0] ?? "";
   const has = (name: string): boolean => values.get("has")?.includes(name) === true;

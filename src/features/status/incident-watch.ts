@@ -57,25 +57,24 @@ export class IncidentWatch {
       if (!signal.aborted) logger.warn("cannot record an incident", { error: errorMessage(error) });
     };
     this.#noteElection();
-    const stop = store.onCommit(({ events }) => {
-      try {
-        for (const event of events) noteEvent(this.#journal, event, store.view, clock.nowMs());
-      } catch (error) {
-        warn(error);
-      }
-    });
-    try {
-      let seenIndex = 0;
-      for (let round = 0; ; round += 1) {
-        await sleep(clock, ROUND_MS, signal, "routine");
-        const isDue = seenIndex !== store.view.index || round % QUIET_ROUNDS === 0;
-        seenIndex = store.view.index;
-        if (isDue) await this.#findProblems(signal).catch(warn);
-        this.#noteProblems();
-        await this.#send(signal);
-      }
-    } finally {
-      stop();
+    using subscriptions = new DisposableStack();
+    subscriptions.defer(
+      store.onCommit(({ events }) => {
+        try {
+          for (const event of events) noteEvent(this.#journal, event, store.view, clock.nowMs());
+        } catch (error) {
+          warn(error);
+        }
+      }),
+    );
+    let seenIndex = 0;
+    for (let round = 0; ; round += 1) {
+      await sleep(clock, ROUND_MS, signal, "routine");
+      const isDue = seenIndex !== store.view.index || round % QUIET_ROUNDS === 0;
+      seenIndex = store.view.index;
+      if (isDue) await this.#findProblems(signal).catch(warn);
+      this.#noteProblems();
+      await this.#send(signal);
     }
   }
 

@@ -15,8 +15,10 @@ const USERS = {
   ws: "cli/ui/",
 };
 
+const built = build({ ...PROGRAM, outdir: "dist", write: false, metafile: true });
+
 t.test("the built program uses the packages on which it is built", async t => {
-  const { metafile } = await build({ ...PROGRAM, outdir: "dist", write: false, metafile: true });
+  const { metafile } = await built;
   const outputs = Object.values(metafile.outputs);
   const bundled = outputs.flatMap(({ inputs }) =>
     Object.entries(inputs).flatMap(([path, { bytesInOutput }]) => (bytesInOutput > 0 ? path : [])),
@@ -32,6 +34,18 @@ t.test("the built program uses the packages on which it is built", async t => {
     t.ok(isUsed, `${folder} uses ${name}`);
     t.ok([...bundled, ...external].some(isOfPackage), `the program loads ${name}`);
   }
+});
+
+t.test("Node.js 22 can parse what is loaded before the check of its version", async t => {
+  const { metafile, outputFiles } = await built;
+  const hasUsing = (path: string): boolean =>
+    outputFiles.some(file => file.path.endsWith(path) && /\busing [\w$]+=/.test(file.text));
+  const loaded = new Set(["dist/swarmd.js"]);
+  for (const path of loaded)
+    for (const one of metafile.outputs[path]?.imports ?? [])
+      if (one.kind === "import-statement") loaded.add(one.path);
+  t.strictSame([...loaded].filter(hasUsing), []);
+  t.ok(Object.keys(metafile.outputs).some(hasUsing), "later files keep the native `using`");
 });
 
 t.test("the build refuses a package that an audit would omit", async t => {
