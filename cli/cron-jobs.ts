@@ -7,8 +7,8 @@ import type { ApiService } from "./types.ts";
 /** Returns the schedule of the service with its last and next run, or null if it has none. */
 export async function cronJobOf(client: ApiClient, service: ApiService): Promise<CronJob | null> {
   if (readService(service.Spec).schedule === null) return null;
-  // COMPAT(0.1): a daemon of release 0.1 knows no schedules.
   const query = { service: service.ID };
+  // The service may have been removed meanwhile.
   const jobs = await orNull(client.own("GET /swarmd/v1/cron", { query }));
   return jobs?.[0] ?? null;
 }

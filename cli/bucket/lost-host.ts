@@ -185,7 +185,7 @@ export class LostHost {
       const query = { to: this.#to, at, plan: true };
       // The plan weighs the standby itself, so a warning about it would mislead.
       const isQuiet = volume.standby !== undefined;
-      const { volumes, rivals = [] } = await this.#context
+      const { volumes, rivals } = await this.#context
         .client()
         .own(RESTORE, { params: { name }, query, isQuiet });
       if (rivals.length > 0) {
@@ -229,7 +229,6 @@ export class LostHost {
     let move = await this.#openMove(name);
     // It may have come with another volume, or have failed over.
     if (!(await this.#own()).some(volume => volume.name === name && isAwaited(volume))) return;
-    // COMPAT(0.5): it ignores `ifOff`. Without `force`, it refuses if a host is silent.
     const query = { force: !this.#flags.yes, ifOff: this.#flags.yes };
     if (source === "standby") {
       const params = { node: standby?.hostname ?? "", name };

@@ -1,7 +1,6 @@
 import type { RecoveryView, RestoreView } from "../../src/model/answers/bucket-views.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import type { BucketAccess } from "../../src/model/state/bucket-rows.ts";
-import { runsOlder } from "../../src/model/state/versions.ts";
 import { exactTime } from "../../src/model/text/compose-commands.ts";
 import { readDirectory } from "../../src/model/volumes/directories.ts";
 import type { ApiClient } from "../client.ts";
@@ -40,17 +39,8 @@ function offerText({ volumes, to, services, silentHosts }: RestoreView, nowMs: n
 }
 
 /** Throws if the plan leaves a decision that `--yes` does not make. */
-function checkObvious(
-  { volumes, rivals, silentHosts: [silent] }: RestoreView,
-  command: string,
-  nowMs: number,
-): void {
-  // COMPAT(0.5): its leader cannot check a host, and ignores `ifOff`.
-  if (rivals === undefined && silent !== undefined)
-    throw new CliError(
-      `${runsOlder("the leader")}. Or make sure that ${silent} is off, and leave out --yes`,
-    );
-  if (!rivals?.length) return;
+function checkObvious({ volumes, rivals }: RestoreView, command: string, nowMs: number): void {
+  if (rivals.length === 0) return;
   const offer = (what: string, atMs: number): string =>
     `  ${what}: discards the writes since ${whenText(atMs, nowMs)}\n` +
     `    ${command} --at ${exactTime(Math.ceil(atMs))}`;

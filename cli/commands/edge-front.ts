@@ -2,8 +2,6 @@ import type { Command } from "commander";
 import { HEALTH_PATH } from "../../src/model/state/edge.ts";
 import type { EdgeFront } from "../../src/model/state/rows.ts";
 import { offSwitch } from "../argv.ts";
-import type { CliContext } from "../context.ts";
-import { CliError } from "../errors.ts";
 
 /** The flags of `edge on` for a load balancer or a CDN in front of the hosts. */
 
@@ -38,14 +36,11 @@ export function addFrontFlags(command: Command): Command {
 }
 
 /** The settings that the flags name. */
-export async function frontSettings(
-  context: CliContext,
-  flags: FrontFlags,
-): Promise<FrontSettings> {
+export function frontSettings(flags: FrontFlags): FrontSettings {
   const { trusted, certificates } = flags;
   const ProxyProtocol = flags.proxyProtocolOff ? false : flags.proxyProtocol;
   const TrustedOnly = flags.trustedOnlyOff ? false : flags.trustedOnly;
-  const settings = {
+  return {
     ...(trusted !== undefined && {
       Trusted: trusted.split(/[\s,]+/).filter(address => address !== ""),
     }),
@@ -53,10 +48,6 @@ export async function frontSettings(
     ...(TrustedOnly !== undefined && { TrustedOnly }),
     ...(certificates !== undefined && { NoCertificates: !certificates }),
   };
-  if (Object.keys(settings).length === 0) return settings;
-  // COMPAT(0.2): managers of release 0.2 would ignore the settings.
-  if ((await context.client().own("GET /swarmd/v1/edge")).front !== undefined) return settings;
-  throw new CliError("the managers are too old for a proxy in front: upgrade them first");
 }
 
 export function frontText({ trusted, proxyProtocol, trustedOnly }: EdgeFront): string {

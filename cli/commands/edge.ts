@@ -5,7 +5,6 @@ import { type EdgeView, type SiteView, siteUrl } from "../../src/model/answers/e
 import type { SeenRequest } from "../../src/model/node/edge-requests.ts";
 import { errorShare } from "../../src/model/node/edge-traffic.ts";
 import { TRAFFIC_MINUTES } from "../../src/model/sites/thresholds.ts";
-import { NO_FRONT } from "../../src/model/state/edge.ts";
 import { collect } from "../argv.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
@@ -85,37 +84,30 @@ interface StartFlags extends FrontFlags {
 async function start(context: CliContext, flags: StartFlags): Promise<void> {
   const { ca, caRoot, email, nodes } = flags;
   const binding = await readBinding(context, flags);
-  const front = await frontSettings(context, flags);
   const body = {
     ...binding,
-    ...front,
+    ...frontSettings(flags),
     ...(ca !== undefined && { Authority: ca, AuthorityRoot: "" }),
     ...(caRoot !== undefined && { AuthorityRoot: readText(caRoot) }),
     ...(email !== undefined && { Email: email }),
     ...(nodes.length > 0 && { Constraints: nodes.filter(constraint => constraint !== "") }),
   };
   const view = await context.client().own("POST /swarmd/v1/edge/on", { body });
-  // COMPAT(0.2): managers of release 0.2 ignore the binding.
-  if (binding !== null && view.warning === undefined) {
-    throw new CliError(
-      "the edge is on, but without external account binding: upgrade all managers and run the command again",
-    );
-  }
   const hosts = view.nodes.filter(({ problem }) => problem === "").map(node => node.hostname);
   context.out(`The edge is on${hosts.length === 0 ? "" : `: ${hosts.join(", ")}`}\n`);
-  const { noCertificates } = view.front ?? NO_FRONT;
+  const { noCertificates } = view.front;
   context.out(
     noCertificates ? "No certificates are ordered\n" : `Certificates come from ${view.authority}\n`,
   );
-  context.out(frontText(view.front ?? NO_FRONT));
-  if (view.hostsTakenForProxies?.length) {
+  context.out(frontText(view.front));
+  if (view.hostsTakenForProxies.length > 0) {
     context.warn(
       `--trusted includes hosts of the cluster (${view.hostsTakenForProxies.join(", ")}). ` +
         "Their programs and containers do not use the PROXY protocol, so the edge resets " +
         "their direct connections: trust only the balancer's addresses",
     );
   }
-  if (view.warning) context.warn(`No certificates can be ordered yet: ${view.warning}`);
+  if (view.warning !== "") context.warn(`No certificates can be ordered yet: ${view.warning}`);
   printProblems(context, view);
   if (hosts.length === 0 && view.nodes.length > 0)
     throw new CliError("no host serves the names yet. The edge stays on, and starts when one can");

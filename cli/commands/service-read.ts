@@ -91,10 +91,7 @@ async function fetchService(client: ApiClient, ref: string, pretty: boolean): Pr
   const service = await client.get<ApiService>(path, { insertDefaults: pretty });
   if (!pretty) return service;
   const cronJob = await cronJobOf(client, service);
-  // COMPAT(0.1): a daemon of release 0.1 does not know the author.
-  const author = await orNull(
-    client.own("GET /swarmd/v1/services/{ref}/author", { params: { ref } }),
-  );
+  const author = await client.own("GET /swarmd/v1/services/{ref}/author", { params: { ref } });
   return { ...service, ...(cronJob && { cronJob }), ...(author && { author }) };
 }
 

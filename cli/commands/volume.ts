@@ -5,7 +5,6 @@ import { backUp, lastText, listBackups } from "../bucket/backups.ts";
 import { isHost, LostHost } from "../bucket/lost-host.ts";
 import { restoreVolume } from "../bucket/restore.ts";
 import { changeEach } from "../changes.ts";
-import { orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { timeoutFlag, type WaitFlags } from "../follow.ts";
@@ -61,9 +60,8 @@ function allColumns(nowMs: number): readonly Column<Volume>[] {
 
 /** The table has the column only if a bucket is set. */
 async function backupColumns(context: CliContext): Promise<readonly Column<Volume>[]> {
-  // COMPAT(0.2): a daemon of release 0.2 knows no bucket.
-  const bucket = await orNull(context.client().own("GET /swarmd/v1/bucket"));
-  if (!bucket?.address) return [];
+  const bucket = await context.client().own("GET /swarmd/v1/bucket");
+  if (!bucket.address) return [];
   const backups = new Map(bucket.backups.map(backup => [backup.name, backup]));
   const of = ({ name, state }: Volume): string => {
     const backup = backups.get(name);

@@ -6,7 +6,6 @@ import type {
 import { isRefusal } from "../../src/model/api/answer-notes.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import { composeCommand, exactTime } from "../../src/model/text/compose-commands.ts";
-import { orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
@@ -62,14 +61,12 @@ export async function backup(
  */
 export async function backUpBeforeDown(context: CliContext, name: string): Promise<void> {
   try {
-    // COMPAT(0.4): its managers have neither this route nor its operation.
-    const data = await orNull(
-      context.client().own("GET /swarmd/v1/stacks/{name}/data", { params: { name } }),
-      [404, 501],
-    );
+    const { volumes } = await context
+      .client()
+      .own("GET /swarmd/v1/stacks/{name}/data", { params: { name } });
     const hasBackups = ({ last, state }: ProjectVolume): boolean =>
       last !== null || state !== "ended";
-    if (!data?.volumes.some(hasBackups)) return;
+    if (!volumes.some(hasBackups)) return;
     const wait = { afterwards: "", timeout: PATIENCE };
     const saved = await backUp(context, name, ({ state }) => state === "ended", wait);
     checkComplete(name, saved);
@@ -113,7 +110,7 @@ async function backUp(
         .own("POST /swarmd/v1/stacks/{name}/backups", { params, query: { claim } });
     isRequested = true;
     const data = await context.client().own("GET /swarmd/v1/stacks/{name}/data", { params });
-    const { volumes, oldDumps = [] } = data;
+    const { volumes, oldDumps } = data;
     const open = volumes.filter(volume => !isEnough(volume));
     if (open.length === 0) {
       for (const service of oldDumps)
@@ -172,7 +169,7 @@ async function copyData(
     afterwards: "",
     claim: true,
   });
-  const { volumes, unsaved = [] } = data;
+  const { volumes, unsaved } = data;
   // A directory that has had backups fails like a volume. Data that never had one does not stop releases.
   const lapsed = unsaved.filter(({ hadBackups }) => hadBackups);
   const failures = [...failureLines(volumes), ...unsavedLines(lapsed)];

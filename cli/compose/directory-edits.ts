@@ -34,8 +34,8 @@ export async function unsentDirectoryEdits(
   if (services.specs.every(spec => readService(spec).mounts.length === 0)) return [];
   const input = { params: { name: services.stack } };
   const request = context.client().own("GET /swarmd/v1/stacks/{name}/directory-edits", input);
-  // A user who may not deploy has nothing to send. COMPAT(0.8): its managers lack the route.
-  return directoryEditLines(context, services, (await orNull(request, [403, 404, 501])) ?? []);
+  // A user who may not deploy has nothing to send.
+  return directoryEditLines(context, services, (await orNull(request, [403])) ?? []);
 }
 
 /** Names the edits that the services do not have, and how to send them. Empty if there are none. */

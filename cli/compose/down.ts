@@ -5,7 +5,6 @@ import { readService } from "../../src/model/service/read-service.ts";
 import { scoped } from "../../src/model/state/stack-names.ts";
 import { claimedVolumes, wasOfOtherProject } from "../../src/model/volumes/owners.ts";
 import { changeEach } from "../changes.ts";
-import { orNull } from "../client.ts";
 import { dictOf } from "../compose-file/core/dict.ts";
 import { volumeOf } from "../compose-file/core/model.ts";
 import { belongsTo } from "../compose-file/core/project/hooks.ts";
@@ -23,6 +22,7 @@ import { inStages } from "./core/service-order.ts";
 import { servicesOf } from "./core/services.ts";
 import { giveGrace, type StopFlags } from "./grace.ts";
 import { openOutline, type ProjectFlags } from "./open.ts";
+import { readPaths } from "./remember.ts";
 import { noteReset } from "./reset.ts";
 import {
   type Deployed,
@@ -136,24 +136,20 @@ export async function down(
   if (options.volumes) await tellKeptPaths(context, deployed, () => true);
 }
 
-/**
- * Has the leader remove these services, or all, and keep the releases. Returns their ids.
- * COMPAT(0.7): null, because its managers have no such route.
- */
+/** Has the leader remove these services, or all, and keep the releases. Returns their ids. */
 async function takeDown(
   context: CliContext,
   name: string,
   Services?: readonly string[],
-): Promise<readonly string[] | null> {
+): Promise<readonly string[]> {
   const input = {
     params: { name },
     query: { user: localUser() },
     body: Services ? { Services } : {},
   };
-  const answer = context.client().own("POST /swarmd/v1/stacks/{name}/down", input);
-  const removed = await orNull(answer, [404, 501]);
-  for (const service of removed ?? []) context.out(`Removing service ${service.name}\n`);
-  return removed?.map(({ id }) => id) ?? null;
+  const removed = await context.client().own("POST /swarmd/v1/stacks/{name}/down", input);
+  for (const service of removed) context.out(`Removing service ${service.name}\n`);
+  return removed.map(({ id }) => id);
 }
 
 /** Returns the ids of the removed objects. The secrets and configs stay as long as the releases. */
@@ -162,8 +158,8 @@ async function removeProject(
   stack: string,
   options: DownFlags,
 ): Promise<readonly string[]> {
-  const services = keepsReleases(options) ? await takeDown(context, stack) : null;
-  if (services === null) return removeAll(context, stack);
+  if (!keepsReleases(options)) return removeAll(context, stack);
+  const services = await takeDown(context, stack);
   // The services that are left are those of `compose run`.
   const removed = [...services, ...(await removeObjects(context, stack, ["services", "networks"]))];
   if (removed.length === 0) context.warn(`Nothing found in stack: ${stack}`);
@@ -266,11 +262,8 @@ async function tellKeptPaths(
   { stack: name, all, chosen }: Deployed,
   isConcerned: (volume: string) => boolean,
 ): Promise<void> {
-  const input = { params: { name }, query: { content: "" } };
-  const answer = context.client().own("GET /swarmd/v1/stacks/{name}/paths", input);
   const staying = all.filter(spec => !chosen.includes(spec));
-  // COMPAT(0.3): its managers have neither this route nor its operation.
-  const lines = ((await orNull(answer, [404, 501])) ?? [])
+  const lines = (await readPaths(context, name))
     .filter(view => isConcerned(view.name) && !staying.some(spec => mountsVolume(spec, view.name)))
     .map(({ name, host, facts }) => {
       const path = (typeof facts === "object" && facts.path) || name;
@@ -292,9 +285,10 @@ export async function removeServices(
 ): Promise<void> {
   const names = chosen.map(({ Name }) => Name);
   await giveGrace(context, stack, names, options);
-  const kept =
-    keepsReleases(options) && names.length > 0 ? await takeDown(context, stack, names) : null;
-  const ids = kept ?? (await removeOneByOne(context, chosen));
+  const ids =
+    keepsReleases(options) && names.length > 0
+      ? await takeDown(context, stack, names)
+      : await removeOneByOne(context, chosen);
   await untilGone(context, stack, options.timeout, ids, true);
 }
 

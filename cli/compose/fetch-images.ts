@@ -1,11 +1,8 @@
-import type { OwnResult } from "../../cli/own-request.ts";
 import { withDeadline } from "../../src/base/deadline.ts";
 import { isSwarmError } from "../../src/base/errors.ts";
-import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { realClock } from "../../src/system/real.ts";
-import { orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { faultText } from "../errors.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
@@ -44,21 +41,12 @@ export async function spreadSentImages(
   if (Services.length === 0) return;
   try {
     await withDeadline(realClock, "the managers", HEAD_START_MS, context.interrupt, signal =>
-      requestFetch(context, { Services }, signal),
+      context.client().own(FETCH, { body: { Services }, signal }),
     );
   } catch (error) {
     if (context.interrupt.aborted || isSwarmError(error, "deadline_exceeded")) return;
     context.warn(`The hosts fetch the images when they need them: ${faultText(error)}`);
   }
-}
-
-/** Returns what the managers still lack. COMPAT(0.5): null, because its managers have no such route. */
-function requestFetch(
-  context: CliContext,
-  body: StackRequest,
-  signal?: AbortSignal,
-): Promise<OwnResult<typeof FETCH> | null> {
-  return orNull(context.client().own(FETCH, { body, ...(signal && { signal }) }), [404, 501]);
 }
 
 /** Waits until the managers have the images of these services. Warns if one cannot get an image. */
@@ -74,13 +62,13 @@ export async function fetchImages(
     context,
     { afterwards: "So far, no service was changed.", timeout },
     async () => {
-      const found = await requestFetch(context, body);
-      const coming = found?.find(({ isComing }) => isComing);
+      const found = await context.client().own(FETCH, { body });
+      const coming = found.find(({ isComing }) => isComing);
       return coming === undefined
         ? found
         : new Pending(`${coming.host} is fetching ${coming.image}`);
     },
   );
-  for (const { host, image, reason } of missing ?? [])
+  for (const { host, image, reason } of missing)
     context.warn(`warning: ${host} has no copy of ${image}: ${reason}`);
 }

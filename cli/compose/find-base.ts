@@ -1,6 +1,5 @@
 import { countShared } from "../../src/images/archive-index.ts";
 import { isImageReference, repositoryOf } from "../../src/model/text/reference.ts";
-import { orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { faultText } from "../errors.ts";
 import type { SendMeter } from "../format/send-meter.ts";
@@ -8,9 +7,6 @@ import type { Delta } from "../image-push.ts";
 import { LocalDocker } from "../local-docker.ts";
 import { authHeader } from "../stack/requests/service-image.ts";
 import type { BuiltImage } from "./builds.ts";
-
-/** COMPAT(0.7): its managers lack the route, and refuse unknown routes to users who are not admins. */
-const NO_ROUTE = [403, 404];
 
 /** The image that services run by a name, as the manager has it. */
 export interface UsedImage {
@@ -36,16 +32,14 @@ export async function findBase(
   const Layers = found.RootFS.Layers ?? [];
   const baseLayers = Math.max(1, from ? Layers.length - from.addedLayers : 0);
   let best: Delta = { base: inUse?.Image ?? "", skip: countShared(Layers, inUse?.Layers ?? []) };
-  const ask = async (Pull: string, auth: string | null): Promise<boolean> => {
+  const ask = async (Pull: string, auth: string | null): Promise<void> => {
     const input = { body: { Layers, Pull }, headers: authHeader(auth), signal: context.interrupt };
-    const asked = context.client().own("POST /swarmd/v1/images/base", input);
-    const answer = await orNull(asked, NO_ROUTE);
-    if (answer?.Base && answer.Base.Count > best.skip)
-      best = { base: answer.Base.Image, skip: answer.Base.Count, auth };
-    return answer !== null;
+    const { Base } = await context.client().own("POST /swarmd/v1/images/base", input);
+    if (Base && Base.Count > best.skip) best = { base: Base.Image, skip: Base.Count, auth };
   };
   try {
-    if (best.skip < baseLayers && (await ask("", null)) && best.skip < baseLayers && from) {
+    if (best.skip < baseLayers) await ask("", null);
+    if (best.skip < baseLayers && from) {
       const pinned = await withDigest(from.name, env, context.interrupt);
       if (pinned !== null) {
         meter.waitsFor(`the manager must pull ${repositoryOf(pinned)}`);

@@ -100,7 +100,7 @@ export async function pull(
 ): Promise<void> {
   const project = await openOutline(context, projectFlags, names, context.warn);
   const { name: stack } = project;
-  const { specs, removedSpecs = [], services } = await statusOf(context, stack);
+  const { specs, removedSpecs, services } = await statusOf(context, stack);
   const tell = (line: string): void => (flags.quiet ? undefined : context.out(`${line}\n`));
   const failures: string[] = [];
   let hasNewImage = false;

@@ -89,11 +89,10 @@ async function send(
       .call("POST", containerPath(task, "kill"), { query: { signal } });
     await orNull(answer, [NOT_RUNNING]);
   } catch (error) {
-    if (!(error instanceof ApiError) || ![403, 404].includes(error.status)) throw error;
-    // COMPAT(0.7): its managers and nodes pass on no signals.
+    if (!(error instanceof ApiError) || error.status !== 403) throw error;
     throw new CliError(
-      `${error.message}\nA signal needs the role deploy, and a swarmd newer than 0.7 on the managers and ` +
-        `${task.host}. To stop the service instead: ${composeCommand(stack, `stop ${own}`)}`,
+      `${error.message}\nA signal needs the role deploy. ` +
+        `To stop the service instead: ${composeCommand(stack, `stop ${own}`)}`,
     );
   }
 }

@@ -129,7 +129,10 @@ export async function stopChosen(
     );
 }
 
-/** The leader orders the stops. It must learn of a dependent first, also of one through a job in `all`. */
+/**
+ * The leader stops a service only after those that depend on it, if it knows that they stop too. So these
+ * are changed first. `all` has the jobs through which one service may depend on another.
+ */
 export async function stopServices(
   context: CliContext,
   stack: string,
@@ -137,15 +140,11 @@ export async function stopServices(
   flags: WaitFlags,
   all: readonly NamedSpec[] = specs,
 ): Promise<void> {
-  const { stopsInOrder = false } = await statusOf(context, stack);
   for (const stage of inStages(all).toReversed()) {
     const chosen = specs.filter(({ Name }) => namesOf(stage).includes(Name));
     await changeInOrder(context, stack, chosen, { verb: "Stopping", edit: stopped });
-    // COMPAT(0.7): its leader stops each service at once.
-    if (!stopsInOrder && chosen.length > 0)
-      await untilStopped(context, stack, namesOf(chosen), flags);
   }
-  if (stopsInOrder) await untilStopped(context, stack, namesOf(specs), flags);
+  await untilStopped(context, stack, namesOf(specs), flags);
 }
 
 /** A schedule that a user has suspended is left alone, because `start` would resume it. */

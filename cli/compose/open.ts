@@ -3,7 +3,6 @@ import type { StackStatus } from "../../src/model/answers/stack-views.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { scoped } from "../../src/model/state/stack-names.ts";
-import { ApiError } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import type { Project } from "./core/project.ts";
@@ -86,15 +85,9 @@ export async function projectName(context: CliContext, flags: ProjectFlags): Pro
 }
 
 /** The stack as the cluster has it. It has no services if it does not exist. */
-export async function statusOf(context: CliContext, name: string): Promise<StackStatus> {
-  try {
-    const input = { params: { name }, query: { specs: true } };
-    return await context.client().own("GET /swarmd/v1/stacks/{name}", input);
-  } catch (error) {
-    if (!(error instanceof ApiError) || error.status !== 404) throw error;
-    // COMPAT(0.2): its managers do not have this route.
-    throw new CliError("swarmd compose needs a cluster with swarmd 0.3 or newer: swarmd upgrade");
-  }
+export function statusOf(context: CliContext, name: string): Promise<StackStatus> {
+  const input = { params: { name }, query: { specs: true } };
+  return context.client().own("GET /swarmd/v1/stacks/{name}", input);
 }
 
 /** A name that services cannot have, such as `wazuh.manager`, is one of their aliases. */

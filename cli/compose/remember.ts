@@ -1,6 +1,5 @@
 import type { PathVolumeView } from "../../src/model/answers/path-volumes.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
-import { orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { type PathMemory, pathMemory } from "./core/path-memory.ts";
 import type { Project } from "./core/project.ts";
@@ -11,7 +10,7 @@ export class PathVolumes {
   readonly #context: CliContext;
   readonly #project: Project;
   readonly #read = new Map<string, Promise<PathVolumeView | undefined>>();
-  #views: Promise<readonly PathVolumeView[] | null> | undefined;
+  #views: Promise<readonly PathVolumeView[]> | undefined;
 
   constructor(context: CliContext, project: Project) {
     this.#context = context;
@@ -26,16 +25,16 @@ export class PathVolumes {
     this.#views ??= readPaths(this.#context, this.#project.name);
     const views = await this.#views;
     const needed = [...volumesToRead(this.#project, pathMemory(deployed, views)), ...more];
-    const full = (views ?? []).map(async view =>
+    const full = views.map(async view =>
       needed.includes(view.name) ? { ...view, ...(await this.withContent(view.name)) } : view,
     );
-    return pathMemory(deployed, views && (await Promise.all(full)));
+    return pathMemory(deployed, await Promise.all(full));
   }
 
   /** Undefined if there is no such volume. Its host reads all files that it has sent there. */
   withContent(name: string): Promise<PathVolumeView | undefined> {
     return this.#read.getOrInsertComputed(name, () =>
-      readPaths(this.#context, this.#project.name, name).then(views => views?.[0]),
+      readPaths(this.#context, this.#project.name, name).then(views => views[0]),
     );
   }
 }
@@ -45,8 +44,7 @@ export function readPaths(
   context: CliContext,
   name: string,
   content = "",
-): Promise<readonly PathVolumeView[] | null> {
+): Promise<readonly PathVolumeView[]> {
   const input = { params: { name }, query: { content } };
-  // COMPAT(0.3): its managers have neither this route nor its operation.
-  return orNull(context.client().own("GET /swarmd/v1/stacks/{name}/paths", input), [404, 501]);
+  return context.client().own("GET /swarmd/v1/stacks/{name}/paths", input);
 }

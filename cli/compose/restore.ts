@@ -6,7 +6,6 @@ import { formatBytes } from "../../src/model/service/resources.ts";
 import { runsContinuously } from "../../src/model/service/role.ts";
 import { isStopped } from "../../src/model/service/stopping.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
-import { runsOlder } from "../../src/model/state/versions.ts";
 import { composeCommand, undoCommand } from "../../src/model/text/compose-commands.ts";
 import { ApiError } from "../client.ts";
 import { confirm } from "../confirm.ts";
@@ -99,7 +98,7 @@ async function undo(
 ): Promise<void> {
   const open = flags.dryRun === true ? undefined : await openRestore(context, name, wish);
   if (open !== undefined) context.out(`The restore of ${name} is already in progress\n`);
-  if (open?.phase !== undefined && flags.interruptJobs === true)
+  if (open !== undefined && flags.interruptJobs === true)
     await consent(context, name, { interruptJobs: true });
   const waits = flags.dryRun !== true && flags.detach !== true;
   const before = waits ? await reportsBefore(context, { stack: name }) : NO_REPORTS;
@@ -178,7 +177,7 @@ export async function settleRestore(
   starting: readonly NamedSpec[],
 ): Promise<void> {
   const restores = await restoresOf(context, name).catch((error: unknown) => {
-    // COMPAT(0.4): it has no such route. A user may also lack the right to see a volume.
+    // A user may lack the right to see a volume.
     if (error instanceof ApiError && [403, 404].includes(error.status)) return [];
     throw error;
   });
@@ -211,7 +210,7 @@ async function openRestore(
   if (last === undefined || Boolean(last.returnsTo) !== Boolean(wish.rollback)) return undefined;
   if (wish.to && wish.to !== last.returnsTo) return undefined;
   // Another time may mean other data.
-  if ((wish.at > 0 || !wish.rollback) && wish.at !== Math.floor(last.atMs ?? -1)) return undefined;
+  if ((wish.at > 0 || !wish.rollback) && wish.at !== Math.floor(last.atMs)) return undefined;
   if (last.state === "running") return last;
   const { release } = await statusOf(context, name);
   return release?.number === last.release && release.state === "deploying" ? last : undefined;
@@ -246,10 +245,7 @@ async function start(
   const hasTime = wish.rollback === true && wish.at > 0;
   const plan = dryRun || !yes || hasTime || failedUp !== null;
   const isOwn = failedUp !== null && failedUp === (await statusOf(context, name)).release?.number;
-  // COMPAT(0.5): it ignores `ifOff`. Without `force`, it refuses if a host is silent.
   const view = await send({ plan, ...(isOwn && { lastRelease: failedUp }) });
-  // COMPAT(0.5): it ignores the time of a rollback.
-  if (hasTime && view.isDone === undefined) throw new CliError(runsOlder("the leader"));
   if (failedUp !== null && failedUp !== view.lastRelease) {
     const text = `the last compose up in this directory failed without making release ${view.lastRelease}`;
     const command = undoCommand(name, view.returnsTo, view.atMs);
@@ -283,14 +279,13 @@ function awaitUpload(
 }
 
 function planText(name: string, view: ProjectRestoreView, nowMs: number): string {
-  const { returnsTo, atMs, isOneMoment } = view;
+  const { returnsTo, atMs, isOneMoment, discardsSinceMs = atMs } = view;
   if (view.isDone)
     return `${name} has already returned to release ${returnsTo} and the data of ${dateText(atMs)}.\n`;
   const volumes = view.volumes.map(volume => {
     const time = isOneMoment ? "" : `, of ${dateText(volume.atMs)}`;
     return `  ${volume.name} on ${volume.host}: ${formatBytes(volume.bytes)}${time}`;
   });
-  const oldestMs = view.discardsSinceMs ?? atMs;
   const lines = [
     `${name} returns to ${returnsTo ? `release ${returnsTo} and ` : ""}the data of ${whenText(atMs, nowMs)}:`,
     ...view.changes.map(line => `  ${line}`),
@@ -299,7 +294,7 @@ function planText(name: string, view: ProjectRestoreView, nowMs: number): string
       ? []
       : ["These volumes are not from one moment, so they may not fit each other."]),
     ...view.notes,
-    `This discards all writes since ${dateText(oldestMs)} ${zoneText(oldestMs)}. ` +
+    `This discards all writes since ${dateText(discardsSinceMs)} ${zoneText(discardsSinceMs)}. ` +
       "The present data is kept under other names.",
     "All services stop while the data is replaced.",
     ...view.silentHosts.map(
@@ -345,16 +340,9 @@ function awaitRestore(
   });
 }
 
-function wayBackLines(
-  name: string,
-  { isUndoable, undo, keptAs }: RestoreProgress,
-): readonly string[] {
-  // COMPAT(0.5): its leader does not name the data.
-  const command = undo
-    ? undoCommand(name, undo.release, undo.atMs)
-    : composeCommand(name, "rollback --data");
+function wayBackLines(name: string, { undo, keptAs }: RestoreProgress): readonly string[] {
   return [
-    ...(isUndoable ? [`To undo this: ${command}`] : []),
+    ...(undo ? [`To undo this: ${undoCommand(name, undo.release, undo.atMs)}`] : []),
     ...(keptAs.length > 0
       ? [`The replaced data stays until you run: swarmd volume rm ${keptAs.join(" ")}`]
       : []),

@@ -38,9 +38,8 @@ export async function checkRunName(
 export async function untilNamed(context: CliContext, job: string, name: string): Promise<void> {
   await reachState(context, job, "running", `The job continues: swarmd service ps ${job}`);
   if ((await orNull(context.client().get(`/containers/${name}/json`), [403, 404])) !== null) return;
-  // COMPAT(0.7): its managers do not know the name.
   context.warn(
-    `warning: docker finds this container only as ${job}. The name ${name} needs a service with ` +
-      "a network, and up-to-date managers",
+    `warning: docker finds this container only as ${job}. ` +
+      `The name ${name} needs a service with a network`,
   );
 }

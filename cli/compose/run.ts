@@ -10,10 +10,9 @@ import { withForceUpdateOf } from "../../src/model/service/edit-spec.ts";
 import { inPhase } from "../../src/model/service/one-off.ts";
 import { sameTasks } from "../../src/model/service/spec-equality.ts";
 import { isStopped } from "../../src/model/service/stopping.ts";
-import { runsOlder } from "../../src/model/state/versions.ts";
 import { attachToJob } from "../container/one-off.ts";
 import type { CliContext } from "../context.ts";
-import { CliError, faultText } from "../errors.ts";
+import { CliError } from "../errors.ts";
 import { afterBackup } from "./backup.ts";
 import {
   type ServiceCommand,
@@ -107,11 +106,7 @@ export async function run(
       query,
       body: { ...body, Services },
     });
-  const plan = await deploy([job], { plan: true }).catch((error: unknown) => {
-    // COMPAT(0.7): its leader takes a job in the network of another service for a companion.
-    if (!faultText(error).includes("needs a long-running service")) throw error;
-    throw new CliError(`${service} shares a network namespace, but ${runsOlder("the leader")}`);
-  });
+  const plan = await deploy([job], { plan: true });
   refuseHarms(plan.harms ?? []);
   for (const line of reusedVolumeLines(service, job, plan)) context.warn(line);
   if (plan.wantsBackup)
@@ -157,7 +152,7 @@ async function modelOf(
   { build = false, deps, detach = false, pull, volume }: RunFlags,
 ): Promise<Model> {
   const volumes = parseRunVolumes(volume);
-  const { specs, removedSpecs = [], files } = await statusOf(context, stack);
+  const { specs, removedSpecs, files } = await statusOf(context, stack);
   const deployed = specNamed(stack, specs, service);
   const tasks = await tasksWithWarnings(
     context,

@@ -59,7 +59,7 @@ export async function select(
   names: readonly string[],
 ): Promise<Deployed> {
   readProjectAhead(context, stack);
-  const { specs: all, outdatedTasks = [] } = await statusOf(context, stack);
+  const { specs: all, outdatedTasks } = await statusOf(context, stack);
   const absent = names.filter(name => specNamed(stack, all, name) === undefined);
   const unknown = absent.find(name => project === null || !servicesInFile(project).includes(name));
   if (unknown !== undefined) {

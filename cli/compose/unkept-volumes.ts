@@ -49,7 +49,7 @@ export async function unkeptVolumes(
     return [
       `${own} has ${lost.Destination} in the anonymous volume ${lost.Name} on ${host}, ` +
         "which a new container would not get.\n" +
-        "To keep the data, upgrade all hosts, and run swarmd compose up as an admin, " +
+        "To keep the data, run swarmd compose up as an admin, " +
         "with the same image and mounts.\n" +
         `To continue without it: swarmd compose down ${own}`,
     ];

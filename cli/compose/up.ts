@@ -40,7 +40,7 @@ import { type ConsentFlags, compareFiles, consentTo, refuseHarms } from "./harms
 import { readProjectAhead, tasksWithWarnings } from "./hosts.ts";
 import { recreate, restartable, untilStopped } from "./lifecycle.ts";
 import { copyDirectories, stopWriters } from "./move-in.ts";
-import { openProject, type ProjectFlags, sharesWithOriginal, specNamed, statusOf } from "./open.ts";
+import { openProject, type ProjectFlags, sharesWithOriginal, statusOf } from "./open.ts";
 import { type PreparedProject, type PrepareFlags, prepare, withAuth } from "./prepare.ts";
 import { readPaths } from "./remember.ts";
 import { noteReset, resetVolumes } from "./reset.ts";
@@ -156,18 +156,9 @@ async function prepareDraft(
     throw new CliError(`project ${name} has no service without a profile: add --profile`);
   }
   readProjectAhead(context, name, () => [readPaths(context, name)]);
-  const { specs: deployed, stopsInOrder = false, files: recorded } = await statusOf(context, name);
+  const { specs: deployed, files: recorded } = await statusOf(context, name);
   const { harms, files } = compareFiles(project, projectFlags, recorded);
   if (flags.dryRun !== true) refuseHarms(harms);
-  const absent = [...opened.selected].filter(
-    service => !project.selected.has(service) && specNamed(name, deployed, service) === undefined,
-  );
-  // COMPAT(0.7): its leader, which does not order stops either, lets a new service wait for a missing one.
-  if (absent.length > 0 && !stopsInOrder) {
-    throw new CliError(
-      `${named.join(", ")} would wait for ${absent.join(", ")}: leave out --no-deps`,
-    );
-  }
   const names = deployed.map(({ Name }) => Name);
   if (names.length > 0) await tasksWithWarnings(context, name, names);
   // Before the builds, during which the user may go on working.

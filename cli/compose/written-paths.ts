@@ -53,7 +53,6 @@ export async function tellWrittenPaths(
             `To fetch it: ${fetchCommand(command, mount, path)}`,
         );
   } catch (error) {
-    // COMPAT(0.7): its managers and nodes cannot tell either.
     context.warn(
       `If the command has written to ${mounts.map(({ shown }) => shown).join(", ")}, fetch the files ` +
         `with swarmd compose cp. The cluster cannot tell: ${faultText(error)}`,

@@ -14,8 +14,6 @@ const AGO = /^(?:(\d+)w)?(?:(\d+(?:\.\d+)?)d)?((?:(?:\d+(?:\.\d*)?|\.\d+)(?:[nuÂ
 const CLOCK = /(\d\d?):(\d\d)(?::(\d\d)(?:\.(\d+))?)?/.source;
 const ZONE = /Z|UTC|GMT|[+-]\d\d(?::?\d\d)?/.source;
 const TIME = new RegExp(`^(?:(\\d{4}-\\d\\d-\\d\\d)[ T]?)?(?:${CLOCK})? ?(${ZONE})?$`, "i");
-/** As `date` prints it. */
-const WITH_MONTH_NAME = /\b(jan|feb|ma[ry]|apr|ju[nl]|aug|sep|oct|nov|dec)|^\d+\/\d+\/\d+/i;
 const FORMS =
   "use 14:00, '2026-03-01 14:00', '14:00 UTC', or a duration before now such as 2h or 3d";
 
@@ -31,7 +29,7 @@ export function parseTime(text: string, nowMs: number): TypedTime {
     return instant(nowMs - (Number(weeks) * 7 + Number(days)) * MS_PER_DAY - restMs);
   }
   const [, date, hour, minute = "00", second, fraction, zone] = TIME.exec(text) ?? [];
-  if ((date ?? hour) === undefined) return instant(parseWritten(text));
+  if ((date ?? hour) === undefined) throw invalidTime(text);
   const offsetMs = zone === undefined ? null : zoneOffsetMs(zone, text);
   const clock = `${(hour ?? "0").padStart(2, "0")}:${minute}:${second ?? "00"}`;
   const day = date ?? lastDayWith(clock, wallTime(nowMs, offsetMs));
@@ -49,17 +47,6 @@ export function parseTime(text: string, nowMs: number): TypedTime {
 
 function instant(atMs: number): TypedTime {
   return { firstMs: atMs, lastMs: atMs };
-}
-
-/** COMPAT(0.5): `--since` took all that JavaScript reads, such as `1 Mar 2026 14:00 GMT`. */
-function parseWritten(text: string): number {
-  const isDate = WITH_MONTH_NAME.test(text) && /\d{4}/.test(text);
-  const atMs = isDate ? Date.parse(text) : Number.NaN;
-  if (Number.isNaN(atMs)) throw invalidTime(text);
-  const date = text.replace(/\d+:[\d:.]+( ?[AP]M)?|[+-]\d{4}\b|\b(UTC|GMT|[ECMP][SD]T)\b/gi, "");
-  if (!date.match(/\d+/g)?.map(Number).includes(new Date(date).getDate()))
-    throw invalidTime(text, "there is no such date");
-  return atMs;
 }
 
 function zoneOffsetMs(zone: string, text: string): number {

@@ -1,5 +1,4 @@
 import { compareTaskStates, isTerminal } from "../../src/model/state/task-state.ts";
-import { orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { follow, Pending, type Wait, type WaitFlags } from "../follow.ts";
@@ -29,9 +28,9 @@ export async function fetchImagesForDrain(
   const afterwards = `Nothing was changed. To drain the node anyway: ${unchecked}`;
   const params = { ref: node.ID };
   await follow(context, { afterwards, timeout }, async () => {
-    const request = context.client().own("POST /swarmd/v1/nodes/{ref}/prepare-drain", { params });
-    // COMPAT(0.6): its managers do not have this route.
-    const { lack: reason = "", isPulling } = (await orNull(request, [404, 501])) ?? {};
+    const { lack: reason, isPulling } = await context
+      .client()
+      .own("POST /swarmd/v1/nodes/{ref}/prepare-drain", { params });
     if (reason === "") return;
     if (isPulling) return new Pending(reason);
     throw new CliError(`${reason}\n${afterwards}`);

@@ -1,16 +1,12 @@
 import type { ServiceReport, SiteReport } from "../../src/model/answers/service-report.ts";
-import { type ApiClient, orNull } from "../client.ts";
+import type { ApiClient } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { follow } from "../follow.ts";
 import type { Reports } from "./core/operation.ts";
-import { reportsOfOlderManager, UNKNOWN_ROUTE } from "./older-managers.ts";
 import { isSelected, type Selection } from "./selection.ts";
 
 /** More names may not fit into a request line. Then all services are read. */
 const NAMED_MAX = 100;
-
-/** A refused request is not repeated, because each would be a line of the audit log. */
-const olderManagers = new WeakSet<ApiClient>();
 
 function queryOf({ services = [], stack = "" }: Selection): { services: string; stack: string } {
   return { services: services.length > NAMED_MAX ? "" : services.join(), stack };
@@ -21,24 +17,19 @@ export async function serviceReports(
   selection: Selection,
 ): Promise<readonly ServiceReport[]> {
   const query = queryOf(selection);
-  const reports = olderManagers.has(client)
-    ? null
-    : await orNull(client.own("GET /swarmd/v1/reports/services", { query }), UNKNOWN_ROUTE);
-  if (reports === null) olderManagers.add(client);
-  const all = reports ?? (await reportsOfOlderManager(client, selection));
-  return all.filter(report => isSelected(selection, report));
+  const reports = await client.own("GET /swarmd/v1/reports/services", { query });
+  return reports.filter(report => isSelected(selection, report));
 }
 
-/** The sites that may depend on these services. COMPAT(0.6): null, because its leader does not tell. */
+/** The sites that may depend on these services. */
 export async function siteReports(
   client: ApiClient,
   selection: Selection,
   { patient = false } = {},
-): Promise<readonly SiteReport[] | null> {
-  if (olderManagers.has(client)) return null;
+): Promise<readonly SiteReport[]> {
   if (selection.services?.length === 0) return [];
   const query = { ...queryOf(selection), patient };
-  return orNull(client.own("GET /swarmd/v1/reports/sites", { query }), UNKNOWN_ROUTE);
+  return client.own("GET /swarmd/v1/reports/sites", { query });
 }
 
 /** What works now. A command calls this before its first change. */
@@ -51,5 +42,5 @@ export async function reportsBefore(
   const sites = await follow(context, { afterwards: "" }, () =>
     siteReports(context.client(), selection),
   );
-  return { services, ...(sites && { sites }) };
+  return { services, sites };
 }

@@ -56,8 +56,6 @@ export interface Progress {
   readonly waits: string;
   /** The problems of its tasks, each once: `web.1, web.2: no suitable node`. */
   readonly problems: readonly string[];
-  /** Whether all tasks are done and no update is running. */
-  readonly isConverged: boolean;
 }
 
 export function progressOf(snapshot: Snapshot): Progress {
@@ -65,11 +63,10 @@ export function progressOf(snapshot: Snapshot): Progress {
   const { isJob, isGlobal } = readService(service.Spec);
   const tasks = isGlobal ? tasksOfNodes(snapshot, isJob) : tasksOfSlots(snapshot, isJob);
   const done = tasks.filter(([, task]) => task !== undefined && isDone(service, task)).length;
-  const { State: state = "", Message: message = "" } = service.UpdateStatus ?? {};
-  const isUpdating = ["updating", "rollback_started"].includes(state);
+  const { Message: message = "" } = service.UpdateStatus ?? {};
   const waits = saysWaiting(message) ? message : "";
   const problems = problemsOf(snapshot, tasks, waits);
-  return { isJob, tasks, done, waits, problems, isConverged: done === tasks.length && !isUpdating };
+  return { isJob, tasks, done, waits, problems };
 }
 
 /** Whether the task does what it should: it serves, or it has completed and needs no successor. */

@@ -5,7 +5,6 @@ import type { CliContext } from "../context.ts";
 import { type History, NO_HISTORY, withObservation } from "./core/history.ts";
 import { type Observation, type Operation, reportFor } from "./core/operation.ts";
 import { type Outcome, outcomeOf } from "./core/outcome.ts";
-import { silentSitesOf } from "./older-managers.ts";
 import { serviceReports, siteReports } from "./reports.ts";
 import type { Selection } from "./selection.ts";
 
@@ -48,12 +47,9 @@ export class OutcomeWatch {
       .filter(ref => !present.has(ref))
       .map(ref => this.#history.services.get(ref)?.last.name ?? ref);
     const seen = { services, removed, atMs: context.nowMs(), ...(release && { release }) };
-    const { isRollback, before } = this.#operation;
-    if (isRollback && release && before.sites === undefined)
-      return this.#judge({ ...seen, sites: silentSitesOf(release) });
     const outcome = this.#judge(seen);
     if (outcome.code !== "sites-unchecked") return outcome;
-    const sites = (await siteReports(context.client(), this.#selection, { patient: true })) ?? [];
+    const sites = await siteReports(context.client(), this.#selection, { patient: true });
     this.#firstAskedMs ??= context.nowMs();
     this.#sitesDueMs = context.nowMs() + siteRetryMs(context.nowMs() - this.#firstAskedMs);
     return this.#judge({ ...seen, sites });

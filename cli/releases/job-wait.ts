@@ -1,6 +1,5 @@
 import { Option } from "commander";
 import { isRefusal } from "../../src/model/api/answer-notes.ts";
-import { orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
 
@@ -23,11 +22,10 @@ export async function waitForJobs(
     context,
     { afterwards: "So far, no service was changed.", timeout },
     async progress => {
-      // COMPAT(0.2): its managers do not have this route.
-      const status = await orNull(
-        context.client().own("GET /swarmd/v1/stacks/{name}", { params: { name } }),
-      );
-      const jobs = status?.runningJobs?.join(", ") ?? "";
+      const { runningJobs } = await context
+        .client()
+        .own("GET /swarmd/v1/stacks/{name}", { params: { name } });
+      const jobs = runningJobs.join(", ");
       if (jobs === "") return;
       progress.warn(`Waiting for the end of job ${jobs}. --interrupt-jobs does not wait`);
       return new Pending(`job ${jobs} is still running`);

@@ -1,7 +1,7 @@
 import type { ReleaseView } from "../../src/model/answers/stack-views.ts";
 import { keptImageNotes, type StackStatus } from "../../src/model/answers/stack-views.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
-import { composeCommand, undoCommand } from "../../src/model/text/compose-commands.ts";
+import { undoCommand } from "../../src/model/text/compose-commands.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
@@ -78,7 +78,7 @@ export function waitForRelease(
     if (onlyStarts) return [];
     const own = outcome.sites.map(findingText);
     // After a return, the command has asked the same sites later than the leader.
-    const others = isRollback && before.sites ? [] : siteNotes.filter(note => !own.includes(note));
+    const others = isRollback ? [] : siteNotes.filter(note => !own.includes(note));
     for (const note of others) context.warn(`warning: ${note}`);
     return [...own, ...others];
   });
@@ -170,12 +170,9 @@ function endText(
   } else if (release?.state === "failed") {
     lines.push(`Release ${release.number} has failed, and its services stay as they are.`);
   }
-  if (release?.hasDataOf !== undefined && release.dataAtMs === undefined && release.failure) {
-    const { hasDataOf, savedAtMs, otherCode } = release;
-    // COMPAT(0.5): its leader does not name the time.
-    const command = savedAtMs
-      ? undoCommand(stack, hasDataOf, savedAtMs)
-      : composeCommand(stack, `rollback --data ${hasDataOf}`);
+  const { failure, hasDataOf, savedAtMs, dataAtMs, otherCode } = release ?? {};
+  if (failure && savedAtMs !== undefined && dataAtMs === undefined) {
+    const command = undoCommand(stack, hasDataOf, savedAtMs);
     lines.push(`If it has changed the data, take that back too: ${command}`);
     if (otherCode) lines.push(`That keeps what ${otherCode} did to the data earlier.`);
   }

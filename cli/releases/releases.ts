@@ -7,7 +7,6 @@ import {
 } from "../../src/model/answers/stack-views.ts";
 import { isRefusal } from "../../src/model/api/answer-notes.ts";
 import { errorShare } from "../../src/model/node/edge-traffic.ts";
-import { orNull } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
@@ -79,14 +78,12 @@ export async function printHistory(
       `stack ${name} has no releases: swarmd compose up and swarmd stack deploy record them`,
     );
   }
-  // COMPAT(0.6): its managers have no such route, and give up no images of releases.
-  const lost = await orNull(
-    context.client().own("GET /swarmd/v1/stacks/{name}/lost-images", { params: { name } }),
-    [404, 501],
-  );
+  const lost = await context
+    .client()
+    .own("GET /swarmd/v1/stacks/{name}/lost-images", { params: { name } });
   const rows: Row[] = releases.map(release => ({
     ...release,
-    lostImages: lost?.[release.number],
+    lostImages: lost[release.number],
     isCurrent: release.number === current && !outside,
   }));
   if (outside)
@@ -163,7 +160,7 @@ export async function rollBack(
     context.out(`${name} ${isPlan ? "would return" : "returns"} to release ${returnsTo}:\n`);
     for (const line of changes) context.out(`  ${line}\n`);
   } else context.out(`${name} has the services of release ${returnsTo} already\n`);
-  for (const line of planned.warnings ?? []) context.warn(`warning: ${line}`);
+  for (const line of planned.warnings) context.warn(`warning: ${line}`);
   const awaited = release || open?.number;
   if (!awaited || !waits) return;
   const wayBack = `It runs release ${returnsTo} now. To undo this: swarmd stack rollback ${name}`;

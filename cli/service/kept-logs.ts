@@ -1,7 +1,7 @@
 import type { OwnResult } from "../../cli/own-request.ts";
 import { BIG_NS_PER_MS, BIG_NS_PER_S, MS_PER_S } from "../../src/base/units.ts";
 import type { KeptLine } from "../../src/model/node/kept-logs.ts";
-import { type ApiClient, ApiError, orNull } from "../client.ts";
+import { type ApiClient, ApiError } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { shortId } from "../format/human.ts";
@@ -56,15 +56,8 @@ export async function printWithKept(
   if (present.status === "rejected") throw present.reason;
 }
 
-const NOT_IMPLEMENTED = 501;
-
-/** COMPAT(0.2): a manager of release 0.2 knows no kept logs. */
-export async function keptLogsOf(
-  client: ApiClient,
-  service: string,
-): Promise<readonly LogOnNode[]> {
-  const logs = client.own("GET /swarmd/v1/kept-logs/{service}", { params: { service } });
-  return (await orNull(logs, [404, NOT_IMPLEMENTED])) ?? [];
+export function keptLogsOf(client: ApiClient, service: string): Promise<readonly LogOnNode[]> {
+  return client.own("GET /swarmd/v1/kept-logs/{service}", { params: { service } });
 }
 
 async function printKept(

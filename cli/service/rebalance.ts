@@ -1,6 +1,6 @@
 import type { MoveView, RebalanceView } from "../../src/model/answers/pool-views.ts";
 import { isTerminal } from "../../src/model/state/task-state.ts";
-import { type ApiClient, filtersQuery, orNull } from "../client.ts";
+import { type ApiClient, filtersQuery } from "../client.ts";
 import { agrees, confirm } from "../confirm.ts";
 import { type CliContext, withClient } from "../context.ts";
 import { CliError } from "../errors.ts";
@@ -64,8 +64,7 @@ export async function offerRebalance(
   client: ApiClient,
   how: "tell" | "ask" | "move",
 ): Promise<void> {
-  // COMPAT(0.2): managers of earlier releases cannot rebalance.
-  const moves = (await orNull(planOf(client, [])))?.moves ?? [];
+  const { moves } = await planOf(client, []);
   if (moves.length === 0) return;
   context.out(`\nThese moves would spread the tasks over the hosts:\n${movesTable(moves)}`);
   const isWanted = how === "ask" ? await agrees(context, "Move these tasks?") : how === "move";

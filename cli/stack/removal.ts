@@ -1,6 +1,6 @@
 import { STACK_LABEL } from "../../src/model/state/stack-names.ts";
 import { isTerminal, type TaskState } from "../../src/model/state/task-state.ts";
-import { type ApiClient, ApiError, filtersQuery, orNull } from "../client.ts";
+import { type ApiClient, ApiError, filtersQuery } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { follow, Pending } from "../follow.ts";
@@ -66,9 +66,10 @@ export async function forgetReleases(
   client: Pick<ApiClient, "own">,
   name: string,
 ): Promise<boolean> {
-  const answer = client.own("DELETE /swarmd/v1/stacks/{name}/releases", { params: { name } });
-  // COMPAT(0.7): its managers have no such route, and keep no releases without services.
-  return ((await orNull(answer, [404, 405, 501]))?.releases ?? 0) > 0;
+  const { releases } = await client.own("DELETE /swarmd/v1/stacks/{name}/releases", {
+    params: { name },
+  });
+  return releases > 0;
 }
 
 /** Removes all that a stack has, except for volumes. Returns the ids of its objects. */

@@ -86,8 +86,7 @@ export async function answerStack(
     }
     const plan = await planStack(compose, options, deps);
     if (plan.harms?.length) throw composeError(harmsText(plan.harms));
-    // COMPAT(0.3): its leader names the changes only in words.
-    const notes = [...warnings, ...plan.warnings, ...(plan.steps ? [] : plan.changes)];
+    const notes = [...warnings, ...plan.warnings];
     return { warnings: notes, created: plan.objects, services: plan.steps ?? [] };
   } catch (error) {
     if (!(error instanceof Error)) throw error;

@@ -1,8 +1,8 @@
 import type { VolumeDetails, VolumeView } from "../../src/model/answers/slot-views.ts";
-import { type ApiClient, orNull } from "../client.ts";
+import type { ApiClient } from "../client.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 
-/** COMPAT(0.2): a daemon of release 0.2 lists only the volumes of stateful services, without details. */
+/** Only the list of all volumes has the details. */
 export type Volume = VolumeView & Partial<VolumeDetails>;
 
 export const refOf = ({ hostname, name }: Volume): string => `${hostname}/${name}`;
@@ -20,8 +20,7 @@ export function tiesTasks({ state, data = "stateful" }: Volume): boolean {
 /** The volumes on a node. `node` is its name, its id or the beginning of its id. */
 export async function volumesOn(client: ApiClient, node: string): Promise<readonly Volume[]> {
   const query = { all: true, quick: true };
-  // COMPAT(0.1): a daemon of release 0.1 knows no volumes.
-  const volumes = (await orNull(client.own("GET /swarmd/v1/volumes", { query }))) ?? [];
+  const volumes = await client.own("GET /swarmd/v1/volumes", { query });
   return volumes.filter(({ nodeId, hostname }) => hostname === node || nodeId.startsWith(node));
 }
 

@@ -19,7 +19,7 @@ const namesOf = ({ volumes }: MoveOffer): string => volumes.join(", ");
 
 /** What a move will do, and what it costs. */
 export function offerText(move: PlannedMove): string {
-  const { from, to, bytes, services, lastCopyMs, replaced, stopGraceMs = 0 } = move;
+  const { from, to, bytes, services, lastCopyMs, replaced, stopGraceMs } = move;
   const old = replaced.map(name => `${to}/${name}`).join(", ");
   const what =
     `Moving ${namesOf(move)} (${formatBytes(bytes)}) from ${from} to ${to}.` +

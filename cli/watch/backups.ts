@@ -10,7 +10,7 @@ const RETRY_MS = 1_000;
 /**
  * Tells the events of backups until the returned function is called.
  *
- * COMPAT(0.2): they are in Docker's stream of events, because its clients fail at a new type in the feed.
+ * They are in Docker's stream of events, because the feed has no type for them.
  */
 export function followBackups(
   context: CliContext,

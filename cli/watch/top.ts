@@ -72,8 +72,8 @@ async function readUsage(context: CliContext): Promise<UsageById> {
   try {
     return usageById(await context.client().own("GET /swarmd/v1/usage", { isQuiet: true }));
   } catch {
-    // The load is unknown while there is no leader, while the daemon restarts, or if the leader is of
-    // an older version. The tables stay useful without it.
+    // The load is unknown while there is no leader, or while the daemon restarts.
+    // The tables stay useful without it.
     return UNKNOWN_USAGE;
   }
 }

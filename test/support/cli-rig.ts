@@ -10,6 +10,7 @@ import { ApiClient, ApiError } from "../../cli/client.ts";
 import type { CliContext } from "../../cli/context.ts";
 import { visible } from "../../cli/format/visible.ts";
 import { REFUSAL_HEADER } from "../../src/model/api/answer-notes.ts";
+import { reporting } from "./cli-answers.ts";
 
 /** Runs the command line against a daemon that answers from a table. */
 
@@ -20,6 +21,12 @@ export interface Seen {
   /** The X-Registry-Auth header. */
   readonly auth: string | undefined;
 }
+
+/** What many commands ask beside their own work. A table may have other answers. */
+const BACKGROUND: Readonly<Record<string, unknown>> = {
+  ...reporting([]),
+  "GET /swarmd/v1/volumes": [],
+};
 
 /**
  * A daemon that answers from a table and keeps the requests. A function makes a new answer, and an
@@ -39,13 +46,16 @@ export async function fakeDaemon(
     const method = request.method ?? "";
     const auth = request.headers["x-registry-auth"]?.toString();
     seen.push({ method, url: path, body: text === "" ? undefined : JSON.parse(text), auth });
-    const entry = answers[`${method} ${path.split("?")[0]}`];
+    const route = `${method} ${path.split("?")[0]}`;
+    const entry = route in answers ? answers[route] : BACKGROUND[route];
     const answer: unknown = typeof entry === "function" ? await entry(seen.at(-1)) : entry;
     response.statusCode = answer === undefined ? 404 : 200;
     if (answer instanceof ApiError) response.statusCode = answer.status;
     if (answer instanceof ApiError && answer.refusal !== null)
       response.setHeader(REFUSAL_HEADER, answer.refusal);
-    response.end(JSON.stringify(answer ?? { message: `no such thing: ${path}` }));
+    response.end(
+      JSON.stringify(answer === undefined ? { message: `no such thing: ${path}` } : answer),
+    );
   });
   await new Promise<void>(resolve => server.listen(socket, resolve));
   test.teardown(() => {

@@ -1,5 +1,6 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { join } from "node:path";
+import { NO_STACK } from "./cli-answers.ts";
 
 /**
  * A socket that answers like a manager of a cluster with the given objects, and records the
@@ -122,6 +123,8 @@ export class RecordingSwarm {
       return { status: 200, body: { Swarm: { ControlAvailable: isManager } } };
     }
     if (first === "distribution") return this.#distribution(path);
+    if (path.startsWith("/swarmd/v1/stacks/"))
+      return { status: 200, body: method === "GET" ? NO_STACK : {} };
     if (!isKind(first)) return missing(path);
     if (method === "POST" && second === "create") return this.#create(first, body);
     if (method === "POST" && third === "update") return this.#update(first, second ?? "", body);

@@ -58,7 +58,7 @@ export function filesName(project: string, shown: string): string {
   return `${repositoryName(project, "files")}/${uniqueName(shown)}:${FILES_TAG}`;
 }
 
-/** @param views - null if the managers cannot tell. */
+/** @param views - null if the hosts were not asked. */
 export function pathMemory(
   specs: readonly ServiceSpec[],
   views: readonly PathVolumeView[] | null,
@@ -80,7 +80,7 @@ export function pathMemory(
       const image = filesOf(mount);
       if (Type === "image" && image !== null) sent.add(givenName(image));
       if (Type !== "volume") continue;
-      const facts = isGlobal ? "each host has its own" : "a manager runs an older swarmd";
+      const facts = isGlobal ? "each host has its own" : "its host was not asked";
       const unknown = (isGlobal || views === null) && { name, host: "", engine: "", facts };
       const known = volumes.get(name) ?? { mounts: [], ...(unknown && { view: unknown }) };
       volumes.set(name, {

@@ -123,7 +123,7 @@ function sectionsOf(facts: PlanFacts): readonly Section[] {
       ],
     ],
     ["Stops for each update", stopLines(notes).map(advice)],
-    ["Open on every address of the hosts, also public ones", outcome.openPorts?.map(advice) ?? []],
+    ["Open on every address of the hosts, also public ones", outcome.openPorts.map(advice)],
     [
       "Note",
       [
@@ -150,27 +150,10 @@ function hiddenImageLines(stack: string, outcome: DeployOutcome): readonly strin
   );
 }
 
-/** COMPAT(0.7): its leader ignores `Remounts`. */
-function staleLines({
-  project,
-  translation,
-  outcome: { steps = [] },
-}: PlanFacts): readonly string[] {
-  const { Remounts = [], Services = [] } = translation.request;
-  const settled = [...Services.map(({ Name }) => Name), ...steps.map(({ name }) => name)];
-  return Remounts.filter(({ Service }) => !settled.includes(Service)).map(
-    ({ Service = "", Stale }) =>
-      `${unscoped(project.name, Service)} sees what others write to its ${Stale?.Target} ` +
-      "only after its next swarmd compose up",
-  );
-}
-
-function warningLines(facts: PlanFacts): readonly Line[] {
-  const { project, outcome, orphans } = facts;
+function warningLines({ project, outcome, orphans }: PlanFacts): readonly Line[] {
   return [
-    ...staleLines(facts),
     ...outcome.warnings.map(line =>
-      outcome.standingWarnings?.includes(line) ? advice(line) : line,
+      outcome.standingWarnings.includes(line) ? advice(line) : line,
     ),
     ...orphanLines(project.name, orphans),
   ];
@@ -195,7 +178,7 @@ function headline({ name, files, envFiles }: PlanFacts["project"]): string {
 
 function moveInLines(
   stack: string,
-  { directories = [], retired = [], obstacles = [] }: DeployOutcome,
+  { directories, retired = [], obstacles = [] }: DeployOutcome,
 ): readonly string[] {
   const hosts = [...new Set([...directories, ...retired].map(({ host }) => host))];
   if (hosts.length === 0 || obstacles.length === 0) return [];

@@ -135,9 +135,8 @@ class Deployment {
   /** The leader would refuse a harmful update too, but only after the changes that come before it. */
   async #refuseHarms(file: ComposeFile, checked: CheckedFile): Promise<void> {
     const specs = placeholderSpecs(checked);
-    const path = `/swarmd/v1/stacks/${encodeURIComponent(this.#options.stack)}?specs=true`;
-    const { specs: before = [] } = ((await this.#deps.api.find(path)) ??
-      {}) as Partial<StackStatus>;
+    const path = `/swarmd/v1/stacks/${encodeURIComponent(this.#options.stack)}`;
+    const { specs: before } = (await this.#deps.api.get(path, { specs: "true" })) as StackStatus;
     // `#held` refuses the services of a compose project.
     if (before.some(spec => readService(spec).isCompose)) await this.#held(specs);
     const removed = this.#options.prune ? before.map(({ Name }) => Name) : [];
@@ -212,7 +211,7 @@ class Deployment {
       await api.post(`/swarmd/v1/stacks/${encodeURIComponent(stack)}/releases`, {}, provenance);
     } catch (error) {
       if (!(error instanceof Error)) throw error;
-      if (!isUnknownRequest(error)) warn(`The release was not recorded: ${error.message}`);
+      warn(`The release was not recorded: ${error.message}`);
     }
   }
 
@@ -354,9 +353,7 @@ class Deployment {
       } catch (error) {
         if (!isRefusal(error, "only-labels")) throw error;
         out(`Creating a new version of ${kind} ${name}\n`);
-        await api.post(`/swarmd/v1/${kind}s/versions`, spec).catch((later: unknown) => {
-          throw isUnknownRequest(later) ? error : later;
-        });
+        await api.post(`/swarmd/v1/${kind}s/versions`, spec);
         this.#done.push(`${kind} ${name}`);
       }
     });
@@ -556,11 +553,6 @@ class Deployment {
     if (warning !== null) warn(warning);
     return known.ID;
   }
-}
-
-/** COMPAT(0.2): managers of release 0.2 know neither releases nor versions. */
-function isUnknownRequest(error: unknown): boolean {
-  return [404, 501].includes(Number(dictOf(error)["status"]));
 }
 
 async function saying<T>(what: string, work: () => Promise<T>): Promise<T> {

@@ -66,8 +66,6 @@ function containersIn(json: string): HostContainers["containers"] {
 }
 
 function refusalOf(status: number, json: string): SwarmError {
-  // COMPAT(0.2): nodes of earlier releases pass on requests about one container only.
-  if (status === 403) return new SwarmError("unavailable", "it runs an older swarmd");
   const message = boundedText(fieldsOf(JSON.parse(json))["message"]);
   return new SwarmError(status === 400 ? "invalid_argument" : "unavailable", message);
 }

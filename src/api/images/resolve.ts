@@ -41,12 +41,9 @@ export interface ImageResolution {
     readonly Platforms: readonly PlatformSpec[];
     /** The paths of its VOLUME instructions. */
     readonly Volumes: readonly string[];
-    /**
-     * Whether the image is a tool based on a database's image (`isToolImage`).
-     * COMPAT(0.6): such a manager omits the field.
-     */
+    /** Whether the image is a tool based on a database's image (`isToolImage`). */
     readonly IsTool?: boolean;
-    /** When an image of this manager was built. COMPAT(0.4): such a manager omits the field. */
+    /** When an image of this manager was built. */
     readonly Created?: string | undefined;
   } | null;
   /** Why no registry has the image. Empty if one has it, or if it is a cluster image. */
@@ -54,7 +51,6 @@ export interface ImageResolution {
   /**
    * The images that services last ran under this name and that the manager still has, newest first. Only set
    * if the caller is an admin and no registry provides the image.
-   * COMPAT(0.5): such a manager omits the field.
    */
   readonly Last?: readonly { readonly Service: string; readonly Found: ImageResolution["Found"] }[];
   /** For a cluster image: the image that services currently run under the same name, if any. */

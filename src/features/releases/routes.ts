@@ -69,13 +69,11 @@ export const STACK_ROUTES = [
     answer: async ({ params, query, body: request }, exchange) => {
       // A user who is limited to some projects may deploy only images to which they have a right.
       if (exchange.limited !== null) {
-        const { specs, removedSpecs = [] } = await exchange
-          .of<ReleaseOperations>()
-          .run("stack.status", {
-            ...params,
-            release: 0,
-            withSpecs: true,
-          });
+        const { specs, removedSpecs } = await exchange.of<ReleaseOperations>().run("stack.status", {
+          ...params,
+          release: 0,
+          withSpecs: true,
+        });
         for (const spec of request.Services ?? []) {
           const present = specs.find(({ Name }) => Name === spec.Name) ?? {};
           const auth = request.RegistryAuth?.[spec.Name ?? ""] ?? "";

@@ -80,11 +80,8 @@ export interface RestoreView {
     /** The volume in which the node's current data is set aside. Empty if there is no such data. */
     readonly keptAs: string;
   })[];
-  /**
-   * The times of the last backups before a recent loss of data, which the user may prefer to this one.
-   * COMPAT(0.5): its leader sends no list.
-   */
-  readonly rivals?: readonly number[];
+  /** The times of the last backups before a recent loss of data, which the user may prefer to this one. */
+  readonly rivals: readonly number[];
   /** The services that restart. */
   readonly services: readonly string[];
   /** Hosts that are down, and may still run the services. */

@@ -10,8 +10,7 @@ export interface EdgeView {
   readonly email: string;
   /** Placement constraints of the nodes that serve the names. */
   readonly constraints: readonly string[];
-  /** COMPAT(0.2): absent from release 0.2. */
-  readonly front?: EdgeFront;
+  readonly front: EdgeFront;
   readonly sites: readonly SiteView[];
   readonly nodes: readonly EdgeNodeView[];
   /** Why host names in Traefik labels are not served. Empty if they are, or if no service has any. */
@@ -19,10 +18,10 @@ export interface EdgeView {
 }
 
 export interface StartedEdge extends EdgeView {
-  /** Why the authority cannot be used now; empty if it can. COMPAT(0.2): absent from release 0.2. */
-  readonly warning?: string;
-  /** Hosts from whose own addresses the edge expects the PROXY protocol. COMPAT(0.3): absent. */
-  readonly hostsTakenForProxies?: readonly string[];
+  /** Why the authority cannot be used now; empty if it can. */
+  readonly warning: string;
+  /** Hosts from whose own addresses the edge expects the PROXY protocol. */
+  readonly hostsTakenForProxies: readonly string[];
 }
 
 export interface SiteView {

@@ -40,11 +40,10 @@ export interface RestoreProgress {
   readonly returnsTo?: number;
   /** `torn`: the restore failed after it may have replaced some volumes, and the services are stopped. */
   readonly state: "running" | "done" | "failed" | "torn";
-  /** COMPAT(0.5): absent. */
-  readonly phase?: RestorePhase;
-  /** The time of the restored data. COMPAT(0.5): absent. */
-  readonly atMs?: number;
-  /** The release and the data to which an undo of this restore returns. COMPAT(0.5): absent. */
+  readonly phase: RestorePhase;
+  /** The time of the restored data. */
+  readonly atMs: number;
+  /** The release and the data to which `rollback --data` returns, if it can undo this restore. */
   readonly undo?: { readonly release: number; readonly atMs: number };
   /** What the restore does or waits for, or why it failed. */
   readonly text: string;
@@ -63,11 +62,10 @@ export interface ProjectData {
   /**
    * The services whose command before a backup, such as a database dump, cannot run because they have no
    * running task. The backup then has an old dump.
-   * COMPAT(0.5): absent.
    */
-  readonly oldDumps?: readonly string[];
-  /** The project's data that its backups lack. COMPAT(0.8): absent. */
-  readonly unsaved?: readonly UnsavedData[];
+  readonly oldDumps: readonly string[];
+  /** The project's data that its backups lack. */
+  readonly unsaved: readonly UnsavedData[];
 }
 
 /** A restore of a project that would start, or has started. */
@@ -76,7 +74,7 @@ export interface ProjectRestoreView {
   readonly id: string;
   /** The time of the data. */
   readonly atMs: number;
-  /** The restore discards no write from before this time. COMPAT(0.5): absent. */
+  /** The restore discards no write from before this time. */
   readonly discardsSinceMs?: number;
   readonly isOneMoment: boolean;
   readonly volumes: readonly {
@@ -95,11 +93,8 @@ export interface ProjectRestoreView {
   readonly notes: readonly string[];
   /** Hosts that are down, and may still run services of the project. */
   readonly silentHosts: readonly string[];
-  /**
-   * Set if the user asks for a `rollback --data` that has already been done, so nothing starts.
-   * COMPAT(0.5): this and the next two fields are absent.
-   */
-  readonly isDone?: boolean;
+  /** Whether the user asks for a `rollback --data` that has already been done, so nothing starts. */
+  readonly isDone: boolean;
   /** The volumes and paths of the services that keep their present data. */
   readonly staying?: readonly string[];
   /** The jobs, such as migrations, whose work the restored data may lack. The next deployment runs them. */

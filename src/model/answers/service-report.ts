@@ -41,8 +41,8 @@ export interface ServiceReport {
   readonly running: number;
   /** The replicas that neither serve nor have completed. 0 for jobs. */
   readonly missing: number;
-  /** Whether containers of its present spec run, ready or not. COMPAT(0.6): absent. */
-  readonly hasStarted?: boolean;
+  /** Whether containers of its present spec run, ready or not. */
+  readonly hasStarted: boolean;
   /** A job, or a service on a schedule. */
   readonly isJob: boolean;
   /**
@@ -69,9 +69,9 @@ export interface SiteReport {
   /** The name of its service. */
   readonly service: string;
   readonly condition: SiteCondition;
-  /** The HTTP status that its tasks have returned. COMPAT(0.7): absent. */
+  /** The HTTP status that its tasks have returned. */
   readonly status?: number;
-  /** For users: the errors that the visitors of its service get at present. COMPAT(0.7): absent. */
+  /** For users: the errors that the visitors of its service get at present. */
   readonly visitorErrors?: string;
   /** A description for users. Code must not depend on it. */
   readonly text: string;

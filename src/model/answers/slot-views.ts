@@ -100,8 +100,8 @@ export interface PlannedMove extends MoveOffer {
    * that last copy takes if all files have changed.
    */
   readonly lastCopyMs: number;
-  /** The longest stop grace period that its services set, or 0. COMPAT(0.5): absent. */
-  readonly stopGraceMs?: number;
+  /** The longest stop grace period that its services set, or 0. */
+  readonly stopGraceMs: number;
   /** The volumes of which the target has an old copy from an earlier move. That copy is overwritten. */
   readonly replaced: readonly string[];
 }

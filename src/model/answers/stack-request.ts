@@ -20,7 +20,7 @@ export const STACK_REQUEST_SHAPE = struct("stack", {
   /** Secrets and configs include their content. If that has changed, they get a new version. */
   Secrets: list(SECRET_SPEC_SHAPE),
   Configs: list(CONFIG_SPEC_SHAPE),
-  /** The names of those whose content does not come from a file. COMPAT(0.7): ignored. */
+  /** The names of those whose content does not come from a file. */
   InlineSecrets: STRINGS,
   InlineConfigs: STRINGS,
   /**
@@ -32,13 +32,13 @@ export const STACK_REQUEST_SHAPE = struct("stack", {
   RegistryAuth: STRING_MAP,
   /** The TCP ports in `expose`, by service, in the format of the label that the cluster stores them in. */
   Exposed: STRING_MAP,
-  /** By service: the services whose new versions restart it, separated by commas. COMPAT(0.6): ignored. */
+  /** By service: the services whose new versions restart it, separated by commas. */
   RestartsWith: STRING_MAP,
-  /** Services that get new containers even if they have not changed. COMPAT(0.6): ignored. */
+  /** Services that get new containers even if they have not changed. */
   Recreate: STRINGS,
-  /** The `container_name` by service. Absent: the names stay as they are. COMPAT(0.7): ignored. */
+  /** The `container_name` by service. Absent: the names stay as they are. */
   ContainerNames: STRING_MAP,
-  /** They apply only to services that `Services` lacks. COMPAT(0.7): ignored. */
+  /** They apply only to services that `Services` lacks. */
   Remounts: list(REMOUNT),
   /** Services of the stack that are to be removed. */
   Remove: STRINGS,
@@ -58,9 +58,9 @@ export const STACK_REQUEST_SHAPE = struct("stack", {
   ExternalVolumes: STRINGS,
   /** The names of the variables and env files that the project has read. Stored in the release. */
   Inputs: STRINGS,
-  /** The project's compose files and env files. Stored in the release. COMPAT(0.8): ignored. */
+  /** The project's compose files and env files. Stored in the release. */
   Files: struct("files", { Compose: STRINGS, Env: STRINGS, Directory: STRING }),
-  /** The kinds of the plan's `harms` to which the user has consented. COMPAT(0.8): ignored. */
+  /** The kinds of the plan's `harms` to which the user has consented. */
   Consents: STRINGS,
   /** Fingerprints of the advice that the client has shown. Stored in the release. */
   Advice: STRINGS,

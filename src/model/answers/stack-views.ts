@@ -28,7 +28,7 @@ export interface ReleaseView
   readonly siteNotes?: readonly string[];
   /**
    * The services that the release has changed, if it failed at a site and another service than the
-   * site's own may be the cause. COMPAT(0.6): absent.
+   * site's own may be the cause.
    */
   readonly suspects?: readonly string[];
   /**
@@ -36,14 +36,14 @@ export interface ReleaseView
    * roll back.
    */
   readonly overdue?: { readonly service: string; readonly reason: string };
-  /** Set if the release is deployed, but one of its sites is worse than before. COMPAT(0.6): absent. */
+  /** Set if the release is deployed, but one of its sites is worse than before. */
   readonly blame?: Blame;
   /**
    * Set if the data was backed up just before this release: the number of the release that ran then.
    * `rollback --data` can return to it.
    */
   readonly hasDataOf?: number;
-  /** The time of that data. COMPAT(0.5): absent. */
+  /** The time of that data. */
   readonly savedAtMs?: number;
   /** Set if the code of another release than `hasDataOf` had run on that data, such as `release 4`. */
   readonly otherCode?: string;
@@ -67,26 +67,21 @@ export interface ServiceProgress {
 }
 
 export interface StackStatus {
-  /** The ids of the tasks that run an earlier version; sent along with `specs`. COMPAT(0.6): absent. */
-  readonly outdatedTasks?: readonly string[];
+  /** The ids of the tasks that run an earlier version; sent along with `specs`. */
+  readonly outdatedTasks: readonly string[];
   /** The requested release, or else the newest. */
   readonly release: ReleaseView | null;
   readonly services: readonly ServiceProgress[];
-  /** The jobs for which a deployment or rollback waits. COMPAT(0.3): absent. */
-  readonly runningJobs?: readonly string[];
-  /**
-   * Whether the leader keeps the order when several services are stopped: a service stops only after those
-   * that depend on it.
-   * COMPAT(0.7): absent.
-   */
+  /** The jobs for which a deployment or rollback waits. */
+  readonly runningJobs: readonly string[];
   readonly stopsInOrder?: boolean;
   /**
    * The specs of the services, if requested. All images have their digests, even those that no registry
    * has.
    */
   readonly specs: readonly NamedSpec[];
-  /** The specs of the services that `compose down` has removed, if requested. COMPAT(0.7): absent. */
-  readonly removedSpecs?: readonly NamedSpec[];
+  /** The specs of the services that `compose down` has removed, if requested. */
+  readonly removedSpecs: readonly NamedSpec[];
   /** The files of the current release, if it has recorded them. */
   readonly files?: ReleaseFiles | undefined;
 }
@@ -137,23 +132,20 @@ export interface RetiredContainer {
 
 /** The result of a deployment, or of its *plan*: a dry run that says what the deployment would do. */
 export interface DeployOutcome extends StackOutcome {
-  /** What must be copied before the deployment. COMPAT(0.5): absent. */
-  readonly directories?: readonly OldDirectory[];
+  /** What must be copied before the deployment. */
+  readonly directories: readonly OldDirectory[];
   /** In a plan: the old containers of the services that are added. */
   readonly retired?: readonly RetiredContainer[];
   /** In a plan: what the volumes lack of the directories that were copied earlier. */
   readonly directoryEdits?: readonly DirectoryEdits[];
   /** The env files, and the names of the variables from them, of the last release that has recorded any. */
   readonly inputs?: readonly string[] | undefined;
-  /**
-   * Fingerprints of the advice that the user has already seen, from the last release that has recorded any.
-   * COMPAT(0.6): absent, so each plan with changes has all advice.
-   */
+  /** Fingerprints of the advice that the user has already seen, from the last release that has recorded any. */
   readonly advice?: readonly string[] | undefined;
-  /** Those `warnings` that are advice, and do not concern this deployment. COMPAT(0.6): absent. */
-  readonly standingWarnings?: readonly string[];
+  /** Those `warnings` that are advice, and do not concern this deployment. */
+  readonly standingWarnings: readonly string[];
   /** For each service, the ports that answer at every address of the hosts: `web: 80, 53/udp`. */
-  readonly openPorts?: readonly string[];
+  readonly openPorts: readonly string[];
   /** New networks, and new or changed secrets and configs: `network shop_default`. */
   readonly objects: readonly string[];
   /** The host of each kept volume. Empty for a new one. */
@@ -168,31 +160,26 @@ export interface DeployOutcome extends StackOutcome {
   /** Whether the stack was created by another command, so that this deployment takes it over. */
   readonly takesOver: boolean;
   readonly warnings: readonly string[];
-  /** In a plan: what the deployment is refused for, unless the user consents. COMPAT(0.8): absent. */
+  /** In a plan: what the deployment is refused for, unless the user consents. */
   readonly harms?: readonly Harm[];
-  /** In a plan: the containers that must stop before the deployment, as text. COMPAT(0.3): absent. */
+  /** In a plan: the containers that must stop before the deployment, as text. */
   readonly obstacles?: readonly string[];
-  /** In a plan, if they were asked for: the services that change. COMPAT(0.3): absent. */
+  /** In a plan, if they were asked for: the services that change. */
   readonly steps?: readonly ServiceStep[];
   /**
    * In a plan: the deployment runs a job or changes the image of a service with data, so a backup of the
    * project should come first.
-   * COMPAT(0.4): absent.
    */
   readonly needsBackup?: boolean;
-  /**
-   * In a plan: the deployment runs new code of any kind, so a backup should come first if that is possible.
-   * COMPAT(0.5): absent.
-   */
+  /** In a plan: the deployment runs new code of any kind, so a backup should come first if that is possible. */
   readonly wantsBackup?: boolean;
-  /** In a plan: that backup can be prepared while the images are sent. COMPAT(0.6): absent. */
+  /** In a plan: that backup can be prepared while the images are sent. */
   readonly canPrepareBackup?: boolean;
 }
 
 export interface RollbackOutcome extends StackOutcome {
   readonly returnsTo: number;
-  /** COMPAT(0.5): absent. */
-  readonly warnings?: readonly string[];
+  readonly warnings: readonly string[];
 }
 
 /**

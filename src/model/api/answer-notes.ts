@@ -11,31 +11,33 @@ export const CLUSTER_VERSION_HEADER = "swarmd-cluster-version";
 /** The kind of refusal, for clients that react to it. Servers set it from `details.refusal` of the error. */
 export const REFUSAL_HEADER = "swarmd-refusal";
 
-/**
- * Refusals that the HTTP status does not tell apart, each with a part of its message.
- * COMPAT(0.2): managers of release 0.2 send only the message.
- */
-const DOCKER_TEXTS = {
-  outdated: "update out of sequence",
-  "no-leader": "The swarm does not have a leader",
-  worker: "Worker nodes can't be used",
-  "node-not-down": "is not down and can't be removed",
-  "only-labels": "only updates to Labels are allowed",
-  "keeps-mode": "service mode change is not allowed",
-  "job-running": "or add --interrupt-jobs",
-  "backup-outdated": "has changed since its backup",
-  "backup-running": "is still being uploaded",
-  "image-coming": "it is still being pulled",
-} as const;
+/** Refusals that the HTTP status does not tell apart. */
+const REFUSALS = [
+  "outdated",
+  "no-leader",
+  "worker",
+  "node-not-down",
+  "only-labels",
+  "keeps-mode",
+  "job-running",
+  "backup-outdated",
+  "backup-running",
+  "image-coming",
+] as const;
 
-export type Refusal = keyof typeof DOCKER_TEXTS;
+export type Refusal = (typeof REFUSALS)[number];
 
-const REFUSALS = Object.keys(DOCKER_TEXTS) as readonly Refusal[];
+/** Parts of the messages of Docker's own swarm, which sends no header. A takeover talks to it. */
+const DOCKER_TEXTS: readonly (readonly [Refusal, string])[] = [
+  ["outdated", "update out of sequence"],
+  ["no-leader", "The swarm does not have a leader"],
+  ["worker", "Worker nodes can't be used"],
+];
 
 /** The kind of refusal in a response: from `REFUSAL_HEADER`, or from the message if that is absent. */
 export function readRefusal(header: unknown, message: string): Refusal | null {
   if (header !== undefined) return REFUSALS.find(refusal => refusal === header) ?? null;
-  return REFUSALS.find(refusal => message.includes(DOCKER_TEXTS[refusal])) ?? null;
+  return DOCKER_TEXTS.find(([, text]) => message.includes(text))?.[0] ?? null;
 }
 
 /** Whether the error of a client, or one of its causes, has this refusal. */

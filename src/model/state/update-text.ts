@@ -67,14 +67,6 @@ export function withLaterFailure(completed: string, reason: string): string {
 }
 
 /**
- * The reason in a message from `withLaterFailure`; null for others.
- * COMPAT(0.6): its managers report such a failure only in this text.
- */
-export function laterFailureOf(message: string): string | null {
-  return /^(?:update|rollback) completed, but (.+)$/s.exec(message)?.[1] ?? null;
-}
-
-/**
  * Matches the part of a message that names a failed task by its id, as swarm mode does. swarmd appends the
  * task's name, its host and the cause, which tell users more, so `updateText` drops this part.
  */

@@ -10,6 +10,7 @@ import { newProgram } from "../../../cli/program.ts";
 import { toHttpError } from "../../../src/api/errors.ts";
 import { type ApiDeps, Exchange, type Handler } from "../../../src/api/exchange.ts";
 import { Router } from "../../../src/api/http/router.ts";
+import { SERVICE_ROUTES } from "../../../src/api/routes/services.ts";
 import { isSwarmError } from "../../../src/base/errors.ts";
 import { splitShell } from "../../../src/base/shell-words.ts";
 import type { ControlClient } from "../../../src/control/operations.ts";
@@ -19,11 +20,11 @@ import { readRefusal } from "../../../src/model/api/answer-notes.ts";
 import { never } from "../../support/control-calls.ts";
 import type { UndoWorld } from "./world.ts";
 
-const ROUTER = new Router<Handler>(STACK_ROUTES);
+const ROUTER = new Router<Handler>([...STACK_ROUTES, ...SERVICE_ROUTES]);
 /** In simulated seconds. */
 const COMMAND_MAX = 600;
 
-/** Takes requests about stacks to the real routes, without HTTP. */
+/** Takes requests about stacks and services to the real routes, without HTTP. */
 class WorldClient extends ApiClient {
   readonly #world: UndoWorld;
 

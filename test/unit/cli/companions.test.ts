@@ -10,6 +10,7 @@ t.test("the command line shows companions", async t => {
     "GET /services/log": service("log", { "swarmd.with": "app" }),
     "GET /services/lost": service("lost", { "swarmd.with": "gone" }),
     "GET /services/app": service("app", {}),
+    "GET /swarmd/v1/services/log/author": null,
     "GET /tasks": [],
     "GET /nodes": [],
   };

@@ -1,6 +1,7 @@
 import t, { type Test } from "tap";
 import { ApiError } from "../../../cli/client.ts";
 import { afterBackup, warnOfLostBackup } from "../../../cli/compose/backup.ts";
+import { NO_DATA } from "../../support/cli-answers.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 
 const volume = (more: object = {}) => ({
@@ -12,7 +13,7 @@ const volume = (more: object = {}) => ({
 
 async function warningOf(t: Test, volumes: object[], backups: unknown = []): Promise<string> {
   const { socket } = await fakeDaemon(t, {
-    "GET /swarmd/v1/stacks/shop/data": { volumes },
+    "GET /swarmd/v1/stacks/shop/data": { ...NO_DATA, volumes },
     "GET /swarmd/v1/stacks/shop/backups": backups,
   });
   const { err, error } = await runProgram(socket, ["up"], (program, context) => {
@@ -55,7 +56,7 @@ t.test("only a backup that is needed stops a release", async t => {
   ] as const) {
     const { socket } = await fakeDaemon(t, {
       "POST /swarmd/v1/stacks/shop/backups": [],
-      "GET /swarmd/v1/stacks/shop/data": { volumes: [volume({ state, failure })] },
+      "GET /swarmd/v1/stacks/shop/data": { ...NO_DATA, volumes: [volume({ state, failure })] },
     });
     const ran = await runProgram(socket, ["up"], (program, context) => {
       const deploy = async (moment: number) => context.out(`deployed with ${moment}`);
@@ -76,7 +77,7 @@ t.test("a directory stops a release only if it has had backups", async t => {
   ] as const) {
     const { socket } = await fakeDaemon(t, {
       "POST /swarmd/v1/stacks/shop/backups": [],
-      "GET /swarmd/v1/stacks/shop/data": { volumes: [], unsaved: [unsaved] },
+      "GET /swarmd/v1/stacks/shop/data": { ...NO_DATA, unsaved: [unsaved] },
     });
     const ran = await runProgram(socket, ["up"], (program, context) => {
       const deploy = async (moment: number) => context.out(`deployed with ${moment}`);

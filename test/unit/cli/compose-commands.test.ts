@@ -7,6 +7,7 @@ import { addCommands } from "../../../cli/program.ts";
 import { errorMessage } from "../../../src/base/errors.ts";
 import { fieldsOf } from "../../../src/model/api/untrusted.ts";
 import { HOOKS_LABEL } from "../../../src/model/service/options/hooks.ts";
+import { aReport, EMPTY_SHOP, NO_CHANGES, NO_STACK, reporting } from "../../support/cli-answers.ts";
 import { ALL_IMAGES, fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 import { exactly } from "../../support/exactly.ts";
 
@@ -19,21 +20,8 @@ volumes: { data: {} }
 `;
 const STACK = "GET /swarmd/v1/stacks/shop";
 const DEPLOY = "POST /swarmd/v1/stacks/shop/deploy";
-const STATUS = {
-  release: null,
-  services: [{ name: "shop_db", state: "ready", text: "" }],
-  specs: [],
-};
-const PLAN = {
-  release: 1,
-  changes: ["db: new"],
-  objects: [],
-  volumes: {},
-  host: "m1",
-  newPaths: [],
-  takesOver: false,
-  warnings: [],
-};
+const STATUS = { ...NO_STACK, services: [{ name: "shop_db", state: "ready", text: "" }] };
+const PLAN = { ...NO_CHANGES, release: 1, changes: ["db: new"], host: "m1" };
 const DB = {
   Name: "shop_db",
   EndpointSpec: { Ports: [{ PublishedPort: 15432, TargetPort: 5432 }] },
@@ -41,6 +29,8 @@ const DB = {
 
 async function compose(t: Test, line: string, answers: Record<string, unknown> = {}, files = {}) {
   const all = {
+    ...EMPTY_SHOP,
+    ...reporting([aReport("shop_db")]),
     [STACK]: STATUS,
     [DEPLOY]: PLAN,
     ...ALL_IMAGES,
@@ -170,11 +160,9 @@ t.test("one server gets no advice about a standby", async t => {
 });
 
 t.test("--no-deps deploys only the named services", async t => {
-  t.match((await compose(t, "up -d --no-deps web")).error?.message, /web would wait for db/);
-  const current = { [STACK]: { ...STATUS, stopsInOrder: true } };
-  t.match(await compose(t, "up -d --no-deps web", current), { error: null, sent: { length: 1 } });
+  t.match(await compose(t, "up -d --no-deps web"), { error: null, sent: { length: 1 } });
   const files = { "compose.yaml": FILE.replace("depends_on: [db]", 'network_mode: "service:db"') };
-  const alone = await compose(t, "up -d --no-deps web", current, files);
+  const alone = await compose(t, "up -d --no-deps web", {}, files);
   t.match(alone.error?.message, /shop_web needs the network of shop_db/);
   const line = "--progress plain up -d --no-deps --quiet-pull --wait-timeout 60 web";
   const { sent, error } = await compose(t, line, { [STACK]: { ...STATUS, specs: [DB] } });
@@ -195,16 +183,14 @@ t.test("ps filters by status, and down removes single services", async t => {
   const answers = {
     [STACK]: { ...STATUS, specs },
     "GET /services": services,
-    "GET /services/shop_web": services[1],
-    "DELETE /services/shop_web": {},
     "GET /swarmd/v1/volumes": [],
     "GET /tasks": [{ ServiceID: "shop_db", Status: { State: "running" } }],
   };
   t.equal((await compose(t, "ps --services --status running", answers)).out, "db\n");
   t.equal((await compose(t, "ps --services --status exited", answers)).out, "web\n");
   const { seen, error } = await compose(t, "down web", answers);
-  const removed = seen.filter(({ method }) => method === "DELETE").map(({ url }) => url);
-  t.same([removed, error], [["/services/shop_web"], null]);
+  const removed = seen.filter(({ method }) => method !== "GET").map(({ body }) => body);
+  t.strictSame([removed, error], [[{ Services: ["shop_web"] }], null]);
 });
 
 t.test("history and rollback find the stack of the project", async t => {
@@ -219,7 +205,12 @@ t.test("history and rollback find the stack of the project", async t => {
   const releases = [old, { ...old, number: 2, commit: "3f2a9c1" }];
   const answers = {
     [`${STACK}/releases`]: { releases, current: 2, outside: null },
-    "POST /swarmd/v1/stacks/shop/rollback": { release: 3, returnsTo: 1, changes: ["web: image"] },
+    "POST /swarmd/v1/stacks/shop/rollback": {
+      release: 3,
+      returnsTo: 1,
+      changes: ["web: image"],
+      warnings: [],
+    },
   };
   t.match((await compose(t, "history", answers)).out, /ci +compose up.*\n.*ci +3f2a9c1 /);
   const { out, seen } = await compose(t, "rollback -d 1", answers);
@@ -238,6 +229,7 @@ t.test("up names the commit of the project's directory", async t => {
   git("-c user.email=ann@example.com -c commit.gpgsign=false commit -qm first");
   const commit = git("rev-parse --short HEAD").trim();
   const { socket, seen } = await fakeDaemon(t, {
+    ...EMPTY_SHOP,
     [STACK]: STATUS,
     ...ALL_IMAGES,
     [DEPLOY]: PLAN,

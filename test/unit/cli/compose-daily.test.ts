@@ -9,6 +9,7 @@ import { addCommands, newContext, newProgram } from "../../../cli/program.ts";
 import { NO_RUNS } from "../../../src/features/releases/core/steps.ts";
 import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { stopped } from "../../../src/model/service/stopping.ts";
+import { aReport, EMPTY_SHOP, NO_DATA, NO_STACK, reporting } from "../../support/cli-answers.ts";
 import { fakeDaemon, inTurn, runProgram } from "../../support/cli-rig.ts";
 import { exactly } from "../../support/exactly.ts";
 
@@ -48,7 +49,9 @@ async function compose(t: Test, line: string, specs = [DB, MIGRATE, WEB], more: 
   const services = specs.map(Spec => ({ ID: Spec.Name, Spec, Version: { Index: 1 } }));
   const ready = specs.map(({ Name: name }) => ({ name, state: "ready", text: "2/2 running" }));
   const { socket, seen } = await fakeDaemon(t, {
-    "GET /swarmd/v1/stacks/shop": { release: null, services: ready, specs },
+    ...EMPTY_SHOP,
+    ...reporting(specs.map(({ Name }) => aReport(Name))),
+    "GET /swarmd/v1/stacks/shop": { ...NO_STACK, services: ready, specs },
     "GET /services": services,
     "GET /tasks": [],
     "GET /nodes": NODES,
@@ -92,7 +95,6 @@ t.test("a wrong name, number or flag changes nothing", async t => {
     ["scale web=many", /invalid scale specifier/],
     ["up --scale wbe=2", /no such service: wbe/],
     ["stop -t 60s", /Use a number of seconds/],
-    ["stop -t 60", /older swarmd, which has no -t/],
     ["down --rmi some", /all, local/],
     ["cp a b", /must be in a service/],
   ] as const) {
@@ -142,7 +144,7 @@ t.test("kill stops a service only if the signal ends its containers", async t =>
   t.match(graceful.err, /web still runs/);
   t.match(await kill("web", true, { "POST /containers/web/kill": new ApiError(403, "no") }), {
     changed: { length: 0 },
-    error: { message: /newer than 0.7 on the managers and m1.*stop web/ },
+    error: { message: /needs the role deploy.*stop web/ },
   });
   const lost = await kill("-s HUP web", true, { "GET /tasks": [alive("web", "n3")] });
   t.match(lost.error?.message, /m3 is down.*\nThese have not got the signal/);
@@ -159,7 +161,6 @@ t.test("rm removes what does not run, and with -v only its own anonymous volumes
   const rm = async (line: string, web = WEB, tasks: readonly object[] = [alive("web")]) => {
     const { seen, error } = await compose(t, `compose rm ${line}`, [db, MIGRATE, web], {
       "GET /tasks": tasks,
-      "POST /swarmd/v1/stacks/shop/down": [],
       "GET /swarmd/v1/volumes": names.map((name, i) => {
         return { name, service: "shop_db", slot: i === 1 ? 3 : 1, nodeId: "n1", hostname: "m1" };
       }),
@@ -294,6 +295,7 @@ t.test("down backs the project up first, and continues if that fails", async t =
   const down = (volume: object) =>
     compose(t, "compose down", [], {
       "GET /swarmd/v1/stacks/shop/data": {
+        ...NO_DATA,
         volumes: [{ name: "shop_db", state: "ended", last: {}, failure: "", ...volume }],
       },
       "POST /swarmd/v1/stacks/shop/backups": [],
@@ -311,37 +313,31 @@ t.test("down backs the project up first, and continues if that fails", async t =
   );
 });
 
-t.test(
-  "volume restore --yes makes no choice, and trusts no old leader with a silent host",
-  async t => {
-    const restore = async (view: object) => {
-      const volumes = [{ name: "db", bytes: 1, atMs: 9_000 }];
-      const { socket, seen } = await fakeDaemon(t, {
-        "GET /swarmd/v1/volumes": [],
-        "POST /swarmd/v1/bucket/volumes/db/restore": {
-          volumes,
-          services: [],
-          silentHosts: ["m3"],
-          ...view,
-        },
-      });
-      const { error } = await runProgram(
-        socket,
-        ["volume", "restore", "--yes", "--detach", "db"],
-        addCommands,
-      );
-      const starts = seen
-        .map(({ url }) => url)
-        .filter(url => /restore(?!.*plan=(1|true))/.test(url));
-      return { text: String(error), starts };
-    };
-    const [unclear, old] = [await restore({ rivals: [2_500] }), await restore({})];
-    t.match(unclear.text, /restore db --at \S+:09.000Z\n.*\n.* restore db --at \S+:02.500Z$/);
-    t.match(old.text, /older swarmd.* m3 is off/);
-    t.same([unclear.starts, old.starts], [[], []]);
-    t.match((await restore({ rivals: [] })).starts, exactly([/^(?!.*force=(1|true)).*ifOff/]));
-  },
-);
+t.test("volume restore --yes makes no choice", async t => {
+  const restore = async (view: object) => {
+    const volumes = [{ name: "db", bytes: 1, atMs: 9_000 }];
+    const { socket, seen } = await fakeDaemon(t, {
+      "GET /swarmd/v1/volumes": [],
+      "POST /swarmd/v1/bucket/volumes/db/restore": {
+        volumes,
+        services: [],
+        silentHosts: ["m3"],
+        ...view,
+      },
+    });
+    const { error } = await runProgram(
+      socket,
+      ["volume", "restore", "--yes", "--detach", "db"],
+      addCommands,
+    );
+    const starts = seen.map(({ url }) => url).filter(url => /restore(?!.*plan=(1|true))/.test(url));
+    return { text: String(error), starts };
+  };
+  const unclear = await restore({ rivals: [2_500] });
+  t.match(unclear.text, /restore db --at \S+:09.000Z\n.*\n.* restore db --at \S+:02.500Z$/);
+  t.strictSame(unclear.starts, []);
+  t.match((await restore({ rivals: [] })).starts, exactly([/^(?!.*force=(1|true)).*ifOff/]));
+});
 
 t.test("a job that a rollback has left without runs is not said to restart", async t => {
   const specs = [spec("migrate", { Mode: NO_RUNS })];

@@ -6,12 +6,12 @@ import { addCommands } from "../../../cli/program.ts";
 import type { StackRequest } from "../../../src/model/answers/stack-request.ts";
 import { FILES_MAX_BYTES } from "../../../src/model/service/options/project-files.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
+import { EMPTY_SHOP, NO_STACK } from "../../support/cli-answers.ts";
 import { ALL_IMAGES, fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 import { exactly } from "../../support/exactly.ts";
 import { type Files, writeProject } from "../../support/project-files.ts";
 
 const STACK = "GET /swarmd/v1/stacks/shop";
-const PLAN = { release: 0, changes: [], objects: [], volumes: {}, newPaths: [], warnings: [] };
 const FILE = `services:
   web: { image: "web:1", volumes: ["./uploads:/uploads"] }
   app: { build: { args: { A: file } } }
@@ -41,8 +41,7 @@ function aProject(t: Test, files: Files = {}) {
   });
   return async (line: string, answers: object = {}) => {
     const { socket, seen } = await fakeDaemon(t, {
-      [STACK]: { release: null, services: [], specs: [] },
-      "POST /swarmd/v1/stacks/shop/deploy": PLAN,
+      ...EMPTY_SHOP,
       ...ALL_IMAGES,
       "GET /nodes": [],
       "GET /services": [],
@@ -85,7 +84,7 @@ t.test("run --pull always asks the registry, although the service has an image",
     TaskTemplate: { ContainerSpec: { Image: pinned("a") } },
   };
   const answers = {
-    [STACK]: { release: null, services: [], specs: [web] },
+    [STACK]: { ...NO_STACK, specs: [web] },
     "POST /swarmd/v1/images/resolve": {
       Found: { Image: pinned("b"), Platforms: [], Volumes: [] },
     },
@@ -103,7 +102,7 @@ t.test("run --name refuses a name until its run has ended", async t => {
   const inState = (State: string) => ({ "GET /tasks": [{ ServiceID: "j", Status: { State } }] });
   const first = await compose("run -d --name once web", inState("running"));
   t.match(first.job.networks, exactly([{ Aliases: exactly(["once"]) }]));
-  t.match(first.err, /docker finds this container only as shop_web-run-/, "an older manager");
+  t.match(first.err, /docker finds this container only as shop_web-run-/);
   const present = {
     "GET /services": [{ ID: "j", Spec: first.spec }],
     "GET /containers/once/json": {},

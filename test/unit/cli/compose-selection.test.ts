@@ -10,6 +10,7 @@ import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec
 import { databaseDirectories } from "../../../src/model/service/database-servers.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { isStopped, stopped } from "../../../src/model/service/stopping.ts";
+import { aReport, EMPTY_SHOP, NO_CHANGES, NO_STACK, reporting } from "../../support/cli-answers.ts";
 import { fakeDaemon, inTurn, runProgram, type Seen } from "../../support/cli-rig.ts";
 import { projectSpec } from "../../support/project-cluster.ts";
 
@@ -33,15 +34,6 @@ const SPECS = [
 ];
 const DEPLOY = "POST /swarmd/v1/stacks/shop/deploy";
 const RESOLVE = "POST /swarmd/v1/images/resolve";
-const PLAN = {
-  release: 0,
-  changes: [],
-  objects: [],
-  volumes: {},
-  host: "",
-  newPaths: [],
-  warnings: [],
-};
 const FOUND = { Image: `app@sha256:${"1".repeat(64)}`, Platforms: [], Volumes: [] };
 
 interface Scene {
@@ -54,7 +46,7 @@ interface Scene {
 async function compose(
   t: Test,
   line: string,
-  { specs = SPECS, files, answers, outdatedTasks }: Scene = {},
+  { specs = SPECS, files, answers, outdatedTasks = [] }: Scene = {},
 ) {
   const services = specs.map(Spec => ({ ID: Spec.Name, Spec, Version: { Index: 1 } }));
   const ready = SPECS.map(({ Name: name }) => ({ name, state: "ready", text: "" }));
@@ -65,11 +57,11 @@ async function compose(
     hostname: "m1",
   }));
   const { socket, seen } = await fakeDaemon(t, {
-    "GET /swarmd/v1/stacks/shop": { release: null, services: ready, specs, outdatedTasks },
+    ...EMPTY_SHOP,
+    ...reporting(SPECS.map(({ Name = "" }) => aReport(Name))),
+    "GET /swarmd/v1/stacks/shop": { ...NO_STACK, services: ready, specs, outdatedTasks },
     "GET /services": services,
     "GET /swarmd/v1/volumes": volumes,
-    "POST /swarmd/v1/images/fetch": [],
-    [DEPLOY]: PLAN,
     [RESOLVE]: { Found: FOUND },
     ...Object.fromEntries([
       ...["tasks", "nodes", "networks", "secrets", "configs"].map(kind => [`GET /${kind}`, []]),
@@ -87,10 +79,14 @@ async function compose(
   const ran = await runProgram(socket, words, addCommands);
   const named = (pattern: RegExp): string =>
     seen.flatMap(({ method, url }) => pattern.exec(`${method} ${url}`)?.[1] ?? []).join(" ");
+  const down = seen.find(({ url }) => url.includes("/down"))?.body;
+  const takenDown = JSON.stringify(down)
+    ?.match(/(?<=shop_)\w+/g)
+    ?.join(" ");
   return {
     ...ran,
     seen,
-    changed: named(/^(?:POST|DELETE) \/services\/shop_(\w+)/),
+    changed: takenDown ?? named(/^(?:POST|DELETE) \/services\/shop_(\w+)/),
     deleted: named(/^DELETE .*\/n1\/shop_(\w+)/),
     sent: seen
       .filter(({ url }) => /deploy(?!.*plan=)/.test(url))
@@ -106,10 +102,10 @@ t.test("commands select services and volumes by files and profiles", async t => 
     ["restart db", "db web"],
     ["restart --no-deps db", "db"],
     ["up -d --force-recreate", "db seed web"],
-    ["down", "web seed db"],
+    ["down", "db seed web"],
     ["down later", ""],
     ["restart later", ""],
-    ["down --remove-orphans", "web seed orphan db"],
+    ["down --remove-orphans", "db orphan seed web"],
     ["down -v", "web seed db", "db"],
     ["down -v web", "web"],
     ["down -v dump", "dump", "dump"],
@@ -128,7 +124,7 @@ t.test("-t comes before the first change, and only for the services that change"
   const step = { name: "shop_web", before: SPECS[4], after: SPECS[4] };
   const answers = {
     "POST /swarmd/v1/stacks/shop/grace": {},
-    [DEPLOY]: { ...PLAN, steps: [step] },
+    [DEPLOY]: { ...NO_CHANGES, steps: [step] },
   };
   for (const [line, expected] of [
     ["stop -t 60", "60 db web"],
@@ -152,8 +148,7 @@ t.test("-t comes before the first change, and only for the services that change"
 t.test("the job of a hook is removed with its service, and only then", async t => {
   const job = stopped(projectSpec("web-pre-start", { isJob: true }));
   const removed = async (line: string, web: ServiceSpec): Promise<unknown> => {
-    const answers = { "POST /swarmd/v1/stacks/shop/down": [] };
-    const { seen } = await compose(t, `-p shop ${line}`, { specs: [web, job], answers });
+    const { seen } = await compose(t, `-p shop ${line}`, { specs: [web, job] });
     return seen.find(({ url }) => url.includes("/down"))?.body;
   };
   const [web, both] = [projectSpec("web"), { Services: ["shop_web", "shop_web-pre-start"] }];
@@ -169,7 +164,9 @@ t.test("create stops only the services that get new containers", async t => {
     { name: "shop_seed", before: null, after: SPECS[3] },
     { name: "shop_web", before: web, after: projectSpec("web", { image: "app:2" }) },
   ];
-  const { sent, error } = await compose(t, "create", { answers: { [DEPLOY]: { ...PLAN, steps } } });
+  const { sent, error } = await compose(t, "create", {
+    answers: { [DEPLOY]: { ...NO_CHANGES, steps } },
+  });
   const idle = sent.map(({ Services = [] }) => Services.filter(isStopped).map(({ Name }) => Name));
   t.same([idle, error], [[["shop_seed", "shop_web"]], null]);
 });
@@ -195,7 +192,8 @@ t.test("up -d --no-recreate fails for a service whose host is down", async t => 
   const run = (State: string) => {
     const services = [{ name: "shop_db", state: "failed", text: "waits for node m1" }];
     const answers = {
-      "GET /swarmd/v1/stacks/shop": { release: null, services, specs: SPECS },
+      "GET /swarmd/v1/stacks/shop": { ...NO_STACK, services, specs: SPECS },
+      ...reporting([aReport("shop_db", "host-down", { text: "waits for node m1" })]),
       "GET /tasks": [{ ...task, Status: { State: "running" } }],
       "GET /nodes": [{ ID: "n1", Status: { State } }],
     };
@@ -221,7 +219,13 @@ t.test("down -v and the next up say that the data of a path stays", async t => {
   const down = (line: string) => compose(t, line, { files, answers });
   const plan = async (before: ServiceSpec | null, more = {}): Promise<string> => {
     const steps = [{ name: "shop_db", before, after: SPECS[0] }];
-    const outcome = { ...PLAN, changes: ["db"], volumes: { [name]: "m1" }, steps, advice: [] };
+    const outcome = {
+      ...NO_CHANGES,
+      changes: ["db"],
+      volumes: { [name]: "m1" },
+      steps,
+      advice: [],
+    };
     const scene = { files: { ...files, ...more }, answers: { [DEPLOY]: outcome } };
     return (await compose(t, "up -d db", scene)).out;
   };
@@ -242,7 +246,6 @@ t.test("down -v and the next up say that the data of a path stays", async t => {
 
 t.test("down keeps the releases and secrets, unless the data or the images go", async t => {
   const answers = {
-    "POST /swarmd/v1/stacks/shop/down": [],
     "DELETE /swarmd/v1/stacks/shop/releases": { releases: 2 },
     "GET /secrets": [{ ID: "key", Spec: { Name: "shop_key" } }],
     "DELETE /secrets/key": {},
@@ -263,7 +266,7 @@ t.test("down keeps the releases and secrets, unless the data or the images go", 
 });
 
 t.test("a rollback waits for an image that is on its way", async t => {
-  const outcome = { release: 3, returnsTo: 1, changes: ["web: image"] };
+  const outcome = { release: 3, returnsTo: 1, changes: ["web: image"], warnings: [] };
   let refusals = 3;
   const rollback = ({ url }: Seen) =>
     url.includes("plan=true") || refusals-- === 0
@@ -396,7 +399,7 @@ t.test("after down, a service keeps an image that only the cluster still has", a
   const image = `pruned:1@sha384:${"1".repeat(96)}`;
   const files = { "compose.yaml": "name: shop\nservices: { db: { image: pruned:1 } }" };
   const removed = projectSpec("db", { image, labels: { "com.docker.stack.image": "pruned:1" } });
-  const status = { release: null, services: [], specs: [], removedSpecs: [removed] };
+  const status = { ...NO_STACK, removedSpecs: [removed] };
   const answers = {
     "GET /swarmd/v1/stacks/shop": status,
     [RESOLVE]: inTurn({ Found: null, Reason: "denied" }, { Found: { ...FOUND, Image: image } }),
@@ -433,7 +436,7 @@ t.test("a database starts before a service that depends on it through a job", as
 t.test("up names the jobs that it does not run again", async t => {
   const said = async (line: string, ...names: string[]): Promise<string> => {
     const steps = names.map(name => ({ name }));
-    return (await compose(t, line, { answers: { [DEPLOY]: { ...PLAN, steps } } })).out;
+    return (await compose(t, line, { answers: { [DEPLOY]: { ...NO_CHANGES, steps } } })).out;
   };
   t.match(await said("up -d", "shop_web"), /not run again.* compose restart seed\n/);
   t.notMatch(await said("up -d", "shop_seed"), /not run again/);
@@ -452,7 +455,9 @@ t.test("scale gives each replica its own anonymous volumes", async t => {
 t.test("run deploys a dependency only if its containers change", async t => {
   const deployed = async (after: ServiceSpec): Promise<string> => {
     const steps = [{ name: "shop_db", before: projectSpec("db"), after }];
-    const { sent } = await compose(t, "run -d web", { answers: { [DEPLOY]: { ...PLAN, steps } } });
+    const { sent } = await compose(t, "run -d web", {
+      answers: { [DEPLOY]: { ...NO_CHANGES, steps } },
+    });
     return sent.flatMap(({ Services = [] }) => Services.map(({ Name }) => Name)).join();
   };
   t.match(await deployed(projectSpec("db", { image: "app:2" })), /^shop_db,shop_web-run-\w+$/);
@@ -499,7 +504,7 @@ t.test("a container of 0.6 is replaced only after a copy of its anonymous volume
   const directories = [{ volume: "new", host: "m1", path: "/old", service: "shop_db" }];
   const copying = {
     ...answers,
-    [DEPLOY]: { ...PLAN, directories, volumes: { new: "" } },
+    [DEPLOY]: { ...NO_CHANGES, directories, volumes: { new: "" } },
     "GET /tasks": () => (steps.includes("stop") ? [] : [task]),
     "POST /services/shop_db/update": () => steps.push("stop"),
     "GET /swarmd/v1/moves": () => [{ id, phase: "done" }],

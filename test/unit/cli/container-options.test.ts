@@ -30,6 +30,7 @@ t.test("flags of docker run for services", async t => {
     "GET /services/web": service,
     "POST /services/create": { ID: "id1" },
     "POST /services/id1/update": {},
+    "GET /swarmd/v1/services/web/author": null,
     "POST /swarmd/v1/plan": { nodes: [], waiting: [], unfinished: false },
     "POST /swarmd/v1/privileged": { allowed: false, services },
     "GET /tasks": [],

@@ -5,6 +5,7 @@ import { addServiceReadCommands } from "../../../cli/commands/service-read.ts";
 import { addServiceWriteCommands } from "../../../cli/commands/service-write.ts";
 import type { CliContext } from "../../../cli/context.ts";
 import type { CronJob } from "../../../src/model/answers/cron-job.ts";
+import { aReport, reporting } from "../../support/cli-answers.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 
 /** The clock of these programs shows 0 ms. */
@@ -34,6 +35,8 @@ t.test("the command line shows schedules", async t => {
   const daemon = await fakeDaemon(t, {
     "GET /swarmd/v1/cron": [job],
     "POST /swarmd/v1/cron/backup/suspend": {},
+    "GET /swarmd/v1/services/backup/author": null,
+    ...reporting([aReport("backup", "working", { id: "id1", isJob: true })]),
     "GET /services/backup": { ID: "id1", Version: { Index: 7 }, Spec },
     "GET /services/id1": { ID: "id1", Version: { Index: 7 }, Spec },
     "POST /services/create": { ID: "id1" },

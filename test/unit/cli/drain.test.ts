@@ -1,6 +1,8 @@
 import t, { type Test } from "tap";
 import { addNodeCommands } from "../../../cli/commands/node.ts";
+import type { ServiceCondition, ServiceReport } from "../../../src/model/answers/service-report.ts";
 import { withConstraint } from "../../../src/model/service/edit-spec.ts";
+import { aReport, reporting } from "../../support/cli-answers.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 import { projectSpec } from "../../support/project-cluster.ts";
 
@@ -11,11 +13,19 @@ interface Task {
   readonly Err?: string;
 }
 
+const web = (condition: ServiceCondition, more: Partial<ServiceReport>): ServiceReport =>
+  aReport("web", condition, { id: "s1", ...more });
+
 /**
  * Drains n1, which has web.1 and web.2. Each request for its tasks takes the next of `steps`, and
- * the last one stays.
+ * the last one stays. `later` is the report of web after the drain has begun.
  */
-async function drain(t: Test, steps: readonly (readonly Task[])[], state = "ready") {
+async function drain(
+  t: Test,
+  steps: readonly (readonly Task[])[],
+  later = web("working", { running: 2 }),
+  state = "ready",
+) {
   const node = {
     ID: "n1",
     Version: { Index: 7 },
@@ -44,6 +54,9 @@ async function drain(t: Test, steps: readonly (readonly Task[])[], state = "read
     "GET /services": [{ ID: "s1", Spec: { Name: "web" } }],
     "GET /services/s1": { ID: "s1", Spec: { Name: "web", Mode: { Replicated: { Replicas: 2 } } } },
     "GET /tasks": tasks,
+    "GET /swarmd/v1/volumes": [],
+    "POST /swarmd/v1/nodes/n1/prepare-drain": { lack: "" },
+    ...reporting(() => [step > 1 ? later : web("working", { running: 2 })]),
   });
   const words = ["node", "drain", "--wait", "--timeout", "1m", "n1"];
   const ran = await runProgram(daemon.socket, words, addNodeCommands);
@@ -70,7 +83,8 @@ t.test("drain --wait ends when the node is empty and its replicas run elsewhere"
 
 t.test("drain --wait names replicas that no other node can run", async t => {
   const waiting = { Slot: 2, NodeID: "", State: "pending", Err: "no suitable node (disk)" };
-  const ran = await drain(t, [here, here, [moved, waiting]]);
+  const report = web("unplaced", { running: 1, text: `web.2: ${waiting.Err}` });
+  const ran = await drain(t, [here, here, [moved, waiting]], report);
   t.equal(ran.error, null);
   t.equal(ran.err, "warning: web is not ready: web.2: no suitable node (disk)\n");
 });
@@ -79,7 +93,8 @@ t.test("drain --wait does not wait for a replica whose volume is on the node", a
   const Err = "waits for node w1 (drained), because it has volume data-2";
   const waiting = { Slot: 2, NodeID: "n1", State: "pending", Err };
   const ended = here.map(task => ({ ...task, State: "shutdown" }));
-  const ran = await drain(t, [here, here, [...ended, moved, waiting]]);
+  const report = web("unplaced", { running: 1, text: `web.2 on w1: ${Err}` });
+  const ran = await drain(t, [here, here, [...ended, moved, waiting]], report);
   t.equal(ran.error, null);
   t.equal(ran.err, `warning: web is not ready: web.2 on w1: ${Err}\n`);
 });
@@ -87,7 +102,7 @@ t.test("drain --wait does not wait for a replica whose volume is on the node", a
 t.test("drain --wait ends with an error if it takes too long, or the node is down", async t => {
   const slow = await drain(t, [here]);
   t.match(slow.error?.message, /^w1 is not empty within 1m:\nweb\.1 has not stopped on w1\nweb\.2/);
-  const down = await drain(t, [here], "down");
+  const down = await drain(t, [here], undefined, "down");
   t.match(down.error?.message, /^w1 is down: /);
 });
 
@@ -101,6 +116,8 @@ t.test("a drain and a removal name the services that are tied to the host", asyn
     "DELETE /nodes/n1": {},
     "GET /services": [{ ID: "s1", Spec }],
     "GET /tasks": [],
+    "GET /swarmd/v1/volumes": [],
+    "POST /swarmd/v1/nodes/n1/prepare-drain": { lack: "" },
   });
   const run = (...words: string[]) =>
     runProgram(daemon.socket, ["node", ...words, "n1"], addNodeCommands);

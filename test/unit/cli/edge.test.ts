@@ -2,6 +2,7 @@ import t, { type Test } from "tap";
 import { addEdgeCommands } from "../../../cli/commands/edge.ts";
 import type { EdgeView, SiteView } from "../../../src/model/answers/edge-view.ts";
 import type { SeenRequest } from "../../../src/model/node/edge-requests.ts";
+import { NO_FRONT } from "../../../src/model/state/edge.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 import { exactly } from "../../support/exactly.ts";
 
@@ -23,6 +24,7 @@ const VIEW: EdgeView = {
   authority: "https://ca.example/dir",
   email: "",
   constraints: [],
+  front: NO_FRONT,
   sites: [SITE, { ...SITE, host: "other.example.com", serviceId: "id2" }],
   traefikNote: "",
   nodes: [{ hostname: "w1", problem: "haproxy is missing" }],

@@ -90,7 +90,11 @@ t.test("`node update` names the words that it takes", async t => {
 });
 
 t.test("a node that is up cannot be removed: the error says what to do first", async t => {
-  const { message } = new ApiError(400, "node 2x is not down and can't be removed");
+  const { message } = new ApiError(
+    400,
+    "node 2x is not down and can't be removed",
+    "node-not-down",
+  );
   t.match(message, /can't be removed\n\(run `swarmd leave` on it first; `swarmd host rm NODE`/);
 });
 

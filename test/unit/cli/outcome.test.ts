@@ -12,20 +12,11 @@ import type {
   SiteReport,
 } from "../../../src/model/answers/service-report.ts";
 import { conditionOf } from "../../../src/model/state/site-check.ts";
+import { aReport as service } from "../../support/cli-answers.ts";
 
 /** Each rule that fails an operation, beside a healthy system that looks like the fault. */
 
 const LONGEST_S = 1_000;
-
-function service(
-  name: string,
-  condition: ServiceCondition = "working",
-  more: Partial<ServiceReport> = {},
-): ServiceReport {
-  const running = Number(condition === "working" || condition === "monitoring");
-  const rest = { text: "", isJob: false, monitorMs: 5_000, replacedVersion: 0 };
-  return { id: name, name, condition, running, missing: 1 - running, ...rest, ...more };
-}
 
 function shop(
   condition: SiteReport["condition"],

@@ -6,11 +6,16 @@ import { addStackCommands } from "../../../cli/commands/stack.ts";
 import type { CliContext } from "../../../cli/context.ts";
 import { CliError } from "../../../cli/errors.ts";
 import { waitForServices } from "../../../cli/service/progress.ts";
+import type { ServiceCondition, ServiceReport } from "../../../src/model/answers/service-report.ts";
+import { aReport, EMPTY_SHOP, reporting } from "../../support/cli-answers.ts";
 import { fakeDaemon, type Ran, runProgram } from "../../support/cli-rig.ts";
 
 function addCommands(program: Command, context: CliContext): void {
   addServiceWriteCommands(program.command("service"), context);
 }
+
+const report = (condition: ServiceCondition, more: Partial<ServiceReport> = {}): ServiceReport =>
+  aReport("web", condition, { id: "id1", ...more });
 
 /** The task in a slot. The API leaves out slot 0. */
 function taskIn(slot: number): object {
@@ -25,6 +30,7 @@ t.test("service create waits until all tasks of a job have completed", async t =
     "POST /services/create": { ID: "id1" },
     "GET /services/id1": { ID: "id1", Version: { Index: 7 }, Spec: { Name: "migrate", Mode } },
     "GET /tasks": [taskIn(0), taskIn(1)],
+    ...reporting([report("working", { isJob: true })]),
     "GET /nodes": [],
   });
   const flags = ["--mode", "replicated-job", "--replicas", "2", "--no-resolve-image"];
@@ -41,6 +47,7 @@ t.test("service create waits for the first task of a global job", async t => {
     "POST /services/create": { ID: "id1" },
     "GET /services/id1": { ID: "id1", Version: { Index: 7 }, Spec },
     "GET /tasks": () => (reads++ < 2 ? [] : [{ ...taskIn(0), NodeID: "w1" }]),
+    ...reporting(() => [report(reads < 2 ? "starting" : "working", { isJob: true })]),
     "GET /nodes": [],
   });
   const args = ["service", "create", "--mode", "global-job", "--no-resolve-image", "app:1"];
@@ -68,7 +75,7 @@ async function updateWeb(
   answers: {
     readonly service: object;
     readonly tasks: readonly object[];
-    readonly verdict?: object;
+    readonly report: ServiceReport;
   },
   ...flags: string[]
 ): Promise<Ran> {
@@ -79,7 +86,7 @@ async function updateWeb(
     "GET /services/id1": service,
     "POST /services/id1/update": { Warnings: null },
     "GET /tasks": answers.tasks,
-    "GET /swarmd/v1/verdicts": answers.verdict && [{ id: "id1", ...answers.verdict }],
+    ...reporting([answers.report]),
     "GET /nodes": NODES,
   });
   return runProgram(daemon.socket, ["service", "update", ...flags, "web"], addCommands);
@@ -89,10 +96,9 @@ const exitCodeOf = ({ error }: Ran): number =>
   error instanceof CliError ? error.exitCode : error === null ? 0 : -1;
 
 t.test("a wait ends when the update is paused, with the cause and the next commands", async t => {
-  const Message = "update paused due to failure or early termination of task t2: web.2 on w1: no";
-  const UpdateStatus = { State: "paused", Message };
-  const service = { UpdateStatus, PreviousSpec: { Name: "web" } };
-  const ran = await updateWeb(t, { service, tasks: [aWebTask(1, "running")] });
+  const service = { UpdateStatus: { State: "paused" }, PreviousSpec: { Name: "web" } };
+  const paused = report("paused", { text: "update paused: web.2 on w1: no" });
+  const ran = await updateWeb(t, { service, tasks: [aWebTask(1, "running")], report: paused });
   t.equal(exitCodeOf(ran), 1);
   t.equal(
     ran.error?.message,
@@ -102,9 +108,9 @@ t.test("a wait ends when the update is paused, with the cause and the next comma
 });
 
 t.test("an update that continued after failures has not succeeded", async t => {
-  const Message = "update completed, but web.2 on w1: exit; no other attempt";
-  const service = { UpdateStatus: { State: "completed", Message } };
-  const ran = await updateWeb(t, { service, tasks: [aWebTask(1, "running")] });
+  const service = { UpdateStatus: { State: "completed" } };
+  const exited = report("exited", { text: "web.2 on w1: exit; no other attempt" });
+  const ran = await updateWeb(t, { service, tasks: [aWebTask(1, "running")], report: exited });
   t.equal(exitCodeOf(ran), 1);
   t.match(ran.error?.message, /^web has failed: web\.2 on w1: exit/);
 });
@@ -124,6 +130,7 @@ t.test("a wait says why an old task does not make way", async t => {
       daemon.seen.at(-1)?.url.includes("shutdown")
         ? old
         : [{ ...aWebTask(1, "ready"), DesiredState: "ready" }],
+    ...reporting([report("starting")]),
     "GET /nodes": NODES,
   });
   const args = ["service", "create", "--timeout", "1s", "--no-resolve-image", "app:1"];
@@ -134,39 +141,45 @@ t.test("a wait says why an old task does not make way", async t => {
 t.test("a wait prints each reason once and whole, and ends after --timeout", async t => {
   const Err = `no suitable node (${"insufficient resources on 1 node; ".repeat(6)})`;
   const waiting = [1, 2].map(slot => ({ ...aWebTask(slot, "pending", { Err }), NodeID: "" }));
-  const ran = await updateWeb(t, { service: {}, tasks: waiting }, "--timeout", "3s");
+  const answers = { service: {}, tasks: waiting, report: report("unplaced") };
+  const ran = await updateWeb(t, answers, "--timeout", "3s");
   const reason = `web.1, web.2: ${Err}`;
   t.equal(ran.out, `web\noverall progress: 0 out of 2 tasks\n${reason}\n`);
   t.equal(exitCodeOf(ran), 1);
   t.match(ran.error?.message, "service web has not converged within 3s: overall progress: 0 out");
   t.match(ran.error?.message, reason);
-  const bad = await updateWeb(t, { service: {}, tasks: [] }, "--timeout", "soon");
+  const bad = await updateWeb(t, answers, "--timeout", "soon");
   t.equal(exitCodeOf(bad), 2);
-  const both = await updateWeb(t, { service: {}, tasks: [] }, "-d", "--timeout", "3s");
+  const both = await updateWeb(t, answers, "-d", "--timeout", "3s");
   t.match(both.error?.message, /--timeout has no effect with --detach/);
 });
 
 t.test("a task that is not ready has not converged", async t => {
   const Err = "not ready: http://:80/ answered 404";
   const tasks = [aWebTask(1, "running"), aWebTask(2, "running", { Err, Health: "notReady" })];
-  const ran = await updateWeb(t, { service: {}, tasks }, "--timeout", "30s");
+  const ran = await updateWeb(
+    t,
+    { service: {}, tasks, report: report("starting") },
+    "--timeout",
+    "30s",
+  );
   t.match(ran.out, `overall progress: 1 out of 2 tasks\nweb.2 on w1: ${Err}\n`);
   t.equal(exitCodeOf(ran), 1);
 });
 
 t.test("a service in a crash loop has not converged, although its tasks run just now", async t => {
-  const verdict = { state: "looping", reason: "web.2 on w1: exit, 3 times in a row" };
+  const looping = report("crash-loop", { text: "web.2 on w1: exit, 3 times in a row" });
   const tasks = [aWebTask(1, "running"), aWebTask(2, "running")];
-  const ran = await updateWeb(t, { service: {}, tasks, verdict }, "--timeout", "8s");
+  const ran = await updateWeb(t, { service: {}, tasks, report: looping }, "--timeout", "8s");
   t.equal(exitCodeOf(ran), 1);
-  t.match(ran.error?.message, verdict.reason);
+  t.match(ran.error?.message, looping.text);
 });
 
 t.test("a service that runs at intervals converges between its runs", async t => {
   const tasks = [aWebTask(1, "ready"), aWebTask(2, "ready")];
   const ran = await updateWeb(
     t,
-    { service: {}, tasks, verdict: { state: "done" } },
+    { service: {}, tasks, report: report("working", { running: 0 }) },
     "--timeout",
     "8s",
   );
@@ -180,16 +193,20 @@ t.test("tasks that have done their work are not waited for", async t => {
     TaskTemplate: { RestartPolicy: { Condition: "on-failure" } },
   };
   const tasks = [aWebTask(1, "running"), aWebTask(2, "complete")];
-  const ran = await updateWeb(t, { service: { Spec }, tasks });
+  const ran = await updateWeb(t, { service: { Spec }, tasks, report: report("working") });
   t.equal(ran.error, null);
   t.match(ran.out, /2 out of 2 tasks\nverify: Service id1 converged\n$/);
 });
 
 t.test("stack deploy ends when one service has failed, and names it", async t => {
   const specs = ["migrate", "web"].map(Name => ({ Name: `shop_${Name}` }));
-  const UpdateStatus = { State: "paused", Message: "shop_migrate on w1: exit; no other attempt" };
+  const text = "shop_migrate on w1: exit; no other attempt";
   const daemon = await fakeDaemon(t, {
-    "GET /services/0": { ID: "0", Version: { Index: 1 }, Spec: specs[0], UpdateStatus },
+    ...reporting([
+      aReport("shop_migrate", "paused", { id: "0", text }),
+      aReport("shop_web", "starting", { id: "1" }),
+    ]),
+    "GET /services/0": { ID: "0", Version: { Index: 1 }, Spec: specs[0] },
     "GET /services/1": { ID: "1", Version: { Index: 1 }, Spec: specs[1] },
     "GET /tasks": [],
     "GET /nodes": NODES,
@@ -206,7 +223,11 @@ t.test("stack deploy ends when one service has failed, and names it", async t =>
 t.test("after scaling down, any of the slots may remain", async t => {
   const running = [1, 3].map(slot => ({ ...aWebTask(slot, "running"), DesiredState: "running" }));
   const ending = { ...aWebTask(2, "shutdown"), DesiredState: "remove" };
-  const ran = await updateWeb(t, { service: {}, tasks: [ending, ...running] });
+  const ran = await updateWeb(t, {
+    service: {},
+    tasks: [ending, ...running],
+    report: report("working"),
+  });
   t.equal(ran.error, null);
   t.match(ran.out, /overall progress: 2 out of 2 tasks\nverify: /);
 });
@@ -215,15 +236,14 @@ t.test("a task counts although a wrong clock has dated it before its predecessor
   const running = [1, 2].map(slot => ({ ...aWebTask(slot, "running"), DesiredState: "running" }));
   const ended = { ...aWebTask(2, "orphaned"), DesiredState: "shutdown" };
   const tasks = [...running, { ...ended, CreatedAt: "2026-01-02T06:00:00Z" }];
-  const ran = await updateWeb(t, { service: {}, tasks }, "--timeout", "1m");
+  const ran = await updateWeb(t, { service: {}, tasks, report: report("working") });
   t.equal(ran.error, null);
+  t.match(ran.out, "overall progress: 2 out of 2 tasks\n");
 });
 
 t.test("a replica without its image has printed nothing", async t => {
-  const Message =
-    "update paused due to failure or early termination of task t2: web.2: No such image";
-  const service = { UpdateStatus: { State: "paused", Message } };
-  const ran = await updateWeb(t, { service, tasks: [aWebTask(2, "rejected")] });
+  const paused = report("paused", { text: "update paused: web.2: No such image" });
+  const ran = await updateWeb(t, { service: {}, tasks: [aWebTask(2, "rejected")], report: paused });
   t.equal(ran.error?.message, "web: update paused: web.2: No such image");
 });
 
@@ -238,6 +258,7 @@ t.test("stack rm does not wait for tasks on hosts that are down", async t => {
   const daemon = await fakeDaemon(t, {
     "GET /services": [{ ID: "id1", Spec: { Name: "shop_web" } }],
     "DELETE /services/id1": {},
+    ...EMPTY_SHOP,
     "GET /secrets": [],
     "GET /configs": [],
     "GET /networks": [],
@@ -259,7 +280,7 @@ t.test("a terminal shows the whole reason in lines that fit", async t => {
   const service = { ID: "id1", Version: { Index: 7 }, Spec: { Name: "web" } };
   const task = { ...aWebTask(1, "pending", { Err }), NodeID: "" };
   const answers = { "GET /services/id1": service, "GET /tasks": [task], "GET /nodes": NODES };
-  const daemon = await fakeDaemon(t, answers);
+  const daemon = await fakeDaemon(t, { ...answers, ...reporting([report("unplaced")]) });
   const wait = (program: Command, context: CliContext): void => {
     const terminal = { ...context, stdoutIsTty: true, columns: 40 };
     const options = { quiet: false, timeout: "100ms" };
@@ -281,6 +302,7 @@ t.test("a wait outlasts the restart of a manager", async t => {
   const daemon = await fakeDaemon(t, {
     "GET /services/id1": service,
     "GET /tasks": tasks,
+    ...reporting([report("working")]),
     "GET /nodes": NODES,
   });
   let downFor = 5;

@@ -21,7 +21,6 @@ async function rebalance(t: Test, state: string, ...flags: string[]) {
   const daemon = await fakeDaemon(t, {
     "GET /swarmd/v1/rebalance": PLAN,
     "POST /swarmd/v1/rebalance": PLAN,
-    "GET /swarmd/v1/reports/services": [],
     "GET /tasks": [{ ID: "old", DesiredState: state, Status: { State: state } }],
   });
   const ran = await runProgram(daemon.socket, ["service", "rebalance", ...flags], addCommands);

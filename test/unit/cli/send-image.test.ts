@@ -44,7 +44,7 @@ interface Case {
   /** The layers of the image in use. */
   readonly inUse?: readonly string[];
   readonly from?: BaseImage | null;
-  /** How many layers the manager has before and after a pull. Absent: it has release 0.7. */
+  /** How many layers the manager has before and after a pull. */
   readonly counts?: readonly [has: number, pulls: number];
   readonly refusesParts?: boolean;
   readonly isRemote?: boolean;
@@ -78,7 +78,7 @@ function labelOf(file: Buffer): string {
 }
 
 /** Returns the requests that the manager has got, and the temporary files that had names meanwhile. */
-async function send(t: Test, { inUse, from = null, counts, ...more }: Case) {
+async function send(t: Test, { inUse, from = null, counts = [0, 0], ...more }: Case) {
   const dir = aFolder(t, DOCKER);
   writeFileSync(join(dir, "docker.tar"), archiveWith(more.saved ?? LAYERS));
   const [requests, files]: [string[], string[]] = [[], []];
@@ -86,7 +86,6 @@ async function send(t: Test, { inUse, from = null, counts, ...more }: Case) {
     const { pathname, searchParams } = new URL(request.url ?? "", "http://manager");
     const auth = request.headers["x-registry-auth"] ?? "";
     if (pathname.endsWith("/base")) {
-      if (counts === undefined) return response.writeHead(404).end();
       const { Pull } = (await json(request)) as { Pull: string };
       requests.push(`base ${Pull} ${auth}`.trim());
       const Count = counts[Pull === "" ? 0 : 1];
@@ -137,7 +136,7 @@ t.test("the layers of the image in use are left out, and no temporary file has a
   });
   t.same((await send(t, { inUse: LAYERS })).requests, ["4 of old:"]);
   t.match(await send(t, { inUse: ["other", "empty"] }), {
-    requests: exactly(["all: 123"]),
+    requests: exactly(["base", "all: 123"]),
     err: /^$/,
   });
 });
@@ -146,7 +145,7 @@ t.test("layers cross a network compressed", async t => {
   t.same((await send(t, { inUse: ["base", "empty"], isRemote: true })).requests, [
     "2 of old: 3z2z",
   ]);
-  t.same((await send(t, { isRemote: true })).requests, ["all: 1z2z3z2z"]);
+  t.same((await send(t, { isRemote: true })).requests, ["base", "all: 1z2z3z2z"]);
 });
 
 t.test("a base image that the manager has or can pull is left out", async t => {
@@ -157,7 +156,6 @@ t.test("a base image that the manager has or can pull is left out", async t => {
   t.same(await requestsOf({ counts: [1, 2] }), ["base", pull, `2 of ${PINNED}: 32 auth`]);
   t.same(await requestsOf({ counts: [0, 0] }), ["base", pull, "all: 123"]);
   t.same(await requestsOf({ counts: [2, 2], inUse: ["base", "empty"] }), ["2 of old: 32"]);
-  t.same(await requestsOf({ inUse: ["base"] }), ["1 of old: 232"], "a manager of 0.7");
   const mine = { name: "mine:1", addedLayers: 2 };
   t.same(await requestsOf({ counts: [0, 2], from: mine }), ["base", "all: 123"], "no digest");
 });

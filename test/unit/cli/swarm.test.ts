@@ -256,6 +256,7 @@ t.test("stack rm can wait for the end of the tasks", async t => {
   const daemon = await fakeDaemon(t, {
     "GET /services": [{ ID: "s1", Spec: { Name: "a_web" } }],
     "DELETE /services/s1": {},
+    "DELETE /swarmd/v1/stacks/a/releases": { releases: 0 },
     "GET /secrets": [],
     "GET /configs": [],
     "GET /networks": [],

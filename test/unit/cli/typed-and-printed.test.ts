@@ -23,13 +23,11 @@ t.test("times", async t => {
     "2026-03-01": "02-28T23:00:00.000",
     "2026-03-01 14:00 +0530": "03-01T08:30:00.000",
     "2026-03-01T14:00:07.123456789Z": "03-01T14:00:07.123",
-    "Sun Mar  1 23:30:00 UTC 2026": "03-01T23:30:00.000",
-    "Sun, 01 Mar 2026 14:00:00 +0100": "03-01T13:00:00.000",
   }))
     t.equal(read(text), `2026-${time}Z`, text);
-  for (const text of ["2026-02-30", "30 Feb 2026", "2026-03-29 02:30", "24:00", "1:00+25:00"])
+  for (const text of ["2026-02-30", "2026-03-29 02:30", "24:00", "1:00+25:00"])
     t.throws(() => read(text), /there is no such/, text);
-  for (const text of ["", "UTC", "-2h", "2x", "release 3"])
+  for (const text of ["", "UTC", "-2h", "2x", "release 3", "1 Mar 2026"])
     t.throws(() => read(text), /use 14:00/, text);
 });
 

@@ -11,6 +11,8 @@ import { addCommands } from "../../../cli/program.ts";
 import { SshConnection } from "../../../cli/ssh/connection.ts";
 import { toHttpError } from "../../../src/api/errors.ts";
 import { noLeader } from "../../../src/control/core/errors.ts";
+import type { ServiceCondition } from "../../../src/model/answers/service-report.ts";
+import { aReport, EMPTY_SHOP, NO_CHANGES, NO_STACK, reporting } from "../../support/cli-answers.ts";
 import { ALL_IMAGES, fakeDaemon, type Ran, runProgram } from "../../support/cli-rig.ts";
 
 /** Each command that waits meets Ctrl-C, the death of the leader, slow work and its timeout. */
@@ -31,7 +33,7 @@ const MOVE = { id: "m", kind: "move", volumes: ["db"], from: "w1", to: "w2", ser
 const OFFER = { ...MOVE, bytes: 1, replaced: [] };
 const RESTORE = { ...MOVE, volumes: [{ name: "db", bytes: 1, atMs: 0, keptAs: "" }] };
 const RELOCATION = { taskId: "t", service: "web", slot: 1, from: "w1", to: "w2" };
-const PLAN = { changes: ["web: new"], objects: [], volumes: {}, newPaths: [], warnings: [] };
+const PLAN = { ...NO_CHANGES, changes: ["web: new"] };
 
 function tasks(State: string, DesiredState = State, NodeID = "w1"): object {
   const task = {
@@ -41,22 +43,32 @@ function tasks(State: string, DesiredState = State, NodeID = "w1"): object {
     NodeID,
     CreatedAt: "2026-01-01",
   };
-  return { "GET /tasks": [{ ...task, DesiredState, Status: { State } }] };
+  const web = aReport("web", State === "preparing" ? "starting" : "working", { monitorMs: 0 });
+  return { "GET /tasks": [{ ...task, DesiredState, Status: { State } }], ...reporting([web]) };
 }
 
 /** The task has left its node, and runs on another one. */
 const ELSEWHERE = tasks("running", "running", "w2");
 
-function stack(state: string, runningJobs: readonly string[] = [], end = "ready"): object {
-  const web = { name: "shop_web", state: state === "deploying" ? "waiting" : end, text: "" };
+function stack(
+  state: string,
+  runningJobs: readonly string[] = [],
+  end: ServiceCondition = "working",
+): object {
+  const web = aReport("shop_web", state === "deploying" ? "starting" : end);
   const failure = state === "rolled back" ? { service: web.name, reason: "exit 1" } : undefined;
   const release = { number: 3, state, returnsTo: 1, failure };
-  return { [`GET ${OWN}/stacks/shop`]: { release, services: [web], specs: [], runningJobs } };
+  return { [`GET ${OWN}/stacks/shop`]: { ...NO_STACK, release, runningJobs }, ...reporting([web]) };
 }
 
 const deploys = (release: number): object => ({
   [`POST ${OWN}/stacks/shop/deploy`]: { ...PLAN, release },
-  [`POST ${OWN}/stacks/shop/rollback`]: { release, returnsTo: 1, changes: release ? ["web"] : [] },
+  [`POST ${OWN}/stacks/shop/rollback`]: {
+    release,
+    returnsTo: 1,
+    changes: release ? ["web"] : [],
+    warnings: [],
+  },
 });
 const moves = (phase: string): object => ({
   [`GET ${OWN}/moves`]: [{ ...OFFER, phase, copiedBytes: 0, message: "" }],
@@ -74,6 +86,8 @@ const rotation = (RootRotationInProgress: boolean): object => ({
 /** The answers that do not depend on how far the work is. */
 const ALWAYS = {
   ...ALL_IMAGES,
+  ...EMPTY_SHOP,
+  [`POST ${OWN}/nodes/w1/prepare-drain`]: { lack: "" },
   "GET /swarmd/v1/edge": { isOn: false, sites: [], nodes: [] },
   "GET /info": { Swarm: { NodeID: "m1", ControlAvailable: true, LocalNodeState: "active" } },
   "GET /nodes": [NODE, MANAGER],
@@ -94,11 +108,12 @@ const ALWAYS = {
   "POST /services/create": { ID: "web" },
   "POST /services/web/update": {},
   "POST /swarm/update": {},
+  [`GET ${OWN}/rebalance`]: { moves: [], underway: [], skipped: [] },
   [`GET ${OWN}/volumes`]: [],
   [`POST ${OWN}/bucket/backup`]: ["db"],
   [`POST ${OWN}/bucket/check`]: ["db"],
   [`POST ${OWN}/bucket/recover`]: { lost: [{ name: "db", foundOn: [] }], unmet: [] },
-  [`POST ${OWN}/bucket/volumes/db/restore`]: { ...RESTORE, silentHosts: [] },
+  [`POST ${OWN}/bucket/volumes/db/restore`]: { ...RESTORE, silentHosts: [], rivals: [] },
   [`POST ${OWN}/mesh/rotate`]: { generation: 2 },
   [`POST ${OWN}/nodes/w1/move-data`]: [OFFER],
   [`POST ${OWN}/secrets/versions`]: { id: "key", isNew: true, services: ["web"] },
@@ -320,7 +335,7 @@ t.test("a command that finds a release open fails with it", async t => {
   t.match(failure(await run(t, up, work, "killLeader", "restart", "finish")), back);
   t.match(failure(await run(t, up, [{ ...open, ...stack("rolled back") }, {}, afterwards])), back);
   t.match(failure(await run(t, `${up} -d`, work, "finish")), back, "its task has never started");
-  const stuck: Work = [open, stack("rolled back", [], "failed"), afterwards];
+  const stuck: Work = [open, stack("rolled back", [], "exited"), afterwards];
   t.match(failure(await run(t, up, stuck, "finish")), /shop has not fully returned to release 1/);
 });
 

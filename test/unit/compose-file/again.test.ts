@@ -7,6 +7,7 @@ import { errorMessage } from "../../../src/base/errors.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { HostRoutes } from "../../../src/model/service/host-routes.ts";
 import { OWN_FEATURES } from "../../../src/model/validation/state-features.ts";
+import { NO_STACK } from "../../support/cli-answers.ts";
 import { type Ran, runProgram } from "../../support/cli-rig.ts";
 import { SELF_ID } from "../../support/control-rig.ts";
 import { exactly } from "../../support/exactly.ts";
@@ -222,6 +223,7 @@ t.test("an update is sent again if only the version of the service has changed",
     const api: StackApi = {
       get: async path => {
         if (path === "/info") return { Swarm: { ControlAvailable: true } };
+        if (path === "/swarmd/v1/stacks/st") return NO_STACK;
         if (path === "/services/id") return { ...held, Version: { Index: 2 }, ...changed };
         return path === "/services" ? [held] : [];
       },

@@ -86,19 +86,6 @@ t.test("a file for docker compose alone says how to deploy it", async t => {
   }
 });
 
-t.test("a manager of an earlier release refuses a changed config", async t => {
-  const refusal = "only updates to Labels are allowed";
-  const { ran } = await deploy(
-    t,
-    `services: {a: {image: a}}\nconfigs: {c: {file: ${import.meta.filename}}}`,
-    { configs: ["st_c"], refused: { "POST /configs/id-of-st_c/update": refusal } },
-  );
-  t.match(
-    ran.error?.message,
-    `failed to update config st_c: Error response from daemon: ${refusal}`,
-  );
-});
-
 t.test("an invalid file changes nothing", async t => {
   const input = "services: {a: {image: a}, b: {image: b, secrets: [none]}}";
   const { swarm, ran } = await deploy(t, input, {}, ["--prune"]);

@@ -79,7 +79,11 @@ t.test("the advice fetches the files without replacing the user's code", async t
     await told([{ target: "/out", path: "" }], { running: undefined }),
     /volume export shop_v/,
   );
-  t.match(await told(undefined), /If the command has written to \.\/export/, "an older manager");
+  t.match(
+    await told(undefined),
+    /If the command has written to \.\/export/,
+    "the cluster cannot tell",
+  );
   const database = specWith(mount("./db", "/var/lib/mysql"));
   t.equal(await told([], { spec: database }), null, "nobody is asked about a database");
 });

@@ -178,20 +178,19 @@ export async function rollBackStack(
     ...earlierSecretNotes(view, specs),
     ...specs.flatMap((spec, i) => keptHostNotes(target.services[i], spec)),
   ];
-  const warned = warnings.length > 0 && { warnings };
   const ids = idsFrom(args.id);
   const needsNetworks = missingNetworks(view, stack, target.services).length > 0;
   // Try the rollback first. Missing networks are created only in a copy of the state for that.
   const planCtx = needsNetworks ? await dryRunContext(ctx) : ctx;
   await restoreNetworks(planCtx, target, ids);
   const plan = await planRollback(planCtx, target, ids);
-  if (isPlan) return { release: 0, returnsTo, changes: changeLines(stack, plan.steps), ...warned };
+  if (isPlan) return { release: 0, returnsTo, changes: changeLines(stack, plan.steps), warnings };
   // The leader writes the ids of recreated networks into the releases, so `target` gets outdated.
   const presentTarget = (): Release => targetOf(ctx, { ...args, to: returnsTo });
   const attempt = async (): Promise<RollbackOutcome> => {
     const { steps, writes } = await planRollback(ctx, presentTarget(), ids);
     const changes = changeLines(stack, steps);
-    if (steps.length === 0) return { release: 0, returnsTo, changes, ...warned };
+    if (steps.length === 0) return { release: 0, returnsTo, changes, warnings };
     const changed = steps.flatMap(({ after }) => after ?? []);
     const kept = servicesOfStack(view, stack).filter(service =>
       steps.every(step => step.before !== service),
@@ -208,7 +207,7 @@ export async function rollBackStack(
     });
     const all = [...writes, ...history.changes];
     await ctx.submit(args.interruptsJobs === true ? all : guardedAgainstJobs(view, stack, all));
-    return { release: history.number, returnsTo, changes, ...warned };
+    return { release: history.number, returnsTo, changes, warnings };
   };
   await requireImages(ctx, needsOfRollback(view, returning, ctx.nowMs), "continue");
   await restoreNetworks(ctx, target, ids);
