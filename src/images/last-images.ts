@@ -1,6 +1,6 @@
 import { errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
-import { boundedText, fieldsOf } from "../model/api/untrusted.ts";
+import * as json from "../model/api/decoders.ts";
 import { isImageReference, taggedNameOf } from "../model/text/reference.ts";
 import { ListFile } from "../system/files/list-file.ts";
 import { mayHaveCopy } from "./core/registry-copies.ts";
@@ -8,10 +8,11 @@ import { mayHaveCopy } from "./core/registry-copies.ts";
 /** Maximum number of removed services that are remembered. */
 const REMEMBERED_MAX = 1_000;
 
-export interface LastImage {
-  readonly service: string;
-  readonly image: string;
-}
+export interface LastImage extends json.Decoded<typeof decodeLastImage> {}
+const decodeLastImage = json.object({
+  service: json.text(),
+  image: json.required(json.where(json.text(), isImageReference)),
+});
 
 /**
  * Remembers each service's last image, even after the service's removal. The Engine pulls by digest and
@@ -22,7 +23,7 @@ export class LastImages {
   readonly #file: ListFile<LastImage>;
 
   constructor(path: string, logger: Logger) {
-    this.#file = new ListFile(path, readLast, error =>
+    this.#file = new ListFile(path, decodeLastImage, error =>
       logger.warn("cannot keep the list of deployed images", { error: errorMessage(error) }),
     );
   }
@@ -48,10 +49,4 @@ export class LastImages {
         : taggedNameOf(image.replace(/@.*/, "")) === taggedNameOf(name);
     return (await this.#file.read()).filter(({ image }) => mayHaveCopy(image) && isMeant(image));
   }
-}
-
-function readLast(value: unknown): LastImage | null {
-  const { service, image } = fieldsOf(value);
-  const last = { service: boundedText(service), image: boundedText(image) };
-  return isImageReference(last.image) ? last : null;
 }

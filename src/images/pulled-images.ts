@@ -3,7 +3,7 @@ import { errorMessage, orNull } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { MS_PER_HOUR } from "../base/units.ts";
 import type { DockerEngine } from "../engine/docker-engine.ts";
-import { boundedText, fieldsOf, itemsOf, timeOf } from "../model/api/untrusted.ts";
+import * as json from "../model/api/decoders.ts";
 import { IMAGES_PAGE } from "../model/node/questions.ts";
 import { repositoryOf, taggedNameOf } from "../model/text/reference.ts";
 import { ListFile } from "../system/files/list-file.ts";
@@ -14,12 +14,13 @@ import { isPinned } from "./core/pull-query.ts";
 const SAVE_USE_MS = MS_PER_HOUR;
 const REMOVE_TIMEOUT_MS = 60_000;
 
-interface Pulled {
-  readonly id: string;
+interface Pulled extends json.Decoded<typeof decodePulled> {}
+const decodePulled = json.object({
+  id: json.required(json.nonEmpty(json.text())),
   /** The names by which services have used it. Empty if its tag has moved to another image. */
-  readonly names: readonly string[];
-  readonly usedAtMs: number;
-}
+  names: json.list(IMAGES_PAGE, json.nonEmpty(json.text())),
+  usedAtMs: json.time,
+});
 
 export interface PulledImagesDeps {
   readonly engine: DockerEngine;
@@ -35,7 +36,7 @@ export class PulledImages {
   #savedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(file: string, deps: PulledImagesDeps) {
-    this.#file = new ListFile(file, readPulled, error => this.#warn(error));
+    this.#file = new ListFile(file, decodePulled, error => this.#warn(error));
     this.#deps = deps;
   }
 
@@ -132,11 +133,4 @@ export function isBroughtBy(
     names.length === 0 ||
     (RepoDigests ?? []).every(digest => repositories.includes(repositoryOf(digest)))
   );
-}
-
-function readPulled(value: unknown): Pulled | null {
-  const { id, names, usedAtMs } = fieldsOf(value);
-  const texts = itemsOf(names, IMAGES_PAGE, name => boundedText(name) || null);
-  if (boundedText(id) === "") return null;
-  return { id: boundedText(id), names: texts, usedAtMs: timeOf(usedAtMs) };
 }

@@ -1,6 +1,6 @@
 import { errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
-import { boundedText, fieldsOf } from "../model/api/untrusted.ts";
+import * as json from "../model/api/decoders.ts";
 import { givenName, nameOnNode } from "../model/service/options/cluster-image.ts";
 import { isImageReference, taggedNameOf } from "../model/text/reference.ts";
 import { ListFile } from "../system/files/list-file.ts";
@@ -12,10 +12,14 @@ export interface Tag {
   readonly id: string;
 }
 
-interface Pushed extends Tag {
+/** A `Tag` that a push has brought. */
+interface Pushed extends json.Decoded<typeof decodePushed> {}
+const decodePushed = json.object({
+  name: json.required(json.where(json.text(), isImageReference)),
+  id: json.text(),
   /** swarmd's own name for the image. Empty until a service has used it since the push. */
-  readonly ownName: string;
-}
+  ownName: json.text(),
+});
 
 type Listed = readonly Pick<ImageAnswer, "Id" | "RepoTags">[];
 
@@ -29,7 +33,7 @@ export class PushedTags {
   readonly #file: ListFile<Pushed>;
 
   constructor(path: string, logger: Logger) {
-    this.#file = new ListFile(path, readPushed, error =>
+    this.#file = new ListFile(path, decodePushed, error =>
       logger.warn("cannot keep the list of pushed images", { error: errorMessage(error) }),
     );
   }
@@ -94,10 +98,4 @@ export class PushedTags {
 
 function isSame(a: Tag, b: Tag): boolean {
   return a.name === b.name && a.id === b.id;
-}
-
-function readPushed(value: unknown): Pushed | null {
-  const { name, id, ownName } = fieldsOf(value);
-  const pushed = { name: boundedText(name), id: boundedText(id), ownName: boundedText(ownName) };
-  return isImageReference(pushed.name) ? pushed : null;
 }

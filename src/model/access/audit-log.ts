@@ -1,5 +1,6 @@
 import { compareText } from "../../base/text.ts";
-import { boundedText, countOf, fieldsOf, itemsOf } from "../api/untrusted.ts";
+import * as json from "../api/decoders.ts";
+import { fieldsOf, itemsOf } from "../api/untrusted.ts";
 import { owns } from "./projects.ts";
 
 /**
@@ -7,22 +8,26 @@ import { owns } from "./projects.ts";
  * all managers are merged when a user reads the log.
  */
 
+const MAX_NAME_BYTES = 256;
+const text = json.text(MAX_NAME_BYTES);
+
 /** A request to a manager's API, as that manager's audit log stores it. Bodies are never stored. */
-export interface LoggedRequest {
+export interface LoggedRequest extends json.Decoded<typeof decodeRequest> {}
+export const decodeRequest = json.object({
   /** ISO 8601 in UTC, so that times can be compared as text. */
-  readonly time: string;
+  time: json.required(json.nonEmpty(text)),
   /** The user's name. Absent for a request over the socket. */
-  readonly person?: string;
+  person: json.nonEmpty(text),
   /** The client's IP address. Absent for the socket. */
-  readonly address?: string;
-  readonly method: string;
+  address: json.nonEmpty(text),
+  method: json.required(json.nonEmpty(text)),
   /** The route pattern, with placeholders in braces, such as `/services/{ref}/update`. */
-  readonly route: string;
+  route: text,
   /** The name of the object, or its id if the manager does not know the name. Empty: none. */
-  readonly object: string;
+  object: text,
   /** The HTTP status. 0 if the connection was handed over to a container or its Engine, as for `exec`. */
-  readonly status: number;
-}
+  status: json.count(),
+});
 
 /** What the API says about a request. The log adds the time. */
 export type RequestLine = Omit<LoggedRequest, "time">;
@@ -90,25 +95,6 @@ export function matchesFilter(
   if (filter.person !== "" && person !== filter.person) return false;
   const suffix = route.includes("/replicas/") ? REPLICA_SUFFIX : TASK_SUFFIX;
   return owns(filter.project, object.replace(suffix, ""));
-}
-
-const MAX_NAME_BYTES = 256;
-
-/** Decodes a line of a log, or an item of a manager's answer. Null if it is not a valid request. */
-export function decodeRequest(value: unknown): LoggedRequest | null {
-  const fields = fieldsOf(value);
-  const text = (name: string): string => boundedText(fields[name], MAX_NAME_BYTES);
-  const [time, person, address, method] = ["time", "person", "address", "method"].map(text);
-  if (!time || !method) return null;
-  return {
-    time,
-    ...(person && { person }),
-    ...(address && { address }),
-    method,
-    route: text("route"),
-    object: text("object"),
-    status: countOf(fields["status"]),
-  };
 }
 
 /** Null if the value is not a page. */

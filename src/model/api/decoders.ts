@@ -3,7 +3,7 @@ import { boundedText, countOf, fieldsOf, itemsOf, textMapOf, timeOf } from "./un
 /**
  * Builds decoders of untrusted JSON from declarations, which also give the types:
  *
- *     export type Point = json.Decoded<typeof decodePoint>;
+ *     export interface Point extends json.Decoded<typeof decodePoint> {}
  *     export const decodePoint = json.object({ name: json.text(), isNew: json.flag });
  *
  * Like the functions of untrusted.ts, these never throw: they cut what is too long, and replace what is
@@ -13,7 +13,7 @@ import { boundedText, countOf, fieldsOf, itemsOf, textMapOf, timeOf } from "./un
 /** Any function of this type can be part of a declaration. It returns undefined for "leave this out". */
 export type Decoder<T> = (value: unknown) => T;
 
-/** The type of a decoder's valid results. */
+/** The type of a decoder's valid results. An interface that extends it gives it a name in errors. */
 export type Decoded<D extends Decoder<unknown>> = NonNullable<ReturnType<D>>;
 
 /** Tests a value as it was sent, before it is decoded. */

@@ -1,5 +1,5 @@
+import * as json from "../api/decoders.ts";
 import type { Labels } from "../api/service-spec.ts";
-import { boundedText, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
 import { engineName } from "../state/stray-containers.ts";
 
 /**
@@ -26,72 +26,44 @@ export function composeServiceOf(
   return { project: label("project"), service: label("service") };
 }
 
-/** A writable, non-empty mount of a standalone container. */
-export interface ComposeMount {
-  readonly container: string;
-  /** These four fields come from the labels of docker compose, and are empty without those labels. */
-  readonly project: string;
-  readonly service: string;
-  readonly number: string;
-  readonly directory: string;
-  /** The path on the host. */
-  readonly source: string;
-  /** Empty for a bind mount. */
-  readonly volume: string;
-  readonly target: string;
-  readonly isRunning: boolean;
-  /** The last time at which the container is known to have run. */
-  readonly ranAtMs: number;
-}
-
 export const COMPOSE_MOUNTS_MAX = 500;
 export const PATH_CHARS_MAX = 4_096;
+const text = json.text(PATH_CHARS_MAX);
 
-export function decodeComposeMount(value: unknown): ComposeMount {
-  const fields = fieldsOf(value);
-  const text = (key: keyof ComposeMount): string => boundedText(fields[key], PATH_CHARS_MAX);
-  return {
-    container: text("container"),
-    project: text("project"),
-    service: text("service"),
-    number: text("number"),
-    directory: text("directory"),
-    source: text("source"),
-    volume: text("volume"),
-    target: text("target"),
-    isRunning: fields["isRunning"] === true,
-    ranAtMs: timeOf(fields["ranAtMs"]),
-  };
-}
+/** A writable, non-empty mount of a standalone container. */
+export interface ComposeMount extends json.Decoded<typeof decodeComposeMount> {}
+export const decodeComposeMount = json.object({
+  container: text,
+  /** These four fields come from the labels of docker compose, and are empty without those labels. */
+  project: text,
+  service: text,
+  number: text,
+  directory: text,
+  /** The path on the host. */
+  source: text,
+  /** Empty for a bind mount. */
+  volume: text,
+  target: text,
+  isRunning: json.boolean,
+  /** The last time at which the container is known to have run. */
+  ranAtMs: json.time,
+});
 
 /** A container of a service of docker compose. */
-export interface ComposeContainer
-  extends Pick<ComposeMount, "project" | "service" | "directory" | "isRunning"> {
-  readonly id: string;
-  readonly name: string;
+export interface ComposeContainer extends json.Decoded<typeof decodeComposeContainer> {}
+export const decodeComposeContainer = json.object({
+  id: engineName,
+  name: engineName,
+  /** These four fields are as in `ComposeMount`. */
+  project: text,
+  service: text,
+  directory: text,
+  isRunning: json.boolean,
   /** Whether the Engine starts it after a reboot, although a user has stopped it. */
-  readonly startsByItself: boolean;
+  startsByItself: json.boolean,
   /** The writable ones. */
-  readonly mounts: readonly Pick<ComposeMount, "source" | "volume" | "target">[];
-}
-
-export function decodeComposeContainer(value: unknown): ComposeContainer {
-  const { id, name, startsByItself, mounts } = fieldsOf(value);
-  const { project, service, directory, isRunning } = decodeComposeMount(value);
-  return {
-    id: engineName(id),
-    name: engineName(name),
-    project,
-    service,
-    directory,
-    isRunning,
-    startsByItself: startsByItself === true,
-    mounts: itemsOf(mounts, COMPOSE_MOUNTS_MAX, item => {
-      const { source, volume, target } = decodeComposeMount(item);
-      return { source, volume, target };
-    }),
-  };
-}
+  mounts: json.list(COMPOSE_MOUNTS_MAX, json.object({ source: text, volume: text, target: text })),
+});
 
 /** A job that copies a directory or file of the host into the volume `name`. */
 export interface DirectoryCopy {

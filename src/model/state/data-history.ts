@@ -1,4 +1,5 @@
-import { boundedText, countOf, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
+import * as json from "../api/decoders.ts";
+import { boundedText, countOf, fieldsOf } from "../api/untrusted.ts";
 
 /**
  * The history of a project's data: which code has run on it, and which writes restores have discarded.
@@ -6,30 +7,34 @@ import { boundedText, countOf, fieldsOf, itemsOf, timeOf } from "../api/untruste
  * will discard (docs/design/undo.md).
  */
 
-/** The history up to one moment. */
-export interface DataHistory {
-  /** When the project got its first release. Release numbers may begin again after `compose down`. */
-  readonly beganAtMs: number;
-  /** The release whose services ran, and the fingerprint of its code. */
-  readonly release: number;
-  readonly code: string;
-  /** The fingerprints of the jobs, such as migrations, that have run on the data. */
-  readonly jobs: readonly string[];
-  /** Other code that has run on the data, and may have changed it in ways that this release cannot read. */
-  readonly others: readonly OtherCode[];
-  /** The periods whose writes recent restores have discarded, the oldest restore first. */
-  readonly gaps: readonly Gap[];
-}
+const GAPS_MAX = 20;
+const ITEMS_MAX = 200;
+const texts = json.list(ITEMS_MAX, json.text());
 
 /** A period whose writes a restore has discarded: from the time of the restored data until the restore. */
-interface Gap {
-  readonly fromMs: number;
-  readonly toMs: number;
+interface Gap extends json.Decoded<typeof decodeGap> {}
+const decodeGap = json.object({
+  fromMs: json.time,
+  toMs: json.time,
   /** Whether all volumes lost these writes. Otherwise some volumes have kept a part of them. */
-  readonly isWhole: boolean;
-}
+  isWhole: json.boolean,
+});
 
-const GAPS_MAX = 20;
+/** The history up to one moment. */
+export interface DataHistory extends json.Decoded<typeof decodeHistory> {}
+const decodeHistory = json.object({
+  /** When the project got its first release. Release numbers may begin again after `compose down`. */
+  beganAtMs: json.time,
+  /** The release whose services ran, and the fingerprint of its code. */
+  release: json.count(),
+  code: json.text(),
+  /** The fingerprints of the jobs, such as migrations, that have run on the data. */
+  jobs: texts,
+  /** Other code that has run on the data, and may have changed it in ways that this release cannot read. */
+  others: json.list(ITEMS_MAX, decodeOtherCode),
+  /** The periods whose writes recent restores have discarded, the oldest restore first. */
+  gaps: json.list(GAPS_MAX, decodeGap),
+});
 
 export function withGap(history: DataHistory, { fromMs, toMs, isWhole }: Gap): DataHistory {
   const gap = { fromMs: Math.floor(fromMs), toMs: Math.floor(toMs), isWhole };
@@ -82,34 +87,11 @@ export interface ProjectRecord {
   readonly history?: DataHistory | undefined;
 }
 
-const ITEMS_MAX = 200;
-
-/** Undefined if the value is not a record. */
-export function decodeProjectRecord(value: unknown): ProjectRecord | undefined {
-  const { volumes, oldDumps, history } = fieldsOf(value);
-  if (!Array.isArray(volumes)) return undefined;
-  const record = { volumes: decodeNames(volumes), oldDumps: decodeNames(oldDumps) };
-  return history ? { ...record, history: decodeHistory(history) } : record;
-}
-
-function decodeNames(value: unknown): readonly string[] {
-  return itemsOf(value, ITEMS_MAX, item => boundedText(item));
-}
-
-function decodeHistory(value: unknown): DataHistory {
-  const { beganAtMs, release, code, jobs, others, gaps } = fieldsOf(value);
-  return {
-    beganAtMs: timeOf(beganAtMs),
-    release: countOf(release),
-    code: boundedText(code),
-    jobs: decodeNames(jobs),
-    others: itemsOf(others, ITEMS_MAX, decodeOtherCode),
-    gaps: itemsOf(gaps, GAPS_MAX, item => {
-      const { fromMs, toMs, isWhole } = fieldsOf(item);
-      return { fromMs: timeOf(fromMs), toMs: timeOf(toMs), isWhole: isWhole === true };
-    }),
-  };
-}
+export const decodeProjectRecord = json.object({
+  volumes: json.required(texts, Array.isArray),
+  oldDumps: texts,
+  history: json.optional(decodeHistory, Boolean),
+} satisfies json.FieldsOf<ProjectRecord>);
 
 function decodeOtherCode(value: unknown): OtherCode {
   const { kind, number, service } = fieldsOf(value);

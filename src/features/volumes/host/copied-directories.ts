@@ -9,7 +9,7 @@ import type { Logger } from "../../../base/logger.ts";
 import { MS_PER_S } from "../../../base/units.ts";
 import { dataFolderOf } from "../../../engine/pool-links.ts";
 import { inspectVolume } from "../../../engine/volumes.ts";
-import { boundedText, fieldsOf, timeOf } from "../../../model/api/untrusted.ts";
+import * as json from "../../../model/api/decoders.ts";
 import { DIRECTORY_EDITS_MAX, type DirectoryEdit } from "../../../model/node/directory-edits.ts";
 import type { AnswerTo, Question } from "../../../model/node/questions.ts";
 import { parentOf, SINGLE_FILE } from "../../../model/project-files/fill-plan.ts";
@@ -19,12 +19,13 @@ import { Directory } from "../../project-files/host/directory.ts";
 import type { Engine } from "./folders.ts";
 import { failureOf, runProgram } from "./programs.ts";
 
-export interface CopiedDirectory {
-  readonly volume: string;
-  readonly path: string;
+export interface CopiedDirectory extends json.Decoded<typeof decodeCopiedDirectory> {}
+const decodeCopiedDirectory = json.object({
+  volume: json.text(),
+  path: json.text(),
   /** The volume has got all that the directory had at this time. */
-  readonly atMs: number;
-}
+  atMs: json.time,
+});
 
 interface CopiedDirectoriesDeps {
   readonly engine: Engine;
@@ -101,11 +102,6 @@ export class CopiedDirectories {
     }
     return edits;
   }
-}
-
-function decodeCopiedDirectory(value: unknown): CopiedDirectory {
-  const { volume, path, atMs } = fieldsOf(value);
-  return { volume: boundedText(volume), path: boundedText(path), atMs: timeOf(atMs) };
 }
 
 /** Needs both times: `chown` changes only the ctime, and an archive may have left an mtime in the future. */
